@@ -3,7 +3,7 @@
 
 #include "callbacks.hpp"
 #include "event_stream.hpp"
-#include "tls/handshake_turns.hpp"
+#include "net/turn_queue.hpp"
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <exception>
@@ -79,7 +79,7 @@ HttpServer::HttpServer(net::Runtime& runtime, std::unique_ptr<net::Listener> lis
       displaced_(runtime.metrics().counter("management.connections.displaced")),
       refused_tls_(runtime.metrics().counter("management.tls.refused")),
       connections_(runtime.metrics().gauge("management.connections.open")), tasks_(runtime),
-      turns_(std::make_shared<tls::HandshakeTurns>(runtime)) {}
+      turns_(std::make_shared<net::TurnQueue>(runtime)) {}
 
 HttpServer::~HttpServer() = default;
 
@@ -212,7 +212,7 @@ net::Task<void> HttpServer::serve_requests(SessionPtr session) {
 /// Lets everything else have its turn, however many requests wait on however many connections. False: the
 /// connection ends.
 net::Task<bool> HttpServer::next_turn(SessionPtr session) {
-    auto turn = co_await tls::HandshakeTurns::wait(turns_, session->wake, false, true);
+    auto turn = co_await net::TurnQueue::wait(turns_, session->wake, false, true);
     co_return turn.has_value() && session->phase != Phase::Ending;
 }
 

@@ -6,8 +6,8 @@
 #include <list>
 #include <muster/net/task_group.hpp>
 
-namespace muster::tls {
-class HandshakeTurns;
+namespace muster::net {
+class TurnQueue;
 }
 
 namespace muster::management {
@@ -23,7 +23,7 @@ struct HttpLimits {
 
 /// Accepts connections and serves their requests one after another. Every connection has its deadlines, and
 /// when all places are taken one makes room that waits for its client. All of them together have one request
-/// answered in a turn of the loop, or get one piece of a long answer (HandshakeTurns).
+/// answered in a turn of the loop, or get one piece of a long answer (TurnQueue).
 class HttpServer : public std::enable_shared_from_this<HttpServer> {
 public:
     using Handler = std::function<void(const Request&, Responder)>;
@@ -77,8 +77,8 @@ private:
     Counter& refused_tls_;
     Gauge& connections_;
     net::TaskGroup tasks_;
-    const std::shared_ptr<tls::HandshakeTurns> turns_; ///< a request holds the loop up as a handshake does
-    std::list<SessionPtr> sessions_;                   ///< those that have a descriptor
+    const std::shared_ptr<net::TurnQueue> turns_; ///< a request holds the loop up as a handshake does
+    std::list<SessionPtr> sessions_;              ///< those that have a descriptor
     std::size_t streams_ = 0;
     bool stopped_ = false;
 };

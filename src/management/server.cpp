@@ -56,8 +56,7 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
           access(options.access, {daemon.address().host.value_or("")}),
           wrong_tokens(r.metrics().counter("management.tokens.wrong")),
           writes(r.metrics().counter("management.writes")), credentials(options.tls),
-          turns(std::make_shared<tls::HandshakeTurns>(r)),
-          probes(std::make_shared<Probes>(r, daemon, options)) {
+          turns(std::make_shared<net::TurnQueue>(r)), probes(std::make_shared<Probes>(r, daemon, options)) {
         add_cluster_routes(router, daemon, options);
         add_node_routes(router, r, daemon, options);
         for (Router* const with_probes : {&router, &probe_router})
@@ -87,7 +86,7 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
     bool closed = false;
     std::shared_ptr<const tls::Credentials> credentials; ///< under `gate`; null: there is no TLS
     std::optional<std::chrono::days> days_left;          ///< of the certificate, when it was last looked at
-    const std::shared_ptr<tls::HandshakeTurns> turns;
+    const std::shared_ptr<net::TurnQueue> turns;
     const std::shared_ptr<ChunkPool> receive_buffers =
         ChunkPool::create(receive_buffer_bytes, receive_buffers_kept);
     std::shared_ptr<Probes> probes;

@@ -199,7 +199,7 @@ net::Task<result<void>> Connection::State::shake(Self self) {
         self->session->feed(std::move(*received));
         if (!dials && self->settings.turns) {
             self->turn = std::make_unique<net::Notifier>(self->runtime);
-            auto turn = co_await HandshakeTurns::wait(self->settings.turns, *self->turn,
+            auto turn = co_await net::TurnQueue::wait(self->settings.turns, *self->turn,
                                                       self->settings.is_known, has_begun);
             self->turn.reset();
             if (!turn) co_return turn.error();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// TLS around a connection, over any Runtime.
-#include "handshake_turns.hpp"
+#include "net/turn_queue.hpp"
 #include "session.hpp"
 #include <cstdint>
 #include <functional>
@@ -22,7 +22,7 @@ struct ConnectionSettings {
     /// For what is decrypted. The larger its chunks, the fewer frames lie in two of them.
     std::shared_ptr<ChunkPool> receive_buffers;
     /// Of an accepted connection: its handshake waits here. Null: it does not wait.
-    std::shared_ptr<HandshakeTurns> turns;
+    std::shared_ptr<net::TurnQueue> turns;
     bool is_known = false; ///< to `turns`
     /// Of an accepted connection: whether a client that says this needs nothing else of it. Then the
     /// connection ends with Errc::closed on this side, and without a word on the other.

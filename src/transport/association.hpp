@@ -8,8 +8,8 @@
 #include "link/message_queue.hpp"
 #include "link/pair.hpp"
 #include "live_link.hpp"
+#include "net/turn_queue.hpp"
 #include "outbox.hpp"
-#include "tls/handshake_turns.hpp"
 #include <cstdint>
 #include <memory>
 #include <muster/net/runtime.hpp>
@@ -125,8 +125,8 @@ private:
     net::Task<void> run(std::shared_ptr<Association> keep, std::shared_ptr<Hub> hub);
     net::Task<void> run_until_idle();
     bool rest();
-    bool may_dial(tls::HandshakeTurns::Dialler& turn);
-    tls::DialFor purpose_of_dial();
+    bool may_dial(net::TurnQueue::Dialler& turn);
+    net::DialFor purpose_of_dial();
     net::Task<std::shared_ptr<LiveLink>> open_link();
     bool knock(net::Connection& connection);
     net::Task<bool> secure(std::shared_ptr<net::Connection> connection, Instant deadline);

@@ -54,7 +54,7 @@ bool Association::rest() {
 }
 
 net::Task<void> Association::run_until_idle() {
-    tls::HandshakeTurns::Dialler turn{hub_->handshake_turns};
+    net::TurnQueue::Dialler turn{hub_->handshake_turns};
     std::optional<Instant> waits_since; // for its turn
     while (!hub_->cancelled()) {
         const Instant now = hub_->now();
@@ -92,19 +92,19 @@ net::Task<void> Association::run_until_idle() {
 }
 
 /// Handshakes have their turns. One that only asks for a proof ends before it costs anything.
-bool Association::may_dial(tls::HandshakeTurns::Dialler& turn) {
+bool Association::may_dial(net::TurnQueue::Dialler& turn) {
     const auto held = hub_->acceptor().held_from(address_);
     if (held && *held != asked_on_) return true;
     return turn.take_turn(purpose_of_dial(), *wake_);
 }
 
-tls::DialFor Association::purpose_of_dial() {
+net::DialFor Association::purpose_of_dial() {
     const std::size_t beats =
         messages_.size(MessageLane::Heartbeat) + messages_.size(MessageLane::HeartbeatReply);
-    if (messages_.empty() || has_tells()) return tls::DialFor::Anything;
-    if (beats == messages_.size()) return tls::DialFor::Heartbeats;
-    return beats + messages_.size(MessageLane::Gossip) == messages_.size() ? tls::DialFor::Gossip
-                                                                           : tls::DialFor::Anything;
+    if (messages_.empty() || has_tells()) return net::DialFor::Anything;
+    if (beats == messages_.size()) return net::DialFor::Heartbeats;
+    return beats + messages_.size(MessageLane::Gossip) == messages_.size() ? net::DialFor::Gossip
+                                                                           : net::DialFor::Anything;
 }
 
 /// A lack of memory for one peer's queue or words ends the attempt, not the process.

@@ -85,7 +85,7 @@ Context::Context(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> 
                   options.frame_timeout,       options.tell_bytes_max,
                   options.tell_window_bytes},
       counters(r.metrics()), identity(options.cluster_name, std::move(self)), guard(std::move(g)),
-      handshake_turns(tls::HandshakeTurns::of(r)), lifeline(std::make_shared<Lifeline>(r, counters)),
+      handshake_turns(net::TurnQueue::of(r)), lifeline(std::make_shared<Lifeline>(r, counters)),
       retained(std::make_shared<RetainedBytes>(options.retained_bytes_max)),
       kept(std::make_shared<RetainedBytes>(options.retained_bytes_max)), tasks(r), turns(r, counters),
       interner(LoopInterner::of(r.executor())), assembly(options.assembly_bytes_max),

@@ -10,10 +10,10 @@
 #include "link/link.hpp"
 #include "link/memory_budget.hpp"
 #include "link/quarantine_list.hpp"
+#include "net/turn_queue.hpp"
 #include "own_identity.hpp"
 #include "reporter.hpp"
 #include "retained.hpp"
-#include "tls/handshake_turns.hpp"
 #include <cstdint>
 #include <memory>
 #include <muster/net/runtime.hpp>
@@ -126,7 +126,7 @@ struct Context {
     Reporter reporter;
     const std::unique_ptr<Guard> guard; ///< null: there is no TLS
     /// All nodes of the loop dial one after the other, also without TLS.
-    const std::shared_ptr<tls::HandshakeTurns> handshake_turns;
+    const std::shared_ptr<net::TurnQueue> handshake_turns;
     const std::shared_ptr<Lifeline> lifeline;
     const std::shared_ptr<RetainedBytes> retained; ///< receive buffers; each counts whole
     const std::shared_ptr<RetainedBytes> kept;     ///< blocks of single tells

@@ -140,7 +140,7 @@ Guard::Guard(net::Runtime& runtime, const TcpTransportOptions& options, tls::Inc
     : runtime_(runtime), options_(options.tls), cluster_name_(options.cluster_name),
       bounds_(options.tls, options.cluster_name), key_(std::move(key)),
       receive_buffers_(ChunkPool::create(receive_buffer_bytes, receive_buffers_kept)),
-      turns_(tls::HandshakeTurns::of(runtime)), days_said_(days_of_warnings.back() + 1) {}
+      turns_(net::TurnQueue::of(runtime)), days_said_(days_of_warnings.back() + 1) {}
 
 Guard::~Guard() {
     if (expiry_timer_ != net::TimerId::None) runtime_.cancel(expiry_timer_);

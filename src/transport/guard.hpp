@@ -78,7 +78,7 @@ private:
     tls::IncarnationKey key_;
     std::optional<tls::IncarnationKey> next_key_;
     const std::shared_ptr<ChunkPool> receive_buffers_;
-    const std::shared_ptr<tls::HandshakeTurns> turns_;
+    const std::shared_ptr<net::TurnQueue> turns_;
     std::function<bool(const wire::Token&, const wire::Token&)> answer_;
     std::set<Place> known_; ///< from where members and seeds have connected
     net::TimerId expiry_timer_ = net::TimerId::None;

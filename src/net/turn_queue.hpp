@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Keeps handshakes from holding up the loop, and each other.
+/// Keeps costly steps that peers ask for (handshakes, HTTP requests) from holding up the loop.
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-namespace muster::tls {
+namespace muster::net {
 
 /// What a connection is dialled for. Of the dials that wait the first kind goes first.
 enum class DialFor : std::uint8_t {
@@ -32,62 +32,62 @@ enum class DialFor : std::uint8_t {
 /// One connection is dialled in a turn, encrypted or not. While accepted handshakes wait it is one in four
 /// turns: where many nodes share a loop, those are what was dialled before, and more at once would only keep
 /// each other waiting. What has been dialled does not wait here any more.
-class HandshakeTurns : public std::enable_shared_from_this<HandshakeTurns> {
+class TurnQueue : public std::enable_shared_from_this<TurnQueue> {
 public:
-    explicit HandshakeTurns(net::Runtime& runtime) noexcept : runtime_(runtime) {}
-    ~HandshakeTurns();
-    HandshakeTurns(const HandshakeTurns&) = delete;
-    HandshakeTurns& operator=(const HandshakeTurns&) = delete;
+    explicit TurnQueue(Runtime& runtime) noexcept : runtime_(runtime) {}
+    ~TurnQueue();
+    TurnQueue(const TurnQueue&) = delete;
+    TurnQueue& operator=(const TurnQueue&) = delete;
 
     /// Those of this Runtime's loop, which all nodes on it share. Any thread.
-    static std::shared_ptr<HandshakeTurns> of(net::Runtime& runtime);
+    static std::shared_ptr<TurnQueue> of(Runtime& runtime);
 
     /// Completes when it is the caller's turn, or when somebody else notifies `mine`: then the place is given
     /// up. `has_begun`: it had a turn before. Errors: cancelled.
-    static net::Task<result<void>> wait(std::shared_ptr<HandshakeTurns> self, net::Notifier& mine,
-                                        bool is_known, bool has_begun);
+    static Task<result<void>> wait(std::shared_ptr<TurnQueue> self, Notifier& mine, bool is_known,
+                                   bool has_begun);
     std::size_t waiting() const noexcept { return known_.size() + strangers_.size(); }
 
     /// The place of somebody who may have to dial. Must not outlive the notifier that it was given.
     class Dialler {
     public:
-        explicit Dialler(std::shared_ptr<HandshakeTurns> turns) noexcept : turns_(std::move(turns)) {}
+        explicit Dialler(std::shared_ptr<TurnQueue> turns) noexcept : turns_(std::move(turns)) {}
         ~Dialler() { leave(); }
         Dialler(const Dialler&) = delete;
         Dialler& operator=(const Dialler&) = delete;
 
         /// True when it is its turn, which is used up then. Else it waits, and `wake` is notified at its
         /// turn.
-        bool take_turn(DialFor purpose, net::Notifier& wake);
+        bool take_turn(DialFor purpose, Notifier& wake);
         void leave() noexcept;
 
     private:
-        friend class HandshakeTurns;
-        const std::shared_ptr<HandshakeTurns> turns_;
+        friend class TurnQueue;
+        const std::shared_ptr<TurnQueue> turns_;
         std::pair<DialFor, std::uint64_t> place_{};
-        net::Notifier* wake_ = nullptr; ///< while it waits
+        Notifier* wake_ = nullptr; ///< while it waits
         bool has_turn_ = false;
     };
 
 private:
     struct Queue {
         std::size_t size() const noexcept { return begun.size() + fresh.size(); }
-        net::Notifier* take();
-        std::deque<net::Notifier*> begun; ///< in the order of arrival
-        std::vector<net::Notifier*> fresh;
+        Notifier* take();
+        std::deque<Notifier*> begun; ///< in the order of arrival
+        std::vector<Notifier*> fresh;
     };
     void arm();
     void let_one_in();
     void let_one_dial();
 
-    net::Runtime& runtime_;
+    Runtime& runtime_;
     Queue known_;
     Queue strangers_;
     bool stranger_is_next_ = false;
     std::map<std::pair<DialFor, std::uint64_t>, Dialler*> diallers_;
     std::uint64_t diallers_came_ = 0;
     unsigned turns_without_dial_ = 0;
-    net::TimerId timer_ = net::TimerId::None;
+    TimerId timer_ = TimerId::None;
 };
 
-} // namespace muster::tls
+} // namespace muster::net

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "handshake_turns.hpp"
+#include "turn_queue.hpp"
 
 #include <algorithm>
 #include <boost/asio/execution/context.hpp>
@@ -8,7 +8,7 @@
 #include <chrono>
 #include <mutex>
 
-namespace muster::tls {
+namespace muster::net {
 namespace {
 
 /// Four times what a step takes.
@@ -23,11 +23,11 @@ public:
     static boost::asio::execution_context::id id;
     explicit LoopTurns(boost::asio::execution_context& context) : service(context) {}
 
-    std::shared_ptr<HandshakeTurns> of(net::Runtime& runtime) {
+    std::shared_ptr<TurnQueue> of(Runtime& runtime) {
         const std::scoped_lock lock{mutex_};
-        std::shared_ptr<HandshakeTurns> turns = turns_.lock();
+        std::shared_ptr<TurnQueue> turns = turns_.lock();
         if (turns && runtime_ == &runtime) return turns;
-        turns = std::make_shared<HandshakeTurns>(runtime);
+        turns = std::make_shared<TurnQueue>(runtime);
         runtime_ = &runtime;
         turns_ = turns;
         return turns;
@@ -37,29 +37,29 @@ private:
     void shutdown() override {}
 
     std::mutex mutex_; ///< nodes are made on any thread
-    const net::Runtime* runtime_ = nullptr;
-    std::weak_ptr<HandshakeTurns> turns_;
+    const Runtime* runtime_ = nullptr;
+    std::weak_ptr<TurnQueue> turns_;
 };
 boost::asio::execution_context::id LoopTurns::id;
 
 } // namespace
 
-std::shared_ptr<HandshakeTurns> HandshakeTurns::of(net::Runtime& runtime) {
+std::shared_ptr<TurnQueue> TurnQueue::of(Runtime& runtime) {
     const auto executor = runtime.executor();
     boost::asio::execution_context& loop = boost::asio::query(executor, boost::asio::execution::context);
     return boost::asio::use_service<LoopTurns>(loop).of(runtime);
 }
 
-HandshakeTurns::~HandshakeTurns() {
-    if (timer_ != net::TimerId::None) runtime_.cancel(timer_);
+TurnQueue::~TurnQueue() {
+    if (timer_ != TimerId::None) runtime_.cancel(timer_);
 }
 
-net::Task<result<void>> HandshakeTurns::wait(std::shared_ptr<HandshakeTurns> self, net::Notifier& mine,
-                                             bool is_known, bool has_begun) {
+Task<result<void>> TurnQueue::wait(std::shared_ptr<TurnQueue> self, Notifier& mine, bool is_known,
+                                   bool has_begun) {
     Queue& queue = is_known ? self->known_ : self->strangers_;
     struct Place {
         Queue& queue;
-        net::Notifier* mine;
+        Notifier* mine;
         ~Place() { // also when the wait is cancelled, or given up
             std::erase(queue.begun, mine);
             std::erase(queue.fresh, mine);
@@ -78,11 +78,11 @@ net::Task<result<void>> HandshakeTurns::wait(std::shared_ptr<HandshakeTurns> sel
 /// A timer that is due at once fires in the next turn: behind the sockets and timers of this one. Where many
 /// nodes share the loop, or it is busy otherwise, turns are long: then more are let in than one, about a
 /// quarter of the time's worth. Else they would wait for longer than their peers do.
-void HandshakeTurns::arm() {
-    if (timer_ != net::TimerId::None || (waiting() == 0 && diallers_.empty())) return;
+void TurnQueue::arm() {
+    if (timer_ != TimerId::None || (waiting() == 0 && diallers_.empty())) return;
     const Instant armed = runtime_.monotonic_now();
     timer_ = runtime_.schedule(armed, [this, armed] {
-        timer_ = net::TimerId::None;
+        timer_ = TimerId::None;
         const auto fitting = (runtime_.monotonic_now() - armed) / time_for_one;
         for (auto n = std::clamp<std::int64_t>(fitting, 1, steps_per_turn_max); n > 0; --n) let_one_in();
         let_one_dial();
@@ -90,14 +90,14 @@ void HandshakeTurns::arm() {
     });
 }
 
-void HandshakeTurns::let_one_in() {
+void TurnQueue::let_one_in() {
     if (waiting() == 0) return;
     const bool take_stranger = known_.size() == 0 || (stranger_is_next_ && strangers_.size() != 0);
     stranger_is_next_ = !take_stranger;
     (take_stranger ? strangers_ : known_).take()->notify();
 }
 
-void HandshakeTurns::let_one_dial() {
+void TurnQueue::let_one_dial() {
     if (diallers_.empty() || (waiting() != 0 && ++turns_without_dial_ < turns_per_dial)) return;
     turns_without_dial_ = 0;
     Dialler* const next = diallers_.begin()->second;
@@ -106,7 +106,7 @@ void HandshakeTurns::let_one_dial() {
     std::exchange(next->wake_, nullptr)->notify();
 }
 
-bool HandshakeTurns::Dialler::take_turn(DialFor purpose, net::Notifier& wake) {
+bool TurnQueue::Dialler::take_turn(DialFor purpose, Notifier& wake) {
     if (std::exchange(has_turn_, false)) return true;
     if (wake_ != nullptr && place_.first == purpose) return false;
     const std::uint64_t number = wake_ != nullptr ? place_.second : ++turns_->diallers_came_;
@@ -118,13 +118,13 @@ bool HandshakeTurns::Dialler::take_turn(DialFor purpose, net::Notifier& wake) {
     return false;
 }
 
-void HandshakeTurns::Dialler::leave() noexcept {
+void TurnQueue::Dialler::leave() noexcept {
     if (std::exchange(wake_, nullptr) != nullptr) turns_->diallers_.erase(place_);
     has_turn_ = false;
 }
 
-net::Notifier* HandshakeTurns::Queue::take() {
-    net::Notifier* next = nullptr;
+Notifier* TurnQueue::Queue::take() {
+    Notifier* next = nullptr;
     if (!begun.empty()) {
         next = begun.front();
         begun.pop_front();
@@ -135,4 +135,4 @@ net::Notifier* HandshakeTurns::Queue::take() {
     return next;
 }
 
-} // namespace muster::tls
+} // namespace muster::net
