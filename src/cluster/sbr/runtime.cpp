@@ -355,7 +355,7 @@ SbrAction SbrRuntime::tick(const Now& now, Effects& out) {
     SbrAction action = check_unstable(now, out);
     const bool due = is_deciding() && !model_.unreachable().empty() &&
                      now.monotonic - stable_since_ > patience() && !is_listening(now) &&
-                     !is_word_awaited(now);
+                     !is_word_awaited(now) && !is_pair_spared(now);
     if (due) {
         SbrAction decided = decide(now, out);
         if (!std::holds_alternative<sbr_action::None>(decided)) action = std::move(decided);
@@ -368,6 +368,14 @@ std::chrono::milliseconds SbrRuntime::patience() const {
     const bool is_unclear = settings_.indirect == SbrSettings::Indirect::Blamed &&
                             (is_lone_accuser(model_) || is_lone_pair(model_));
     return is_unclear ? 2 * settings_.stable_after : settings_.stable_after;
+}
+
+bool SbrRuntime::is_pair_spared(const Now& now) const {
+    const auto is_recent = [&](const auto& item) {
+        return now.monotonic - item.second.since < lone_pair_min;
+    };
+    return settings_.indirect == SbrSettings::Indirect::Blamed && std::ranges::all_of(absent_, is_recent) &&
+           is_lone_pair(model_);
 }
 
 bool SbrRuntime::is_word_awaited(const Now& now) const {
@@ -442,8 +450,10 @@ SbrAction SbrRuntime::check_unstable(const Now& now, Effects& out) {
         reset_changes(now);
         return sbr_action::None{};
     }
+    if (now.monotonic - changes_.first < lone_pair_min && is_pair_spared(now))
+        changes_.spared = now.monotonic;
     const Duration allowed = unstable_after(now) + *limit;
-    if (now.monotonic - changes_.first <= allowed) return sbr_action::None{};
+    if (now.monotonic - std::max(changes_.first, changes_.spared) <= allowed) return sbr_action::None{};
     if (now.monotonic - stable_since_ > settings_.stable_after && needs_lease(this->verdict().decision)) {
         // Nothing changes any more: the leader may be waiting for a grant to expire.
         reset_changes(now);

@@ -434,9 +434,9 @@ TEST(BlamingResolver, RemembersWhatFlickeredBeforeTheDecision) {
     r.reachable(900, "bc");
     changed(r, 900, {{"v", "d"}});
     r.tell(900, SeenChanged{true, nodes("abcdefgv")});
-    r.tick(4900);
+    r.tick(20'199);
     EXPECT_EQ(r.take_downs(), "") << "a single row is no reason to hurry";
-    r.tick(4901);
+    r.tick(20'200);
     EXPECT_EQ(r.take_downs(), "v") << "and not d, whom it still accuses";
 }
 
@@ -449,7 +449,7 @@ TEST(BlamingResolver, RemembersWhoFlickeredAfterEverythingHealed) {
     r.unreachable(5000, "d");
     changed(r, 5000, {{"v", "d"}});
     r.tell(5000, SeenChanged{true, nodes("abcdefgv")});
-    r.tick(9001);
+    r.tick(25'000);
     EXPECT_EQ(r.take_downs(), "v");
 }
 
@@ -458,9 +458,9 @@ TEST(BlamingResolver, DownsBothWhereNothingTellsThemApart) {
     r.unreachable(5000, "d");
     changed(r, 5000, {{"v", "d"}});
     r.tell(5000, SeenChanged{true, nodes("abcdefgv")});
-    r.tick(9000);
+    r.tick(24'999);
     EXPECT_EQ(r.take_downs(), "");
-    r.tick(9001);
+    r.tick(25'000);
     EXPECT_EQ(r.take_downs(), "dv");
 }
 
@@ -540,7 +540,6 @@ TEST(BlamingResolver, DownsTheDeadWhoDiedOneAfterTheOther) {
 /// v hears little, and calls others unreachable in turn. Those hear of it a moment later.
 TEST(BlamingResolver, TakesNobodyForLostWhoWasCalledSoOnlyJustBeforeTheInstabilityEnds) {
     Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
-    r.tell(0, SeenChanged{true, nodes("abcdefgv")});
     flicker(r);
     r.unreachable(2990, "f");
     changed(r, 2990, {{"v", "c"}, {"v", "f"}});
@@ -586,6 +585,53 @@ TEST(BlamingResolver, LeavesTheLeaderItsTimeForALonePair) {
     EXPECT_EQ(r.take_downs(), "");
     r.tick(40'001);
     EXPECT_EQ(r.take_downs(), "bc") << "a is well, and stays";
+}
+
+/// b and v call each other unreachable from 0 on, and everybody knows. stable-after is 2 s.
+Resolver lone_pair_until(std::int64_t end_ms, SbrSettings::Unstable guard) {
+    SbrSettings settings = settings_of("keep-majority", 2000);
+    settings.down_all_when_unstable = guard;
+    Resolver r = eight_nodes(std::move(settings));
+    r.unreachable(0, "bv");
+    changed(r, 0, {{"b", "v"}, {"v", "b"}});
+    r.tell(0, SeenChanged{false, nodes("abcdefgv")});
+    for (std::int64_t ms = 100; ms < end_ms; ms += 100) r.tick(ms);
+    return r;
+}
+
+TEST(BlamingResolver, SparesALonePairForTwentySecondsHoweverShortStableAfterIs) {
+    for (const auto guard : {SbrSettings::Unstable::off(), SbrSettings::Unstable::on()}) {
+        Resolver r = lone_pair_until(20'000, guard);
+        EXPECT_EQ(r.take_downs(), "");
+        r.tick(20'000);
+        EXPECT_EQ(r.take_downs(), "bv");
+    }
+}
+
+TEST(BlamingResolver, TakesTheTimeThatALonePairWasSparedForNoInstability) {
+    Resolver r = lone_pair_until(15'000, SbrSettings::Unstable::on());
+    r.unreachable(15'000, "c");
+    changed(r, 15'000, {{"b", "v"}, {"v", "b"}, {"v", "c"}});
+    r.tell(15'000, SeenChanged{false, nodes("abcdefgv")});
+    r.tick(17'000);
+    EXPECT_EQ(r.take_downs(), "");
+    r.tick(17'001);
+    EXPECT_EQ(r.take_downs(), "v") << "a further row tells which of the two is sick";
+}
+
+TEST(BlamingResolver, EndsALonePairThatFlickersForEver) {
+    Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
+    r.tell(0, SeenChanged{false, nodes("abcdefgv")});
+    for (std::int64_t ms = 0; ms <= 23'000; ms += 1000) {
+        EXPECT_EQ(r.take_downs(), "") << ms;
+        const std::string subject = ms % 2000 == 0 ? "b" : "v";
+        const std::string observer = subject == "b" ? "v" : "b";
+        r.unreachable(ms, subject);
+        r.reachable(ms, observer);
+        changed(r, ms, {{observer, subject}});
+        r.tick(ms);
+    }
+    EXPECT_EQ(r.take_downs(), "bv") << "20 s, stable-after and the limit";
 }
 
 TEST(BlamingResolver, DownsNobodyForAnInstabilityThatOthersHaveEnded) {

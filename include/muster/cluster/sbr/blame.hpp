@@ -97,7 +97,7 @@ bool is_lone_accuser(const SbrModel& model);
 
 /// Whether all suspicions are between the same two members, of whom nobody is cut off from what the others
 /// know. Then nothing tells the sick one from the healthy one, and nothing is urgent: it waits twice as long,
-/// too.
+/// too, and for SbrRuntime::lone_pair_min at least.
 bool is_lone_pair(const SbrModel& model);
 
 /// The strategy's verdict; with Indirect::Blamed an indirect one becomes verdict_on(). `withdrawn`:

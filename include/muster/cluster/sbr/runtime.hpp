@@ -73,6 +73,9 @@ public:
     /// How long a node listens after it stood still, before it decides: links come back, then heartbeats and
     /// gossip. Shorter if stable-after is.
     static constexpr std::chrono::milliseconds listen_min{3000};
+    /// How long a lone pair (is_lone_pair) is spared, however short stable-after is. On a lossy link TCP's
+    /// retransmissions and a few dials take that long.
+    static constexpr std::chrono::milliseconds lone_pair_min{20'000};
     /// How often it may wait for that while somebody is unreachable: a node that is always late has to
     /// decide, too.
     static constexpr unsigned oversleeps_excused = 3;
@@ -141,6 +144,7 @@ private:
         Instant first{};
         Instant latest{};
         std::uint64_t count = 0;
+        Instant spared{}; ///< the last tick at which they were those of a lone pair, and no instability
     };
     /// A decision that waits for the lease.
     struct LeaseWait {
@@ -182,7 +186,7 @@ private:
         model_.forget_informed();
     }
     void count_change(const Now& now);
-    void reset_changes(const Now& now) { changes_ = {now.monotonic, now.monotonic, 0}; }
+    void reset_changes(const Now& now) { changes_ = {now.monotonic, now.monotonic, 0, now.monotonic}; }
     void set_reachability(const Reachability& reachability, const Now& now);
     void reset_changes_if_settled(const Now& now);
     void report_unreachable(std::size_t before, Effects& out);
@@ -194,6 +198,7 @@ private:
     SbrAction unstash(SbrAction action, const Now& now, Effects& out);
     std::chrono::milliseconds patience() const;
     bool is_listening(const Now& now) const;
+    bool is_pair_spared(const Now& now) const;
     bool is_word_awaited(const Now& now) const;
     /// How long changes may go on before down-all-when-unstable begins to count. Once they have ended the
     /// leader is about to decide, and this is the longest it may take.
