@@ -82,9 +82,9 @@ public:
     }
 
 private:
-    /// The first bytes of a host name as numbers that order as the bytes do: binary searches compare these
-    /// and seldom need the whole name. Missing bytes are zero, so equal prefixes decide nothing.
-    using HostPrefix = std::array<std::uint64_t, 2>;
+    /// Numbers that order as addresses do: 16 bytes of the host name and, if these are all, its length and
+    /// the port. Binary searches compare these and seldom need the texts. Equal prefixes decide nothing.
+    using HostPrefix = std::array<std::uint64_t, 3>;
     static HostPrefix host_prefix_of(const Address& address) noexcept;
     static std::strong_ordering compare_rest(const UniqueAddress& a, const UniqueAddress& b) noexcept;
 

@@ -208,11 +208,14 @@ bool UniqueAddress::is_unknown() const noexcept { return *this == UniqueAddress{
 UniqueAddress::HostPrefix UniqueAddress::host_prefix_of(const Address& address) noexcept {
     HostPrefix prefix{};
     if (!address.host) return prefix;
-    const std::size_t size = std::min(address.host->size(), sizeof(HostPrefix));
+    constexpr std::size_t bytes_max = 2 * sizeof(std::uint64_t);
+    const std::size_t size = std::min(address.host->size(), bytes_max);
     for (std::size_t i = 0; i < size; ++i) {
         const std::uint64_t byte = static_cast<unsigned char>((*address.host)[i]);
         prefix[i / 8] |= byte << (56 - 8 * (i % 8));
     }
+    const std::uint64_t port = address.port ? *address.port + 1U : 0;
+    prefix.back() = size == address.host->size() ? std::uint64_t{size} << 32 | port : ~std::uint64_t{0};
     return prefix;
 }
 
