@@ -2,6 +2,7 @@
 #include "runtime.hpp"
 
 #include "base/own_thread.hpp"
+#include "net/descriptor_table.hpp"
 #include "self_test.hpp"
 #include "sockets.hpp"
 #include <boost/algorithm/string/join.hpp>
@@ -92,6 +93,7 @@ void Runtime::start_thread() {
 }
 
 result<std::unique_ptr<net::Runtime>> make_runtime(Options options) {
+    net::reserve_descriptor_table();
     return Runtime::create(std::move(options));
 }
 

@@ -2,7 +2,10 @@
 #include "descriptors.hpp"
 #include "suite.hpp"
 
+#include "net/descriptor_table.hpp"
 #include <cstdio>
+#include <fcntl.h>
+#include <fstream>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -227,6 +230,30 @@ TEST_P(Exhaustion, AcceptSaysNoDescriptorsAndRecovers) {
     ASSERT_TRUE(WIFEXITED(status));
     EXPECT_EQ(WEXITSTATUS(status), 0)
         << "1 connect, 2 connect's error, 3 accept's error, 4 recovery, 5 bytes, 6 end";
+}
+
+/// In a child, whose table has room only for what is open: this process has made Runtimes before.
+TEST_P(Exhaustion, TheDescriptorTableHasItsSizeBeforeTheLoopRuns) {
+    const auto table_size = [] {
+        std::ifstream status("/proc/self/status");
+        rlim_t size = 0;
+        for (std::string word; status >> word;)
+            if (word == "FDSize:") status >> size;
+        return size;
+    };
+    rlimit limit{};
+    ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    const rlim_t wanted = std::min<rlim_t>(limit.rlim_cur, descriptors_reserved);
+    const pid_t child = fork();
+    ASSERT_GE(child, 0);
+    if (child == 0) {
+        const auto fresh = GetParam().make(RuntimeOptions{});
+        const bool is_left_open = fcntl(static_cast<int>(wanted) - 1, F_GETFD) >= 0;
+        _exit(table_size() >= wanted && !is_left_open ? 0 : 1);
+    }
+    int status = -1;
+    ASSERT_EQ(waitpid(child, &status, 0), child);
+    EXPECT_EQ(status, 0);
 }
 
 } // namespace muster::net::test

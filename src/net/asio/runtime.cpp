@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/own_thread.hpp"
+#include "net/descriptor_table.hpp"
 #include "net/resolver.hpp"
 #include "sockets.hpp"
 #include <cerrno>
@@ -106,6 +107,7 @@ private:
 result<std::unique_ptr<Runtime>> make(result<std::unique_ptr<epoll::EpollLoop>> loop,
                                       RuntimeOptions options) {
     if (!loop) return loop.error();
+    reserve_descriptor_table();
     return std::make_unique<AsioRuntime>(std::move(*loop), std::move(options));
 }
 
