@@ -3,17 +3,10 @@
 #include "event_stream.hpp"
 #include "routes.hpp"
 #include "target.hpp"
-#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
 namespace muster::management {
 namespace {
-
-Response json_response(const boost::json::object& data) {
-    Response response;
-    response.body = boost::json::serialize(data);
-    return response;
-}
 
 /// The answer of /cluster/members stays as it is until there is another state.
 class MembersPage {
@@ -76,8 +69,7 @@ Response stream(ClusterDaemonHandle& daemon, std::vector<std::string> types, std
     response.events->feed_by(daemon.events().subscribe(
         EventCategory::Domain,
         [stream = response.events.get(), types = std::move(types)](const ClusterEvent& event) {
-            if (wants_event(types, name_of(event)))
-                stream->add(name_of(event), boost::json::serialize(event_json(event)));
+            if (wants_event(types, name_of(event))) stream->add(event);
         },
         ClusterEventBus::InitialState::Events));
     response.events->state_is_complete();

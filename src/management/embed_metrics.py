@@ -32,8 +32,8 @@ def as_source(rows):
 
     lines = [f'    {{{literal(name)}, MetricValue::Kind::{kind}, {literal(meaning)}}},' for name, (kind, meaning) in rows]
     return ('#include "management/metric_names.hpp"\n\nnamespace muster::management {\nnamespace {\n\n'
-            'constexpr DocumentedMetric documented[] = {\n' + '\n'.join(lines) + '\n};\n\n} // namespace\n\n'
-            'std::span<const DocumentedMetric> documented_metrics() noexcept { return documented; }\n\n'
+            'constexpr DocumentedMetric metric_rows[] = {\n' + '\n'.join(lines) + '\n};\n\n} // namespace\n\n'
+            'std::span<const DocumentedMetric> documented_metrics() noexcept { return metric_rows; }\n\n'
             '} // namespace muster::management\n')
 
 

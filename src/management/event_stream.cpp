@@ -1,25 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "event_stream.hpp"
 
+#include "cluster_json.hpp"
+#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <iterator>
 #include <utility>
 
 namespace muster::management {
+namespace {
 
-void EventStream::add(std::string_view name, std::string_view data) {
+void append_event(std::string& text, const ClusterEvent& event) {
+    fmt::format_to(std::back_inserter(text), "event: {}\ndata: {}\n\n", name_of(event),
+                   boost::json::serialize(event_json(event)));
+}
+
+} // namespace
+
+void EventStream::add(const ClusterEvent& event) {
     if (overflown_) return;
-    fmt::format_to(std::back_inserter(unread_), "event: {}\ndata: {}\n\n", name, data);
-    if (unread_.size() > unread_max_now_) {
+    if (!is_state_complete_) return state_.push_back(event);
+    append_event(unread_, event);
+    if (unread_.size() > unread_bytes_max_) {
         overflown_ = true;
         unread_ = {};
+        state_.clear();
     }
     if (changed_) changed_();
 }
 
 std::string EventStream::take() {
-    unread_max_now_ = unread_bytes_max_;
-    return std::exchange(unread_, {});
+    if (state_.empty()) return std::exchange(unread_, {});
+    std::string piece;
+    for (std::size_t n = 0; n < piece_events_max && !state_.empty(); ++n) {
+        append_event(piece, state_.front());
+        state_.pop_front();
+    }
+    return piece;
 }
 
 } // namespace muster::management

@@ -2,11 +2,10 @@
 #pragma once
 /// Server-sent events on their way to one client, who may stop reading. Runtime's thread.
 #include <cstddef>
+#include <deque>
 #include <functional>
-#include <limits>
 #include <muster/node/event_bus.hpp>
 #include <string>
-#include <string_view>
 
 namespace muster::management {
 
@@ -16,12 +15,16 @@ class EventStream {
 public:
     explicit EventStream(std::size_t unread_bytes_max) noexcept : unread_bytes_max_(unread_bytes_max) {}
 
-    /// Adds an event with its name and its data, which is one line.
-    void add(std::string_view name, std::string_view data);
-    /// What add() brought so far is the current state: it has room whatever its size.
-    void state_is_complete() noexcept { unread_max_now_ = unread_.size() + unread_bytes_max_; }
-    /// Everything that waits to be sent.
+    /// Events of the current state that one take() turns into text.
+    static constexpr std::size_t piece_events_max = 256;
+
+    void add(const ClusterEvent& event);
+    /// What add() brought so far is the current state. It has room whatever its size, as references to
+    /// members that the node holds anyway.
+    void state_is_complete() noexcept { is_state_complete_ = true; }
+    /// The next piece of the current state; after the last one everything that waits to be sent.
     std::string take();
+    bool has_state_left() const noexcept { return !state_.empty(); }
     /// Whether the client was too slow; then nothing is added any more.
     bool overflown() const noexcept { return overflown_; }
     /// Called when there is something to take, or the stream overflowed.
@@ -31,7 +34,8 @@ public:
 
 private:
     std::size_t unread_bytes_max_;
-    std::size_t unread_max_now_ = std::numeric_limits<std::size_t>::max();
+    std::deque<ClusterEvent> state_;
+    bool is_state_complete_ = false;
     std::string unread_;
     bool overflown_ = false;
     std::function<void()> changed_;

@@ -331,6 +331,8 @@ net::Task<bool> HttpServer::send_events(SessionPtr session, Response response, b
             text = ":\n\n";
         }
         if (!co_await send(session, framed(text, chunked))) co_return false;
+        if (!events->has_state_left()) continue;
+        if (!co_await next_turn(session)) co_return false;
     }
     if (chunked) co_await send(session, std::string{last_chunk});
     co_return false;

@@ -6,7 +6,6 @@
 #include "routes.hpp"
 #include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 #include <chrono>
 #include <fmt/format.h>
 #include <optional>
@@ -14,12 +13,6 @@
 namespace muster::management {
 namespace json = boost::json;
 namespace {
-
-Response json_response(const json::object& data) {
-    Response response;
-    response.body = json::serialize(data);
-    return response;
-}
 
 json::object decisions_json(const ClusterDaemonHandle& daemon) {
     json::array decisions;

@@ -78,7 +78,7 @@ json::object operation_of(const Route& route) {
     return operation;
 }
 
-std::string lower(std::string_view text) {
+std::string lower_letters(std::string_view text) {
     std::string result{text};
     std::ranges::transform(result, result.begin(), [](char c) { return static_cast<char>(c | 0x20); });
     return result;
@@ -118,7 +118,7 @@ std::string Router::openapi() const {
     for (const Route& route : routes_) {
         json::value& path = paths[route.path];
         if (!path.is_object()) path = json::object{};
-        path.as_object()[lower(to_string(route.method))] = operation_of(route);
+        path.as_object()[lower_letters(to_string(route.method))] = operation_of(route);
     }
     const json::object document{
         {"openapi", "3.1.0"},

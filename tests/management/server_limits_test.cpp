@@ -176,17 +176,29 @@ TEST(ManagementLimits, AStreamsPlaceIsFreeAsSoonAsItsClientIsGone) {
 }
 
 TEST(EventStream, EndsWhenItsClientIsTooSlow) {
-    management::EventStream stream(100);
-    stream.add("State", std::string(10'000, 's'));
+    management::EventStream stream(300);
     stream.state_is_complete();
-    EXPECT_FALSE(stream.overflown()) << "the current state has room whatever its size";
-    EXPECT_GT(stream.take().size(), 10'000U);
-    stream.add("A", "1");
-    stream.add("B", "2");
-    EXPECT_EQ(stream.take(), "event: A\ndata: 1\n\nevent: B\ndata: 2\n\n");
-    for (int i = 0; i < 100; ++i) stream.add("C", "3");
+    stream.add(UnreachableDataCenter{"east"});
+    stream.add(ReachableDataCenter{"east"});
+    EXPECT_THAT(stream.take(),
+                testing::MatchesRegex("event: UnreachableDataCenter\ndata: [^\n]*east[^\n]*\n\n"
+                                      "event: ReachableDataCenter\ndata: [^\n]*east[^\n]*\n\n"));
+    for (int i = 0; i < 100; ++i) stream.add(ReachableDataCenter{"east"});
     EXPECT_TRUE(stream.overflown());
     EXPECT_EQ(stream.take(), "");
+}
+
+TEST(EventStream, GivesTheCurrentStateInPiecesBeforeWhatFollows) {
+    constexpr std::size_t piece = management::EventStream::piece_events_max;
+    management::EventStream stream(300);
+    for (std::size_t i = 0; i < 2 * piece + 1; ++i) stream.add(UnreachableDataCenter{"east"});
+    stream.state_is_complete();
+    stream.add(ReachableDataCenter{"east"});
+    EXPECT_FALSE(stream.overflown()) << "the current state has room whatever its size";
+    std::vector<std::size_t> events;
+    while (stream.has_state_left()) events.push_back(std::ranges::count(stream.take(), '\n') / 3);
+    EXPECT_THAT(events, testing::ElementsAre(piece, piece, 1U));
+    EXPECT_THAT(stream.take(), testing::StartsWith("event: ReachableDataCenter"));
 }
 
 TEST(ManagementServer, EndsInTheMiddleOfEverything) {
