@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 muster_sim_lib = static_library('muster_sim',
   files('fabric.cpp', 'faults.cpp', 'leak_counter.cpp', 'link_model.cpp', 'process.cpp', 'random.cpp', 'runtime.cpp', 'socket.cpp', '../testing/process.cpp'),
-  include_directories: includes, cpp_args: layer_args, dependencies: [muster_net], pic: true)
+  include_directories: includes, cpp_args: layer_args, dependencies: [muster_net], pic: true, override_options: layer_options)
 muster_sim = declare_dependency(link_with: muster_sim_lib, include_directories: includes, dependencies: [muster_net])
 
 # The layer over node: worlds of whole nodes.

@@ -7,7 +7,7 @@ namespace muster::sim {
 
 namespace {
 
-__extension__ using Wide = __int128;
+__extension__ using SignedWide = __int128;
 constexpr std::int64_t billion = 1'000'000'000;
 constexpr int settle_turns_max = 100;
 
@@ -103,7 +103,7 @@ void Process::set_clock(Clock clock) noexcept {
 
 Instant Process::to_local(Instant world) const noexcept {
     if (clock_.drift_ppb == 0) return local_base_ + (world - world_base_);
-    const Wide passed = (world - world_base_).count();
+    const SignedWide passed = (world - world_base_).count();
     return local_base_ + Duration(static_cast<std::int64_t>(passed * (billion + clock_.drift_ppb) / billion));
 }
 
@@ -114,10 +114,10 @@ Instant Process::to_world(Instant local) const noexcept {
         if (offset > Duration::zero() && local > Instant::max() - offset) return Instant::max();
         return local + offset;
     }
-    const Wide rate = billion + clock_.drift_ppb;
-    const Wide passed = (local - local_base_).count();
-    Wide world = passed > 0 ? (passed * billion + rate - 1) / rate : 0; // never early
-    world = std::min<Wide>(world, (Instant::max() - world_base_).count());
+    const SignedWide rate = billion + clock_.drift_ppb;
+    const SignedWide passed = (local - local_base_).count();
+    SignedWide world = passed > 0 ? (passed * billion + rate - 1) / rate : 0; // never early
+    world = std::min<SignedWide>(world, (Instant::max() - world_base_).count());
     return world_base_ + Duration(static_cast<std::int64_t>(world));
 }
 

@@ -2,7 +2,7 @@
 # Tests of the simulated network, below any cluster.
 test('sim', executable('muster-sim-tests',
   files('determinism_test.cpp', 'faults_test.cpp', 'network_test.cpp', 'process_test.cpp', 'stream_test.cpp'),
-  cpp_args: test_args, dependencies: [muster_sim, gtest, threads]),
+  cpp_args: test_args, override_options: test_units, dependencies: [muster_sim, gtest, threads]),
   protocol: 'gtest', timeout: 300)
 
 # Tests of whole nodes in a simulated world: one executable.

@@ -7,5 +7,5 @@ tools_tests = executable('muster-tools-tests',
         '../../src/tools/muster/views.cpp', '../../src/tools/muster/waiting.cpp', '../../src/tools/muster_node/config_file.cpp',
         '../../src/tools/muster_node/effective_settings.cpp', '../../src/tools/muster_node/log_output.cpp',
         '../../src/tools/muster_sim/options.cpp'),
-  cpp_args: test_args, dependencies: [muster_base, muster_tls, openssl, boost_json, cli11, toml, gtest, gmock, threads])
+  cpp_args: test_args, override_options: test_units, dependencies: [muster_base, muster_tls, openssl, boost_json, cli11, toml, gtest, gmock, threads])
 test('tools', tools_tests, protocol: 'gtest', timeout: 60)
