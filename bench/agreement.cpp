@@ -10,8 +10,8 @@
 // - kill: SIGKILL of a member's process: until it is unreachable for the first and for all others
 // - stop: likewise SIGSTOP, which only silence tells
 // - cut: likewise a partition that drops all packets of a member's process; needs root and iptables
-// - steady: CPU time and bytes of a node and second, and descriptors of a node, over `seconds`, once `settle`
-//   seconds have passed: connections that only joining needed are closed by then
+// - steady: CPU time and bytes of a node and second, and descriptors of a node. The trials share `seconds`,
+//   once `settle` seconds have passed: connections that only joining needed are closed by then
 // - alarms: how often a healthy member is called unreachable or removed within `seconds`, while `busy`
 //   processes burn CPU; with stutter=1 all N stand still for 97 of every 100 ms; `paused` members in
 //   processes of their own stand still for 4 of every 5 s; in `blocked` others a callback holds the loop for
@@ -20,7 +20,9 @@
 // trials=10, seeds=3, seconds=10, settle=35, busy=0, stutter=0, paused=0, blocked=0,
 // detection=lan|local|wan|classic, backend=auto|uring|epoll.
 // stable_after=0 (ms): the resolver removes a killed or stopped member, and how long that took is told; 0: no
-// resolver, it is downed by hand. fast=1: the resolver with fast-failover. tls=off|secret|certificates.
+// resolver, it is downed by hand. strategy=keep-majority. fast=1: the resolver with fast-failover.
+// tls=off|secret|certificates. processes=1: each of the N members has a process of its own. same_host=1:
+// links move to Unix sockets, and the system tells of a process that has ended.
 // counters=1: all counters, not only of what was dropped. log=1: the warnings of all processes on stderr.
 // Prints one JSON line; times are milliseconds, [first, all] of each trial.
 #include <boost/json/array.hpp>
@@ -28,8 +30,10 @@
 #include <boost/json/serialize.hpp>
 #include <deque>
 #include <filesystem>
+#include <fstream>
 #include <muster/log.hpp>
 #include <string>
+#include <sys/resource.h>
 #include <thread>
 
 #include "agreement_cluster.hpp"
@@ -56,7 +60,8 @@ struct Setup {
           settle(o.number("settle", 35)), busy(static_cast<std::size_t>(o.number("busy", 0))),
           paused(static_cast<std::size_t>(o.number("paused", 0))),
           blocked(static_cast<std::size_t>(o.number("blocked", 0))), stutter(o.number("stutter", 0) != 0),
-          stable_after(o.number("stable_after", 0)), ask(o.text("ask", "join,change,kill,steady")) {
+          residents(o.number("processes", 0) != 0 ? nodes - 1 : 0),
+          ask(o.text("ask", "join,change,kill,steady")) {
         constexpr std::array known{"join", "change", "kill", "stop", "cut", "steady", "alarms"};
         for (std::size_t at = 0; at <= ask.size();) {
             const std::size_t end = std::min(ask.find(',', at), ask.size());
@@ -64,6 +69,8 @@ struct Setup {
                 fail("ask: use join, change, kill, stop, cut, steady and alarms, with commas between them");
             at = end + 1;
         }
+        if (residents != 0 && (asks("steady") || asks("alarms")))
+            fail("processes=1: steady and alarms measure one process; ask something else");
     }
     bool asks(std::string_view question) const {
         return fmt::format(",{},", ask).find(fmt::format(",{},", question)) != std::string::npos;
@@ -88,31 +95,31 @@ struct Setup {
     std::size_t paused;
     std::size_t blocked;
     bool stutter;
-    std::chrono::milliseconds stable_after;
+    std::size_t residents; ///< of the nodes, those in processes of their own
     std::string ask;
 };
 
 double milliseconds(double seconds) { return std::round(seconds * 1e5) / 100; }
 
 /// How long after `since` the first and all members saw it.
-boost::json::array delays(const Sighting& seen, Sighting::What what, double since) {
-    return {milliseconds(seen.first(what) - since), milliseconds(seen.last(what) - since)};
+boost::json::array delays(const Cluster& cluster, Sighting::What what, double since) {
+    const Cluster::Span seen = cluster.seen(what);
+    return {milliseconds(seen.first - since), milliseconds(seen.last - since)};
 }
 
 void ask_change(const Setup& setup, Cluster& cluster, boost::json::object& told) {
-    std::this_thread::sleep_for(3s); // hundreds of links with monitors follow the join, on the one thread
     boost::json::array up, left, removed;
     for (std::size_t i = 0; i < setup.trials; ++i) {
         const double began = bench::seconds_now();
         const std::unique_ptr<bench::ListeningNode> guest = cluster.enter();
         cluster.wait_until_seen(Sighting::Up, "a joining member does not come up");
-        up.push_back(delays(cluster.sighting(), Sighting::Up, began));
+        up.push_back(delays(cluster, Sighting::Up, began));
         std::this_thread::sleep_for(300ms);
         const double leaves = bench::seconds_now();
         guest->daemon.leave();
         cluster.wait_until_seen(Sighting::Removed, "a leaving member is not removed");
-        left.push_back(delays(cluster.sighting(), Sighting::Left, leaves));
-        removed.push_back(delays(cluster.sighting(), Sighting::Removed, leaves));
+        left.push_back(delays(cluster, Sighting::Left, leaves));
+        removed.push_back(delays(cluster, Sighting::Removed, leaves));
         std::atomic<bool> stopped = false;
         guest->daemon.on_stopped([&](ShutdownReason) { stopped = true; });
         cluster.wait_until([&] { return stopped.load(); }, "a member that left does not stop");
@@ -135,15 +142,27 @@ void ask_death(const Setup& setup, Cluster& cluster, std::deque<Guest>& guests, 
         const double began = bench::seconds_now();
         end(guests.front());
         cluster.wait_until_seen(Sighting::Unreachable, "a dead member stays reachable");
-        unreachable.push_back(delays(cluster.sighting(), Sighting::Unreachable, began));
-        if (setup.stable_after.count() == 0) cluster.down(victim);
+        unreachable.push_back(delays(cluster, Sighting::Unreachable, began));
+        if (!bench::resolver) cluster.down(victim);
         cluster.wait_until_seen(Sighting::Removed, "a dead member is not removed");
-        if (setup.stable_after.count() != 0)
-            removed.push_back(delays(cluster.sighting(), Sighting::Removed, began));
+        if (bench::resolver) removed.push_back(delays(cluster, Sighting::Removed, began));
         guests.pop_front();
     }
     told[name + "_unreachable_ms"] = std::move(unreachable);
     if (!removed.empty()) told[name + "_removed_ms"] = std::move(removed);
+}
+
+std::optional<SbrSettings> resolver(const Setup& setup) {
+    SbrSettings settings;
+    settings.stable_after = std::chrono::milliseconds{setup.options.number("stable_after", 0)};
+    if (settings.stable_after.count() == 0) return std::nullopt;
+    settings.strategy = setup.options.text("strategy", "keep-majority");
+    if (settings.strategy == "down-all") fail("strategy: down-all leaves nobody to measure; use another");
+    if (settings.strategy == "static-quorum")
+        settings.quorum_size = (setup.nodes + 1) / 2 + 1; // with a guest
+    if (settings.strategy == "role-weighted-quorum") settings.weights = {{"dc-default", 2}};
+    settings.fast_failover = setup.options.number("fast", 0) != 0;
+    return settings;
 }
 
 /// The same for all nodes, which are at one address.
@@ -166,16 +185,33 @@ std::size_t open_descriptors() {
     return static_cast<std::size_t>(std::distance(begin(open), end(open)));
 }
 
+/// Of all packets on the loopback interface, with their IP and TCP headers: other programs' count, too.
+double loopback_bytes() {
+    std::ifstream interfaces("/proc/net/dev");
+    double bytes = 0;
+    for (std::string word; interfaces >> word;)
+        if (word == "lo:") interfaces >> bytes;
+    return bytes;
+}
+
 void ask_steady(const Setup& setup, Cluster& cluster, net::Runtime& runtime, boost::json::object& told) {
+    const auto sums = [&metrics = runtime.metrics()] {
+        return std::map<std::string, double>{{"cpu_ms", bench::cpu_seconds() * 1000},
+                                             {"sent_bytes", metrics.value("net.send.bytes")},
+                                             {"received_bytes", metrics.value("net.receive.bytes")},
+                                             {"wire_bytes", loopback_bytes()}};
+    };
     std::this_thread::sleep_for(setup.settle);
-    const std::int64_t sent = runtime.metrics().value("transport.bytes.sent");
-    const double cpu = bench::cpu_seconds();
-    const double began = bench::seconds_now();
-    std::this_thread::sleep_for(std::chrono::duration<double>{setup.seconds});
-    const double node_seconds = (bench::seconds_now() - began) * static_cast<double>(cluster.size());
-    told["cpu_ms_per_node_second"] = milliseconds((bench::cpu_seconds() - cpu) / node_seconds);
-    told["sent_bytes_per_node_second"] = std::round(
-        static_cast<double>(runtime.metrics().value("transport.bytes.sent") - sent) / node_seconds);
+    std::map<std::string, boost::json::array> rates;
+    for (std::size_t i = 0; i < setup.trials; ++i) {
+        const auto before = sums();
+        const double began = bench::seconds_now();
+        std::this_thread::sleep_for(std::chrono::duration<double>{setup.seconds} / setup.trials);
+        const double node_seconds = (bench::seconds_now() - began) * static_cast<double>(cluster.size());
+        for (const auto& [name, sum] : sums())
+            rates[name].push_back(std::round((sum - before.at(name)) / node_seconds * 100) / 100);
+    }
+    for (auto& [name, trials] : rates) told[name + "_per_node_second"] = std::move(trials);
     told["descriptors_per_node"] =
         static_cast<double>(open_descriptors()) / static_cast<double>(cluster.size());
     told["links"] = runtime.metrics().value("transport.links.outbound"); // each has two ends in this process
@@ -259,15 +295,25 @@ void ask_alarms(const Setup& setup, Cluster& cluster, std::deque<Guest>& guests,
     told["disturbed_removed"] = accusations.guests_removed;
 }
 
+/// A large cluster needs more than the usual limit, which a Runtime reads when it is made.
+void allow_all_descriptors() {
+    rlimit files{};
+    getrlimit(RLIMIT_NOFILE, &files);
+    files.rlim_cur = files.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &files);
+}
+
 } // namespace
 
 int main(int argc, char** argv) {
     const Options options{bench::agreement, argc, argv};
     const Setup setup{options};
+    allow_all_descriptors();
     const auto detection = FailureDetectorSettings::preset(options.text("detection", "lan"));
     if (!detection) fail("detection: use lan, local, wan or classic");
     bench::detection = *detection;
-    bench::fast_failover = options.number("fast", 0) != 0;
+    bench::resolver = resolver(setup);
+    if (options.number("same_host", 0) != 0) bench::same_host = SameHost::Auto;
     bench::encryption = encryption(options.text("tls", "off"));
     const auto make_runtime = [&] {
         const bool shown = options.number("log", 0) != 0;
@@ -276,8 +322,9 @@ int main(int argc, char** argv) {
     };
     std::optional<bench::OwnNetwork> network;
     if (setup.asks("cut")) network.emplace(bench::agreement);
-    std::deque<Guest>
-        guests; // forked before there is a Runtime, whose threads and ring do not survive a fork
+    // Forked before there is a Runtime, whose threads and ring do not survive a fork.
+    std::deque<Guest> residents, guests;
+    for (std::size_t i = 0; i < setup.residents; ++i) residents.emplace_back(make_runtime);
     for (std::size_t i = 0; i < setup.guests(); ++i)
         guests.emplace_back([&] {
             if (network) network->enter();
@@ -285,7 +332,7 @@ int main(int argc, char** argv) {
         });
 
     const auto runtime = make_runtime();
-    Cluster cluster{*runtime, setup.nodes, setup.seeds, setup.stable_after};
+    Cluster cluster{*runtime, setup.nodes - setup.residents, setup.seeds, residents};
     boost::json::object told{{"mode", "agreement"}, {"nodes", setup.nodes}, {"backend", runtime->backend()}};
     const double joined = cluster.join();
     if (setup.asks("join")) {
@@ -293,6 +340,8 @@ int main(int argc, char** argv) {
         told["join_handshakes"] = runtime->metrics().value("transport.handshakes.done");
         told["join_questions"] = runtime->metrics().value("transport.claims.questions");
     }
+    // Five links for each node follow the join, on the one thread.
+    if (setup.ask != "join") std::this_thread::sleep_for(1s + setup.nodes * 20ms);
     if (setup.asks("change")) ask_change(setup, cluster, told);
     const auto sending = [](int signal) { return [signal](const Guest& guest) { guest.send(signal); }; };
     const auto cutting_off = [&](const Guest& guest) { network->cut_off(guest.process()); };

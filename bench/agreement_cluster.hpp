@@ -4,17 +4,18 @@
 /// a member, and guests, members in processes of their own that can be killed or stopped.
 #include <array>
 #include <cstddef>
+#include <deque>
 #include <fmt/format.h>
 #include <limits>
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <muster/node/daemon.hpp>
+#include <muster/node/in_memory_lease.hpp>
 #include <muster/transport/tcp.hpp>
 #include <mutex>
 #include <optional>
 #include <semaphore>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <vector>
 
 #include "processes.hpp"
@@ -25,36 +26,64 @@ inline constexpr std::string_view agreement = "agreement"; ///< the program, in 
 
 /// Of all nodes and guests; chosen before there are any.
 inline FailureDetectorSettings detection = FailureDetectorSettings::lan();
-inline bool fast_failover = false;
 inline TlsOptions encryption;
+inline SameHost same_host = SameHost::Off;  ///< off: the nodes stand for those of many hosts
+inline std::optional<SbrSettings> resolver; ///< none: nobody decides about the dead
 
-/// 0: nobody decides about the dead.
-inline std::optional<SbrSettings> resolver(std::chrono::milliseconds stable_after) {
-    if (stable_after.count() == 0) return std::nullopt;
-    SbrSettings settings;
-    settings.stable_after = stable_after;
-    settings.fast_failover = fast_failover;
-    return settings;
-}
+/// When one member has seen what happen to the watched one. Any thread, and any process that shares it.
+struct Sighting {
+    enum What : std::uint8_t { Up, Left, Unreachable, Removed, Count };
+    static constexpr double never = std::numeric_limits<double>::infinity();
+
+    void watch(const Address& subject) {
+        watched_port = *subject.port;
+        for (auto& time : at) time = never;
+    }
+    void note(const ClusterEvent& event) {
+        What what = Count;
+        if (std::holds_alternative<MemberUp>(event)) what = Up;
+        if (std::holds_alternative<MemberLeft>(event)) what = Left;
+        if (std::holds_alternative<UnreachableMember>(event)) what = Unreachable;
+        if (std::holds_alternative<MemberRemoved>(event)) what = Removed;
+        if (what == Count) return;
+        if (what == Up && ++ups == ups_awaited) all_up_at = seconds_now();
+        if (*member_of(event)->address().port == watched_port && at[what] == never) at[what] = seconds_now();
+    }
+
+    std::atomic<int> watched_port; ///< all members are on one host
+    std::array<std::atomic<double>, Count> at;
+    std::atomic<std::size_t> ups;
+    std::atomic<std::size_t> ups_awaited;
+    std::atomic<double> all_up_at = never;
+};
+
+inline constexpr auto sighted_events = EventCategory::Member | EventCategory::Reachability;
 
 /// A node whose port the system chose.
 struct ListeningNode {
     explicit ListeningNode(net::Runtime& runtime) {
         TcpTransportOptions options;
         options.cluster_name = "bench";
-        options.same_host = SameHost::Off; // these stand for nodes of many hosts
+        options.same_host = same_host;
         options.tls = encryption;
         auto listening = TcpClusterTransport::listen(runtime, options);
         if (!listening) fail(agreement, listening.error().message());
         transport = std::move(*listening);
         address = transport->self().address();
     }
-    void join(net::Runtime& runtime, const std::vector<Address>& seeds,
-              const std::optional<SbrSettings>& sbr) {
+    void join(net::Runtime& runtime, const std::vector<Address>& seeds) {
         DaemonConfig config;
         config.cluster.failure_detector = detection;
         config.cluster.seed_nodes = seeds;
-        config.sbr = sbr;
+        config.sbr = resolver;
+        if (resolver && resolver->strategy == "keep-referee") config.sbr->referee = seeds.front();
+        if (resolver && resolver->strategy == "lease-majority") {
+            // One store for each process will do: the other side is dead, and asks for no lease.
+            static const auto store =
+                std::make_shared<InMemoryLeaseStore>([&runtime] { return runtime.monotonic_now(); });
+            config.sbr->lease_implementation = "memory";
+            config.lease = std::make_shared<InMemoryLease>(store, "bench", address.to_string());
+        }
         auto started = spawn_daemon(runtime, std::move(transport), std::move(config));
         if (!started) fail(agreement, started.error().message());
         daemon = std::move(*started);
@@ -95,9 +124,8 @@ public:
 
     /// From now on a callback holds its loop for 1 s of every 5 s.
     void block() { shared_.blocks = true; }
-    void join(const Address& seed, std::chrono::milliseconds stable_after) {
+    void join(const Address& seed) {
         shared_.seed_port = *seed.port;
-        shared_.stable_after = stable_after.count();
         if (write(call_, "!", 1) != 1) fail(agreement, std::strerror(errno));
     }
     /// Known soon after join().
@@ -107,14 +135,15 @@ public:
         return Address::remote("akka.tcp", "bench", "127.0.0.1", static_cast<std::uint16_t>(port));
     }
     void send(int signal) const { kill(pid_, signal); }
+    Sighting& sighting() noexcept { return shared_.sighting; }
     pid_t process() const noexcept { return pid_; }
 
 private:
     struct Shared {
         std::atomic<int> seed_port;
-        std::atomic<std::int64_t> stable_after;
         std::atomic<int> port;
         std::atomic<bool> blocks;
+        Sighting sighting;
     };
     void block_now_and_then(net::Runtime& runtime) {
         runtime.schedule(runtime.monotonic_now() + std::chrono::seconds{4}, [this, &runtime] {
@@ -126,8 +155,9 @@ private:
         ListeningNode node{runtime};
         const auto port = static_cast<std::uint16_t>(shared_.seed_port.load());
         const int own = *node.address.port;
-        node.join(runtime, {Address::remote("akka.tcp", "bench", "127.0.0.1", port)},
-                  resolver(std::chrono::milliseconds{shared_.stable_after}));
+        node.join(runtime, {Address::remote("akka.tcp", "bench", "127.0.0.1", port)});
+        const SubscriptionHandle events = node.daemon.events().subscribe(
+            sighted_events, [this](const ClusterEvent& event) { shared_.sighting.note(event); });
         shared_.port = own;
         block_now_and_then(runtime);
         runtime.run();
@@ -138,85 +168,59 @@ private:
     int call_ = -1;
 };
 
-/// What all members have seen happen to one of them.
-class Sighting {
-public:
-    enum What : std::uint8_t { Up, Left, Unreachable, Removed, Count };
-
-    void begin(const Address& subject, std::size_t observers) {
-        subject_ = subject;
-        for (auto& times : seen_) times.assign(observers, never);
-    }
-    void note(What what, std::size_t observer, const Address& subject) {
-        if (subject != subject_ || observer >= seen_[what].size()) return;
-        double& at = seen_[what][observer];
-        if (at == never) at = seconds_now();
-    }
-    bool by_all(What what) const { return last(what) != never; }
-    double first(What what) const { return *std::min_element(seen_[what].begin(), seen_[what].end()); }
-    double last(What what) const { return *std::max_element(seen_[what].begin(), seen_[what].end()); }
-
-private:
-    static constexpr double never = std::numeric_limits<double>::infinity();
-    Address subject_;
-    std::array<std::vector<double>, Count> seen_;
-};
-
 /// The members run on the Runtime's own thread; everything here is called from another one.
 class Cluster {
 public:
-    /// Each node needs some descriptors, and a large cluster more than the usual limit.
-    Cluster(net::Runtime& runtime, std::size_t nodes, std::size_t seeds,
-            std::chrono::milliseconds stable_after)
-        : runtime_(runtime), stable_after_(stable_after), sbr_(resolver(stable_after)) {
-        rlimit files{};
-        getrlimit(RLIMIT_NOFILE, &files);
-        files.rlim_cur = files.rlim_max;
-        setrlimit(RLIMIT_NOFILE, &files);
+    /// `residents`: further members, each in its own process, who join and observe like the `nodes`.
+    Cluster(net::Runtime& runtime, std::size_t nodes, std::size_t seeds, std::deque<Guest>& residents)
+        : runtime_(runtime), residents_(residents), own_sightings_(nodes) {
         runtime.start_thread();
         on_loop([&] {
             for (std::size_t i = 0; i < nodes; ++i) nodes_.emplace_back(runtime);
         });
         for (std::size_t i = 0; i < std::min(seeds, nodes); ++i) seeds_.push_back(nodes_[i].address);
+        for (Sighting& sighting : own_sightings_) sightings_.push_back(&sighting);
+        for (Guest& resident : residents_) sightings_.push_back(&resident.sighting());
     }
 
     /// All at once. Seconds until each has seen all others come up.
     double join() {
-        ups_.assign(nodes_.size(), 0);
+        for (Sighting* sighting : sightings_) sighting->ups_awaited = sightings_.size();
         const double began = seconds_now();
         on_loop([&] {
             for (std::size_t i = 0; i < nodes_.size(); ++i) {
-                nodes_[i].join(runtime_, seeds_, sbr_);
+                nodes_[i].join(runtime_, seeds_);
                 subscriptions_.push_back(nodes_[i].daemon.events().subscribe(
-                    EventCategory::Member | EventCategory::Reachability,
-                    [this, i](const ClusterEvent& event) { on_event(i, event); }));
+                    sighted_events, [this, i](const ClusterEvent& event) { on_event(i, event); }));
             }
         });
-        wait_until([&] { return complete_ == nodes_.size(); }, "the nodes do not come to agree");
-        return last_up_ - began;
+        for (Guest& resident : residents_) resident.join(seeds_.front());
+        const auto all_up = [&] {
+            return span_of([](const Sighting& s) { return s.all_up_at.load(); }).last;
+        };
+        wait_until([&] { return all_up() != Sighting::never; }, "the nodes do not come to agree");
+        return all_up() - began;
     }
 
-    /// What is seen of `subject` from now on is in sighting().
+    /// What is seen of `subject` from now on is in seen().
     void watch(const Address& subject) {
-        const std::scoped_lock lock{mutex_};
-        sighting_.begin(subject, nodes_.size());
+        for (Sighting* sighting : sightings_) sighting->watch(subject);
     }
-    Sighting sighting() const {
-        const std::scoped_lock lock{mutex_};
-        return sighting_;
+    /// When the first and the last member saw something.
+    struct Span {
+        double first = Sighting::never;
+        double last = 0;
+    };
+    Span seen(Sighting::What what) const {
+        return span_of([what](const Sighting& s) { return s.at[what].load(); });
     }
     void wait_until_seen(Sighting::What what, std::string_view otherwise) {
-        wait_until([&] { return sighting_.by_all(what); }, otherwise);
+        wait_until([&] { return seen(what).last != Sighting::never; }, otherwise);
     }
-    /// `condition` may look at everything here.
     template <class Condition>
     void wait_until(Condition condition, std::string_view otherwise) {
         const double patience = seconds_now() + 60;
-        for (;;) {
-            {
-                const std::scoped_lock lock{mutex_};
-                if (condition()) return;
-            }
+        while (!condition()) {
             if (seconds_now() > patience) fail(agreement, otherwise);
             usleep(1000);
         }
@@ -224,7 +228,7 @@ public:
 
     /// A guest comes up, seen by everybody.
     Address admit(Guest& guest) {
-        guest.join(seeds_.front(), stable_after_);
+        guest.join(seeds_.front());
         wait_until([&] { return guest.address().has_value(); }, "a guest does not start");
         Address address = *guest.address();
         wait_until([&] { return is_up_everywhere(address); }, "a guest does not come up");
@@ -236,7 +240,7 @@ public:
         on_loop([&] {
             node = std::make_unique<ListeningNode>(runtime_);
             watch(node->address);
-            node->join(runtime_, seeds_, sbr_);
+            node->join(runtime_, seeds_);
         });
         return node;
     }
@@ -279,40 +283,36 @@ private:
         });
     }
     bool is_own(const Address& address) const {
-        return std::ranges::any_of(nodes_, [&](const ListeningNode& n) { return n.address == address; });
+        return std::ranges::any_of(nodes_,
+                                   [&](const ListeningNode& n) { return n.address.port == address.port; });
+    }
+    template <class TimeOf>
+    Span span_of(TimeOf time_of) const {
+        Span span;
+        for (const Sighting* sighting : sightings_) {
+            const double time = time_of(*sighting);
+            span = {std::min(span.first, time), std::max(span.last, time)};
+        }
+        return span;
     }
     void on_event(std::size_t observer, const ClusterEvent& event) {
-        const Member* const member = member_of(event);
-        if (member == nullptr) return;
-        const Address& subject = member->address();
-        const std::scoped_lock lock{mutex_};
-        if (std::holds_alternative<MemberUp>(event)) {
-            if (++ups_[observer] == nodes_.size()) {
-                ++complete_;
-                last_up_ = seconds_now();
-            }
-            sighting_.note(Sighting::Up, observer, subject);
-        } else if (std::holds_alternative<MemberLeft>(event)) {
-            sighting_.note(Sighting::Left, observer, subject);
-        } else if (std::holds_alternative<UnreachableMember>(event)) {
-            accusations_.unreachable += is_own(subject) ? 1 : 0;
-            sighting_.note(Sighting::Unreachable, observer, subject);
-        } else if (std::holds_alternative<MemberRemoved>(event)) {
-            ++(is_own(subject) ? accusations_.removed : accusations_.guests_removed);
-            sighting_.note(Sighting::Removed, observer, subject);
+        own_sightings_[observer].note(event);
+        if (const auto* accused = std::get_if<UnreachableMember>(&event)) {
+            const std::scoped_lock lock{mutex_};
+            accusations_.unreachable += is_own(accused->member.address()) ? 1 : 0;
+        } else if (const auto* gone = std::get_if<MemberRemoved>(&event)) {
+            const std::scoped_lock lock{mutex_};
+            ++(is_own(gone->member.address()) ? accusations_.removed : accusations_.guests_removed);
         }
     }
 
     net::Runtime& runtime_;
-    const std::chrono::milliseconds stable_after_;
-    std::optional<SbrSettings> sbr_;
+    std::deque<Guest>& residents_;
     std::vector<ListeningNode> nodes_;
     std::vector<Address> seeds_;
-    mutable std::mutex mutex_;     ///< for what follows, which events change
-    std::vector<std::size_t> ups_; ///< that each has seen
-    std::size_t complete_ = 0;
-    double last_up_ = 0;
-    Sighting sighting_;
+    std::vector<Sighting> own_sightings_;
+    std::vector<Sighting*> sightings_; ///< these, and the residents'
+    std::mutex mutex_;                 ///< for accusations_
     Accusations accusations_;
     std::vector<SubscriptionHandle> subscriptions_;
 };

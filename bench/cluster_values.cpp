@@ -19,42 +19,16 @@
 #include <string>
 #include <vector>
 
+#include "settled_cluster.hpp"
+
 namespace {
 
 using namespace muster;
+using namespace muster::bench;
 
 constexpr double growth_limit = 12.0;
 constexpr std::int64_t small_size = 100;
 constexpr std::int64_t large_size = 10'000;
-
-UniqueAddress node(std::size_t i) {
-    return {Address::remote("akka.tcp", "bench", fmt::format("node-{:05}.cluster.example", i), 2551),
-            Uid{static_cast<std::int64_t>(i * 0x9e3779b97f4a7c15ULL)}};
-}
-
-/// Built anew each time, so that two of them share nothing, as after decoding.
-std::vector<Member> members(std::size_t count) {
-    std::vector<Member> all;
-    for (std::size_t i = 0; i < count; ++i) {
-        all.emplace_back(node(i), MemberStatus::Up,
-                         std::vector<std::string>{"web", "shard-" + std::to_string(i % 8)},
-                         static_cast<std::int32_t>(i + 1));
-    }
-    return all;
-}
-
-std::vector<UniqueAddress> addresses(const std::vector<Member>& all) {
-    std::vector<UniqueAddress> nodes;
-    nodes.reserve(all.size());
-    for (const auto& m : all) nodes.push_back(m.unique_address());
-    return nodes;
-}
-
-VectorClock clock(std::size_t count) {
-    std::vector<VectorClock::Entry> entries;
-    for (std::size_t i = 0; i < count; ++i) entries.push_back({node(i).key(), i + 1});
-    return VectorClock::from_entries(std::move(entries));
-}
 
 /// One row in a hundred members, each by three observers.
 Reachability one_percent_rows(std::size_t count, std::size_t first) {
@@ -71,12 +45,6 @@ Reachability one_percent_rows(std::size_t count, std::size_t first) {
     list.reserve(versions.size());
     for (const auto& [observer, version] : versions) list.push_back({node(observer), version});
     return {std::move(rows), std::move(list)};
-}
-
-Gossip gossip(std::size_t count) {
-    auto all = members(count);
-    const auto seen = addresses(all);
-    return Gossip::from_parts(std::move(all), seen, {}, clock(count), {}).value();
 }
 
 Gossip changed(const Gossip& g, std::size_t which) {
@@ -223,22 +191,6 @@ void diff_many_unreachable(benchmark::State& run) {
 }
 
 // --- whole nodes
-
-RandomSource random_source() {
-    return [x = std::uint64_t{1}]() mutable { return x = x * 6364136223846793005ULL + 1; };
-}
-
-Now at(std::chrono::milliseconds elapsed = {}) {
-    return {Instant{} + std::chrono::hours{1} + elapsed, WallTime{1}};
-}
-
-/// Member 0, which leads, in this state.
-ClusterCore core_in(const Gossip& g, ClusterSettings settings = {}) {
-    ClusterCore core = ClusterCore::with_state(node(0), std::move(settings), random_source(),
-                                               {.gossip = std::make_shared<const Gossip>(g)}, at());
-    core.check_invariants(false);
-    return core;
-}
 
 /// A status of a peer that holds the same version in its own memory: only the comparison of clocks may grow.
 void core_status_unchanged(benchmark::State& run) {

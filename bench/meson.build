@@ -27,6 +27,8 @@ executable('questions', files('questions.cpp'),
 # A cluster of any size over TCP, with members that die: one line of JSON.
 executable('agreement', files('agreement.cpp'), muster_tls_authority_sources,
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_node, muster_uring, boost_json, openssl, fmt, threads])
+# Gossip through one core, without sockets: one line of JSON.
+executable('gossip_throughput', files('gossip_throughput.cpp'), dependencies: [muster_wire, boost_json, fmt])
 # Large clusters in virtual time, without sockets: one line of JSON. It fails when the nodes do not come to agree.
 message_level = executable('message_level', files('message_level.cpp'),
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_wire, muster_net, boost_json, fmt])

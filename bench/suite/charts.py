@@ -11,7 +11,7 @@ try:
 except ImportError:
     pyplot = None
 
-COLOURS = ("#1b6ca8", "#e07a1f", "#6b8f3a", "#8c5aa8", "#b03a48", "#4a4a4a")
+COLOURS = ("#1b6ca8", "#e07a1f", "#6b8f3a", "#8c5aa8", "#b03a48", "#4a4a4a", "#1f9c9c")
 
 
 def available() -> bool:
@@ -60,28 +60,62 @@ def draw(answer: dict, path: Path) -> None:
     pyplot.close(figure)
 
 
+def by_line(answer: dict) -> dict:
+    """For each line of what suite/scaling.py measures, its summaries by node count."""
+    lines = {}
+    for point in answer["points"]:
+        for line in point["lines"]:
+            lines.setdefault(line["name"], {})[point["nodes"]] = line
+    return lines
+
+
+def finish(figure, axes, title: str, path: Path) -> None:
+    figure.suptitle(title, fontsize=10)
+    for side in ("top", "right"):
+        axes.spines[side].set_visible(False)
+    axes.legend(fontsize=8, frameon=False, loc="upper center", bbox_to_anchor=(0.5, -0.15), ncol=2)
+    figure.tight_layout()
+    # Text stays text, which keeps the file small.
+    with pyplot.rc_context({"svg.fonttype": "none", "svg.hashsalt": "muster"}):
+        figure.savefig(path, metadata={"Date": None})
+    pyplot.close(figure)
+
+
 def draw_scaling(answer: dict, path: Path) -> None:
-    """`answer` is what suite/scaling.py measures: a line each, from the median up to the 99th of 100."""
-    counts = [point["nodes"] for point in answer["points"]]
+    """A line each over the node counts, with the spread of its trials."""
     figure, axes = pyplot.subplots(figsize=(8, 5.2))
-    for i, line in enumerate(answer["points"][0]["lines"]):
-        told = [point["lines"][i] for point in answer["points"]]
+    for i, (name, told) in enumerate(by_line(answer).items()):
         colour = COLOURS[i % len(COLOURS)]
-        axes.plot(counts, [values["p50"] for values in told], marker="o", color=colour, label=line["name"])
-        axes.fill_between(counts, [values["p50"] for values in told], [values["p99"] for values in told], color=colour, alpha=0.18)
-        axes.annotate(short(told[-1]["p50"]), (counts[-1], told[-1]["p50"]), xytext=(6, 0), textcoords="offset points", fontsize=8,
+        counts = list(told)
+        least, median, most = ([line[key] for line in told.values()] for key in ("min", "p50", "p99"))
+        axes.plot(counts, median, marker="o", color=colour, label=name)
+        axes.fill_between(counts, least, most, color=colour, alpha=0.18)
+        axes.annotate(short(median[-1]), (counts[-1], median[-1]), xytext=(6, 0), textcoords="offset points", fontsize=8,
                       va="center", color=colour)
+    counts = [point["nodes"] for point in answer["points"]]
     axes.set_xscale("log")
     axes.set_yscale("log")
     axes.set_xticks(counts, [str(count) for count in counts])
     axes.minorticks_off()
     axes.set_xlabel("nodes")
     axes.set_ylabel(answer["unit"])
-    axes.set_title(f"{answer['title']}\nlines: median of the trials; shaded: up to the slowest of 100", fontsize=10)
-    for side in ("top", "right"):
-        axes.spines[side].set_visible(False)
     axes.grid(axis="y", color="#dddddd", linewidth=0.6)
-    axes.legend(fontsize=8, frameon=False, loc="upper center", bbox_to_anchor=(0.5, -0.13), ncol=2)
-    figure.tight_layout()
-    figure.savefig(path, metadata={"Date": None})
-    pyplot.close(figure)
+    finish(figure, axes, f"{answer['title']}\nlines: median of the trials; shaded: from the least to the 99th of 100", path)
+
+
+def draw_bars(answer: dict, path: Path) -> None:
+    """A group of bars for each line, with a bar for each node count."""
+    names = list(by_line(answer))
+    height = 0.8 / len(answer["points"])
+    figure, axes = pyplot.subplots(figsize=(8, 4.8))
+    for i, point in enumerate(answer["points"]):
+        lines = point["lines"]
+        spread = [[line["p50"] - line["min"] for line in lines], [line["p99"] - line["p50"] for line in lines]]
+        bars = axes.barh([names.index(line["name"]) - 0.4 + (i + 0.5) * height for line in lines], [line["p50"] for line in lines], height,
+                         xerr=spread, color=COLOURS[i % len(COLOURS)], label=f"{point['nodes']} nodes")
+        axes.bar_label(bars, [short(line["p50"]) for line in lines], padding=3, fontsize=8)
+    axes.set_yticks(range(len(names)), names, fontsize=8)
+    axes.invert_yaxis()
+    axes.set_xlim(0, max(1, axes.get_xlim()[1]))
+    axes.set_xlabel(answer["unit"])
+    finish(figure, axes, f"{answer['title']}\nbars: median of the trials; lines: from the least to the 99th of 100", path)

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """How a cluster's agreement and its cost grow with the number of its nodes.
 
-bench/agreement runs for each node count, in rounds, and every trial of every round counts. bench/message_level does so for large clusters,
+bench/agreement or bench/gossip_throughput runs for each node count, in rounds, and every trial of every round counts. bench/message_level does so for large clusters,
 in virtual time: there one round is enough. So it is for memberlist, which needs seconds for what takes muster milliseconds."""
 
 import math
 import statistics
+import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Callable
@@ -27,6 +28,11 @@ class Line:
     words: tuple = ()
     # Another library's program, which takes the same words; left out where that library is not installed.
     peer: str = ""
+    # Node counts of its own, in place of the question's.
+    counts: tuple = ()
+    # False: too slow for a quick run.
+    quick: bool = True
+    needs_firewall: bool = False
 
 
 @dataclass(frozen=True)
@@ -37,34 +43,67 @@ class Scaling:
     words: tuple
     counts: tuple  # of nodes
     lines: tuple
-    trials: int = 5  # in a round
-    rounds_max: int = 9
+    trials: int = 5  # in a run
+    runs: int = 1  # in a round
+    rounds_max: int = 2
+    seconds: int = 10  # of what is watched for a time
+    bars: bool = False  # its chart compares the lines, not the node counts
     program: str = "agreement"
 
 
-# More in one process run out of descriptors where the limit is 20 000.
-_COUNTS = (3, 10, 20, 50, 100)
-_MEMBERLIST = "peer_memberlist"
+_COUNTS = (3, 5, 10, 20, 50, 100, 200, 500)
+_MEMBERLIST = {"peer": "peer_memberlist", "counts": (10, 100), "quick": False}
+_PROCESSES = {"words": ("processes=1",), "counts": (3, 5, 10)}
+_STRATEGIES = ("keep-majority", "static-quorum", "keep-oldest", "keep-referee", "lease-majority", "role-weighted-quorum")
+_STARVATIONS = (("4 busy processes", "busy=4"), ("32 busy processes", "busy=32"), ("all stopped for 97 of 100 ms", "stutter=1"),
+                ("5 stopped for 4 of 5 s", "paused=5"), ("a loop blocked for 1 of 5 s", "blocked=1"))
+_GOSSIP = (("rounds at rest", "round"), ("deltas", "delta"), ("whole gossips", "envelope"), ("merges", "merge"))
+_GOSSIP_COUNTS = (*_COUNTS[1:], 1000, 2000, 10000)
 
 SCALINGS = (
-    Scaling("agreement", "From a change until every node has seen it", "ms", ("ask=join,change",), _COUNTS, (
-        Line("all nodes join at once", "join_ms"),
+    Scaling("gossip", "Gossip that one core makes, encodes, decodes and takes", "a second", (), _GOSSIP_COUNTS,
+            tuple(Line(name, f"{kind}s_a_second") for name, kind in _GOSSIP), program="gossip_throughput"),
+    Scaling("gossip-bytes", "The size of one frame of gossip", "bytes", ("trials=0",), _GOSSIP_COUNTS,
+            tuple(Line(name, f"{kind}_bytes") for name, kind in _GOSSIP[:3]), rounds_max=1, program="gossip_throughput"),
+    Scaling("joins", "From the start of all nodes at once until each sees all Up", "ms", ("ask=join",), _COUNTS, (
+        Line("one process", "join_ms"),
+        Line("a process each, with the start of its loop", "join_ms", **_PROCESSES),
+        Line("memberlist", "join_ms", **{**_MEMBERLIST, "quick": True})), runs=3, rounds_max=5),
+    Scaling("agreement", "From a change until every node has seen it", "ms", ("ask=change",), _COUNTS, (
         Line("one node joins", "join_seen_ms"),
         Line("one node leaves", "leave_seen_ms"),
         Line("one node leaves: removed", "leave_removed_ms"),
-        Line("memberlist: all join at once", "join_ms", words=("ask=join",), peer=_MEMBERLIST))),
-    Scaling("failure-detection", "From a death until every node calls the dead one unreachable", "ms", ("ask=kill,stop",), _COUNTS, (
-        Line("SIGKILL, first node", "kill_unreachable_ms", 0),
-        Line("SIGKILL, every node", "kill_unreachable_ms"),
+        Line("one node leaves, a process each", "leave_seen_ms", **_PROCESSES)), trials=10),
+    Scaling("crashes", "From SIGKILL until the member is unreachable", "ms", ("ask=kill",), _COUNTS, (
+        Line("first node", "kill_unreachable_ms", 0),
+        Line("every node", "kill_unreachable_ms"),
+        Line("every node, a process each", "kill_unreachable_ms", words=("processes=1",), counts=(10,)),
+        Line("every node, epoll", "kill_unreachable_ms", words=("backend=epoll",), counts=(10, 100), quick=False),
+        Line("every node, same host", "kill_unreachable_ms", words=("same_host=1",), counts=(10, 100)),
+        Line("fast-failover: removed everywhere", "kill_removed_ms", words=("fast=1", "stable_after=20000"), counts=(10, 100)),
+        Line("memberlist, every node", "kill_unreachable_ms", **_MEMBERLIST))),
+    Scaling("silence", "From SIGSTOP, or a partition that drops all packets, until the member is unreachable", "ms", ("ask=stop",), _COUNTS, (
         Line("SIGSTOP, first node", "stop_unreachable_ms", 0),
         Line("SIGSTOP, every node", "stop_unreachable_ms"),
-        Line("memberlist: SIGKILL, every node", "kill_unreachable_ms", peer=_MEMBERLIST),
-        Line("memberlist: SIGSTOP, every node", "stop_unreachable_ms", peer=_MEMBERLIST)), trials=3),
+        Line("partition, every node", "cut_unreachable_ms", words=("ask=cut",), counts=(10, 100), needs_firewall=True),
+        Line("preset local: SIGSTOP, every node", "stop_unreachable_ms", words=("detection=local",), counts=(10, 100), quick=False),
+        Line("memberlist: SIGSTOP, every node", "stop_unreachable_ms", **_MEMBERLIST))),
+    Scaling("failover", "From SIGKILL until the member is removed everywhere, with stable-after 1 s", "ms",
+            ("ask=kill", "stable_after=1000"), (10, 100),
+            tuple(Line(name, "kill_removed_ms", words=(f"strategy={name}",)) for name in _STRATEGIES), bars=True),
+    Scaling("false-alarms", "Members that are accused or removed in a minute of starvation", "times that a node saw it",
+            ("ask=alarms", "stable_after=20000"), (50,), tuple(
+                Line(f"{script}: {what}", key, words=(word,), quick=word == "busy=4") for script, word in _STARVATIONS
+                for what, key in (("healthy accused", "healthy_called_unreachable"), ("healthy removed", "healthy_removed"),
+                                  ("disturbed removed", "disturbed_removed"))
+                if key != "disturbed_removed" or word in ("paused=5", "blocked=1")), seconds=60, rounds_max=1, bars=True),
     Scaling("steady", "What a node costs that has nothing to tell", "as each line says", ("ask=steady",), _COUNTS, (
         Line("CPU, ms a second", "cpu_ms_per_node_second"),
         Line("sent, bytes a second", "sent_bytes_per_node_second"),
+        Line("received, bytes a second", "received_bytes_per_node_second"),
+        Line("sent with TCP and IP, bytes a second", "wire_bytes_per_node_second"),
         Line("open descriptors", "descriptors_per_node"),
-        Line("memberlist: CPU, ms a second", "cpu_ms_per_node_second", peer=_MEMBERLIST)), trials=1, rounds_max=2),
+        Line("memberlist: CPU, ms a second", "cpu_ms_per_node_second", **_MEMBERLIST)), trials=10, rounds_max=1),
     Scaling("joins-tls", "All nodes join at once, and what a node costs at rest, with and without encryption", "as each line says",
             ("ask=join,steady",), (10, 50, 100), tuple(
                 Line(f"{what}, {kind}", key, words=(f"tls={kind}",))
@@ -95,20 +134,36 @@ def summary(values: list) -> dict:
             "min": values[0], "max": values[-1]}
 
 
-def measure(scaling: Scaling, program: Path, rounds: int, quick: bool, say: Callable[[str], None]) -> dict:
-    """Every round asks all node counts, so that a slow phase of the machine meets them all. Quick: one small cluster, one trial."""
-    counts = scaling.counts[:1] if quick else scaling.counts
+def has_firewall() -> bool:
+    """Whether this user may drop packets in a network namespace of his own."""
+    rule = "unshare --net iptables -A OUTPUT -m owner --gid-owner 1 -j CONNMARK --set-mark 1"
+    return subprocess.run(rule, shell=True, capture_output=True).returncode == 0
+
+
+def asked(scaling: Scaling, lines: list, quick: bool, counts: tuple = ()) -> list:
+    """(node count, line) for all that is measured. `counts`: the user's, for every line. Quick: each line's smallest cluster."""
+    return [(count, line) for line in lines if line.quick or not quick
+            for count in (counts or line.counts or scaling.counts)[:1 if quick else None]]
+
+
+def measure(scaling: Scaling, program: Path, rounds: int, quick: bool, say: Callable[[str], None], counts: tuple = ()) -> dict:
+    """Every round asks all node counts, so that a slow phase of the machine meets them all. Quick: one trial."""
     rounds = 1 if quick else min(rounds, scaling.rounds_max)
-    words = (*scaling.words, f"trials={1 if quick else scaling.trials}", f"seconds={1 if quick else 10}", f"settle={0 if quick else 35}")
+    sizes = ("trials=1", "seconds=1", "settle=0") if quick else (f"trials={scaling.trials}", f"seconds={scaling.seconds}", "settle=35")
     peers = program.parent / "peers"
-    lines = [line for line in scaling.lines if not line.peer or (peers / line.peer).is_file()]
-    runs = {(count, line.peer, line.words): [] for count in counts for line in lines}
+    not_run = {line.name: "it is not installed" for line in scaling.lines if line.peer and not (peers / line.peer).is_file()}
+    not_run |= {line.name: "it needs root and iptables" for line in scaling.lines if line.needs_firewall and not has_firewall()}
+    wanted = asked(scaling, [line for line in scaling.lines if line.name not in not_run], quick, counts)
+    runs = {(count, line.peer, line.words): [] for count, line in wanted}
     for number in range(rounds):
         for (count, peer, more), told in runs.items():
             if not peer or number == 0:
-                told.append(told_by([str(peers / peer if peer else program), f"nodes={count}", *more, *words], RUN_SECONDS_MAX))
+                # Of two words with one key the programs take the first.
+                command = [str(peers / peer if peer else program), f"nodes={count}", *more, *scaling.words, *sizes]
+                told += [told_by(command, RUN_SECONDS_MAX) for _ in range(1 if quick else scaling.runs)]
         say(f"round {number + 1} of {rounds}")
-    points = [{"nodes": count,
-               "lines": [{"name": line.name, **summary(values_of(line, runs[count, line.peer, line.words]))} for line in lines]}
-              for count in counts]
-    return {"question": scaling.name, "title": scaling.title, "unit": scaling.unit, "points": points}
+    points = [{"nodes": nodes,
+               "lines": [{"name": line.name, **summary(values_of(line, runs[count, line.peer, line.words]))}
+                         for count, line in wanted if count == nodes]}
+              for nodes in sorted({count for count, _ in wanted})]
+    return {"question": scaling.name, "title": scaling.title, "unit": scaling.unit, "not_run": not_run, "points": points}

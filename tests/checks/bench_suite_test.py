@@ -112,6 +112,13 @@ class Scaling(unittest.TestCase):
         self.assertEqual(scaling.values_of(scaling.Line('first', 'kill_ms', 0), runs), [1.0, 2.0, 9.0])
         self.assertEqual(scaling.values_of(scaling.Line('join', 'join_ms'), [{'join_ms': 4.0}, {'join_ms': 2.0}]), [2.0, 4.0])
 
+    def test_a_line_has_the_users_node_counts_or_its_own_or_the_questions(self):
+        plain, own, slow = scaling.Line('plain', 'ms'), scaling.Line('own', 'ms', counts=(7, 9)), scaling.Line('slow', 'ms', quick=False)
+        question = scaling.Scaling('q', 'Q', 'ms', (), (3, 5), (plain, own, slow))
+        self.assertEqual(scaling.asked(question, [plain, own], False), [(3, plain), (5, plain), (7, own), (9, own)])
+        self.assertEqual(scaling.asked(question, [own, slow], False, (4,)), [(4, own), (4, slow)])
+        self.assertEqual(scaling.asked(question, question.lines, True), [(3, plain), (7, own)])
+
     def test_the_99th_of_100_is_not_the_slowest_of_more_than_a_hundred(self):
         self.assertEqual(scaling.summary([float(i) for i in range(1, 201)])['p99'], 198.0)
         self.assertEqual(scaling.summary([1.0, 2.0, 50.0])['p99'], 50.0)
