@@ -433,6 +433,17 @@ TEST_F(CheckedDecisions, OneAfterItIsFine) {
     EXPECT_EQ(broken_by_deciding(SbrTrigger::Stable), "");
 }
 
+TEST_F(CheckedDecisions, OneOnWakingIsTooEarlyUntilTheExcusesAreUsedUp) {
+    world.run_for(2800ms);
+    world.checker().stood_still(0, 700ms);
+    world.checker().stood_still(0, 700ms);
+    EXPECT_EQ(broken_by_deciding(SbrTrigger::Stable), "") << "these may have fallen between two ticks";
+    world.checker().stood_still(0, 10s);
+    EXPECT_EQ(broken_by_deciding(SbrTrigger::Stable), "decided-too-early");
+    world.checker().stood_still(0, 10s);
+    EXPECT_EQ(broken_by_deciding(SbrTrigger::Stable), "") << "or not";
+}
+
 TEST_F(CheckedDecisions, EveryFurtherChangeBeginsTheTimeAnew) {
     world.run_for(2s);
     world.crash(2); // its port refuses connections, so the others notice at once

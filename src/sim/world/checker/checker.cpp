@@ -94,12 +94,10 @@ void Checker::corrupted(bool is_so) {
 
 void Checker::stood_still(std::size_t node, Duration how_long) {
     State& s = *state_;
+    const Duration late = s.settings[node].daemon.cluster.failure_detector.acceptable_heartbeat_pause;
+    if (how_long > late * 9 / 10) ++s.viewer(node).pauses;
     // A shorter one may fall between two ticks of the resolver.
-    const Duration noticed = SbrSettings::tick_interval +
-                             s.settings[node].daemon.cluster.failure_detector.acceptable_heartbeat_pause;
-    if (how_long < noticed * 11 / 10) return;
-    s.viewer(node).woke = s.world.now();
-    ++s.viewer(node).pauses;
+    if (how_long >= (SbrSettings::tick_interval + late) * 11 / 10) s.viewer(node).woke = s.world.now();
 }
 
 void Checker::stepped(std::size_t node) {

@@ -106,7 +106,7 @@ void CheckerState::check_decision(std::size_t node, const SbrDecisionRecord& dec
     // A clock may run a tenth too fast.
     const Duration least = Duration(resolver->stable_after) * 9 / 10;
     const Duration listens = std::min(Duration(SbrRuntime::listen_min) * 9 / 10, least);
-    if (v.pauses > 0 && v.pauses <= SbrRuntime::oversleeps_excused && world.now() - v.woke < listens)
+    if (v.woke != Instant{} && v.pauses <= SbrRuntime::oversleeps_excused && world.now() - v.woke < listens)
         note("decided-too-early", fmt::format("node {} decided {} ms after its process had stood still", node,
                                               (world.now() - v.woke) / 1ms));
     if (changed == Instant{} || world.now() - changed >= least) return;

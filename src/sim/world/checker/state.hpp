@@ -42,7 +42,7 @@ struct Viewer {
     Instant counted_changed{};                                ///< when what its resolver counts changed last
     Instant counted_changed_before{};                         ///< at an earlier instant than that
     Instant woke{};                                           ///< at the end of its latest long pause
-    unsigned pauses = 0;                                      ///< long ones
+    unsigned pauses = 0;                                      ///< that may have cost its resolver an excuse
     unsigned down_seconds = 0; ///< in which it ran, knew itself Down and did not begin to stop
     std::uint64_t tells_accepted = 0;
     std::size_t tell_bytes_min = SIZE_MAX;
