@@ -62,7 +62,7 @@ private:
 class Rates {
 public:
     std::string text(const std::string& metrics) {
-        static constexpr std::pair<std::string_view, std::string_view> shown[] = {
+        static constexpr std::pair<std::string_view, std::string_view> panel[] = {
             {"muster_transport_tells_sent_total", "tells sent"},
             {"muster_transport_tells_delivered_total", "received"},
             {"muster_transport_sent_bytes_total", "bytes sent"},
@@ -70,7 +70,7 @@ public:
         const auto now = std::chrono::steady_clock::now();
         const double seconds = std::chrono::duration<double>(now - at_).count();
         std::string line;
-        for (const auto& [name, about] : shown) {
+        for (const auto& [name, about] : panel) {
             const double value = value_of(metrics, name);
             const auto [last, is_first] = last_.try_emplace(name, value);
             const double rate = is_first || value < last->second ? 0 : (value - last->second) / seconds;
