@@ -31,7 +31,7 @@ muster_version = meson.project_version().split('.')
 # names of reasons are made at run time, and wire::TellView is Tell. 4: sinks take batches; options of transport and Runtime.
 # 5: a ClusterRemoteAdapter is a ClusterDaemonHandle. 6: a Tell has room for a trace context; options of the transport.
 # 7: options of the transport. 8: heartbeats and joins have other members. 9: a Scenario has an idle timeout.
-# 10: ClusterCore::expect_links(). 11: ClusterDaemonHandle::async_up(). 12: SbrRuntime and UniqueAddress have other members.
+# 10: ClusterCore::expect_links(). 11: ClusterDaemonHandle::async_up(). 12: SbrRuntime, MutualHeartbeats and UniqueAddress have other members.
 abi = 12
 soversion = '@0@.@1@-abi@2@-boost@3@.@4@'.format(muster_version[0], muster_version[1], abi, boost_version[0], boost_version[1])
 

@@ -20,6 +20,8 @@ constexpr std::size_t asked_max = 4;
 constexpr std::uint32_t asks_every = 50;
 /// So often in a row may a late timer excuse a silent member: else a slow node would never accuse anybody.
 constexpr std::uint32_t excuses_max = 3;
+/// Strain ends after so many heartbeat intervals without a late timer.
+constexpr int calm_intervals = 10;
 
 /// Until a member that was dialled `probes` times besides its connection since it was heard is dialled again:
 /// ever longer, since it may be gone.
@@ -134,7 +136,7 @@ std::vector<UniqueAddress> MutualHeartbeats::monitors(const UniqueAddress& subje
 // --- heartbeats
 
 Duration MutualHeartbeats::interval_to(const Peer& peer) const noexcept {
-    const bool is_fast = (peer.is_fast || peer.inquiry) && peer.is_available();
+    const bool is_fast = (peer.is_fast || peer.inquiry) && peer.is_available() && !is_strained_;
     return is_fast ? settings_.fast_heartbeat_interval : settings_.heartbeat_interval;
 }
 
@@ -223,7 +225,7 @@ std::optional<Instant> MutualHeartbeats::next_time(Instant now) const {
     };
     for (const auto& [node, peer] : peers_) {
         consider(peer.next_beat);
-        if (peer.is_available()) consider(peer.inquiry ? peer.inquiry->next(now) : peer.detector.deadline());
+        if (peer.is_available()) consider(peer.inquiry ? peer.inquiry->next(now) : patience_end(peer));
     }
     return next;
 }
@@ -236,6 +238,7 @@ void MutualHeartbeats::arm(const Now& now, Effects& out) {
 }
 
 bool MutualHeartbeats::on_timer(const Now& now, Effects& out) {
+    note_strain(now.monotonic, out);
     excuse(now.monotonic, out);
     armed_.reset();
     bool is_urgent = false;
@@ -248,6 +251,23 @@ bool MutualHeartbeats::on_timer(const Now& now, Effects& out) {
 
 bool MutualHeartbeats::is_late(Instant now) const noexcept {
     return armed_ && now - *armed_ > Duration(settings_.fast_heartbeat_interval) / 2;
+}
+
+/// Questions and dials about silence cost far more than heartbeats. Nodes that lack the CPU for these would
+/// bury each other under those.
+void MutualHeartbeats::note_strain(Instant now, Effects& out) {
+    if (!is_late(now)) {
+        is_strained_ = is_strained_ && now - *last_late_ < calm_intervals * settings_.heartbeat_interval;
+        return;
+    }
+    const bool is_again = last_late_ && *armed_ - *last_late_ < settings_.heartbeat_interval;
+    last_late_ = now;
+    if (is_again && !std::exchange(is_strained_, true)) count_if_any(heartbeat_code::strained, 1, out);
+}
+
+Instant MutualHeartbeats::patience_end(const Peer& peer) const noexcept {
+    const Instant usual = peer.detector.deadline();
+    return is_strained_ ? std::max<Instant>(usual, peer.detector.last() + settings_.alone_after) : usual;
 }
 
 void MutualHeartbeats::excuse(Instant now, Effects& out) {
@@ -276,7 +296,7 @@ void MutualHeartbeats::excuse(Instant now, Effects& out) {
 // --- silence
 
 bool MutualHeartbeats::judge(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) {
-    if (!peer.is_available() || (!peer.inquiry && peer.detector.is_available(now))) return false;
+    if (!peer.is_available() || (!peer.inquiry && now < patience_end(peer))) return false;
     const bool is_said = sorted_contains(unreachable_, node);
     if (!peer.inquiry) inquire(node, peer, is_said, now, out);
     if (!peer.inquiry->is_confirmed(now, is_said)) return false;

@@ -357,6 +357,57 @@ std::int64_t silent_at(Monitored& m, const UniqueAddress& who, std::int64_t from
     return ms;
 }
 
+/// A node whose only neighbour, b, echoes each heartbeat at once.
+struct Echoed {
+    Echoed() {
+        m.publish({up("a"), up("b")});
+        run_for(3000);
+    }
+    void timer_after(std::int64_t delay_ms) {
+        ms += delay_ms;
+        Effects effects;
+        m.monitor.mutual()->on_timer(at(ms), effects);
+        for (const Effect& effect : effects) {
+            const auto* const send = std::get_if<effect::Send>(&effect);
+            if (send == nullptr) continue;
+            const auto& beat = std::get<Beat>(send->message);
+            promised_ms = beat.next_ms;
+            m.monitor.mutual()->on_beat(Beat{node("b"), beat.number, beat.number, beat.next_ms, false},
+                                        at(ms), m.effects);
+        }
+    }
+    void run_for(std::int64_t length_ms) {
+        for (const std::int64_t end = ms + length_ms; ms < end;) timer_after(50);
+    }
+
+    Monitored m{ClusterSettings{}};
+    std::int64_t ms = 0;
+    std::uint32_t promised_ms = 0; ///< by the last heartbeat to b
+};
+
+TEST(MutualHeartbeats, SlowDownWhileTheirTimerIsLateAgainAndAgain) {
+    Echoed a;
+    a.timer_after(400);
+    a.run_for(2000);
+    a.timer_after(400);
+    EXPECT_EQ(a.promised_ms, 200U) << "a stop now and then is no strain";
+    a.timer_after(400);
+    EXPECT_EQ(a.promised_ms, 1000U);
+    a.run_for(9900);
+    EXPECT_EQ(a.promised_ms, 1000U);
+    a.run_for(1200);
+    EXPECT_EQ(a.promised_ms, 200U);
+}
+
+TEST(MutualHeartbeats, UnderStrainAskAboutNobodyBeforeAloneAfter) {
+    Echoed a;
+    a.timer_after(400);
+    a.timer_after(400);
+    EXPECT_TRUE(silence_of_b(a.m, a.ms, a.ms + 3000).dialled_ms.empty());
+    EXPECT_TRUE(a.m.monitor.mutual()->is_available(node("b")));
+    EXPECT_LE(silent_at(a.m, node("b"), a.ms + 3000), a.ms + 3200) << "the dead are still found";
+}
+
 constexpr auto not_linked = [](const UniqueAddress&) { return false; };
 
 TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileMembersJoin) {

@@ -108,6 +108,9 @@ private:
     void revive(Peer& peer, Instant now) const;
     /// The timer is overdue: this node has not listened, so nobody's silence counts.
     bool is_late(Instant now) const noexcept;
+    void note_strain(Instant now, Effects& out);
+    /// When this node begins to ask about a peer that stays silent.
+    Instant patience_end(const Peer& peer) const noexcept;
     void excuse(Instant now, Effects& out);
     void send_due_beats(const Now& now, Effects& out);
     void give_due_votes(const Now& now, Effects& out);
@@ -139,6 +142,8 @@ private:
     OwedVotes votes_;
     std::optional<Instant> armed_; ///< when the timer is due
     Duration lateness_{};
+    std::optional<Instant> last_late_; ///< when the timer fired late
+    bool is_strained_ = false;         ///< it does so again and again: this node has too much to do
 };
 
 } // namespace muster
