@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # HTTP management, a library of its own. /metrics explains each metric with the words of metrics.md.
 metric_table = custom_target('metric_table',
-  input: '../doc/metrics.md',
+  input: '../doc/reference/metrics.md',
   output: 'metric_table.cpp',
   command: [find_program('embed_metrics.py'), '@OUTPUT@', '@INPUT@'],
   depend_files: files('embed_metrics.py'))

@@ -8,6 +8,9 @@
 A bare "§n.m" means src/doc/protocol.md. Right behind the name of a source that is not muster's ("RFC 8259 §8.1", "ATC'18, §7") it
 means that source, and is not looked up. A document is cited by its name ("wire.md") or a path; a heading of it behind a comma
 ("architecture.md, Threads"). A source file by its name or the end of its path. A citation may go on in the next line of a comment.
+
+The numbered sections of protocol.md are in the pages of src/doc/protocol. A comment may omit a page's folder ("src/doc/wire.md");
+a Markdown link may not. A link under a heading that begins with "Index" counts as a heading of the page that has the index.
 """
 import bisect
 import pathlib
@@ -16,7 +19,8 @@ import subprocess
 import sys
 import tempfile
 
-PROTOCOL = 'src/doc/protocol.md'
+MANUAL = 'src/doc/'
+PROTOCOL = ('src/doc/protocol.md', 'src/doc/protocol/')
 SUFFIXES = {'.hpp', '.cpp', '.h', '.ipp', '.py', '.sh', '.md', '.build', '.js', '.css', '.html', '.txt', ''}
 # Its self-test holds citations that are broken on purpose.
 NOT_SCANNED = {'LICENSE', 'tests/checks/citations.py'}
@@ -36,6 +40,8 @@ ELSEWHERE = re.compile(r"(?:RFC \d+|[A-Z]{2,}'\d\d)[,)]{0,2} ?§ ?\d+(?:\.\d+)*(
 PROPERTY = re.compile(r'§ ?19,? (?:items? )?(\d+(?:, \d+)*)')
 NAMED = re.compile(r'(?<![\w/.-])([\w./-]*\w\.md), ((?:[A-Z]|back ends)[^.;:()]*)')
 HEADING = re.compile(r'^(#+) +(.*?) *$', re.MULTILINE)
+INDEX = re.compile(r'^## Index.*?(?=^## |\Z)', re.MULTILINE | re.DOTALL)
+LINK_TEXT = re.compile(r'\[([^]]+)\]\(')
 NUMBER = re.compile(r'(\d+(?:\.\d+)*)\.? ')
 URL = re.compile(r'https?://\S+')
 FENCE = re.compile(r'^```.*?^```', re.MULTILINE | re.DOTALL)
@@ -79,6 +85,7 @@ class Document:
     def __init__(self, text):
         self.text = text
         self.headings = [m[2] for m in HEADING.finditer(blank(text, FENCE))]
+        self.topics = self.headings + LINK_TEXT.findall(''.join(INDEX.findall(text)))
         self.anchors = {anchor_of(h) for h in self.headings}
         self.numbers = [m[1] for m in map(NUMBER.match, self.headings) if m]
 
@@ -99,7 +106,7 @@ def scan(root):
     sources.append('tests/checks/citations.py')
     tests = {m for p in files if p.suffix == '.cpp' for m in TEST_MADE.findall((root / p).read_text('utf-8'))}
     tests |= {(suite, '*') for suite, _ in tests}
-    protocol = documents.get(PROTOCOL, Document(''))
+    protocol = Document('\n'.join(d.text for path, d in documents.items() if path.startswith(PROTOCOL)))
     sections, properties = set(protocol.numbers), properties_of(protocol)
 
     def resolve(citing, name):
@@ -107,8 +114,12 @@ def scan(root):
         beside = (root / citing.parent / name).resolve()
         if beside.is_relative_to(root) and str(beside.relative_to(root)) in documents:
             return [str(beside.relative_to(root))]
+        if name.startswith(MANUAL) and name not in documents and citing.suffix != '.md':
+            return [path for path in documents if path.startswith(MANUAL) and path.endswith('/' + name.removeprefix(MANUAL))]
         return [path for path in documents if path == name or path.endswith('/' + name)]
 
+    for number in sorted(n for n in sections if protocol.numbers.count(n) > 1):
+        found['number'].append(f'the protocol has more than one section {number}')
     for path, document in documents.items():
         for number in sorted({n for n in document.numbers if document.numbers.count(n) > 1}):
             found['number'].append(f'{path}: heading {number} stands there {document.numbers.count(number)} times')
@@ -165,7 +176,7 @@ def scan(root):
         for match in NAMED.finditer(joined):
             after = ' '.join(match[2].split())
             for target in resolve(path, match[1]):
-                if not any(after == h or re.match(re.escape(h) + r'\b', after) for h in documents[target].headings):
+                if not any(after == h or re.match(re.escape(h) + r'\b', after) for h in documents[target].topics):
                     found['heading'].append(f'{at(match)}: no heading of {target} begins "{after[:40]}"')
     return len(files), found
 
@@ -223,6 +234,12 @@ SELF_TEST = [
     (SOME, '[w](wire.md#frames) [r](../../README.md)', None),
     (SOME, '[w](wire.md#parcels)', 'link'),
     (SOME, '[w](../wire)', 'link'),
+    ('src/a.cpp', '// protocol.md §4 and src/doc/four.md', None),
+    (SOME, 'src/doc/four.md', 'document'),
+    (SOME, '[f](four.md)', 'link'),
+    ('src/a.cpp', '// wire.md, Indexed topic', None),
+    ('src/a.cpp', '// wire.md, Plain link', 'heading'),
+    ('src/doc/protocol/again.md', '## 4. Again', 'number'),
     (SOME, '§2.9', 'section'),
     (SOME, '## 1. One\n## 1. Two', 'number'),
     (SOME, '## One\n## One', 'name'),
@@ -232,7 +249,8 @@ SELF_TEST = [
 ]
 SELF_TEST_TREE = {
     'src/doc/protocol.md': '# P\n## 2. Two\n### 2.1 Sub\n## 19. Properties\n1. One\n2. Two\n',
-    'src/doc/wire.md': '# Wire\n## Frames\n',
+    'src/doc/wire.md': '# Wire\n## Index\n[Indexed topic](protocol/four.md)\n## Frames\n[Plain link](protocol.md)\n',
+    'src/doc/protocol/four.md': '## 4. Four\n',
     'README.md': '# R\n',
     'tests/b_test.cpp': 'TEST(Suite, DoesWhatItSays) {}\n',
     'src/b/b.hpp': '#pragma once\n',

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Every log code and metric of the code is in src/doc/logging.md or metrics.md, and the other way round.
+"""Every log code and metric of the code is in src/doc/reference/logging.md or metrics.md, and the other way round.
 
     documented_names.py ROOT
 
@@ -36,7 +36,7 @@ def names_in_code(root):
 def main(root):
     root = pathlib.Path(root)
     code = names_in_code(root)
-    documents = ['src/doc/logging.md', 'src/doc/metrics.md']
+    documents = ['src/doc/reference/logging.md', 'src/doc/reference/metrics.md']
     documented = {name for document in documents for name in IN_DOCUMENT.findall((root / document).read_text('utf-8'))}
     fronts = tuple(name for name in code if name.endswith('.'))
     missing = [name for name in code if name not in documented and not name.endswith('.')]

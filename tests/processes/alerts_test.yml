@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# When the rules of src/doc/alerts.yml fire: `promtool test rules` reads this.
-rule_files: [../../src/doc/alerts.yml]
+# When the rules of src/doc/operations/alerts.yml fire: `promtool test rules` reads this.
+rule_files: [../../src/doc/operations/alerts.yml]
 evaluation_interval: 1m
 tests:
   - interval: 1m

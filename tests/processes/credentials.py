@@ -10,7 +10,7 @@ import subprocess
 import muster_process as mp
 import security
 
-SECURITY_MD = pathlib.Path(__file__).resolve().parents[2] / "src" / "doc" / "security.md"
+SECURITY_MD = pathlib.Path(__file__).resolve().parents[2] / "src" / "doc" / "operations" / "security.md"
 EXIT_BAD_FLAG, EXIT_CANNOT_START, EXIT_JOIN_UNSUCCESSFUL, EXIT_INCOMPATIBLE = 2, 3, 5, 6
 
 

@@ -192,9 +192,9 @@ def metrics_are_read_by_strict_parsers(c):
         assert len(list(open_metrics(answer.read().decode()))) == len(families)
     # What the alerts and the dashboard ask for is there.
     samples = {sample.name for family in families.values() for sample in family.samples}
-    dashboard = json.loads((ROOT / "src/doc/dashboard.json").read_text())
+    dashboard = json.loads((ROOT / "src/doc/operations/dashboard.json").read_text())
     expressions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
-    asked = set(re.findall(r"\bmuster_[a-z_]+", " ".join(expressions) + (ROOT / "src/doc/alerts.yml").read_text()))
+    asked = set(re.findall(r"\bmuster_[a-z_]+", " ".join(expressions) + (ROOT / "src/doc/operations/alerts.yml").read_text()))
     assert len(asked) > 10 and all(name in samples or "_certificate_" in name for name in asked), asked - samples
     check_with_promtool(c, text, expressions)
 
@@ -223,7 +223,7 @@ def check_with_promtool(c, text, expressions):
     rules = pathlib.Path(c.log_dir, "dashboard.yml")
     records = [{"record": f"panel:{i}", "expr": e.replace("$job", "m")} for i, e in enumerate(expressions)]
     rules.write_text(json.dumps({"groups": [{"name": "dashboard", "rules": records}]}))
-    for command, read in ((("check", "metrics"), text), (("check", "rules", rules, ROOT / "src/doc/alerts.yml"), ""),
+    for command, read in ((("check", "metrics"), text), (("check", "rules", rules, ROOT / "src/doc/operations/alerts.yml"), ""),
                           (("test", "rules", ROOT / "tests/processes/alerts_test.yml"), "")):
         done = subprocess.run([tool, *map(str, command)], input=read, capture_output=True, text=True, timeout=60)
         assert done.returncode == 0, (command, done.stdout, done.stderr)
