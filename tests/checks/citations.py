@@ -30,6 +30,7 @@ FORWARDING = 'Moved: stays here until 1.0'
 
 DOCUMENT = re.compile(r'(?<![\w/.-])([\w./-]*\w\.md)\b')
 SOURCE = re.compile(r'(?<![\w/.<-])((?:[\w-]+/)*\w+\.(?:hpp|cpp|ipp|py))\b')
+HEADER = re.compile(r'<(muster/[\w/]+\.hpp)>')
 COMMENT = re.compile(r'//[^\n]*')
 TEST = re.compile(r'`([A-Z]\w+)\.([A-Z]\w+|\*)`')
 TEST_MADE = re.compile(r'\b(?:TEST|TEST_F|TEST_P|RC_GTEST_PROP|RC_GTEST_FIXTURE_PROP)\(\s*(\w+),\s*(\w+)')
@@ -158,6 +159,9 @@ def scan(root):
             for match in TEST.finditer(text):
                 if (match[1], match[2]) not in tests:
                     found['test'].append(f'{at(match)}: names {match[0]}')
+            for match in HEADER.finditer(prose):
+                if not (root / 'include' / match[1]).is_file():
+                    found['file'].append(f'{at(match)}: cites {match[1]}')
             for match in LINK.finditer(blank(text, FENCE)):
                 name, anchor = match[1], match[2]
                 target = (root / path.parent / name).resolve() if name else root / path
@@ -240,6 +244,9 @@ SELF_TEST = [
     ('src/a.cpp', '// wire.md, Indexed topic', None),
     ('src/a.cpp', '// wire.md, Plain link', 'heading'),
     ('src/doc/protocol/again.md', '## 4. Again', 'number'),
+    (SOME, '`<muster/gone.hpp>`', 'file'),
+    (SOME, '![chart](gone.svg)', 'link'),
+    (SOME, '[x](#gone)', 'link'),
     (SOME, '§2.9', 'section'),
     (SOME, '## 1. One\n## 1. Two', 'number'),
     (SOME, '## One\n## One', 'name'),

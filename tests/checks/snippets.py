@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Makes one C++ file of the ```cpp blocks in src/doc/guide, so that a compiler reads what the guide shows.
+"""Makes one C++ file of the ```cpp blocks in src/doc, so that a compiler reads what the manual shows.
 
     snippets.py ROOT        print it
     snippets.py --self-test
 
-A block that begins with struct, class or template stands at file scope. Any other is the body of a coroutine that has a
+A block that begins with #include, struct, class or template stands at file scope. Any other is the body of a coroutine that has a
 node, another node, its Runtime, a configuration and an address.
 """
 import pathlib
@@ -19,10 +19,13 @@ HEAD = '''\
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <fstream>
 #include <iostream>
+#include <muster/management/server.hpp>
 #include <muster/muster.hpp>
 #include <muster/node/typed.hpp>
 #include <muster/sim/world.hpp>
+#include <muster/sim/world/recorder.hpp>
 #include <muster/testing/process.hpp>
 using namespace std::chrono_literals;
 '''
@@ -45,7 +48,7 @@ def made_of(pages):
             count += 1
             line = text.count('\n', 0, match.start(1)) + 1
             body = match[1]
-            if re.match(r'(?:struct|class|template)\b', body):
+            if re.match(r'(?:#include|struct|class|template)\b', body):
                 parts.append(f'#line {line} "{file}"\n{body}')
             else:
                 parts.append(FUNCTION.format(name=f'block_{count}', line=line, file=file, body=body))
@@ -55,15 +58,16 @@ def made_of(pages):
 def self_test():
     text, count = made_of({'a': 'x\n```cpp\nstruct A {};\n```\n```scala\nno\n```\n```cpp\nnode.leave();\n```\n'})
     good = [count == 2, '#line 3 "a"\nstruct A {};' in text, '#line 9 "a"\nnode.leave();' in text, '\nno\n' not in text]
+    good.append('block_1' not in made_of({'a': '```cpp\n#include <map>\nint main() {}\n```\n'})[0])
     print(f'{sum(good)} passed, {len(good) - sum(good)} failed')
     return 0 if all(good) else 1
 
 
 def main(root):
-    guide = pathlib.Path(root) / 'src/doc/guide'
-    text, count = made_of({str(page.relative_to(root)): page.read_text('utf-8') for page in sorted(guide.glob('*.md'))})
+    manual = pathlib.Path(root) / 'src/doc'
+    text, count = made_of({str(page.relative_to(root)): page.read_text('utf-8') for page in sorted(manual.rglob('*.md'))})
     if count == 0:
-        sys.exit(f'{guide} shows no C++')
+        sys.exit(f'{manual} shows no C++')
     print(text)
     return 0
 
