@@ -27,6 +27,8 @@ int main(int argc, char** argv) {
     if (!Console::fill_standard_descriptors()) return static_cast<int>(ExitCode::CannotStart);
     Console::block_signals();
     auto parsed = parse_options(argc, argv);
+    for (const std::string& warning : std::visit([](const auto& p) { return p.warnings; }, parsed))
+        std::fprintf(stderr, "muster-node: warning: %s\n", warning.c_str());
     if (const auto* early = std::get_if<EarlyExit>(&parsed)) {
         if (!early->is_error) {
             std::fputs(early->output.c_str(), stdout);

@@ -195,25 +195,28 @@ void add_process_flags(CLI::App& app, RawFlags& raw, NodeOptions& options) {
         "SIGTERM or leave: exit with 7 when it takes longer (0: follows --stable-after and the detector)");
 }
 
-/// Refuses a flag that the strategy does not read: who gives it expects something of it.
-void check_strategy_flags(const RawFlags& raw, const SbrSettings& sbr) {
+/// Reports each flag that the strategy does not read: a warning if a release accepted it, otherwise an error.
+void check_strategy_flags(const RawFlags& raw, const SbrSettings& sbr, std::vector<std::string>& warnings) {
     struct Flag {
         const char* name;
         bool is_set;
         std::string_view strategies; ///< that read it
+        bool only_warns = false;
     };
     const SbrSettings untouched;
     constexpr std::string_view weighing = "keep-majority, static-quorum or role-weighted-quorum";
     const Flag flags[] = {
-        {"--sbr-role", !sbr.role.empty(), "keep-majority, static-quorum, keep-oldest or lease-majority"},
-        {"--weight", !raw.weights.empty(), weighing},
+        {"--sbr-role", !sbr.role.empty(), "keep-majority, static-quorum, keep-oldest or lease-majority",
+         true},
+        {"--weight", !raw.weights.empty(), weighing, raw.strategy == "off"},
         {"--weight-of-others", sbr.weight_of_others != untouched.weight_of_others, weighing},
-        {"--quorum-size", sbr.quorum_size != untouched.quorum_size, "static-quorum or role-weighted-quorum"},
-        {"--keep-oldest-when-alone", raw.keep_when_alone, "keep-oldest"},
-        {"--referee", !raw.referee.empty(), "keep-referee"},
+        {"--quorum-size", sbr.quorum_size != untouched.quorum_size, "static-quorum or role-weighted-quorum",
+         true},
+        {"--keep-oldest-when-alone", raw.keep_when_alone, "keep-oldest", true},
+        {"--referee", !raw.referee.empty(), "keep-referee", true},
         {"--down-all-if-less-than-nodes",
          sbr.down_all_if_less_than_nodes != untouched.down_all_if_less_than_nodes, "keep-referee"},
-        {"--lease-file", !raw.lease_file.empty(), "lease-majority"},
+        {"--lease-file", !raw.lease_file.empty(), "lease-majority", raw.strategy == "off"},
         {"--lease-name", !sbr.lease_name.empty(), "lease-majority"},
         {"--lease-delay-for-minority",
          sbr.acquire_lease_delay_for_minority != untouched.acquire_lease_delay_for_minority,
@@ -221,9 +224,12 @@ void check_strategy_flags(const RawFlags& raw, const SbrSettings& sbr) {
         {"--lease-release-after", sbr.release_after != untouched.release_after, "lease-majority"},
         {"--lease-operation-timeout", sbr.lease_operation_timeout != untouched.lease_operation_timeout,
          "lease-majority"}};
-    for (const Flag& flag : flags)
-        if (flag.is_set && flag.strategies.find(raw.strategy) == std::string_view::npos)
-            throw CLI::ValidationError(flag.name, fmt::format("goes with --strategy {}", flag.strategies));
+    for (const Flag& flag : flags) {
+        if (!flag.is_set || flag.strategies.find(raw.strategy) != std::string_view::npos) continue;
+        const std::string advice = fmt::format("goes with --strategy {}", flag.strategies);
+        if (!flag.only_warns) throw CLI::ValidationError(flag.name, advice);
+        warnings.push_back(fmt::format("{}: {}; it is ignored", flag.name, advice));
+    }
 }
 
 /// The owner is the address that others know, so that a restarted node still has its lease.
@@ -244,7 +250,7 @@ void apply_lease(const RawFlags& raw, NodeOptions& options, SbrSettings& sbr) {
 }
 
 void apply_sbr(const RawFlags& raw, NodeOptions& options, SbrSettings sbr) {
-    check_strategy_flags(raw, sbr);
+    check_strategy_flags(raw, sbr, options.warnings);
     if (raw.strategy == "off") return;
     if (raw.strategy == "keep-referee" && raw.referee.empty())
         throw CLI::ValidationError("--strategy",
@@ -286,10 +292,9 @@ void apply_exit_deadline(NodeOptions& options) {
     if (options.exit_deadline.count() == 0) {
         options.exit_deadline = needed;
     } else if (options.exit_deadline < needed) {
-        throw CLI::ValidationError(
-            "--exit-deadline",
-            fmt::format("a leave may take {} ms with this --stable-after, --heartbeat-interval and "
-                        "--acceptable-pause: allow as much, or lower --stable-after",
+        options.warnings.push_back(
+            fmt::format("--exit-deadline: a graceful leave may take {} ms, so the node may exit with code 7 "
+                        "before it has left; raise the deadline or lower --stable-after",
                         needed.count()));
     }
 }

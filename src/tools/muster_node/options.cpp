@@ -241,10 +241,23 @@ void parse_all(CommandLine& line, int argc, const char* const* argv, const Given
     line.app.parse(std::move(args));
 }
 
+/// Refuses empty arguments, except after the flags for which a release read "" as "not set".
+void check_empty_values(int argc, const char* const* argv, std::vector<std::string>& warnings) {
+    constexpr std::string_view may_be_empty[] = {"--advertise", "--sbr-role", "--referee", "--lease-file"};
+    std::vector<const char*> others;
+    for (int i = 0; i < argc; ++i) {
+        if (i > 0 && *argv[i] == '\0' && std::ranges::count(may_be_empty, std::string_view(argv[i - 1])) != 0)
+            warnings.push_back(fmt::format("{}: its value is empty; is a variable not set?", argv[i - 1]));
+        else
+            others.push_back(argv[i]);
+    }
+    refuse_empty_values(static_cast<int>(others.size()), others.data());
+}
+
 /// What to print instead of running a node.
 std::optional<EarlyExit> asked_for(const CommandLine& line) {
-    if (line.instead.print) return EarlyExit{to_toml(line.options.settings), false};
-    if (line.instead.check) return EarlyExit{"the settings are good\n", false};
+    if (line.instead.print) return EarlyExit{to_toml(line.options.settings), false, line.options.warnings};
+    if (line.instead.check) return EarlyExit{"the settings are good\n", false, line.options.warnings};
     return std::nullopt;
 }
 
@@ -263,7 +276,7 @@ std::variant<NodeOptions, EarlyExit> parse_options(int argc, const char* const* 
         return EarlyExit{on_one_line(with_place(message, given)), true};
     };
     try {
-        refuse_empty_values(argc, argv);
+        check_empty_values(argc, argv, line.options.warnings);
         CommandLine flags;
         flags.app.parse(argc, argv);
         if (flags.instead.example)

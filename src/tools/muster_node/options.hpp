@@ -34,19 +34,21 @@ struct NodeOptions {
     Backend backend = Backend::Auto;
     net::RuntimeOptions runtime;
     std::chrono::milliseconds status_interval{5000}; ///< 0: no periodic status
-    std::chrono::milliseconds exit_deadline{0}; ///< after parsing: > 0, never shorter than a leave may take
-    bool found_cluster = false;                 ///< no seeds: begin a cluster of its own
+    std::chrono::milliseconds exit_deadline{0};      ///< after parsing: > 0
+    bool found_cluster = false;                      ///< no seeds: begin a cluster of its own
     RemoteAdapterConfig node;
     LogOutputOptions log_output;
     ManagementFlags management_flags;
     std::optional<management::ManagementOptions> management; ///< of the flags; absent: off
     std::vector<EffectiveSetting> settings;                  ///< all of them, as text
+    std::vector<std::string> warnings;                       ///< about accepted but unwise settings
 };
 
 /// Either options, or what to print and exit with (help, version, or a one-line error).
 struct EarlyExit {
     std::string output;
     bool is_error = false;
+    std::vector<std::string> warnings{};
 };
 /// A flag wins over the environment, and that over the file named by --config. Reads these files, so it
 /// blocks.
