@@ -4,7 +4,6 @@
 /// after 200 to 700 us: no sockets, no decoding, no nodes around the cores. Each message is encoded as it
 /// would be for a socket, to count its bytes.
 #include "base/split_mix64.hpp"
-#include "net/timer_heap.hpp"
 #include <algorithm>
 #include <deque>
 #include <fmt/format.h>
@@ -12,6 +11,7 @@
 #include <memory>
 #include <muster/cluster/core/core.hpp>
 #include <muster/cluster/sbr/runtime.hpp>
+#include <muster/net/timer_heap.hpp>
 #include <muster/wire/envelope.hpp>
 #include <muster/wire/frame.hpp>
 #include <optional>

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <cstring>
 #include <memory>
+#include <muster/shared_span.hpp>
 #include <mutex>
 #include <span>
 #include <string_view>
@@ -91,7 +92,8 @@ public:
     const std::byte* data() const noexcept { return data_; }
     std::size_t size() const noexcept { return size_; }
     bool empty() const noexcept { return size_ == 0; }
-    std::span<const std::byte> bytes() const noexcept { return {data_, size_}; }
+    std::span<const std::byte> bytes() const& noexcept { return {data_, size_}; }
+    SharedSpan<const std::byte, Slice> bytes() const&& noexcept { return {bytes(), *this}; }
     std::string_view text() const noexcept { return {reinterpret_cast<const char*>(data_), size_}; }
     /// Whether the bytes live as long as this Slice does.
     bool owned() const noexcept { return owner_ != nullptr || size_ == 0; }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "waiter.hpp"
+#include <muster/net/waiter.hpp>
 
 #include <boost/asio/execution/context.hpp>
 #include <boost/asio/query.hpp>

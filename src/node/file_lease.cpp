@@ -205,6 +205,11 @@ struct FileLease::File {
     std::optional<Seen> seen;
     std::optional<Own> own;
 
+    /// Runs the operation on `worker`, or on the calling thread if that is null.
+    static void submit(const std::shared_ptr<File>& file, LeaseWorker* worker, Operation operation,
+                       Done done);
+    std::mutex callers; ///< serialises operations when there is no worker
+
     std::mutex mutex;
     bool ended = false;              ///< mutex; any thread
     std::optional<Error> last_error; ///< mutex; any thread
@@ -337,6 +342,14 @@ FileLease::FileLease(std::string path, std::string owner, std::function<Instant(
     worker_ = std::make_unique<LeaseWorker>("muster-lease", queue_max);
 }
 
+FileLease::FileLease(std::string path, std::string owner, std::function<WallTime()> clock,
+                     milliseconds time_to_live)
+    : FileLease(
+          std::move(path), std::move(owner), [clock] { return Instant{milliseconds{clock().ms}}; },
+          time_to_live, clock) {
+    worker_.reset();
+}
+
 FileLease::~FileLease() {
     {
         const std::lock_guard lock(file_->mutex);
@@ -345,25 +358,30 @@ FileLease::~FileLease() {
     worker_.reset();
 }
 
+void FileLease::File::submit(const std::shared_ptr<File>& file, LeaseWorker* worker, Operation operation,
+                             Done done) {
+    if (worker != nullptr) {
+        worker->run(
+            "lease file " + file->path, [file, operation] { return file->run(operation); }, std::move(done));
+        return;
+    }
+    std::unique_lock lock(file->callers);
+    LeaseAnswer answer = file->run(operation);
+    lock.unlock();
+    done(std::move(answer));
+}
+
 void FileLease::check(Done done) {
-    worker_->run(
-        "lease file " + file_->path, [file = file_] { return file->run(File::Operation::Check); },
-        std::move(done));
+    File::submit(file_, worker_.get(), File::Operation::Check, std::move(done));
 }
 void FileLease::acquire(Done done) {
-    worker_->run(
-        "lease file " + file_->path, [file = file_] { return file->run(File::Operation::Acquire); },
-        std::move(done));
+    File::submit(file_, worker_.get(), File::Operation::Acquire, std::move(done));
 }
 void FileLease::release(Done done) {
-    worker_->run(
-        "lease file " + file_->path, [file = file_] { return file->run(File::Operation::Release); },
-        std::move(done));
+    File::submit(file_, worker_.get(), File::Operation::Release, std::move(done));
 }
 void FileLease::renew(Done done) {
-    worker_->run(
-        "lease file " + file_->path, [file = file_] { return file->run(File::Operation::Renew); },
-        std::move(done));
+    File::submit(file_, worker_.get(), File::Operation::Renew, std::move(done));
 }
 
 std::optional<Error> FileLease::last_error() const {

@@ -136,6 +136,7 @@ result<void> TcpTransportOptions::validate() const {
     if (association_bytes_max == 0) return setting("association_bytes_max", "use at least 1");
     if (membership_queue_max == 0) return setting("membership_queue_max", "use at least 1");
     if (inbound_connections_max == 0) return setting("inbound_connections_max", "use at least 1");
+    if (lanes != 1) return setting("lanes", "use 1");
     if (associations_max == 0) return setting("associations_max", "use at least 1");
     if (unauthenticated_bytes_max < 4096) return setting("unauthenticated_bytes_max", "use at least 4096");
     if (congestion_control.empty() || congestion_control.size() > congestion_name_bytes_max ||

@@ -101,14 +101,15 @@ private:
         for (const Member& m : gossip_.members()) {
             member_systems_.push_back(system_of(m.address()));
             // Members that were decoded together share their identity's memory.
-            const bool shared = before != nullptr && before->roles().data() == m.roles().data();
+            const bool shared =
+                before != nullptr && before->borrowed_roles().data() == m.borrowed_roles().data();
             before = &m;
             if (shared) {
                 member_identities_.push_back(member_identities_.back());
                 continue;
             }
             IdentityText identity;
-            identity.first.assign(m.roles().begin(), m.roles().end());
+            identity.first.assign(m.borrowed_roles().begin(), m.borrowed_roles().end());
             identity.second = m.app_version().text();
             member_identities_.push_back(identities_.number_of(identity));
         }
@@ -431,7 +432,7 @@ private:
         if (known == nullptr) return new_member(make_node(at), status, up_number, identity);
         const bool same_identity_as_known =
             identity.like == known || (known->app_version().text() == identity.app_version.text() &&
-                                       std::ranges::equal(known->roles(), identity.roles));
+                                       std::ranges::equal(known->borrowed_roles(), identity.roles));
         if (!same_identity_as_known) return new_member(known->unique_address(), status, up_number, identity);
         if (identity.like == nullptr) identity.like = known;
         if (known->status() == status && known->up_number() == up_number) return *known;

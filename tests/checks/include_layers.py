@@ -145,7 +145,8 @@ def breaches_of(root, path):
         if path.parts[0] == 'include' and target.parts[0] != 'include':
             yield 'private', f'{at(match)}: includes {target}'
         other = layer_of(target)
-        if other == 'moved' and layer != 'moved':
+        # The frozen programs of tests/compat use the paths of their release.
+        if other == 'moved' and layer != 'moved' and not path.match('tests/compat/release_*.cpp'):
             yield 'moved', f'{at(match)}: includes {target}'
             continue
         if layer is None or layer in USERS or other is None or other == layer:

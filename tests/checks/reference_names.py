@@ -26,7 +26,7 @@ NAMES = {
     'cluster/protocol/gossip_pdu.hpp': 'GossipPdu GossipStatus GossipEnvelope GossipMerge',
     'cluster/compat/leader.hpp': 'elect_leader is_converged next_status LeaderHandover LeaderHandoverEvent',
     'cluster/failure/heartbeat_state.hpp': 'HeartbeatState',
-    'cluster/compat/heartbeat_sender.hpp': 'HeartbeatSender PeerHeartbeat add_peer remove_peer due_peers record_tick ticks_per_peer',
+    'cluster/failure/heartbeat_sender.hpp': 'HeartbeatSender PeerHeartbeat add_peer remove_peer due_peers record_tick ticks_per_peer',
     'cluster/failure/phi_accrual.hpp': 'PhiAccrualFailureDetector',
     'cluster/compat/multi_dc.hpp': 'CrossDcSettings member_dc same_dc partition_by_dc heartbeat_interval_for',
     'cluster/sbr/strategy.hpp': 'DowningStrategy DowningDecision KeepMajorityStrategy StaticQuorumStrategy KeepOldestStrategy KeepReferee '

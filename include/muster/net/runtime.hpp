@@ -149,7 +149,14 @@ public:
     /// `muster-resolve`. Where no fresh addresses come within 0.2 s, the last known ones do (not simulated).
     /// Errors: not_found, timed_out at `deadline`, limit_reached when too many names wait, cancelled.
     virtual Task<result<std::vector<Endpoint>>> resolve(std::string host, std::uint16_t port,
-                                                        Instant deadline, NamedBy by = NamedBy::Member) = 0;
+                                                        Instant deadline, NamedBy /*by*/) {
+        return resolve(std::move(host), port, deadline);
+    }
+    /// The same with NamedBy::Member. Each overload calls the other, so a Runtime must override one of them.
+    virtual Task<result<std::vector<Endpoint>>> resolve(std::string host, std::uint16_t port,
+                                                        Instant deadline) {
+        return resolve(std::move(host), port, deadline, NamedBy::Member);
+    }
     /// TCP_NODELAY is on. Errors: refused, unreachable, timed_out, reset, no_descriptors, cancelled.
     virtual Task<result<std::unique_ptr<Connection>>> connect(Endpoint to, ConnectOptions options) = 0;
     /// Errors: address_in_use, address_not_available, permission_denied, no_descriptors, not_supported (a

@@ -54,4 +54,6 @@ private:
     std::shared_ptr<State> state_;
 };
 
+using Signal [[deprecated("use Notifier")]] = Notifier;
+
 } // namespace muster::net

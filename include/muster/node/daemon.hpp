@@ -22,6 +22,8 @@
 #include <muster/node/coordinated_shutdown.hpp>
 #include <muster/node/dispatcher.hpp>
 #include <muster/node/event_bus.hpp>
+#include <muster/node/file_lease.hpp>      // IWYU pragma: export
+#include <muster/node/in_memory_lease.hpp> // IWYU pragma: export
 #include <muster/transport/transport.hpp>
 #include <optional>
 #include <string>
@@ -156,7 +158,7 @@ struct DaemonSnapshot {
         return !removals_settled_at || now >= *removals_settled_at;
     }
     const UniqueAddress& self() const noexcept { return state->self; }
-    std::span<const Member> members() const noexcept { return state->members(); }
+    SharedSpan<const Member> members() const noexcept { return state->members(); }
     MemberStatus self_status() const noexcept { return state->self_status(); }
 
     // The questions of cluster/state/questions.hpp: about this data center's members, an empty role is any.

@@ -40,10 +40,10 @@ std::size_t members_bytes(const Gossip& gossip) {
     const std::string* before = nullptr;
     for (const Member& m : gossip.members()) {
         sum += member_bytes(m.unique_address());
-        const std::string* const roles = m.roles().data();
+        const std::string* const roles = m.borrowed_roles().data();
         if (roles == before) continue;
         before = roles;
-        if (met.insert(roles).second) sum += identity_bytes(m.roles(), m.app_version());
+        if (met.insert(roles).second) sum += identity_bytes(m.borrowed_roles(), m.app_version());
     }
     return sum;
 }

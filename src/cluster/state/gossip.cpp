@@ -238,7 +238,7 @@ std::vector<UniqueAddress> Gossip::seen_nodes() const {
 void Gossip::set_members(std::vector<Member> sorted) {
     multi_dc_ = std::ranges::any_of(sorted, [&](const Member& m) {
         // Members that came together share their identity's memory.
-        const bool shared = m.roles().data() == sorted.front().roles().data();
+        const bool shared = m.borrowed_roles().data() == sorted.front().borrowed_roles().data();
         return !shared && m.data_center() != sorted.front().data_center();
     });
     members_ = std::make_shared<const Members>(std::move(sorted));

@@ -55,7 +55,7 @@ result<void> check_limits(const Gossip& gossip) {
         return too_many("tombstones", gossip.tombstones().size(), gossip_tombstones_max);
     const std::string* before = nullptr;
     for (const Member& m : gossip.members()) {
-        const auto roles = m.roles();
+        const auto roles = m.borrowed_roles();
         if (roles.data() == before) continue; // the same memory, and the same version
         before = roles.data();
         if (auto fits = check_member_limits(roles, m.app_version()); !fits) return fits;

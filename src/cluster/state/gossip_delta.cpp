@@ -13,8 +13,9 @@ Error malformed(std::string what) { return {Errc::malformed, "gossip delta", std
 std::uint32_t position(std::size_t i) { return static_cast<std::uint32_t>(i); }
 
 bool same_identity(const Member& a, const Member& b) {
-    return a.roles().data() == b.roles().data() ||
-           (std::ranges::equal(a.roles(), b.roles()) && a.app_version().text() == b.app_version().text());
+    return a.borrowed_roles().data() == b.borrowed_roles().data() ||
+           (std::ranges::equal(a.borrowed_roles(), b.borrowed_roles()) &&
+            a.app_version().text() == b.app_version().text());
 }
 
 /// The base without the members that are gone: what both sides begin from.
@@ -44,7 +45,7 @@ void add_members(const Gossip& base, const Gossip& to, GossipDelta& delta) {
     std::size_t i = 0;
     const auto join = [&](const Member& m) {
         delta.joined.push_back({m.unique_address(),
-                                {m.roles().begin(), m.roles().end()},
+                                {m.borrowed_roles().begin(), m.borrowed_roles().end()},
                                 m.app_version(),
                                 m.status(),
                                 static_cast<std::uint32_t>(m.up_number())});

@@ -314,8 +314,8 @@ std::map<std::string, std::optional<UniqueAddress>, std::less<>> MembershipState
     std::span<const std::string> roles; // those of the list below: members that came together share them
     std::vector<const Member**> leaders_of_roles;
     for (const Member& m : members()) {
-        if (m.roles().data() != roles.data()) {
-            roles = m.roles();
+        if (m.borrowed_roles().data() != roles.data()) {
+            roles = m.borrowed_roles();
             leaders_of_roles.clear();
             for (const std::string& role : roles)
                 leaders_of_roles.push_back(&best.try_emplace(role, nullptr).first->second);

@@ -382,13 +382,13 @@ std::map<UniqueAddress, std::vector<UniqueAddress>> Reachability::observers_by_u
     return observers;
 }
 
-std::span<const Record> Reachability::records() const noexcept { return table_->records; }
+std::span<const Record> Reachability::records() const& noexcept { return table_->records; }
 
-std::span<const Record> Reachability::records_of(const UniqueAddress& observer) const noexcept {
+std::span<const Record> Reachability::records_of(const UniqueAddress& observer) const& noexcept {
     return rows_of(table_->records, observer);
 }
 
-std::span<const Version> Reachability::versions() const noexcept { return table_->versions; }
+std::span<const Version> Reachability::versions() const& noexcept { return table_->versions; }
 
 std::int64_t Reachability::version_of(const UniqueAddress& observer) const noexcept {
     return version_in(table_->versions, observer);

@@ -130,6 +130,13 @@ public:
         if (!v->is_array()) bad(path(name), "use a list");
         return &v->get_array();
     }
+    /// Returns the key under which the object stores a renamed field. Using both keys is an error.
+    std::string_view key_of(std::string_view name, std::string_view old_name) const {
+        if (!object_->contains(old_name)) return name;
+        if (object_->contains(name))
+            bad(path(old_name), fmt::format("remove it: it is the old name of {}, which is also set", name));
+        return old_name;
+    }
     /// An unknown field is a mistake that would otherwise go unnoticed.
     void done() const {
         for (const auto& field : *object_)
@@ -182,6 +189,9 @@ Scenario scenario_from(const json::value& value) {
     fields.duration("stable_after_ms", s.stable_after);
     fields.boolean("unstable_guard", s.unstable_guard);
     fields.boolean("classic", s.classic);
+    // The release that wrote these keys had only the classic failure detector.
+    if (value.get_object().contains("faults_ms") || value.get_object().contains("misfortunes"))
+        s.detection = "classic";
     fields.text("detection", s.detection);
     fields.boolean("fast_failover", s.fast_failover);
     fields.boolean("large_tells", s.large_tells);
@@ -192,15 +202,16 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("association_bytes_max", s.association_bytes_max);
     fields.duration("idle_timeout_ms", s.idle_timeout);
     fields.duration("exiting_tasks_ms", s.exiting_tasks);
-    fields.duration("fault_time_ms", s.fault_time);
+    fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =
         std::ranges::find(distance_names, distance, &std::pair<Scenario::Distance, std::string_view>::second);
     if (named == distance_names.end()) bad("distance", "there are: lan, metro, wan, heavy-tail");
     s.distance = named->first;
-    if (const json::array* list = fields.list("faults"))
+    const std::string_view faults_key = fields.key_of("faults", "misfortunes");
+    if (const json::array* list = fields.list(faults_key))
         for (std::size_t i = 0; i < list->size(); ++i)
-            s.faults.push_back(fault_from((*list)[i], fmt::format("faults[{}]", i)));
+            s.faults.push_back(fault_from((*list)[i], fmt::format("{}[{}]", faults_key, i)));
     fields.done();
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
     return s;

@@ -7,6 +7,7 @@
 #include <muster/cluster/failure/cross_dc_heartbeats.hpp>
 #include <muster/cluster/failure/heartbeat_codes.hpp>
 #include <muster/cluster/failure/heartbeat_receivers.hpp>
+#include <muster/cluster/failure/heartbeat_sender.hpp>
 #include <muster/cluster/failure/mutual_heartbeats.hpp>
 #include <muster/cluster/failure/peer_health.hpp>
 #include <muster/cluster/protocol/effects.hpp>
@@ -33,6 +34,8 @@ namespace muster {
 /// One thread, like the core.
 class HeartbeatMonitor {
 public:
+    using PeerHealth = muster::PeerHealth;
+
     HeartbeatMonitor(UniqueAddress self, const ClusterSettings& settings, RingHash hash = ring_hash);
 
     /// Takes what was just published: `events` is the diff that led to `state`.
@@ -90,6 +93,8 @@ public:
 
     const HeartbeatReceivers& own() const noexcept { return own_; }
     const CrossDcHeartbeats& cross_dc() const noexcept { return cross_; }
+    /// The receivers of tick() and tick_cross_dc(). Peers under mutual monitoring are not listed.
+    [[deprecated("use peers()")]] const HeartbeatSender& sender() const noexcept { return sender_; }
     /// nullptr: monitoring is not mutual.
     MutualHeartbeats* mutual() noexcept { return mutual_ ? &*mutual_ : nullptr; }
     const MutualHeartbeats* mutual() const noexcept { return mutual_ ? &*mutual_ : nullptr; }
@@ -101,7 +106,7 @@ private:
     void send_all(std::span<const UniqueAddress> receivers, bool cross_dc, const Now& now, Effects& out);
     void note_lateness(Instant now, Effects& out);
     /// Forgets the data of peers that are no longer active.
-    void follow_active();
+    void follow_active(Instant now);
 
     UniqueAddress self_;
     std::string self_data_center_;
@@ -109,6 +114,7 @@ private:
     MultiDcSettings multi_dc_;
     HeartbeatReceivers own_;
     CrossDcHeartbeats cross_;
+    HeartbeatSender sender_;
     std::optional<MutualHeartbeats> mutual_;
     bool started_ = false;
     std::int64_t sequence_nr_ = 0;

@@ -29,8 +29,9 @@ enum class CoreTimer : std::uint8_t {
     LeaseDelay,        ///< §15.3 lease-majority
     QuorumLoss,        ///< the resolver's: whether a loss lasts
     Farewell,
-    Failover,   ///< §15.9
-    LeaveAgain, ///< §11.1: a merge undid the own leave
+    Failover,     ///< §15.9
+    LeaveAgain,   ///< §11.1: a merge undid the own leave
+    LeaseRelease, ///< deprecated: never set
 };
 struct TimerKey {
     CoreTimer timer{};
@@ -49,6 +50,7 @@ enum class ShutdownReason : std::uint8_t {
     CannotStart,      ///< a setting that only fails in use does not work: the lease (protocol.md §15.3)
     IncarnationSpent, ///< its counters were pushed so far that it must come back as another incarnation
                       ///< (protocol.md §2)
+    InternalError,    ///< deprecated: never reported
 };
 std::string_view to_string(ShutdownReason reason) noexcept;
 

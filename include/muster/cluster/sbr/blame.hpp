@@ -49,6 +49,7 @@ public:
     /// Those that were withdrawn later than `when`, within remembered.
     std::vector<Suspicion> since(Instant when) const;
     std::size_t size() const noexcept { return at_.size(); }
+    void clear() noexcept { at_.clear(); }
 
     /// The most suspicions that are kept; beyond it the oldest are dropped.
     static constexpr std::size_t rows_max = 65'536;
@@ -105,5 +106,9 @@ bool is_lone_pair(const SbrModel& model);
 DowningVerdict verdict_of(const DowningStrategy& strategy, const SbrModel& model,
                           SbrSettings::Indirect indirect, std::span<const Suspicion> withdrawn = {},
                           std::span<const Suspicion> before = {});
+
+/// Blame::sick when no member is lost; nullopt if `explain` is empty or no majority would remain.
+[[deprecated("use blame")]] std::optional<std::vector<UniqueAddress>>
+blamed(const SbrModel& model, std::span<const Suspicion> explain, std::span<const Suspicion> also = {});
 
 } // namespace muster

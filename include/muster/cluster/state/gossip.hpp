@@ -6,6 +6,7 @@
 #include <muster/cluster/state/member.hpp>
 #include <muster/cluster/state/reachability.hpp>
 #include <muster/cluster/state/vector_clock.hpp>
+#include <muster/shared_span.hpp>
 #include <muster/time.hpp>
 #include <optional>
 #include <span>
@@ -70,12 +71,14 @@ public:
                                           VectorClock version, std::vector<Tombstone> tombstones);
 
     /// Sorted by UniqueAddress.
-    std::span<const Member> members() const noexcept { return *members_; }
+    std::span<const Member> members() const& noexcept { return *members_; }
+    SharedSpan<const Member> members() const&& noexcept { return {members(), members_}; }
     const GossipOverview& overview() const noexcept { return overview_; }
     const Reachability& reachability() const noexcept { return overview_.reachability; }
     const VectorClock& version() const noexcept { return version_; }
     /// Sorted by UniqueAddress.
-    std::span<const Tombstone> tombstones() const noexcept { return *tombstones_; }
+    std::span<const Tombstone> tombstones() const& noexcept { return *tombstones_; }
+    SharedSpan<const Tombstone> tombstones() const&& noexcept { return {tombstones(), tombstones_}; }
 
     /// Position in members(), or nullopt.
     std::optional<std::size_t> index_of(const UniqueAddress& node) const noexcept;

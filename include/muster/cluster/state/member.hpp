@@ -10,6 +10,7 @@
 #include <muster/address.hpp>
 #include <muster/cluster/state/app_version.hpp>
 #include <muster/error.hpp>
+#include <muster/shared_span.hpp>
 #include <optional>
 #include <span>
 #include <string>
@@ -90,7 +91,9 @@ public:
     /// never_up until the leader assigns a number when it moves the member to Up.
     std::int32_t up_number() const noexcept { return rep_->up_number; }
     /// Sorted, unique, with the dc- role.
-    std::span<const std::string> roles() const noexcept { return rep_->identity->roles; }
+    SharedSpan<const std::string, Member> roles() const noexcept { return {borrowed_roles(), *this}; }
+    /// roles() without reference counting: valid while this Member or a copy of it lives.
+    std::span<const std::string> borrowed_roles() const noexcept { return rep_->identity->roles; }
     bool has_role(std::string_view role) const noexcept;
     const AppVersion& app_version() const noexcept { return rep_->identity->app_version; }
     /// The name behind the dc- role.

@@ -5,6 +5,7 @@
 #include <map>
 #include <muster/cluster/state/events.hpp>
 #include <muster/cluster/state/gossip.hpp>
+#include <muster/shared_span.hpp>
 #include <optional>
 #include <span>
 #include <string>
@@ -24,6 +25,8 @@ struct LeaderActionInputs {
     /// Tombstones that this node has known for prune-gossip-tombstones-after, by its own count (§2,
     /// Tombstones); sorted.
     std::vector<UniqueAddress> expired_tombstones;
+    /// Deprecated: use expired_tombstones. Only MembershipState::apply_leader_actions reads it.
+    std::chrono::milliseconds prune_tombstones_after{std::chrono::hours{24}};
 };
 
 /// The actions that the leader of one data center would take now. Both lists are in member order.
@@ -34,7 +37,7 @@ struct LeaderActions {
 };
 
 /// A value over a shared gossip: cheap to copy, safe to read from any thread once published. Every function
-/// is a pure query; compat/membership.hpp changes a copy.
+/// that is not deprecated is a pure query; compat/membership.hpp changes a copy.
 struct MembershipState {
     UniqueAddress self;
     std::string self_data_center = "default";
@@ -48,14 +51,15 @@ struct MembershipState {
           cross_dc_connections(connections), gossip(std::move(g)) {}
 
     const Gossip& latest() const noexcept { return *gossip; }
-    std::span<const Member> members() const noexcept { return gossip->members(); }
+    /// Keeps the members alive. latest().members() borrows them, without reference counting.
+    SharedSpan<const Member> members() const noexcept { return {gossip->members(), gossip}; }
     /// Own status, Removed when self is no member.
     MemberStatus self_status() const noexcept;
     /// Whether the member belongs to the own data center.
     bool is_own_dc(const Member& member) const noexcept { return member.data_center() == self_data_center; }
     /// Whether all members do; spares loops a check per member. O(1).
     bool is_all_own_dc() const noexcept {
-        return !latest().is_multi_dc() && (members().empty() || is_own_dc(members().front()));
+        return !latest().is_multi_dc() && (gossip->members().empty() || is_own_dc(gossip->members().front()));
     }
 
     /// Views of protocol.md §4.5. They leave out rows; the versions of observers stay as they are, since no
@@ -111,7 +115,19 @@ struct MembershipState {
     std::vector<Member> up_members() const;
     /// Members that are the subject of a negative row, in member order.
     std::vector<UniqueAddress> unreachable_addresses() const;
-    std::size_t member_count() const noexcept { return members().size(); }
+    std::size_t member_count() const noexcept { return gossip->members().size(); }
+
+    // These forward to the free functions of compat/membership.hpp.
+    [[deprecated("use install(state, ...)")]] void install(Gossip changed,
+                                                           bool exiting_tasks_in_progress = false);
+    [[deprecated("use add_or_update(state, ...)")]] void add_or_update(const Member& member);
+    [[deprecated("use remove(state, ...)")]] void remove(const UniqueAddress& node, WallTime now);
+    [[deprecated("use join(state, ...)")]] std::optional<ClusterEvent>
+    join(const UniqueAddress& node, std::vector<std::string> roles = {}, AppVersion app_version = {});
+    [[deprecated("use leave(state, ...)")]] std::vector<ClusterEvent> leave(const Address& node);
+    [[deprecated("use down(state, ...)")]] std::vector<ClusterEvent> down(const Address& node);
+    [[deprecated("use apply_leader_actions(state, ...)")]] std::vector<ClusterEvent>
+    apply_leader_actions(WallTime now, const LeaderActionInputs& inputs = {});
 };
 
 } // namespace muster

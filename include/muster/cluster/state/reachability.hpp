@@ -7,6 +7,7 @@
 #include <memory>
 #include <muster/address.hpp>
 #include <muster/hash.hpp>
+#include <muster/shared_span.hpp>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -79,10 +80,15 @@ public:
     std::map<UniqueAddress, std::vector<UniqueAddress>> observers_by_unreachable() const;
 
     /// Sorted by (observer, subject).
-    std::span<const Record> records() const noexcept;
-    std::span<const Record> records_of(const UniqueAddress& observer) const noexcept;
+    std::span<const Record> records() const& noexcept;
+    SharedSpan<const Record> records() const&& noexcept { return {records(), table_}; }
+    std::span<const Record> records_of(const UniqueAddress& observer) const& noexcept;
+    SharedSpan<const Record> records_of(const UniqueAddress& observer) const&& noexcept {
+        return {records_of(observer), table_};
+    }
     /// Sorted by observer.
-    std::span<const Version> versions() const noexcept;
+    std::span<const Version> versions() const& noexcept;
+    SharedSpan<const Version> versions() const&& noexcept { return {versions(), table_}; }
     std::int64_t version_of(const UniqueAddress& observer) const noexcept;
     /// Order-free digest of rows and versions. O(1).
     const Hash128& content_hash() const noexcept;

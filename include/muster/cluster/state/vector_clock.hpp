@@ -5,6 +5,7 @@
 #include <memory>
 #include <muster/address.hpp>
 #include <muster/hash.hpp>
+#include <muster/shared_span.hpp>
 #include <span>
 #include <vector>
 
@@ -43,9 +44,10 @@ public:
     /// Relation of this clock to `other`.
     VectorRelation compare(const VectorClock& other) const noexcept;
 
-    std::span<const Entry> entries() const noexcept {
+    std::span<const Entry> entries() const& noexcept {
         return entries_ ? std::span<const Entry>{*entries_} : std::span<const Entry>{};
     }
+    SharedSpan<const Entry> entries() const&& noexcept { return {entries(), entries_}; }
     std::size_t size() const noexcept { return entries().size(); }
     /// Order-free digest of the entries, kept in O(1).
     const Hash128& digest() const noexcept { return digest_; }

@@ -1,0 +1,100 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Upgrades a cluster of release 5f064bc node by node, with default settings.
+
+The release is built from git history unless MUSTER_RELEASED_PREFIX names an
+installation of it.
+"""
+import itertools
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+
+from harness import HERE, Report, mp, parse_arguments, using
+
+RELEASE = '5f064bc'
+
+
+class Cluster:
+    def __init__(self, out, flags):
+        self.out = out
+        self.addresses = [f'127.0.0.1:{p}' for p in sorted(mp.free_ports(3))]
+        self.flags = flags + [f'--seed={a}' for a in self.addresses]
+        self.nodes = {}
+
+    def start(self, address, prefix):
+        command = [*using(prefix), prefix / 'bin' / 'muster-node',
+                   '--listen', address, '--management-listen', 'off']
+        self.nodes[address] = mp.Node(command + self.flags, address,
+                                      self.out / 'nodes.log')
+
+    def converge(self):
+        for node in self.nodes.values():
+            node.wait_status('all are Up', mp.everybody_up(self.nodes), 90)
+
+    def verify(self):
+        self.converge()
+        for sender, receiver in itertools.permutations(self.nodes.values(), 2):
+            mark = receiver.mark()
+            sender.send(f'tell {receiver.name} /user/echo {sender.name}')
+            line = receiver.wait_event('received', since=mark)
+            assert line['text'] == sender.name, line
+        for node in self.nodes.values():
+            mark = node.mark()
+            node.send('metrics')
+            metrics = node.wait_event('metrics', since=mark)
+            assert metrics['transport.frames.malformed'] == 0, node.name
+
+    def form(self, prefix):
+        for address in self.addresses:
+            self.start(address, prefix)
+        self.verify()
+
+    def replace(self, index, prefix, stop=signal.SIGTERM):
+        node = self.nodes.pop(self.addresses[index])
+        node.signal(stop)
+        code = node.wait_exit(90)
+        assert code == 0 or stop == signal.SIGKILL, f'exit code {code}'
+        node.close()
+        self.converge()
+        self.start(node.name, prefix)
+        self.verify()
+
+
+def upgrade(report, name, cluster, old, new):
+    steps = [('form the old cluster', cluster.form, old),
+             ('upgrade under an old leader', cluster.replace, 2, new),
+             ('upgrade the leader', cluster.replace, 0, new),
+             ('upgrade the last node', cluster.replace, 1, new),
+             ('roll one node back', cluster.replace, 1, old)]
+    if name == 'defaults':
+        steps.append(('replace a crashed leader', cluster.replace, 0, new,
+                      signal.SIGKILL))
+    for step, *call in steps:
+        if not report.case(f'{name}: {step}', *call):
+            break
+    mp.stop_all()
+
+
+def main():
+    new, out = parse_arguments(__doc__)
+    mp.clean_up_on_exit()
+    report = Report()
+    given = os.environ.get('MUSTER_RELEASED_PREFIX')
+    old = pathlib.Path(given).resolve() if given else out / f'prefix-{RELEASE}'
+    if given or report.case(f'install {RELEASE}', subprocess.check_call,
+                            [HERE / 'install_release', RELEASE, old]):
+        secrets = shutil.copy(HERE / RELEASE / 'secrets.txt', out)
+        os.chmod(secrets, 0o600)
+        for name, flags in (('defaults', []),
+                            ('TCP', ['--same-host', 'off']),
+                            ('TLS', ['--tls-secret', secrets])):
+            upgrade(report, name, Cluster(out, flags), old, new)
+    return report.finish()
+
+
+if __name__ == '__main__':
+    sys.exit(main())
