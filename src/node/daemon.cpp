@@ -83,7 +83,9 @@ void note_thrown(RuntimeGate& gate, std::exception_ptr thrown) {
 }
 
 result<void> DaemonConfig::validate() const {
-    if (auto ok = cluster.validate(); !ok) return ok;
+    ClusterSettings fitted = cluster;
+    fit_mutual_monitoring(fitted.failure_detector);
+    if (auto ok = fitted.validate(); !ok) return ok;
     if (transport_shutdown_timeout.count() <= 0)
         return Error{Errc::invalid_argument, "setting transport-shutdown-timeout", "use more than 0 ms", {}};
     if (transport_shutdown_timeout > setting_duration_max)

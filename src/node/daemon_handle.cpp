@@ -2,6 +2,7 @@
 /// The handle: from any thread to the Runtime's.
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
+#include "downing.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/net/runtime.hpp>
@@ -285,6 +286,13 @@ result<ClusterDaemonHandle> spawn_daemon(net::Runtime& runtime, std::shared_ptr<
                                          DaemonConfig config, std::shared_ptr<RemoteMessageSink> sink) {
     if (auto ok = config.validate(); !ok) return ok.error();
     if (auto ok = check_same_cluster(transport->self().address(), config); !ok) return ok.error();
+    if (auto& detector = config.cluster.failure_detector; fit_mutual_monitoring(detector))
+        runtime.log().warning(
+            "node.failure_detector.adjusted", {},
+            {{"fast_heartbeat_interval_ms", std::to_string(detector.fast_heartbeat_interval.count())},
+             {"acceptable_pause_ms", std::to_string(detector.acceptable_heartbeat_pause.count())},
+             {"alone_after_ms", std::to_string(detector.alone_after.count())},
+             {"fast_monitors", std::to_string(detector.fast_monitors)}});
     auto daemon = std::make_shared<ClusterDaemonHandle::Daemon>(runtime, std::move(transport),
                                                                 std::move(config), std::move(sink));
     if (!daemon->bind_dispatcher())

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <string>
+#include <tuple>
 
 namespace muster {
 
@@ -144,7 +145,27 @@ bool asks_lease(const DaemonConfig& config) {
 }
 
 milliseconds detection_max(const ClusterSettings& settings) {
-    return settings.failure_detector.detection_max() + settings.unreachable_nodes_reaper_interval;
+    FailureDetectorSettings detector = settings.failure_detector;
+    fit_mutual_monitoring(detector);
+    return detector.detection_max() + settings.unreachable_nodes_reaper_interval;
+}
+
+bool fit_mutual_monitoring(FailureDetectorSettings& detector) {
+    milliseconds& fast = detector.fast_heartbeat_interval;
+    milliseconds& pause = detector.acceptable_heartbeat_pause;
+    const auto in_range = [](milliseconds d) { return d.count() >= 0 && d <= setting_duration_max; };
+    if (detector.monitoring != Monitoring::Mutual || !in_range(fast) || !in_range(pause)) return false;
+    const auto fitted = [&] { return std::tuple{fast, pause, detector.alone_after, detector.fast_monitors}; };
+    const auto before = fitted();
+    const auto defaults = FailureDetectorSettings::lan();
+    const milliseconds fast_default = std::min(defaults.fast_heartbeat_interval, detector.heartbeat_interval);
+    if (fast == defaults.fast_heartbeat_interval) fast = fast_default;
+    if (fast == fast_default) pause = std::max(pause, fast);
+    if (detector.alone_after == defaults.alone_after && detector.alone_after < fast + pause)
+        detector.alone_after = 2 * (fast + pause);
+    if (detector.fast_monitors == defaults.fast_monitors)
+        detector.fast_monitors = std::min(detector.fast_monitors, detector.monitored_by_nr_of_members);
+    return fitted() != before;
 }
 
 milliseconds first_link_time(const DaemonConfig& config) {

@@ -44,6 +44,10 @@ bool asks_lease(const DaemonConfig& config);
 std::chrono::milliseconds removal_margin(const DaemonConfig& config);
 /// The longest time until silence is noticed, by regular heartbeats.
 std::chrono::milliseconds detection_max(const ClusterSettings& settings);
+
+/// Resolves conflicts between the settings that a program chose and the defaults of mutual monitoring, which
+/// programs written for the ring do not know. Returns whether it changed anything; valid settings stay.
+bool fit_mutual_monitoring(FailureDetectorSettings& detector);
 /// How much longer than others a member may be silent with whom no link has been open yet, while many join.
 /// Never so long that a resolver decides before everybody who is lost was noticed: two sides would stay.
 std::chrono::milliseconds first_link_time(const DaemonConfig& config);

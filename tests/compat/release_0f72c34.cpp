@@ -153,6 +153,9 @@ void running_node() {
     config.transport.listen_host = "127.0.0.1";
     config.transport.listen_port = 0;
     config.transport.lanes = 1;
+    config.daemon.cluster.failure_detector.heartbeat_interval = 100ms;
+    config.daemon.cluster.failure_detector.acceptable_heartbeat_pause = 5s;
+    config.daemon.cluster.failure_detector.monitored_by_nr_of_members = 2;
     auto adapter = ClusterRemoteAdapter::start(*runtime, config).value();
     adapter.daemon().join(adapter.address());
     while (adapter.snapshot().self_status() != MemberStatus::Up) context.run_one();

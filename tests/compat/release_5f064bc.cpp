@@ -70,7 +70,9 @@ void two_nodes() {
     boost::asio::io_context context;
     const auto runtime = make_runtime(context);
     auto ada = start_node(*runtime, "shop", "127.0.0.1:0").value();
-    auto bob = start_node(*runtime, "shop", "127.0.0.1:0", {"127.0.0.1:" + std::to_string(*ada.address().port)}).value();
+    auto bob =
+        start_node(*runtime, "shop", "127.0.0.1:0", {"127.0.0.1:" + std::to_string(*ada.address().port)})
+            .value();
     while (ada.snapshot().up_members().size() < 2 || bob.snapshot().up_members().size() < 2)
         context.run_one();
     check("nodes agree on the owner of a key", ada.snapshot().owner_of("k") == bob.snapshot().owner_of("k"));
