@@ -173,4 +173,6 @@ common_version(const Hello& hello) noexcept {
 
 } // namespace muster::wire
 
-namespace muster {} // namespace muster
+namespace muster {
+using wire::ClusterFrame; // NOLINT(misc-unused-using-decls): a released name
+} // namespace muster
