@@ -127,6 +127,7 @@ result<Capabilities> examine(Ring& ring) {
     Capabilities found;
     found.kernel = kernel_release();
     found.task_run = ring.task_run();
+    if (const int error = ring.try_enter()) return explain_setup_failure(error);
     if (const int error = try_buffer_group(ring, 0)) return explain_setup_failure(error);
     found.incremental_buffers = try_buffer_group(ring, buffers_incremental) == 0;
     found.multishot_receive = found.task_run == TaskRun::Deferred || kernel_at_least(found.kernel, 6, 0);

@@ -70,6 +70,12 @@ Ring::~Ring() {
     if (ring_.ring_fd >= 0) io_uring_queue_exit(&ring_);
 }
 
+int Ring::try_enter() const noexcept {
+    const int entered = io_uring_enter(static_cast<unsigned>(ring_.ring_fd), 0, 0, 0, nullptr);
+    // EBADFD is the kernel's reply for a disabled ring, so the call passed every seccomp filter.
+    return entered == -EBADFD || is_transient(entered) ? 0 : -entered;
+}
+
 void Ring::enable() {
     // liburing 2.3 declares io_uring_enable_rings() without exporting it.
     const int failed =

@@ -43,6 +43,8 @@ public:
 
     TaskRun task_run() const noexcept { return task_run_; }
 
+    /// Checks that this thread may call io_uring_enter, before enable(). Returns 0 or an errno value.
+    int try_enter() const noexcept;
     /// Binds the ring to this thread for good. Once, before anything is submitted.
     void enable();
     /// Speeds up enter() for this thread between the two.

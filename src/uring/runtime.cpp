@@ -42,8 +42,8 @@ result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
         std::erase_if(missing, [](const std::string& what) { return what.starts_with("deferred"); });
     }
     if (!missing.empty()) {
-        runtime->log_.warning("runtime.uring.reduced", "",
-                              {{"kernel", found.kernel}, {"missing", boost::algorithm::join(missing, ", ")}});
+        runtime->log_.info("runtime.uring.reduced", "",
+                           {{"kernel", found.kernel}, {"missing", boost::algorithm::join(missing, ", ")}});
     }
     return std::unique_ptr<net::Runtime>(std::move(runtime));
 }

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstring>
 #include <fstream>
 #include <linux/audit.h>
 #include <linux/filter.h>
@@ -508,10 +509,10 @@ int filter_calls(unsigned number, unsigned verdict, unsigned flags = 0) {
     return static_cast<int>(::syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, flags, &program));
 }
 
-/// Makes io_uring_setup fail in this process with `error`, as a container's seccomp profile does.
-bool deny_io_uring(int error) {
+/// Makes the system call `call` fail in this process with `error`, as a container's seccomp profile does.
+bool deny_io_uring(int error, unsigned call) {
     const unsigned refuse = SECCOMP_RET_ERRNO | (static_cast<unsigned>(error) & SECCOMP_RET_DATA);
-    return filter_calls(__NR_io_uring_setup, refuse) == 0;
+    return filter_calls(call, refuse) == 0;
 }
 
 /// Answers a thread's calls of io_uring_register as some 6.8 kernels of Ubuntu 24.04 do, until it ends:
@@ -537,13 +538,36 @@ void answer_as_ubuntu(int listener) {
     }
 }
 
-/// Runs `check` in a child process where io_uring_setup fails. Returns its complaint; empty: all is right.
-std::string in_denied_child(int error, const std::function<std::string()>& check) {
+/// Handles a thread's calls of io_uring_register until it ends, and refuses buffer groups with flags.
+void refuse_incremental_buffers(int listener) {
+    for (;;) {
+        pollfd calls{listener, POLLIN, 0};
+        if (::poll(&calls, 1, -1) < 0) continue;
+        if ((calls.revents & POLLIN) == 0) return;
+        seccomp_notif call{};
+        if (::ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0) continue;
+        seccomp_notif_resp reply{
+            .id = call.id, .val = 0, .error = 0, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
+        if (call.data.args[1] == IORING_REGISTER_PBUF_RING) {
+            // NOLINTNEXTLINE(performance-no-int-to-ptr)
+            const auto* group = reinterpret_cast<const char*>(static_cast<std::uintptr_t>(call.data.args[2]));
+            std::uint16_t flags = 0; // the field after bgid, which older headers call `pad`
+            std::memcpy(&flags, group + offsetof(io_uring_buf_reg, bgid) + sizeof(std::uint16_t),
+                        sizeof(flags));
+            if (flags != 0) reply = {.id = call.id, .val = 0, .error = -EINVAL, .flags = 0};
+        }
+        ::ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &reply);
+    }
+}
+
+/// Runs `check` in a child process where `call` fails. Returns its complaint; empty: all is right.
+std::string in_denied_child(int error, const std::function<std::string()>& check,
+                            unsigned call = __NR_io_uring_setup) {
     int pipe_ends[2];
     if (pipe(pipe_ends) != 0) return "no pipe";
     const pid_t child = fork();
     if (child == 0) {
-        const std::string said = deny_io_uring(error) ? check() : "this kernel has no seccomp filters";
+        const std::string said = deny_io_uring(error, call) ? check() : "this kernel has no seccomp filters";
         const auto written = write(pipe_ends[1], said.data(), said.size());
         _exit(written == static_cast<ssize_t>(said.size()) ? 0 : 1);
     }
@@ -620,6 +644,45 @@ TEST_F(Uring, WorksWhereTheKernelWantsReservedWordsSet) {
                     "this process's system calls; run it outside of a container)\n");
     }
     program.join();
+}
+
+TEST_F(Uring, AutoFallsBackToEpollWhenOnlyOneSystemCallIsDenied) {
+    if (!usable_) return;
+    for (const int error : {EPERM, ENOSYS}) {
+        EXPECT_EQ(in_denied_child(error, auto_uses_epoll, __NR_io_uring_enter), "");
+        EXPECT_EQ(in_denied_child(error, auto_uses_epoll, __NR_io_uring_register), "");
+    }
+}
+
+TEST_F(Uring, AMissingOptimisationIsNoWarning) {
+    if (!usable_) return;
+    const auto sink = std::make_shared<MemoryLogSink>();
+    constexpr int unknown = -2;
+    std::atomic<int> listener = unknown;
+    std::thread program([&] {
+        listener =
+            filter_calls(__NR_io_uring_register, SECCOMP_RET_USER_NOTIF, SECCOMP_FILTER_FLAG_NEW_LISTENER);
+        listener.notify_one();
+        if (listener < 0) return;
+        RuntimeOptions options;
+        options.log_sink = sink;
+        options.log.level = LogLevel::Info;
+        EXPECT_TRUE(make_runtime(muster::Backend::Uring, options).has_value());
+        EXPECT_EQ(sink->count("runtime.uring.reduced"), 1U);
+    });
+    listener.wait(unknown);
+    if (listener >= 0) {
+        refuse_incremental_buffers(listener);
+        ::close(listener);
+    } else {
+        std::printf("not run: Uring.AMissingOptimisationIsNoWarning (seccomp: another listener is installed; "
+                    "run it outside of a container)\n");
+    }
+    program.join();
+    for (const LogRecord& record : sink->records()) {
+        if (record.code != "runtime.uring.reduced") continue;
+        EXPECT_EQ(record.level, LogLevel::Info);
+    }
 }
 
 TEST(UringDenied, ByTheMemoryLimitNamesIt) {
