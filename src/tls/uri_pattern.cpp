@@ -61,10 +61,14 @@ result<void> check_pattern(std::string_view setting, std::string_view pattern, s
     for (std::size_t at = pattern.find_first_of("{}"); at != std::string_view::npos;
          at = pattern.find_first_of("{}", at + 1)) {
         const std::string_view name = placeholder_of(pattern.substr(at));
-        if (std::ranges::find(known, name) == known.end() || name.empty())
+        if (std::ranges::find(known, name) == known.end() || name.empty()) {
+            std::string choices;
+            for (const std::string_view choice : known)
+                choices.append(choices.empty() ? "" : ", ").append(choice);
             return wrong(fmt::format("{} is no placeholder here: use {}",
                                      name.empty() ? std::string{"a lone brace"} : std::string{name},
-                                     fmt::join(known, ", ")));
+                                     choices));
+        }
         at += name.size() - 1;
     }
     if (pattern.find(needed) == std::string_view::npos)
@@ -90,7 +94,9 @@ std::string hash_of_cluster(std::string_view name) {
     unsigned int size = 0;
     const bool hashed = EVP_Digest(name.data(), name.size(), hash.data(), &size, EVP_sha256(), nullptr) == 1;
     MUSTER_ENSURE(hashed && size == hash.size(), "OpenSSL has SHA-256");
-    return fmt::format("{:02x}", fmt::join(hash, ""));
+    std::string hex;
+    for (const unsigned char byte : hash) hex += fmt::format("{:02x}", byte);
+    return hex;
 }
 
 std::vector<std::string> uris_of(const Credentials& own) {

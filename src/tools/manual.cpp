@@ -82,8 +82,10 @@ std::string bash_completion(const CLI::App& app) {
 
 void add_manual_flags(CLI::App& app) {
     const auto print = [&app](const char* flag, std::string (*text)(const CLI::App&)) {
-        // An empty group hides them.
-        app.add_flag_callback(flag, [&app, text] { throw CLI::Success(text(app), 0); })->group("");
+        // An empty group hides them. They act at once, before CLI11 checks for a required subcommand.
+        app.add_flag_callback(flag, [&app, text] { throw CLI::Success(text(app), 0); })
+            ->group("")
+            ->trigger_on_parse();
     };
     print("--manual", manual_page);
     print("--completion", bash_completion);

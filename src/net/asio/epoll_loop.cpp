@@ -4,10 +4,11 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <ctime>
+#include <cstdint>
 #include <limits>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 namespace muster::net::epoll {
@@ -16,9 +17,17 @@ namespace {
 
 constexpr Duration forever{-1};
 
-timespec to_timespec(Duration d) noexcept {
-    return {.tv_sec = static_cast<time_t>(d.count() / 1'000'000'000),
-            .tv_nsec = static_cast<long>(d.count() % 1'000'000'000)};
+/// Calls epoll_pwait2 directly, because glibc has no wrapper before 2.35.
+int wait_nanoseconds([[maybe_unused]] int epoll, [[maybe_unused]] epoll_event* events,
+                     [[maybe_unused]] int size, [[maybe_unused]] Duration wait) noexcept {
+#ifdef __NR_epoll_pwait2
+    // The kernel's timespec has two 64-bit fields on every architecture.
+    const std::array<std::int64_t, 2> timeout{wait.count() / 1'000'000'000, wait.count() % 1'000'000'000};
+    return static_cast<int>(::syscall(__NR_epoll_pwait2, epoll, events, size, timeout.data(), nullptr, 0UL));
+#else
+    errno = ENOSYS;
+    return -1;
+#endif
 }
 
 int to_milliseconds(Duration wait) noexcept {
@@ -115,8 +124,7 @@ bool EpollLoop::dispatch(Duration wait) {
     const int size = static_cast<int>(events.size());
     int count = -1;
     if (nanosecond_wait_ && wait > Duration::zero()) {
-        const timespec timeout = to_timespec(wait);
-        count = epoll_pwait2(epoll_->get(), events.data(), size, &timeout, nullptr);
+        count = wait_nanoseconds(epoll_->get(), events.data(), size, wait);
         // Kernels before 5.11 and some sandboxes do not have it.
         if (count < 0 && (errno == ENOSYS || errno == EPERM)) nanosecond_wait_ = false;
     }

@@ -2,7 +2,8 @@
 project('liburing', 'c', version: '2.5', license: 'MIT', default_options: ['c_std=gnu99', 'warning_level=0'])
 
 # Its own configure script writes config-host.h and the headers liburing/compat.h and liburing/io_uring_version.h.
-run_command('./configure', '--cc=' + meson.get_compiler('c').cmd_array()[-1], check: true)
+# Without --use-libc the library expects its own replacements for malloc and memset, which are not built here.
+run_command('./configure', '--use-libc', '--cc=' + meson.get_compiler('c').cmd_array()[-1], check: true)
 
 uring_includes = include_directories('src/include', is_system: true)
 uring_lib = static_library('uring',
