@@ -28,6 +28,7 @@ public:
     enum class Side : std::uint8_t { Dialler = 0, Acceptor = 1 };
 
     Statement(Side side, const tls::Session& session, const UniqueAddress& from, const UniqueAddress& to) {
+        bytes_.reserve(256); // enough for most addresses
         add(std::as_bytes(std::span{label}));
         bytes_.push_back(static_cast<std::byte>(side));
         add(session.binding());

@@ -233,7 +233,8 @@ std::optional<Instant> MutualHeartbeats::next_time(Instant now) const {
 void MutualHeartbeats::arm(const Now& now, Effects& out) {
     const std::optional<Instant> next = next_time(now.monotonic);
     if (!next || (armed_ && *armed_ <= *next)) return;
-    armed_ = std::max(*next, now.monotonic);
+    const Instant due = std::max(*next, now.monotonic);
+    armed_ = due;
     out.emplace_back(effect::SetTimer{{CoreTimer::Beat, 0}, *armed_ - now.monotonic});
 }
 
