@@ -90,9 +90,28 @@ expect "it tells why and the way out" eval 'says "needs Boost >= 1.81" && says "
 expect "it touches nothing then" silent
 
 fresh_machine
+expect "tests/run gets its compiler and test libraries" eval 'run_setup unit && called " clang-16 .* libgtest-dev"'
+expect "but no browser, linter or benchmark library" eval '! called "chromium\|tidy\|mypy\|benchmark\|doxygen"'
+expect "docs has doxygen" eval 'run_setup docs && called "install doxygen$"'
+
+for system in debian:13 ubuntu:24.04; do
+    fresh_machine
+    printf 'ID=%s\nVERSION_ID="%s"\n' "${system%:*}" "${system#*:}" >"$scratch/os-release"
+    expect "$system gets its default Boost and clang" eval 'run_setup && called " libboost-dev .* clang " && ! called "1\.81"'
+    expect "$system accepts that Boost afterwards" eval 'run_setup && says "nothing to do"'
+done
+
+fresh_machine
 printf 'NAME="Fedora Linux"\nID=fedora\nVERSION_ID=40\n' >"$scratch/os-release"
+stand_in rpm 'exit 1'
+stand_in dnf "echo \"dnf \$*\" >>'$scratch/calls'"
+expect "Fedora uses dnf and its own names" eval 'run_setup && called "^dnf .* gcc-c++ .* boost-devel fmt-devel"'
+expect "no Debian name is left" eval '! called "apt-get\|-dev \|-16"'
+
+fresh_machine
+printf 'NAME="Alpine Linux"\nID=alpine\nVERSION_ID=3.20\n' >"$scratch/os-release"
 expect "it refuses another distribution" eval '! run_setup'
-expect "it names that system and lists what is needed" eval 'says "fedora 40" && says "liburing >= 2.3" && says "Boost >= 1.81"'
+expect "it names that system and lists what is needed" eval 'says "alpine 3.20" && says "liburing >= 2.3" && says "Boost >= 1.81"'
 expect "it calls no apt there" silent
 expect "it can be told that the machine is set up" env MUSTER_SETUP=skip PATH="$scratch/bin" \
     MUSTER_OS_RELEASE="$scratch/os-release" bash "$setup"
