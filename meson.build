@@ -25,8 +25,6 @@ if get_option('fuzz')
   if get_option('b_sanitize') == 'none'
     error('-Dfuzz=true needs -Db_sanitize=address,undefined -Db_lundef=false: they find the faults, and bring the coverage runtime')
   endif
-  # Coverage in what is tested, not in the targets alone: without it libFuzzer cannot see which input reached something new.
-  add_project_arguments('-fsanitize=fuzzer-no-link', language: 'cpp')
 endif
 
 # src: a private header of another folder is included by its path from there.

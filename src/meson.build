@@ -12,6 +12,16 @@ if get_option('whole_layers') or not works_on_it
   layer_options = ['unity=on', 'unity_size=20']
   layer_args += cpp.get_supported_arguments('-Wno-subobject-linkage') # g++ takes the sources of a unit for headers
 endif
+# Tests spend their run time in the layers, and little of it in management and the tools.
+tool_options = layer_options
+if get_option('optimize_layers')
+  layer_options += ['optimization=1']
+endif
+layers_are_optimised = get_option('optimize_layers') or get_option('optimization') not in ['0', 'plain']
+if get_option('fuzz')
+  # Coverage in what is tested, not in the targets alone: without it libFuzzer cannot see which input reached something new.
+  layer_args += ['-fsanitize=fuzzer-no-link']
+endif
 subdir('base')
 subdir('cluster')
 subdir('net')

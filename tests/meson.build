@@ -11,6 +11,10 @@ if get_option('whole_layers')
   test_units = ['unity=on', 'unity_size=10']
   test_args += cpp.get_supported_arguments('-Wno-subobject-linkage')
 endif
+is_sanitized = get_option('b_sanitize') != 'none'
+if get_option('b_sanitize').contains('address')
+  test_args += ['-DMUSTER_ADDRESS_SANITIZER']
+endif
 foreach layer : ['base', 'cluster', 'wire', 'net', 'tls', 'transport', 'node', 'management', 'tools', 'sim', 'threads', 'conformance']
   subdir(layer)
 endforeach

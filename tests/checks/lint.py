@@ -15,10 +15,12 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
 
+CLANG_TIDY = shutil.which('clang-tidy-16') or 'clang-tidy'
 TOGETHER = 8
 # What only means something where a source is the main file.
 LEFT_OUT = '-clang-analyzer-*,-bugprone-suspicious-include,-misc-unused-using-decls'
@@ -71,7 +73,7 @@ def lint(root, build, files, flags):
     with tempfile.NamedTemporaryFile('w', dir=place_of(root, build, files[0].parent), suffix='.cpp', encoding='utf-8') as unit:
         unit.write(''.join(f'#include "{file}"\n' for file in files))
         unit.flush()
-        done = subprocess.run(['clang-tidy-16', '--quiet', f'--checks={LEFT_OUT}', unit.name, '--', *flags, '-w'],
+        done = subprocess.run([CLANG_TIDY, '--quiet', f'--checks={LEFT_OUT}', unit.name, '--', *flags, '-w'],
                               cwd=build, capture_output=True, text=True, check=False)
     if 'clang-diagnostic-error' in done.stdout and len(files) > 1:
         half = len(files) // 2

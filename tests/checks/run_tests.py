@@ -35,6 +35,10 @@ ALLOWED_CAUSES = {
     'another-user': r'another user',
     'pidfd': r'pidfd',
     'promtool': r'promtool',
+    'clang-format': r'clang-format',
+    'debootstrap': r'debootstrap',
+    'micromamba': r'micromamba',
+    'history': r'git history',
 }
 
 NOT_RUN = re.compile(r'^\s*not run: (?P<name>.+?) \((?P<why>.*)\)\s*$')
@@ -218,12 +222,20 @@ def suites_of(build):
     return json.loads(listed.stdout)
 
 
+def is_selected(test, options):
+    if options.layers and not any(re.search(f'/tests/({options.layers})/', word) for word in test['cmd']):
+        return False
+    return re.fullmatch(options.only or '.*', test['name']) and not re.fullmatch(options.skip, test['name'])
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('--record', required=True)
     parser.add_argument('--label', required=True)
     parser.add_argument('--build')
     parser.add_argument('--only', help='regular expression of suite names')
+    parser.add_argument('--skip', default='', help='regular expression of suite names to leave out')
+    parser.add_argument('--layers', help='regular expression of folders of tests/ whose suites run')
     parser.add_argument('--timeout', type=float, default=600, help='seconds without a word')
     parser.add_argument('--echo', action='store_true', help='show the output of a single program as it is')
     parser.add_argument('command', nargs='*')
@@ -236,7 +248,7 @@ def main():
         # What takes longest begins first, so that no core is idle at the end.
         work = [(f"{options.label}/{test['name']}", test['cmd'], test.get('workdir'), test.get('env') or {})
                 for test in sorted(suites_of(options.build), key=lambda test: -test.get('priority', 0))
-                if not options.only or re.fullmatch(options.only, test['name'])]
+                if is_selected(test, options)]
     else:
         work = [(options.label, options.command, None, {})]
     all_passed = True

@@ -63,12 +63,18 @@ cluster_tests = executable('muster-cluster-tests', cluster_test_sources,
   cpp_args: test_args, override_options: test_units, dependencies: [muster_cluster, gtest, gmock, rapidcheck])
 test('cluster', cluster_tests, protocol: 'gtest', suite: 'cluster', timeout: 300, priority: 10)
 
-# Three programs run millions of decisions and schedules. They have the layers below them once more, optimised and without sanitizers
-# whatever the rest is, so that they take seconds in every build.
-optimised = ['optimization=2', 'debug=false', 'b_sanitize=none', 'unity=on', 'unity_size=17']
-optimised_cluster = static_library('muster-optimised-cluster',
-  cluster_state_sources, cluster_protocol_sources, cluster_failure_sources, cluster_sbr_sources, cluster_core_sources, base_sources,
-  include_directories: includes, cpp_args: layer_args + cpp.get_supported_arguments('-Wno-subobject-linkage'), override_options: optimised, dependencies: [boost, boost_json, fmt, xxhash, threads])
+# Three programs run millions of decisions and schedules, which needs optimised code without sanitizers. A build whose layers are
+# not optimised compiles them once more.
+if is_sanitized
+  subdir_done()
+endif
+optimised = ['optimization=2', 'debug=false', 'unity=on', 'unity_size=17']
+optimised_cluster = [muster_cluster_lib, muster_base_lib]
+if not layers_are_optimised
+  optimised_cluster = static_library('muster-optimised-cluster',
+    cluster_state_sources, cluster_protocol_sources, cluster_failure_sources, cluster_sbr_sources, cluster_core_sources, base_sources,
+    include_directories: includes, cpp_args: layer_args + cpp.get_supported_arguments('-Wno-subobject-linkage'), override_options: optimised, dependencies: [boost, boost_json, fmt, xxhash, threads])
+endif
 exhaustive = {
   'include_directories': includes, 'override_options': optimised, 'link_with': optimised_cluster,
   'dependencies': [boost, boost_json, fmt, xxhash, threads, gtest],

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # libFuzzer targets: meson setup -Dfuzz=true with CXX=clang++; run one as `fuzz_frame CORPUS_DIRECTORY`. The libraries of this build
-# are instrumented by the top-level meson.build.
+# are instrumented by src/meson.build.
 fuzz_args = ['-fsanitize=fuzzer']
 foreach name : ['fuzz_frame', 'fuzz_archive', 'fuzz_core']
   executable(name, files(name + '.cpp', name == 'fuzz_core' ? 'core_script.cpp' : 'check.cpp'), cpp_args: fuzz_args,

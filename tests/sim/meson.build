@@ -25,8 +25,7 @@ sim_world_test_sources = files(
   'world_test.cpp',
 )
 is_optimised = get_option('optimization') != '0'
-is_sanitized = get_option('b_sanitize') != 'none'
-# Sanitizers slow optimised code down by five, and other code by fifty: tests/run simulates worlds with them in an optimised build.
+# Sanitizers slow optimised code down by five, and other code by fifty: tests/run --full simulates worlds with them in an optimised build.
 if is_optimised or not is_sanitized
   sim_world_tests = executable('muster-sim-world-tests', sim_world_test_sources,
     cpp_args: is_optimised and not is_sanitized ? test_args + ['-DMUSTER_MANY_WORLDS'] : test_args,

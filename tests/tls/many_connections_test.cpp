@@ -121,7 +121,7 @@ TEST(ManyConnections, LeaveNothingBehind) {
     const long grown = resident_bytes() - resident_before;
     RecordProperty("resident_bytes_grown", std::to_string(grown));
     std::cout << connections << " connections: " << grown / 1024 << " KiB more are resident\n";
-#if !defined(__SANITIZE_ADDRESS__) // whose quarantine grows
+#if !defined(MUSTER_ADDRESS_SANITIZER) // whose quarantine grows
     EXPECT_LT(grown, 8L * 1024 * 1024);
 #endif
 }

@@ -11,7 +11,7 @@ transport_tests = executable('muster-transport-tests',
 allocation_tests = executable('muster-allocation-tests',
   files('../../bench/allocations.cpp', 'allocations_test.cpp', 'harness.cpp'),
   include_directories: include_directories('../../src/transport'),
-  cpp_args: test_args, dependencies: [muster_transport, muster_uring, muster_sim, gtest, gmock, threads])
+  cpp_args: test_args, override_options: test_units, dependencies: [muster_transport, muster_uring, muster_sim, gtest, gmock, threads])
 # The room of values: no Runtime, no sockets, no real time.
 link_tests = executable('muster-link-tests',
   files('link/accepted_link_test.cpp', 'link/both_ways_test.cpp', 'link/claims_test.cpp', 'link/credit_test.cpp', 'link/dialled_link_test.cpp',

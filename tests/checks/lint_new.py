@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Lints the named files, or all files added after the baseline commit. A file that only moved is not new.
+
+C++ gets clang-tidy, shell gets shellcheck, and Python gets flake8 and, outside tests/, mypy --strict.
+"""
+import argparse
+import concurrent.futures
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+import lint
+
+BASELINE = '5f064bc'
+# Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
+UNIT_FILES_MAX = 20
+
+
+def added_files(root, baseline):
+    """Includes uncommitted files. A scratch index lets git see moves that are not staged."""
+    with tempfile.TemporaryDirectory() as scratch:
+        def git(*arguments):
+            return subprocess.check_output(['git', *arguments], cwd=root, text=True,
+                                           env={**os.environ, 'GIT_INDEX_FILE': f'{scratch}/index'})
+        git('read-tree', 'HEAD')
+        git('add', '--all', '--intent-to-add')
+        names = git('diff', '-z', '--name-only', '--find-renames', '-l0', '--diff-filter=A', baseline)
+    return [root / name for name in names.split('\0') if (root / name).is_file()]
+
+
+def language_of(file):
+    first_line = file.read_bytes().partition(b'\n')[0]
+    if file.suffix in ('.cpp', '.hpp'):
+        return 'c++'
+    if file.suffix == '.py' or re.match(rb'#!.*python', first_line):
+        return 'python'
+    if file.suffix == '.sh' or re.match(rb'#!.*\b(ba)?sh\b', first_line):
+        return 'shell'
+    return None
+
+
+def cpp_units(root, build, files):
+    """Yields (files, flags). A file that the build does not compile borrows the flags of a neighbour."""
+    known = {}
+    for entry in json.loads((build / 'compile_commands.json').read_text('utf-8')):
+        source = pathlib.Path(entry['directory'], entry['file']).resolve()
+        for key in (source, source.parent):
+            known.setdefault(key, lint.flags_of(entry['command']))
+    default = ('-std=c++20', f'-I{root}/include', f'-I{root}/src')
+    groups = {}
+    for file in sorted(files):
+        config = next(folder for folder in file.parents if (folder / '.clang-tidy').exists())
+        program = file if re.search(r'\bmain\(|BENCHMARK_MAIN', file.read_text('utf-8')) else None
+        groups.setdefault((known.get(file) or known.get(file.parent, default), config, program), []).append(file)
+    for (flags, _, _), group in groups.items():
+        for first in range(0, len(group), UNIT_FILES_MAX):
+            yield group[first:first + UNIT_FILES_MAX], flags
+
+
+def clang_tidy(root, build, unit, flags, files):
+    """Returns the findings in `files`, and compile errors wherever they are."""
+    return '\n'.join(line for line in sorted(lint.lint(root, build, unit, flags))
+                     if root / line.partition(':')[0] in files or 'clang-diagnostic-error' in line)
+
+
+def findings_of(root, *command):
+    done = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    return (done.stdout or f'exit status {done.returncode}') if done.returncode else ''
+
+
+def start_linters(pool, root, build, files):
+    """Yields (linter, files, future findings)."""
+    for file in files:
+        commands = {'python': [['flake8']], 'shell': [['shellcheck', '--external-sources']]}.get(language_of(file), [])
+        if language_of(file) == 'python' and not file.is_relative_to(root / 'tests'):
+            cache = build / 'mypy' / file.relative_to(root)
+            commands.append(['mypy', '--strict', '--follow-imports=silent', f'--cache-dir={cache}'])
+        for command in commands:
+            yield command[0], [file], pool.submit(findings_of, root, *command, file.relative_to(root))
+    for unit, flags in cpp_units(root, build, [file for file in files if language_of(file) == 'c++']):
+        yield 'clang-tidy', unit, pool.submit(clang_tidy, root, build, unit, flags, files)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('root', type=pathlib.Path)
+    parser.add_argument('build', type=pathlib.Path, help='a configured build directory without unity units')
+    parser.add_argument('files', nargs='*', help='relative to root')
+    parser.add_argument('--baseline', default=BASELINE)
+    options = parser.parse_args()
+    root = options.root.resolve()
+    files = [(root / name).resolve() for name in options.files]
+    for file in files:
+        if not file.is_file() or not file.is_relative_to(root):
+            parser.error(f'{file} is not a file of the checkout')
+    if not files and findings_of(root, 'git', 'cat-file', '-e', options.baseline):
+        print(f'not run: lint (the git history lacks {options.baseline}; use a full clone)')
+        return 0
+    files = files or added_files(root, options.baseline)
+    failed = 0
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        work = list(start_linters(pool, root, options.build.resolve(), files))
+        for linter, linted, future in work:
+            name = ' '.join([linter, *(str(file.relative_to(root)) for file in linted)])
+            findings = future.result()
+            failed += bool(findings)
+            # The dots keep the runner's silence timeout from expiring.
+            print(f'\nFAILED: {name}\n{findings}\n' if findings else '.', end='', flush=True)
+    print(f'\n{len(work) - failed} passed, {failed} failed')
+    return 1 if failed else 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())

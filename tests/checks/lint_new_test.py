@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests lint_new.py with the real linters in a scratch repository."""
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+UNTYPED = 'def same(x):\n    return x\n'
+
+
+class Lint(unittest.TestCase):
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        self.root = pathlib.Path(scratch.name)
+        self.write({'.clang-tidy': (HERE / '../../.clang-tidy').read_text(), 'build/compile_commands.json': '[]',
+                    'src/old.hpp': 'int OldName();\n', 'tests/old.py': 'import json\n'})
+        subprocess.run('git init -q && git add . && git -c user.name=test -c user.email=test@localhost '
+                       '-c commit.gpgsign=false commit -qm old', shell=True, cwd=self.root, check=True)
+
+    def write(self, files):
+        for name, text in files.items():
+            (self.root / name).parent.mkdir(exist_ok=True)
+            (self.root / name).write_text(text)
+
+    def failures(self, *files):
+        done = subprocess.run([HERE / 'lint_new.py', self.root, self.root / 'build', *files, '--baseline', 'HEAD'],
+                              capture_output=True, text=True)
+        found = set(re.findall(r'(?m)^FAILED: (.*)', done.stdout))
+        self.assertEqual(done.returncode, int(bool(found)), done.stderr)
+        return found
+
+    def test_each_linter_reports_a_new_file(self):
+        self.write({'src/a.hpp': 'void BadName(int);\n', 'src/b.py': UNTYPED, 'tests/c.py': 'import os\n',
+                    'src/d': '#!/bin/sh\nls $1\n'})
+        self.assertEqual(self.failures(),
+                         {'clang-tidy src/a.hpp', 'mypy src/b.py', 'flake8 tests/c.py', 'shellcheck src/d'})
+
+    def test_old_headers_moved_files_and_untyped_tests_pass(self):
+        self.write({'src/a.cpp': '#include "old.hpp"\n', 'tests/b.py': UNTYPED})
+        (self.root / 'tests/old.py').rename(self.root / 'tests/moved.py')
+        self.assertEqual(self.failures(), set())
+
+    def test_only_named_files_are_linted(self):
+        self.write({'tests/c.py': 'import os\n'})
+        self.assertEqual(self.failures('tests/old.py'), {'flake8 tests/old.py'})
+
+
+if __name__ == '__main__':
+    result = unittest.main(exit=False).result
+    failed = len(result.failures) + len(result.errors)
+    print(f'{result.testsRun - failed} passed, {failed} failed')
+    sys.exit(1 if failed else 0)

@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+# Stages that use muster as another project would. Sourced by tests/run.
+# shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
+
+readme_program() { awk '/^```cpp$/ { copy = 1; next } copy && /^```$/ { exit } copy' README.md; }
+
+check_readme() { # PREFIX OUT: the README's program, with both compilers and strict warnings
+    local compiler flags
+    mkdir -p "$2"
+    readme_program >"$2/readme.cpp"
+    flags=$(PKG_CONFIG_PATH="$1/lib/pkgconfig" pkg-config --cflags --libs muster)
+    for compiler in "$gxx" "$clangxx"; do
+        # shellcheck disable=SC2086 # flags are words
+        check "the README's program compiles with $compiler" "$logs/readme.build" $compiler -std=c++20 \
+            -Wall -Wextra -Wpedantic -Wconversion -Werror "$2/readme.cpp" $flags -o "$2/readme" || return
+    done
+    check "the README's program gets its answer" "$logs/readme.run" env LD_LIBRARY_PATH="$1/lib" \
+        sh -c "timeout 20 $2/readme | tee /dev/stderr | grep -qx 'answer: hello, and welcome'"
+}
+
+stage_readme() {
+    need default || return
+    check_readme "$root/build-test/prefix" build-readme
+}
+
+stage_compat() {
+    script_exists tests/compat/run || return
+    need default || return
+    CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
+}
+
+need_prefix() { # sets prefix: the release build's with --full, else the default build's
+    local kind=default
+    prefix=$root/build-test/prefix
+    if [ "$tier" = full ]; then kind=release prefix=$root/build-release/prefix; fi
+    need "$kind"
+}
+
+stage_symbols() {
+    need_prefix || return
+    counted exported-symbols-self-test "$checks/exported_symbols.py" --self-test
+    counted exported-symbols "$checks/exported_symbols.py" "$prefix/lib/libmuster.so" "$prefix/lib/libmuster-sim.so" \
+        "$prefix/lib/libmuster-management.so"
+    # Another minor version of Boost is another ABI: it must be in the name that programs are linked to.
+    local boost soname
+    boost=$(sed -n 's/#define BOOST_LIB_VERSION "\(.*\)_\(.*\)"/\1.\2/p' /usr/include/boost/version.hpp 2>/dev/null)
+    soname=$(objdump -p "$prefix/lib/libmuster.so" 2>/dev/null | sed -n 's/^ *SONAME *//p')
+    if [ -n "$boost" ] && [[ "$soname" == *"boost$boost"* ]]; then
+        pass
+        echo "  ok soname $soname names Boost $boost"
+    else
+        fail soname "'$soname' does not name Boost '$boost'"
+    fi
+}
+
+# A user's project that knows only an installed prefix: once the whole one, once one that has static libraries alone.
+stage_consumer() {
+    local kind build needs flags
+    need_prefix || return
+    rm -rf build-consumer && mkdir -p build-consumer
+    cp -r "$prefix" build-consumer/prefix-static && rm -f build-consumer/prefix-static/lib/*.so*
+    sed -i "s|^prefix=.*|prefix=$root/build-consumer/prefix-static|" build-consumer/prefix-static/lib/pkgconfig/*.pc
+    ln -s "$prefix" build-consumer/prefix-shared
+    for kind in shared static; do
+        build=$root/build-consumer/$kind
+        check "consumer $kind compiles through pkg-config" "$logs/consumer-$kind.build" \
+            env -u LD_LIBRARY_PATH PKG_CONFIG_PATH="$root/build-consumer/prefix-$kind/lib/pkgconfig" CXX="$clangxx" \
+            make -C tests/consumer BUILD="$build" KIND=$kind -j "$jobs" || continue
+        counted "consumer-$kind" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/consumer" "$kind"
+        counted "consumer-$kind-sim" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/singleton_test"
+        counted "consumer-$kind-programs" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/programs_test"
+        counted "consumer-$kind-management" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/management"
+        needs=$(objdump -p "$build/consumer" | grep -c 'NEEDED *libmuster\.so')
+        if [ "$kind $needs" = "shared 1" ] || [ "$kind $needs" = "static 0" ]; then
+            pass
+        else
+            fail "consumer-$kind" "needs libmuster.so $needs times"
+        fi
+    done
+    check_readme "$prefix" build-consumer
+    flags=$(PKG_CONFIG_PATH="$prefix/lib/pkgconfig" pkg-config --cflags --libs muster)
+    counted snippets-self-test "$checks/snippets.py" --self-test
+    "$checks/snippets.py" "$root" >build-consumer/snippets.cpp
+    # shellcheck disable=SC2086
+    check "what the guide shows compiles" "$logs/snippets.build" $clangxx -std=c++20 -fsyntax-only build-consumer/snippets.cpp $flags
+    consumer_cmake
+    consumer_subproject
+    consumer_fetched
+}
+
+# tests/consumer/CMakeLists.txt: an installed tree is found where it lies, whatever its prefix was.
+consumer_cmake() {
+    local kind build
+    for kind in shared static; do
+        build=$root/build-consumer/cmake-$kind
+        check "cmake $kind finds muster" "$logs/cmake-$kind.configure" cmake -S tests/consumer -B "$build" -DCMAKE_CXX_COMPILER="${clangxx##* }" \
+            -DCMAKE_PREFIX_PATH="$root/build-consumer/prefix-$kind" -DPROGRAM="$root/build-consumer/readme.cpp" || continue
+        check "cmake $kind builds and links" "$logs/cmake-$kind.build" cmake --build "$build" || continue
+        check "cmake $kind: the program gets its answer" "$logs/cmake-$kind.run" \
+            sh -c "timeout 20 '$build/program' | grep -qx 'answer: hello, and welcome'"
+    done
+}
+
+# A meson project that has muster's source as a subproject: it gets the libraries and not the tools.
+consumer_subproject() {
+    local project=$root/build-consumer/subproject
+    rm -rf "$project" && mkdir -p "$project/subprojects/muster"
+    cp tests/consumer/subproject/meson.build "$project/"
+    cp src/cmake/muster.wrap "$project/subprojects/"
+    cp -r src include subprojects meson.build meson_options.txt "$project/subprojects/muster/"
+    printf 'int main() {}\n' >"$project/program.cpp"
+    check "meson takes muster as a subproject" "$logs/subproject.configure" env CXX="$clangxx" meson setup "$project/build" "$project" || return
+    if ninja -C "$project/build" -t targets all >"$logs/subproject.targets" && grep -q 'libmuster\.so' "$logs/subproject.targets" &&
+        ! grep -q muster-node "$logs/subproject.targets"; then
+        pass
+    else
+        fail "subproject" "no libmuster, or tools that nobody asked for" "$logs/subproject.targets"
+    fi
+}
+
+# Where meson has to fetch fmt there is no fmt.pc: muster.pc asks for none, and libmuster.a has its code. Nothing is fetched and
+# nothing compiled here: empty sources are enough to configure with.
+consumer_fetched() {
+    local tree=$root/build-consumer/fetched fetched pc
+    fetched=$tree/subprojects/$(sed -n 's/^directory = //p' subprojects/fmt.wrap)
+    pc=$tree/build/meson-private/muster.pc
+    rm -rf "$tree" && mkdir -p "$fetched/src" "$fetched/include"
+    cp -r src include subprojects meson.build meson_options.txt "$tree/"
+    cp subprojects/packagefiles/fmt/meson.build "$fetched/"
+    touch "$fetched/src/format.cc" "$fetched/src/os.cc"
+    check "meson takes a fetched fmt" "$logs/fetched.configure" env CXX="$clangxx" meson setup --force-fallback-for=fmt "$tree/build" "$tree" || return
+    if grep -q '^Requires.private:.*openssl' "$pc" && ! grep -q fmt "$pc" &&
+        grep -q '^build src/libmuster\.a:.*format\.cc\.o' "$tree/build/build.ninja"; then
+        pass
+    else
+        fail "fetched" "muster.pc asks for fmt.pc, or libmuster.a lacks fmt" "$pc"
+    fi
+}
+
+# What a newcomer does: the README's program and the commands below it, in a fresh copy of the tree. The log says how long it took.
+stage_quick-start() {
+    local copy=$root/build-quick-start log=$logs/quick-start started=$SECONDS
+    rm -rf "$copy" && mkdir -p "$copy"
+    cp -r src include subprojects meson.build meson_options.txt README.md "$copy/"
+    readme_program >"$copy/program.cpp"
+    awk '/^    src\/tools\/setup build$/ { copy = 1 } copy && !/^    / { exit } copy' README.md >"$copy/commands"
+    [ "$setup" = yes ] || export MUSTER_SETUP=skip
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    check "the README's quick start ends with its answer" "$log" \
+        sh -c 'cd "$1" && CXX=$2 bash -e ./commands | tee /dev/stderr | grep -qx "answer: hello, and welcome"' _ "$copy" "$gxx"
+    echo "  from the checkout to the answer: $((SECONDS - started)) s"
+}

@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+# Stages that build on other distributions and with other library versions. Sourced by tests/run.
+# shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
+
+fresh_root() { # DEBIAN_VERSION
+    if [ "$(id -u)" != 0 ] || ! unshare --mount --pid --fork true 2>/dev/null || ! command -v debootstrap >/dev/null ||
+        [ -z "$(tests/portability/fresh_root.sh --mirror)" ]; then
+        counted "$stage" echo "not run: $stage (needs debootstrap, root, mount namespaces and a Debian mirror in apt or MUSTER_MIRROR)"
+        return
+    fi
+    check "the demo and tests/run pass on a fresh Debian $1" "$logs/$stage" tests/portability/fresh_root.sh "$1"
+}
+stage_debian-12() { fresh_root 12; }
+stage_debian-13() { fresh_root 13; }
+
+stage_conda-forge() {
+    if ! command -v micromamba >/dev/null; then
+        counted "$stage" echo "not run: $stage (micromamba is missing; install it)"
+        return
+    fi
+    check "muster builds with conda-forge's compiler and libraries" "$logs/$stage" tests/portability/conda_forge.sh
+}

@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+# Stages that run sanitizers and fuzz targets. Sourced by tests/run.
+# shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
+
+stage_sanitizers() {
+    need asan || return
+    suites asan build-asan --skip 'timeline-browser|wire-refused' --layers "$layers"
+}
+
+stage_sanitizers-O1() {
+    need asan-O1 || return
+    suites asan-O1 build-asan-O1
+}
+
+# Simulated worlds with sanitizers: in build-asan, without optimisation, they would take ten times as long.
+stage_worlds() {
+    local tests=tests/sim/muster-sim-world-tests half
+    need fuzz || return
+    for half in 0 1; do
+        wait_for_core
+        counted asan/sim-world-$half env GTEST_TOTAL_SHARDS=2 GTEST_SHARD_INDEX=$half build-fuzz/$tests &
+    done
+    wait
+}
+
+# ThreadSanitizer of older compilers cannot map its memory where the kernel randomises addresses by more bits than they knew;
+# without randomisation (setarch -R) it can. Prints the compiler and the wrapper that work here.
+pick_tsan() {
+    local dir=$logs/tsan-probe cxx wrapper
+    mkdir -p "$dir"
+    cat >"$dir/probe.cpp" <<'PROBE'
+#include <atomic>
+#include <thread>
+int main() {
+    std::atomic<int> n{0};
+    std::thread t([&] { ++n; });
+    t.join();
+    return n == 1 ? 0 : 1;
+}
+PROBE
+    for cxx in "${clangxx##* }" g++; do
+        "$cxx" -std=c++20 -fsanitize=thread -O1 "$dir/probe.cpp" -o "$dir/probe-$cxx" -pthread >"$dir/$cxx.log" 2>&1 || continue
+        for wrapper in '' 'setarch -R'; do
+            # Three runs: an unlucky layout is a matter of chance.
+            if $wrapper "$dir/probe-$cxx" >/dev/null 2>&1 && $wrapper "$dir/probe-$cxx" >/dev/null 2>&1 &&
+                $wrapper "$dir/probe-$cxx" >/dev/null 2>&1; then
+                echo "$cxx|$wrapper"
+                return
+            fi
+        done
+    done
+    return 1
+}
+
+stage_threads() {
+    local picked cxx wrapper
+    if ! picked=$(pick_tsan); then
+        counted threads echo "not run: threads (ThreadSanitizer cannot map its memory here; sysctl vm.mmap_rnd_bits=28)"
+        return
+    fi
+    cxx=${picked%%|*}
+    wrapper=${picked#*|}
+    echo "  with $cxx${wrapper:+, run by $wrapper}"
+    tsan_cxx=$(with_ccache "$cxx") need tsan || return
+    # shellcheck disable=SC2086 # a wrapper with its option
+    counted tsan/threads $wrapper build-tsan/tests/threads/muster-threads-tests
+}
+
+# Each target starts from the golden frames, with a fixed random seed.
+stage_fuzz() {
+    local target seconds=5 kind=asan targets=(fuzz_frame fuzz_archive fuzz_core fuzz_link fuzz_tls fuzz_http fuzz_toml)
+    if [ "$tier" = full ]; then seconds=60 kind=fuzz; fi
+    need "$kind" || return
+    local fuzz=build-$kind/tests/fuzz
+    rm -rf "$logs/corpus"
+    check "fuzz: seeds from the golden frames" "$logs/fuzz-seeds" "$fuzz/fuzz_seeds" tests/wire/golden/frames.json "$logs/corpus" || return
+    for target in "${targets[@]}"; do
+        wait_for_core
+        fuzz_one "$fuzz/$target" "$target" "$seconds" &
+    done
+    wait
+}
+fuzz_one() { # PROGRAM NAME SECONDS: what it finds stays in the corpus of this run; what breaks it is written beside the logs
+    local log=$logs/$2
+    check "fuzz: $2, $3 s" "$log" "$1" -seed=1 -max_total_time="$3" -timeout=20 -max_len=4096 -artifact_prefix="$log-" \
+        -print_final_stats=1 "$logs/corpus/$2" &&
+        grep -oE 'stat::number_of_executed_units: .*|cov: [0-9]+' "$log" | tail -n 2 | tr '\n' ' ' | sed 's/^/    /;s/$/\n/'
+}

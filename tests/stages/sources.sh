@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+# Stages that check the source tree. Sourced by tests/run.
+# shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
+
+stage_checks() {
+    counted include-layers-self-test "$checks/include_layers.py" --self-test
+    counted include-layers "$checks/include_layers.py" "$root"
+    counted tidy-self-test "$checks/tidy.py" --self-test
+    if command -v clang-format-16 >/dev/null || [[ $(src/tools/setup --list unit) == *clang-format-16* ]]; then
+        counted tidy "$checks/tidy.py" "$root"
+    else
+        counted tidy echo "not run: tidy (this distribution has no clang-format-16; use Debian 12)"
+    fi
+    counted citations-self-test "$checks/citations.py" --self-test
+    counted citations "$checks/citations.py" "$root"
+    counted documented-names "$checks/documented_names.py" "$root"
+    counted settings-self-test "$checks/settings.py" --self-test
+    counted settings "$checks/settings.py" "$root"
+    counted reference-names-self-test "$checks/reference_names.py" --self-test
+    counted reference-names "$checks/reference_names.py" "$root"
+    counted mutations-have-a-place tests/conformance/mutate.py --check
+    counted run-tests-self-test "$checks/run_tests_test.py"
+    counted stages-self-test "$checks/stages_test.py"
+    counted setup-script "$checks/setup_test.sh"
+}
+
+# Every header that is installed compiles alone and twice in one file. (Objects, not -fsyntax-only: those ccache keeps.)
+stage_headers() {
+    local log=$logs/headers
+    find include/muster -name '*.hpp' | LC_ALL=C sort >"$log.list"
+    mkdir -p build-headers
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    COMPILE="$clangxx -std=c++20 -O0 -Iinclude $(pkg-config --cflags fmt)" \
+        xargs -P "$jobs" -I@header@ bash -c '
+            h=${1#include/}
+            unit=build-headers/${h//\//-}
+            printf "#include <%s>\n#include <%s>\n" "$h" "$h" >"$unit.cpp"
+            if $COMPILE -c "$unit.cpp" -o "$unit.o" 2>&1
+            then echo "compiles alone: $h"; else echo "does not compile alone: $h"; fi' _ @header@ <"$log.list" >"$log" 2>&1
+    local good bad
+    good=$(grep -c '^compiles alone: ' "$log")
+    bad=$(($(wc -l <"$log.list") - good))
+    echo "passed $good" >>"$record"
+    echo "  headers: $good compile alone, $bad do not"
+    while read -r header; do fail "headers" "$header"; done < <(grep '^does not compile alone: ' "$log")
+    [ "$bad" = 0 ] || grep -m 12 'error:' "$log" | sed 's/^/    | /'
+    [ "$good" -gt 0 ] || fail headers "no header compiles alone" "$log"
+}
+
+stage_lint() {
+    need lint || return
+    [ ${#files[@]} -gt 0 ] || counted lint-self-test "$checks/lint_new_test.py"
+    counted lint "$checks/lint_new.py" "$root" build-lint "${files[@]}"
+}
+
+stage_lint-all() {
+    need lint || return
+    check "clang-tidy finds nothing" "$logs/lint" nice "$checks/lint.py" "$root" build-lint --jobs "$jobs"
+}

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+# Stages that run unit tests, simulations and benchmarks. Sourced by tests/run.
+# shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
+
+stage_build() { need default; }
+
+stage_unit() {
+    need default || return
+    suites unit build-test --skip timeline-browser --layers "$layers"
+}
+
+stage_browser() {
+    need default || return
+    suites browser build-test --only timeline-browser
+}
+
+stage_seeds() {
+    need default || return
+    counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 --out "$logs"
+}
+
+stage_release() {
+    need release || return
+    suites release build-release
+}
+
+stage_clang-tests() {
+    need clang || return
+    MUSTER_TLS_CONNECTIONS=100000 MUSTER_SCHEDULES=100000 suites clang build-clang
+}
+
+# Whether the suite runs and its charts can be drawn: a short round tells nothing of speed.
+stage_bench() {
+    need release || return
+    counted bench-suite-self-test "$checks/bench_suite_test.py"
+    check "bench/run --quick answers every question" "$logs/bench-quick" \
+        bench/run --quick --build build-release --out "$logs/bench-results"
+}
+
+# Worlds from a fixed set of seeds, the named ones, the same trace from another compiler, and rules broken on purpose.
+stage_simulation() {
+    need release || return
+    local sim=build-release/src/tools/muster-sim name seeds=1..5
+    counted sim-seeds "$sim" --seeds 1..160 --shrink 60 --out "$logs"
+    for name in $("$sim" --list); do
+        counted "sim-$name" "$sim" --scenario "$name" --shrink 0
+    done
+    echo '{"seed": 42, "nodes": 3, "fault_time_ms": 1000, "quiet_ms": 1000}' >"$logs/sim-seed.json"
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    check "sim: --seed wins over a file's seed" "$logs/sim-seed" \
+        sh -c '"$1" --scenario "$2" --seed 1 --json | tee /dev/stderr | grep -q "\"seed\":1,"' _ "$sim" "$logs/sim-seed.json"
+    if [ "${builds[asan-O1]:-}" = ok ]; then
+        "$sim" --seeds $seeds --json --jobs 1 | grep '"seed"' >"$logs/sim-traces"
+        check "sim: the same traces in the sanitizers' build" "$logs/sim-traces.diff" \
+            diff "$logs/sim-traces" <(build-asan-O1/src/tools/muster-sim --seeds $seeds --json --jobs 1 | grep '"seed"')
+    fi
+    counted mutants tests/mutants/run --program build-release/tests/mutants/muster-sim-mutants --jobs "$jobs" --recorded
+}
