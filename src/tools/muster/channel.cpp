@@ -154,8 +154,10 @@ result<void> Channel::Impl::shake_hands() {
     SSL_set_connect_state(ssl.get());
     SSL_set_hostflags(ssl.get(), X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
     const bool is_literal = X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl.get()), host.c_str()) == 1;
+    // The macro SSL_set_tlsext_host_name expands to this SSL_ctrl call, but with an old-style cast.
     if (!is_literal && (SSL_set1_host(ssl.get(), host.c_str()) != 1 ||
-                        SSL_set_tlsext_host_name(ssl.get(), host.c_str()) != 1))
+                        SSL_ctrl(ssl.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
+                                 const_cast<char*>(host.c_str())) != 1))
         return Error{Errc::invalid_argument, host, tls::take_errors(), {}};
     auto done = repeat(SSL_do_handshake);
     if (!done) return done.error();
