@@ -22,6 +22,7 @@ stage_checks() {
     counted run-tests-self-test "$checks/run_tests_test.py"
     counted stages-self-test "$checks/stages_test.py"
     counted setup-script "$checks/setup_test.sh"
+    counted liburing-wrap "$checks/liburing_wrap_test.sh"
 }
 
 # Every header that is installed compiles alone and twice in one file. (Objects, not -fsyntax-only: those ccache keeps.)
