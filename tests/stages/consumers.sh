@@ -24,7 +24,6 @@ stage_readme() {
 }
 
 stage_compat() {
-    script_exists tests/compat/run || return
     need default || return
     CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
 }

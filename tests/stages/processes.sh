@@ -30,7 +30,6 @@ stage_faults() {
 }
 
 stage_mixed-cluster() {
-    script_exists tests/compat/mixed_cluster.py || return
     need default || return
     counted mixed-cluster tests/compat/mixed_cluster.py --prefix "$root/build-test/prefix" --out "$root/build-mixed-cluster"
 }

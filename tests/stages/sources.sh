@@ -48,6 +48,10 @@ stage_headers() {
     [ "$good" -gt 0 ] || fail headers "no header compiles alone" "$log"
 }
 
+stage_api-docs() {
+    check "the API reference builds" "$logs/api-docs" src/tools/api_docs
+}
+
 stage_lint() {
     need lint || return
     [ ${#files[@]} -gt 0 ] || counted lint-self-test "$checks/lint_new_test.py"
