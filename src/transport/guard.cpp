@@ -40,7 +40,10 @@ public:
 private:
     static constexpr std::string_view label = "muster incarnation 1";
 
-    void add(std::span<const std::byte> bytes) { bytes_.insert(bytes_.end(), bytes.begin(), bytes.end()); }
+    void add(std::span<const std::byte> bytes) {
+        // A range insert draws a false -Wstringop-overflow from g++ 12 and 14.
+        for (const std::byte byte : bytes) bytes_.push_back(byte);
+    }
     void add(std::uint64_t number) {
         for (unsigned shift = 64; shift != 0; shift -= 8)
             bytes_.push_back(static_cast<std::byte>(number >> (shift - 8)));
