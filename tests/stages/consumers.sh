@@ -28,15 +28,10 @@ stage_compat() {
     CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
 }
 
-need_prefix() { # sets prefix: the release build's with --full, else the default build's
-    local kind=default
-    prefix=$root/build-test/prefix
-    if [ "$tier" = full ]; then kind=release prefix=$root/build-release/prefix; fi
-    need "$kind"
-}
+prefix=$root/build-release/prefix
 
 stage_symbols() {
-    need_prefix || return
+    need release || return
     counted exported-symbols-self-test "$checks/exported_symbols.py" --self-test
     counted exported-symbols "$checks/exported_symbols.py" "$prefix/lib/libmuster.so" "$prefix/lib/libmuster-sim.so" \
         "$prefix/lib/libmuster-management.so"
@@ -55,7 +50,7 @@ stage_symbols() {
 # A user's project that knows only an installed prefix: once the whole one, once one that has static libraries alone.
 stage_consumer() {
     local kind build needs flags
-    need_prefix || return
+    need release || return
     rm -rf build-consumer && mkdir -p build-consumer
     cp -r "$prefix" build-consumer/prefix-static && rm -f build-consumer/prefix-static/lib/*.so*
     sed -i "s|^prefix=.*|prefix=$root/build-consumer/prefix-static|" build-consumer/prefix-static/lib/pkgconfig/*.pc
