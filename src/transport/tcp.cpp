@@ -134,6 +134,7 @@ result<void> TcpTransportOptions::validate() const {
         return setting("tell_window_bytes",
                        fmt::format("use {} to {}", tell_window_bytes_min, tell_window_bytes_max));
     if (association_bytes_max == 0) return setting("association_bytes_max", "use at least 1");
+    if (priority_bytes_max == 0) return setting("priority_bytes_max", "use at least 1");
     if (membership_queue_max == 0) return setting("membership_queue_max", "use at least 1");
     if (inbound_connections_max == 0) return setting("inbound_connections_max", "use at least 1");
     if (lanes != 1) return setting("lanes", "use 1");
@@ -155,7 +156,8 @@ result<void> TcpTransportOptions::validate() const {
                                       {"half_open_timeout", half_open_timeout},
                                       {"backoff_min", backoff_min},
                                       {"backoff_max", backoff_max},
-                                      {"quarantine_for", quarantine_for}})
+                                      {"quarantine_for", quarantine_for},
+                                      {"session_timeout", session_timeout}})
         if (auto ok = positive(name, value); !ok) return ok;
     if (backoff_max < backoff_min) return setting("backoff_max", "use at least backoff_min");
     return validate_tls(*this);

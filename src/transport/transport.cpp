@@ -19,6 +19,17 @@ std::string_view to_string(TellResult r) noexcept {
     return "unknown";
 }
 
+std::string_view to_string(SessionEnd::Reason reason) noexcept {
+    switch (reason) {
+    case SessionEnd::Reason::Removed: return "removed";
+    case SessionEnd::Reason::Restarted: return "restarted";
+    case SessionEnd::Reason::TimedOut: return "timed out";
+    case SessionEnd::Reason::Lost: return "lost";
+    case SessionEnd::Reason::Shutdown: return "shutdown";
+    }
+    return "unknown";
+}
+
 void GossipTransport::send_pdu(const Address& to, const GossipPdu& pdu) noexcept {
     struct Spell {
         ClusterMessage operator()(const GossipStatus& status) const { return status; }

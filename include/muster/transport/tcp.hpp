@@ -98,8 +98,9 @@ struct TcpTransportOptions {
     /// The peer's own tell_bytes_max counts, too. At least frame_bytes_max and at most half of
     /// assembly_bytes_max; 0: that half.
     std::size_t tell_bytes_max = 0;
-    /// Unsent tells per association; beyond it tells answer Full. Tells in parts have as much again (or room
-    /// for one), and so have the small tells that wait behind one to keep their order.
+    /// Unsent and unconfirmed tells per association; beyond it tells answer Full. Tells in parts have as much
+    /// again (or room for one), and so have the small tells that wait behind one to keep their order. Replies
+    /// to asks have a queue of their own with the same limits.
     std::size_t association_bytes_max = 8 * 1024 * 1024;
     /// How far a peer's tells on one link may be ahead of the sink. 64 KiB to 1 GiB.
     std::size_t tell_window_bytes = 16 * 1024 * 1024;
@@ -115,7 +116,8 @@ struct TcpTransportOptions {
     std::size_t associations_max = 16'384;             ///< tells to further addresses answer NoRoute
     std::size_t unauthenticated_bytes_max = 64 * 1024; ///< taken before the handshake is complete
     /// Receive buffers that sinks may keep; beyond it payloads are copied. Sinks may keep as much again in
-    /// copies and tells in parts; beyond that peers have to wait, strangers from half of it on.
+    /// copies and tells in parts; beyond that, members that exceed their share have to wait.
+    /// Non-members wait from half of it on.
     std::size_t retained_bytes_max = 64 * 1024 * 1024;
     /// Memory for frames and tells of which only a part has arrived, over all links; strangers get half.
     /// Above it a stranger's link is closed and a member's waits. At least twice frame_bytes_max; 0: 16 times
@@ -156,6 +158,11 @@ struct TcpTransportOptions {
     /// nothing. With TLS, which lies around it, that is what it gets to see.
     std::function<std::unique_ptr<net::Connection>(std::unique_ptr<net::Connection>, net::ConnectionRole)>
         decorate_connection;
+    /// A session ends when tells are waiting and the peer has acknowledged nothing for this long. A peer
+    /// whose handlers are slow still acknowledges, and keeps its session.
+    std::chrono::milliseconds session_timeout{60'000};
+    /// Unconfirmed priority tells (Tell::priority) per association; beyond it they answer Full.
+    std::size_t priority_bytes_max = 1024 * 1024;
 
     /// Errors: Errc::invalid_argument with subject "setting <name>".
     result<void> validate() const;

@@ -66,7 +66,7 @@ public:
 
 /// What became of a tell.
 enum class TellResult : std::uint8_t {
-    Queued,      ///< accepted: is written in order, or dropped and counted if the association ends first
+    Queued,      ///< accepted: is delivered once and in order, or counted if the session ends first
     Full,        ///< the association's byte limit is reached: back off, or use async_tell
     NoRoute,     ///< shut down, quarantined, or an address that cannot be this transport's peer
     TooLarge,    ///< above tell_bytes_max, or what the peer takes
@@ -147,6 +147,23 @@ public:
     virtual std::unique_ptr<Teller> teller() { return nullptr; }
 };
 
+/// A session that ended before the peer had confirmed every tell that was answered Queued.
+struct SessionEnd {
+    enum class Reason : std::uint8_t {
+        Removed,   ///< the peer was removed from the cluster or quarantined, or it refuses this node
+        Restarted, ///< another incarnation lives at the peer's address, or this node took a new uid
+        TimedOut,  ///< the peer acknowledged nothing for session_timeout
+        Lost,      ///< the peer no longer has the session, or violated its protocol
+        Shutdown,  ///< this node stopped
+    };
+    UniqueAddress peer;
+    Reason reason{};
+    /// Tells that may not have been delivered. They are not sent again, and the same number is added to
+    /// transport.tells.dropped.unconfirmed.
+    std::uint64_t unconfirmed = 0;
+};
+std::string_view to_string(SessionEnd::Reason reason) noexcept;
+
 /// What a transport reports to its node. All calls are on the Runtime's thread.
 class TransportHandler {
 public:
@@ -182,6 +199,8 @@ public:
         static_cast<void>(peer);
         return false;
     }
+    /// Also called during shutdown(), before it completes. May use the transport.
+    virtual void on_session_ended(const SessionEnd& end) { static_cast<void>(end); }
 };
 
 /// A transport a whole node runs on.
@@ -226,8 +245,8 @@ public:
     virtual std::optional<Uid> next_incarnation() { return std::nullopt; }
     /// Closes all connections and goes on under another uid (protocol.md §5.6, first seed).
     virtual void renew_incarnation(Uid uid) = 0;
-    /// Sends what was accepted, says Goodbye{stopping} and closes everything. Calls `done` once, at
-    /// `deadline` at the latest.
+    /// Waits until peers have confirmed the accepted tells, says Goodbye{stopping} and closes everything.
+    /// Calls `done` once, at `deadline` at the latest.
     virtual void shutdown(Instant deadline, UniqueFunction<void()> done) = 0;
 };
 

@@ -3,6 +3,7 @@
 /// Tells: what an application sends to a path on another node, and its forms in frames (frame.hpp).
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <muster/address.hpp>
 #include <muster/buffer.hpp>
 #include <optional>
@@ -30,6 +31,9 @@ struct Tell {
     /// for example. At most trace_context_bytes_max bytes, which muster does not look at. A peer of an
     /// earlier version gets the tell without them.
     std::span<const std::byte> trace_context{};
+    /// Sends the tell on the priority lane, which is meant for system messages. That lane has its own queue
+    /// (TcpTransportOptions::priority_bytes_max), credit and order, so its tells overtake ordinary ones.
+    bool priority = false;
 };
 
 /// A tell for later. It borrows what its Tell borrows; a copy of it, which is also what it is moved to, has
@@ -49,6 +53,16 @@ private:
     bool borrows_ = true;
 };
 
+/// Lets a sink apply backpressure to the lane of the peer from which a tell came.
+class DeliveryGate {
+public:
+    virtual ~DeliveryGate() = default;
+    /// Pauses the lane after the current batch, until every copy of the result is destroyed. That may happen
+    /// on any thread, also after the transport is gone. Other lanes, other peers and membership continue.
+    /// A peer without sessions only stops getting credit, so up to tell_window_bytes still arrive from it.
+    [[nodiscard]] virtual std::shared_ptr<void> hold() = 0;
+};
+
 /// One tell that arrived. Everything in it is valid during the call that shows it.
 struct ReceivedTell {
     std::string_view target_path{};
@@ -66,6 +80,9 @@ struct ReceivedTell {
     std::uint64_t* manifest_tag = nullptr;
     std::uint64_t* sender_tag = nullptr;
     std::span<const std::byte> trace_context{}; ///< the sender's; empty if there is none
+    /// Null if the transport cannot pause. May be kept beyond the call, and used from any thread, by copying
+    /// the shared pointer.
+    const std::shared_ptr<DeliveryGate>* gate = nullptr;
 
     /// Keeps the payload beyond the call, without copying it where that is possible.
     Slice retain() const { return payload_owner ? Slice{payload, payload_owner} : Slice::copy_of(payload); }
