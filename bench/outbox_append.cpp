@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <muster/wire/frame.hpp>
-#include <transport/outbox.hpp>
+#include <transport/sending/outbox.hpp>
 #include <vector>
 
 namespace {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hub.hpp"
 
-#include "association.hpp"
 #include "base/mutants.hpp"
 #include "link/handshake.hpp"
-#include "live_link.hpp"
+#include "transport/association/association.hpp"
+#include "transport/connecting/live_link.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/asio/co_spawn.hpp>

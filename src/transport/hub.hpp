@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The parts of one TcpClusterTransport, wired: associations, acceptor, claims, messages.
-#include "acceptor.hpp"
-#include "association_table.hpp"
-#include "claim_check.hpp"
-#include "context.hpp"
-#include "message_routes.hpp"
-#include "same_host.hpp"
+#include "transport/association/association_table.hpp"
+#include "transport/association/message_routes.hpp"
+#include "transport/common/context.hpp"
+#include "transport/connecting/acceptor.hpp"
+#include "transport/connecting/claim_check.hpp"
+#include "transport/connecting/same_host.hpp"
 #include <chrono>
 #include <memory>
 #include <string_view>

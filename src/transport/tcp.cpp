@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/transport/tcp.hpp>
 
-#include "association.hpp"
 #include "base/setting_limits.hpp"
 #include "base/utf8.hpp"
-#include "claim_bounds.hpp"
 #include "hub.hpp"
+#include "transport/association/association.hpp"
+#include "transport/common/claim_bounds.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/net/runtime.hpp>

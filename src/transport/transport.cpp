@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/transport/transport.hpp>
 
-#include "written_tell.hpp"
+#include "transport/sending/written_tell.hpp"
 #include <exception>
 #include <utility>
 #include <variant>

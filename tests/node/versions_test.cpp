@@ -3,8 +3,8 @@
 /// later one with a message and a field of its own.
 #include "../wire/newer_version.hpp"
 #include "replay.hpp"
-#include "transport/association.hpp"
-#include "transport/guard.hpp"
+#include "transport/association/association.hpp"
+#include "transport/common/guard.hpp"
 #include "transport/hub.hpp"
 #include "world.hpp"
 

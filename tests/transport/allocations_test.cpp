@@ -3,10 +3,10 @@
 /// the heap has nothing for it.
 #include "../../bench/allocations.hpp"
 #include "harness.hpp"
-#include "large_tells.hpp"
 #include "link/frame_reader.hpp"
 #include "link/tell_reader.hpp"
-#include "outbox.hpp"
+#include "transport/sending/large_tells.hpp"
+#include "transport/sending/outbox.hpp"
 
 #include <array>
 #include <functional>

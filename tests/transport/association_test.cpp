@@ -4,9 +4,9 @@
 #include <stdexcept>
 #include <string>
 
-#include "association.hpp"
 #include "harness.hpp"
 #include "raw_peer.hpp"
+#include "transport/association/association.hpp"
 
 namespace muster::test {
 namespace {

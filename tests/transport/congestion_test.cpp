@@ -2,7 +2,7 @@
 // What the transport asks of TCP holds at both ends of every connection.
 #include "../net/descriptors.hpp"
 #include "harness.hpp"
-#include "transport/context.hpp"
+#include "transport/common/context.hpp"
 
 #include <netinet/tcp.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Large tells and slow sinks: the queue of one association, and whole transports.
-#include "large_tells.hpp"
+#include "transport/sending/large_tells.hpp"
 
 #include "harness.hpp"
 #include "link/assembly.hpp"

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Tells as the outbox writes them, read as a peer does: whatever connections end in between, each arrives as
 /// it was told.
-#include "outbox.hpp"
+#include "transport/sending/outbox.hpp"
 
-#include "gathering.hpp"
 #include "link/defined_texts.hpp"
 #include "link/frame_reader.hpp"
 #include "link/tell_reader.hpp"
+#include "transport/sending/gathering.hpp"
 #include <array>
 #include <deque>
 #include <fmt/format.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "outbox.hpp"
+#include "transport/sending/outbox.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Encrypted links: who may speak, in whose name, and what everybody else learns.
 #include "../tls/pki.hpp"
-#include "guard.hpp"
 #include "harness.hpp"
 #include "raw_peer.hpp"
+#include "transport/common/guard.hpp"
 #include <algorithm>
 
 namespace muster::test {

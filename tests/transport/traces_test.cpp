@@ -2,7 +2,7 @@
 /// What travels beside a tell for whoever follows a request (Tell::trace_context).
 #include "harness.hpp"
 #include "link/frame_reader.hpp"
-#include "outbox.hpp"
+#include "transport/sending/outbox.hpp"
 
 #include <muster/wire/frame.hpp>
 #include <string>

@@ -2,7 +2,7 @@
 #pragma once
 /// Asks which node lives at an address, over connections of its own, and settles claims by the answers
 /// (claims.hpp decides).
-#include "link/claims.hpp"
+#include "transport/link/claims.hpp"
 #include <map>
 #include <memory>
 #include <muster/net/runtime.hpp>

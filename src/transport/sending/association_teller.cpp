@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "association_teller.hpp"
 
-#include "association.hpp"
+#include "transport/association/association.hpp"
 #include "written_tell.hpp"
 #include <new>
 #include <utility>

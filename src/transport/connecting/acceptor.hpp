@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The listeners of one transport and the connections that peers opened to it.
-#include "link/inbound_places.hpp"
+#include "transport/link/inbound_places.hpp"
 #include "wire/extensions.hpp"
 #include <memory>
 #include <muster/net/runtime.hpp>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "acceptor.hpp"
 
-#include "association.hpp"
-#include "hub.hpp"
 #include "live_link.hpp"
+#include "transport/association/association.hpp"
+#include "transport/hub.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <new>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The transport's counters, looked up once. src/doc/metrics.md says what each counts.
-#include "link/action.hpp"
+#include "transport/link/action.hpp"
 #include <muster/metrics.hpp>
 
 namespace muster::transport {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "greeting.hpp"
 
-#include "context.hpp"
-#include "link/frame_reader.hpp"
-#include "link/handshake.hpp"
+#include "transport/common/context.hpp"
+#include "transport/link/frame_reader.hpp"
+#include "transport/link/handshake.hpp"
 #include <utility>
 #include <vector>
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The loop of an association: dials, shakes hands, serves the link, and begins again.
 #include "association.hpp"
-#include "hub.hpp"
-#include "link/handshake.hpp"
+#include "transport/hub.hpp"
+#include "transport/link/handshake.hpp"
 #include <muster/hash.hpp>
 #include <new>
 #include <utility>

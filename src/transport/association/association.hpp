@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What is sent to one peer: connects on demand, writes what is queued, and starts again after a loss.
-#include "large_tells.hpp"
-#include "lifeline.hpp"
-#include "link/dialling.hpp"
-#include "link/frame_reader.hpp"
-#include "link/message_queue.hpp"
-#include "link/pair.hpp"
-#include "live_link.hpp"
 #include "net/turn_queue.hpp"
-#include "outbox.hpp"
+#include "transport/common/lifeline.hpp"
+#include "transport/connecting/live_link.hpp"
+#include "transport/link/dialling.hpp"
+#include "transport/link/frame_reader.hpp"
+#include "transport/link/message_queue.hpp"
+#include "transport/link/pair.hpp"
+#include "transport/sending/large_tells.hpp"
+#include "transport/sending/outbox.hpp"
 #include <cstdint>
 #include <memory>
 #include <muster/net/runtime.hpp>

@@ -2,7 +2,7 @@
 #include "association_table.hpp"
 
 #include "association.hpp"
-#include "hub.hpp"
+#include "transport/hub.hpp"
 #include <algorithm>
 #include <utility>
 

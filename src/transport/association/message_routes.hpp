@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The way of this node's membership messages to the associations.
-#include "link/answer_route.hpp"
-#include "link/message_queue.hpp"
+#include "transport/link/answer_route.hpp"
+#include "transport/link/message_queue.hpp"
 #include <chrono>
 #include <deque>
 #include <memory>

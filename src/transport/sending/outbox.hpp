@@ -4,7 +4,7 @@
 #include "base/biased_mutex.hpp"
 #include "base/mutants.hpp"
 #include "interned_head.hpp"
-#include "link/intern_table.hpp"
+#include "transport/link/intern_table.hpp"
 #include <atomic>
 #include <cstddef>
 #include <cstdint>

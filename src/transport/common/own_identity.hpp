@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Who this node is to its peers.
-#include "link/handshake.hpp"
+#include "transport/link/handshake.hpp"
 #include <mutex>
 #include <string>
 #include <utility>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "live_link.hpp"
 
-#include "hub.hpp"
+#include "transport/hub.hpp"
 #include <chrono>
 #include <exception>
 #include <fmt/format.h>

@@ -2,8 +2,8 @@
 // An open link of an association, which writes on it.
 #include "association.hpp"
 #include "base/mutants.hpp"
-#include "hub.hpp"
-#include "link/turn_budget.hpp"
+#include "transport/hub.hpp"
+#include "transport/link/turn_budget.hpp"
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/post.hpp>
 #include <new>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "same_host.hpp"
 
-#include "context.hpp"
 #include "greeting.hpp"
-#include "link/handshake.hpp"
+#include "transport/common/context.hpp"
+#include "transport/link/handshake.hpp"
 #include <algorithm>
 #include <bit>
 #include <utility>

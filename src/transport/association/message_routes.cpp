@@ -2,7 +2,7 @@
 #include "message_routes.hpp"
 
 #include "association.hpp"
-#include "hub.hpp"
+#include "transport/hub.hpp"
 #include <string>
 #include <utility>
 

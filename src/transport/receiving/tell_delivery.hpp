@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The way of received tells to the sink.
-#include "context.hpp"
-#include "link/turn_budget.hpp"
+#include "transport/common/context.hpp"
+#include "transport/link/turn_budget.hpp"
 #include <array>
 #include <cstddef>
 #include <span>

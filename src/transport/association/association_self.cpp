@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells to the own address: from the outbox to the sink, without a connection.
 #include "association.hpp"
-#include "hub.hpp"
-#include "link/turn_budget.hpp"
+#include "transport/hub.hpp"
+#include "transport/link/turn_budget.hpp"
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/post.hpp>
 #include <utility>

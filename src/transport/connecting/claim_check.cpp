@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "claim_check.hpp"
 
-#include "association.hpp"
 #include "greeting.hpp"
-#include "hub.hpp"
-#include "link/handshake.hpp"
 #include "live_link.hpp"
+#include "transport/association/association.hpp"
+#include "transport/hub.hpp"
+#include "transport/link/handshake.hpp"
 #include <fmt/format.h>
 #include <string>
 #include <utility>

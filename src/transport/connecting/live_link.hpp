@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// One connection with a peer, whoever opened it: carries for its Link.
-#include "context.hpp"
-#include "link/link.hpp"
-#include "link/turn_budget.hpp"
 #include "same_host.hpp"
-#include "tell_delivery.hpp"
+#include "transport/common/context.hpp"
+#include "transport/link/link.hpp"
+#include "transport/link/turn_budget.hpp"
+#include "transport/receiving/tell_delivery.hpp"
 #include <cstddef>
 #include <cstdint>
 #include <memory>

@@ -2,10 +2,10 @@
 #pragma once
 /// The encryption of one transport: puts it around connections and proves incarnations over it.
 #include "claim_bounds.hpp"
-#include "link/peer_proof.hpp"
 #include "reporter.hpp"
 #include "tls/connection.hpp"
 #include "tls/incarnation_key.hpp"
+#include "transport/link/peer_proof.hpp"
 #include "wire/extensions.hpp"
 #include <array>
 #include <cstdint>

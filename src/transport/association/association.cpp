@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "association.hpp"
 
-#include "association_teller.hpp"
 #include "base/mutants.hpp"
-#include "hub.hpp"
+#include "transport/hub.hpp"
+#include "transport/sending/association_teller.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
