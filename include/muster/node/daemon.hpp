@@ -127,6 +127,11 @@ struct DaemonConfig {
     /// of it. Sees also states that snapshot() and events skip because they were replaced at once. For
     /// checkers and tools; must neither throw nor call the daemon.
     std::function<void(const std::shared_ptr<const MembershipState>&)> observer;
+    /// How long Delivery::reply() lets a reply to an ask wait for room. More than 0, at most a year.
+    std::chrono::milliseconds reply_timeout{30'000};
+    /// Memory for replies that wait for room, over all peers. Beyond it only a peer whose waiting replies
+    /// take less than 1/64 of this may add one; other replies fail their asks. 0: replies never wait.
+    std::size_t waiting_reply_bytes_max = std::size_t{256} << 20;
 
     /// The first setting outside its range.
     result<void> validate() const;
@@ -288,6 +293,13 @@ public:
     result<Registration> receive(std::string path, Dispatcher::Handler handler) {
         return dispatcher().receive(std::move(path), std::move(handler));
     }
+    /// The same on an executor, behind a bounded mailbox.
+    result<Registration> receive(std::string path, Dispatcher::Handler handler, MailboxOptions mailbox) {
+        return dispatcher().receive(std::move(path), std::move(handler), std::move(mailbox));
+    }
+    /// Calls back, on the Runtime's thread, whenever a session ends with unconfirmed tells of this node.
+    /// That includes this node's own shutdown, before on_stopped().
+    Registration on_session_ended(std::function<void(const SessionEnd&)> callback);
     Dispatcher& dispatcher() const;
     TellResult tell(const Address& to, const Tell& message) const;
     /// `message.target_path` does not matter.
@@ -341,6 +353,15 @@ public:
                                                                       to, KeptTell{message});
     }
 
+    /// Delivery::async_reply for use after the handler has returned: `to` is Delivery::sender(). It does not
+    /// pause the asking node. Target and sender of `answer` do not matter.
+    template <boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_reply(const ActorAddress& to, const Tell& answer, std::chrono::milliseconds timeout,
+                     Token&& token) {
+        return boost::asio::async_initiate<Token, void(result<void>)>(start_reply(to), token,
+                                                                      KeptTell{answer}, timeout);
+    }
+
     /// Tells `question` and waits for the answer (Delivery::reply, or any tell to the question's sender).
     /// The question is sent as tell() does it, without a copy of its own, unless `token` begins later than
     /// this call (deferred, use_awaitable). Target and sender of `question` do not matter. The result is the
@@ -354,6 +375,9 @@ public:
     /// | closed               | the recipient failed, or this node has stopped                       |
     /// | limit_reached        | the way there is full, or 65 536 questions of this node wait         |
     /// | too_large, cancelled | as for async_tell                                                    |
+    ///
+    /// The recipient's node reports limit_reached for a full mailbox, and too_large, limit_reached or
+    /// timed_out for a reply that it cannot send.
     template <boost::asio::completion_token_for<void(result<Answer>)> Token>
     auto async_ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds timeout,
                    Token&& token) {
@@ -403,6 +427,7 @@ private:
     static void start_ask(const std::shared_ptr<Daemon>& daemon, const ActorAddress& to, const Tell& question,
                           std::chrono::milliseconds timeout, Asker asker);
     boost::asio::any_io_executor executor() const;
+    detail::StartReply start_reply(const ActorAddress& to) const;
     static void start_leave(const std::shared_ptr<Daemon>& daemon, Done done);
     static void start_shutdown(const std::shared_ptr<Daemon>& daemon, Done done);
     static void start_up(const std::shared_ptr<Daemon>& daemon, Waiter waiter);

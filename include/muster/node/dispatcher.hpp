@@ -6,16 +6,19 @@
 ///
 /// | question       | answer                                                                            |
 /// |----------------|-----------------------------------------------------------------------------------|
-/// | how often      | at most once: a broken connection loses what was under way                        |
-/// | in which order | as told, for each pair of sender and recipient, also across connections           |
+/// | how often      | exactly once while the session lasts; at most once with a peer without sessions   |
+/// | in which order | as told, per sender, recipient and lane, also across connections                  |
 /// | backpressure   | a receiver that falls behind fills its senders' queues: tell() answers Full       |
-/// | what ends it   | idle time, an error or a quarantine end a link; the next tell opens another       |
+/// | what ends it   | removal, restart, shutdown or session_timeout: see SessionEnd                     |
 /// | who speaks     | from() is the incarnation that shook hands; sender paths cannot name another node |
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <memory>
 #include <muster/actor_address.hpp>
 #include <muster/error.hpp>
+#include <muster/node/completion.hpp>
+#include <muster/node/mailbox_options.hpp>
 #include <muster/transport/transport.hpp>
 #include <span>
 #include <string>
@@ -63,13 +66,36 @@ private:
     std::shared_ptr<Entry> entry_;
 };
 
+namespace detail {
+
+struct MailboxCall;
+struct ReplyRoute;
+
+/// The initiation of async_reply. It owns its state, because a deferred token outlives the Delivery.
+struct StartReply {
+    boost::asio::any_io_executor fallback;
+    std::shared_ptr<const ReplyRoute> route; ///< null if there is no sender
+
+    template <class Handler>
+    void operator()(Handler handler, const KeptTell& answer, std::chrono::milliseconds timeout,
+                    const Error& encoding_error = {}) const {
+        start(answer.view(), timeout, encoding_error,
+              pending_completion<result<void>>(std::move(handler), fallback));
+    }
+    void start(const Tell& answer, std::chrono::milliseconds timeout, const Error& encoding_error,
+               const std::shared_ptr<Completable<result<void>>>& caller) const;
+};
+
+} // namespace detail
+
 /// A tell as its handler sees it. Everything in it is valid during the call.
 class Delivery {
 public:
     class Port; ///< internal: the node that it came to
 
-    Delivery(const ReceivedTell& tell, std::string_view path, Port* port) noexcept
-        : tell_(tell), path_(path), port_(port) {}
+    Delivery(const ReceivedTell& tell, std::string_view path, Port* port,
+             const detail::MailboxCall* call = nullptr) noexcept
+        : tell_(tell), path_(path), port_(port), call_(call) {}
 
     std::string_view path() const noexcept { return path_; } ///< without this node's address
     std::string_view manifest() const noexcept { return tell_.manifest; }
@@ -87,17 +113,38 @@ public:
     std::span<const std::byte> trace_context() const noexcept { return tell_.trace_context; }
     /// Tells the sender, in the name of this path. NoRoute if there is none. Target and sender of `answer` do
     /// not matter.
+    ///
+    /// A reply to an ask needs no check of the result. If the queue is full, it answers Queued and waits up
+    /// to DaemonConfig::reply_timeout, while further tells from the asking node are paused. If it cannot be
+    /// sent, it is counted (node.replies.dropped.*) and the ask fails with the cause. A reply to any other
+    /// tell is an ordinary tell, and may answer Full.
     TellResult reply(Tell answer) const;
     TellResult reply(std::string_view manifest, std::span<const std::byte> payload) const;
+    /// As reply(), but waits for room up to `timeout`, also if the tell is not an ask, and completes when the
+    /// reply is queued. The operation may outlive this Delivery and the memory of `answer`. A token without
+    /// an executor completes on the handler's executor.
+    ///
+    /// Errors: timed_out, too_large, limit_reached (DaemonConfig::waiting_reply_bytes_max), not_found (no
+    /// sender or no route), closed (this node has stopped), cancelled (only the waiting, not the reply).
+    /// After timed_out the reply may still be sent.
+    template <boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_reply(const Tell& answer, std::chrono::milliseconds timeout, Token&& token) const {
+        return boost::asio::async_initiate<Token, void(result<void>)>(start_reply(), token, KeptTell{answer},
+                                                                      timeout);
+    }
     /// Answers a question with an error instead (Errc::closed, with `why` as advice). Nothing for a tell.
     void fail(std::string_view why) const;
 
     const ReceivedTell& raw() const noexcept { return tell_; }
 
 private:
+    friend class TypedNode;
+    detail::StartReply start_reply() const;
+
     const ReceivedTell& tell_;
     std::string_view path_;
     Port* port_;
+    const detail::MailboxCall* call_; ///< null without a mailbox
 };
 
 /// The answer to a question.
@@ -125,6 +172,11 @@ public:
     /// Errors: those of ActorAddress::check_path, invalid_argument for a path that has a handler already and
     /// for an empty handler.
     result<Registration> receive(std::string path, Handler handler);
+    /// The same for slow or blocking work: `handler` runs on `mailbox.executor`, one call at a time and in
+    /// order per sending node, also on a thread pool. Tells in the mailbox are still handled after the node
+    /// or its Runtime is gone; replies then answer NoRoute. Ending the Registration drops and counts them,
+    /// and fails the asks among them. Further error: invalid_argument for an option outside its range.
+    result<Registration> receive(std::string path, Handler handler, MailboxOptions mailbox);
     /// Sees every tell that neither a handler nor `rest` takes. These are counted
     /// (node.tells.dropped.no_sink), and questions among them answered with Errc::not_found. Any thread.
     void on_dead_letter(Handler hook);

@@ -23,17 +23,26 @@ public:
     TypedNode(ClusterDaemonHandle& node, std::shared_ptr<const wire::Codec> codec) noexcept
         : node_(&node), codec_(std::move(codec)) {}
 
+    /// A copy whose tells, asks and replies use the priority lane (Tell::priority).
+    [[nodiscard]] TypedNode with_priority(bool priority = true) const noexcept {
+        TypedNode copy = *this;
+        copy.priority_ = priority;
+        return copy;
+    }
+
     /// `handler` takes a `const T&`, and also the `const Delivery&` if it wants to. What it returns, if
     /// anything, goes to the sender. What is no T throws: it is counted, and fails a question. Errors: those
     /// of Dispatcher::receive, and not_found if T is not registered.
     template <class T, class Handler>
     result<Registration> receive(std::string path, Handler handler) {
         if (auto known = codec_->manifest_of<T>(); !known) return std::move(known).error();
-        return node_->receive(
-            std::move(path), [codec = codec_, handler = std::move(handler)](const Delivery& delivery) {
-                const T value = codec->decode<T>(delivery.manifest(), delivery.payload()).value();
-                answer(*codec, delivery, handler, value);
-            });
+        return node_->receive(std::move(path), untyped<T>(std::move(handler)));
+    }
+    /// The same behind a mailbox. Values are decoded and replies encoded on its executor.
+    template <class T, class Handler>
+    result<Registration> receive(std::string path, Handler handler, MailboxOptions mailbox) {
+        if (auto known = codec_->manifest_of<T>(); !known) return std::move(known).error();
+        return node_->receive(std::move(path), untyped<T>(std::move(handler)), std::move(mailbox));
     }
 
     /// Errors: those of Codec::encode.
@@ -41,7 +50,7 @@ public:
     result<TellResult> tell(const ActorAddress& to, const T& value, const ActorAddress& sender = {}) const {
         auto encoded = codec_->encode(value);
         if (!encoded) return std::move(encoded).error();
-        Tell tell = tell_of(*encoded);
+        Tell tell = tell_of(*encoded, priority_);
         if (!sender.is_nobody()) tell.sender_path = sender.text();
         return node_->tell(to, tell);
     }
@@ -52,10 +61,23 @@ public:
     auto async_ask(const ActorAddress& to, const T& question, std::chrono::milliseconds timeout,
                    Token&& token) {
         auto encoded = codec_->encode(question);
-        const Tell tell = encoded ? tell_of(*encoded) : Tell{};
+        const Tell tell = encoded ? tell_of(*encoded, priority_) : Tell{};
         return boost::asio::async_initiate<Token, void(result<Reply>)>(
             Start<Reply>{node_->executor(), node_->daemon_, codec_}, token, to, KeptTell{tell}, timeout,
             encoded ? Error{} : encoded.error());
+    }
+
+    /// As Delivery::async_reply, with those errors and the Codec's, which also fail the ask.
+    template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_reply(const Delivery& to, const T& value, std::chrono::milliseconds timeout,
+                     Token&& token) const {
+        return initiate_reply(to.start_reply(), value, timeout, std::forward<Token>(token));
+    }
+    /// The same after the handler has returned: `to` is Delivery::sender().
+    template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_reply(const ActorAddress& to, const T& value, std::chrono::milliseconds timeout,
+                     Token&& token) const {
+        return initiate_reply(node_->start_reply(to), value, timeout, std::forward<Token>(token));
     }
 
 private:
@@ -96,14 +118,30 @@ private:
         }
     };
 
-    static Tell tell_of(const wire::EncodedValue& value) noexcept {
+    template <class T, class Token>
+    auto initiate_reply(detail::StartReply start, const T& value, std::chrono::milliseconds timeout,
+                        Token&& token) const {
+        auto encoded = codec_->encode(value);
+        const Tell tell = encoded ? tell_of(*encoded, priority_) : Tell{};
+        return boost::asio::async_initiate<Token, void(result<void>)>(
+            std::move(start), token, KeptTell{tell}, timeout, encoded ? Error{} : encoded.error());
+    }
+    template <class T, class Handler>
+    Dispatcher::Handler untyped(Handler handler) const {
+        return [codec = codec_, priority = priority_, run = std::move(handler)](const Delivery& delivery) {
+            const T value = codec->decode<T>(delivery.manifest(), delivery.payload()).value();
+            answer(*codec, delivery, run, value, priority);
+        };
+    }
+    static Tell tell_of(const wire::EncodedValue& value, bool priority) noexcept {
         return {.manifest = value.manifest,
                 .payload = value.payload.bytes(),
-                .payload_owner = value.payload.owner()};
+                .payload_owner = value.payload.owner(),
+                .priority = priority};
     }
     template <class Handler, class T>
     static void answer(const wire::Codec& codec, const Delivery& delivery, const Handler& handler,
-                       const T& value) {
+                       const T& value, bool priority) {
         const auto call = [&]() -> decltype(auto) {
             if constexpr (std::invocable<const Handler&, const T&, const Delivery&>)
                 return handler(value, delivery);
@@ -114,12 +152,15 @@ private:
             call();
         } else {
             const wire::EncodedValue reply = codec.encode(call()).value();
-            static_cast<void>(delivery.reply(reply.manifest, reply.payload.bytes()));
+            // reply() counts a failure, and reports it to an asker.
+            static_cast<void>(delivery.reply(
+                {.manifest = reply.manifest, .payload = reply.payload.bytes(), .priority = priority}));
         }
     }
 
     ClusterDaemonHandle* node_;
     std::shared_ptr<const wire::Codec> codec_;
+    bool priority_ = false;
 };
 
 } // namespace muster

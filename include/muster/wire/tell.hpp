@@ -61,6 +61,9 @@ public:
     /// on any thread, also after the transport is gone. Other lanes, other peers and membership continue.
     /// A peer without sessions only stops getting credit, so up to tell_window_bytes still arrive from it.
     [[nodiscard]] virtual std::shared_ptr<void> hold() = 0;
+    /// False for a peer without sessions: all its tells share one lane, so hold() also delays its replies.
+    /// Any thread.
+    virtual bool has_session() const noexcept { return true; }
 };
 
 /// One tell that arrived. Everything in it is valid during the call that shows it.

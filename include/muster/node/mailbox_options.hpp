@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Options for a handler that runs on an executor, behind a bounded mailbox (Dispatcher::receive).
+#include <muster/language.hpp> // first
+
+#include <boost/asio/any_io_executor.hpp>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+namespace muster {
+
+/// What a full mailbox does.
+enum class MailboxOverflow : std::uint8_t {
+    /// Pauses the sending node's lane until the mailbox is half empty, so its tell() eventually answers Full.
+    /// Tells on that lane to other recipients wait, too. The rest of the current batch is still accepted:
+    /// up to 16 tells per lane.
+    Backpressure,
+    /// Drops new tells and counts them (node.mailbox.dropped.full). An ask fails with Errc::limit_reached.
+    Reject,
+};
+
+struct MailboxOptions {
+    /// Runs the handler. Its context must outlive the Registration (or the node, after detach()). An idle
+    /// mailbox is not outstanding work, so an io_context needs a work guard.
+    boost::asio::any_io_executor executor{};
+    /// The mailbox is full once its waiting tells reach either limit. Both are at least 1.
+    std::size_t tells_max = 4096;
+    std::size_t bytes_max = std::size_t{8} << 20; ///< includes paths, and about 250 bytes per tell
+    MailboxOverflow overflow = MailboxOverflow::Backpressure;
+    /// With Backpressure: room beyond bytes_max for senders that cannot be paused at once, which are peers
+    /// without sessions and transports without a DeliveryGate. Beyond it their tells are rejected.
+    std::size_t reserve_bytes_max = std::size_t{256} << 20;
+    /// If lanes are paused and the executor does not start the mailbox's work for this long (at most twice as
+    /// long), it counts as stopped: the lanes resume, and new tells are rejected until it runs again. Time
+    /// inside this mailbox's handler does not count. More than 0, at most a year.
+    std::chrono::milliseconds executor_timeout{30'000};
+};
+
+} // namespace muster
