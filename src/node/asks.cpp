@@ -24,12 +24,23 @@ result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
                       tell.from ? *tell.from : UniqueAddress{to.node(), Uid{}}};
     const std::string_view text = Slice{tell.payload}.text();
     if (text.empty()) return Error{Errc::malformed, to.to_string(), "the answer says nothing", {}};
-    if (static_cast<AskFailure>(text.front()) == AskFailure::NoRecipient)
+    const std::string cause{text.substr(1, 200)};
+    switch (static_cast<AskFailure>(text.front())) {
+    case AskFailure::NoRecipient:
         return Error{Errc::not_found, to.to_string(), "nobody has that path there", {}};
-    return Error{Errc::closed, to.to_string(), "it failed: " + std::string{text.substr(1, 200)}, {}};
+    case AskFailure::TooLarge: return Error{Errc::too_large, to.to_string(), cause, {}};
+    case AskFailure::LimitReached: return Error{Errc::limit_reached, to.to_string(), cause, {}};
+    case AskFailure::TimedOut: return Error{Errc::timed_out, to.to_string(), cause, {}};
+    case AskFailure::Failed: break;
+    }
+    return Error{Errc::closed, to.to_string(), "it failed: " + cause, {}};
 }
 
 } // namespace
+
+std::string ask_failure_payload(AskFailure failure, std::string_view cause) {
+    return std::string(1, static_cast<char>(failure)) + std::string{cause};
+}
 
 Error this_node_stopped(const ActorAddress& asked) {
     return {Errc::closed, asked.to_string(), "this node has stopped", {}};

@@ -11,6 +11,7 @@
 #include <muster/time.hpp>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -22,7 +23,12 @@ inline constexpr std::string_view ask_failed_manifest = "muster.ask.failed";
 enum class AskFailure : std::uint8_t {
     NoRecipient, ///< no handler has the path
     Failed,      ///< the handler threw, or said so
+    // Nodes without sessions read the following as Failed.
+    TooLarge,     ///< the reply is too large
+    LimitReached, ///< the mailbox is full, or too many replies wait
+    TimedOut,     ///< the reply found no room before its deadline
 };
+std::string ask_failure_payload(AskFailure failure, std::string_view cause);
 
 Error this_node_stopped(const ActorAddress& asked);
 

@@ -91,6 +91,8 @@ result<void> DaemonConfig::validate() const {
     if (transport_shutdown_timeout > setting_duration_max)
         return Error{
             Errc::invalid_argument, "setting transport-shutdown-timeout", "use at most 8760 hours", {}};
+    if (reply_timeout.count() <= 0 || reply_timeout > setting_duration_max)
+        return Error{Errc::invalid_argument, "setting reply-timeout", "use 1 ms to 8760 hours", {}};
     if (auto ok = validate_phases(*this); !ok) return ok;
     if (auto ok = validate_downing(*this); !ok) return ok;
     if (expect_app_version && cluster.app_version != AppVersion())

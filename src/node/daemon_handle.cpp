@@ -124,6 +124,16 @@ Registration ClusterDaemonHandle::call_after(std::chrono::milliseconds delay,
     return Registration(std::move(call));
 }
 
+Registration ClusterDaemonHandle::on_session_ended(std::function<void(const SessionEnd&)> callback) {
+    return daemon_->session_observers().add(daemon_->guarded(std::move(callback)));
+}
+
+detail::StartReply ClusterDaemonHandle::start_reply(const ActorAddress& to) const {
+    if (to.is_nobody()) return {executor(), nullptr};
+    detail::ReplyRoute route{daemon_->replies(), to.node(), std::string{to.path()}};
+    return {executor(), std::make_shared<detail::ReplyRoute>(std::move(route))};
+}
+
 Dispatcher& ClusterDaemonHandle::dispatcher() const { return daemon_->dispatcher(); }
 
 bool ClusterDaemonHandle::are_removals_settled() const { return daemon_->are_removals_settled(); }

@@ -7,6 +7,7 @@
 #include "delivery_port.hpp"
 #include "later_calls.hpp"
 #include "runtime_gate.hpp"
+#include "session_observers.hpp"
 #include "watches.hpp"
 #include <deque>
 #include <exception>
@@ -77,6 +78,8 @@ public:
     }
     boost::asio::any_io_executor executor() const noexcept { return executor_; }
     Dispatcher& dispatcher() const noexcept { return *dispatcher_; }
+    const std::shared_ptr<Replies>& replies() const noexcept { return port_->replies; }
+    SessionObservers& session_observers() noexcept { return session_observers_; }
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asker asker);
     bool are_removals_settled();
     std::vector<std::shared_ptr<const SbrDecisionRecord>> decisions() const;
@@ -120,6 +123,7 @@ public:
     bool is_acquainted(const Address& address) const override;
     bool is_member(const UniqueAddress& node) const override;
     bool keeps_link(const UniqueAddress& peer) const override { return core_.keeps_link(peer); }
+    void on_session_ended(const SessionEnd& end) override { session_observers_.notify(end); }
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);
@@ -266,8 +270,9 @@ private:
     net::TaskGroup main_;  ///< run(), which owns this object while it runs
 
     Asks asks_;
-    std::unique_ptr<Delivery::Port> port_; ///< of dispatcher_, while it belongs to this node
+    std::shared_ptr<Delivery::Port> port_; ///< of dispatcher_, while it belongs to this node
     net::TimerId ask_timer_ = net::TimerId::None;
+    SessionObservers session_observers_;
     Watches watches_;
     net::TimerId watch_timer_ = net::TimerId::None;
     LaterCalls later_calls_;
@@ -332,6 +337,7 @@ public:
     ~Stake() {
         daemon_->end_questions();
         daemon_->gate_->close();
+        daemon_->replies()->close();
         daemon_->transport_.reset();
         // Somebody waits still if the Runtime is being destroyed, and learns now that it is in vain.
         daemon_->up_waiters_.clear();

@@ -14,7 +14,17 @@ namespace muster {
 using Daemon = ClusterDaemonHandle::Daemon;
 
 bool Daemon::bind_dispatcher() {
-    auto port = std::make_unique<Delivery::Port>(*transport_, asks_, runtime_.metrics());
+    const auto later = [gate = gate_, daemon = this](Duration delay, std::function<void()> callback) {
+        auto call = std::make_shared<LaterCall>(std::move(callback));
+        // The daemon lives while its gate is open.
+        gate->pass(
+            [&](net::Runtime&) { daemon->post([call, delay](Daemon& d) { d.call_after(delay, call); }); });
+        return Registration{std::move(call)};
+    };
+    const NodeAccess access{gate_, transport_.get(), later};
+    auto sender = std::make_shared<Replies>(access, runtime_.metrics(), config_.reply_timeout,
+                                            config_.waiting_reply_bytes_max);
+    auto port = std::make_shared<Delivery::Port>(access, std::move(sender), asks_, runtime_.metrics());
     if (!dispatcher_->bind(port.get())) return false;
     port_ = std::move(port);
     return true;

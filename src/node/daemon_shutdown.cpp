@@ -49,7 +49,11 @@ void Daemon::close_transport(UniqueFunction<void()> done) {
     const Duration patience = ever_joined_
                                   ? config_.transport_shutdown_timeout
                                   : std::min(config_.transport_shutdown_timeout, stranger_shutdown_timeout);
-    transport_->shutdown(runtime_.monotonic_now() + patience, std::move(done));
+    const Instant deadline = runtime_.monotonic_now() + patience;
+    // Waiting replies were answered Queued. The last third of the time is left for their confirmation.
+    replies()->flush(patience - patience / 3, [this, deadline, done = std::move(done)]() mutable {
+        transport_->shutdown(deadline, std::move(done));
+    });
 }
 
 void Daemon::add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task) {

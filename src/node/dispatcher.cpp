@@ -2,6 +2,7 @@
 #include <muster/node/dispatcher.hpp>
 
 #include "delivery_port.hpp"
+#include "mailbox.hpp"
 #include "wire/ask_path.hpp"
 #include <atomic>
 #include <exception>
@@ -11,40 +12,6 @@
 #include <vector>
 
 namespace muster {
-
-// --- Delivery
-
-ActorAddress Delivery::sender() const {
-    if (!tell_.sender_path) return {};
-    const std::string_view path = wire::path_of(*tell_.sender_path);
-    auto sender =
-        tell_.from ? ActorAddress::of(tell_.from->address(), path) : ActorAddress::parse(*tell_.sender_path);
-    return sender ? *std::move(sender) : ActorAddress{};
-}
-
-bool Delivery::is_question() const noexcept {
-    return tell_.sender_path && wire::ask_number(wire::path_of(*tell_.sender_path));
-}
-
-TellResult Delivery::reply(std::string_view manifest, std::span<const std::byte> payload) const {
-    return reply(Tell{.manifest = manifest, .payload = payload});
-}
-
-TellResult Delivery::reply(Tell answer) const {
-    if (!port_ || !tell_.sender_path || !tell_.from) return TellResult::NoRoute;
-    answer.sender_path = path_;
-    answer.target_path = wire::path_of(*tell_.sender_path);
-    if (answer.target_path.empty()) return TellResult::NoRoute;
-    return port_->transport.tell(tell_.from->address(), answer);
-}
-
-void Delivery::fail(std::string_view why) const {
-    if (!is_question()) return;
-    const std::string said = std::string(1, static_cast<char>(AskFailure::Failed)) + std::string{why};
-    static_cast<void>(reply(ask_failed_manifest, payload_of(said)));
-}
-
-// --- Dispatcher
 
 namespace {
 
@@ -87,20 +54,36 @@ struct TextHash : std::hash<std::string_view> {
 
 struct Dispatcher::Impl : std::enable_shared_from_this<Impl> {
     struct Entry final : Registration::Entry {
-        Entry(std::weak_ptr<Impl> o, std::string p, Handler h)
-            : owner(std::move(o)), path(std::move(p)), handler(std::move(h)) {}
+        Entry(std::weak_ptr<Impl> o, std::string p, Handler h, std::shared_ptr<Mailbox> m)
+            : owner(std::move(o)), path(std::move(p)), handler(std::move(h)), mailbox(std::move(m)) {}
         void end() noexcept override {
             over = true;
             if (const auto impl = owner.lock()) impl->remove(*this);
+            if (mailbox) mailbox->end();
         }
         const std::weak_ptr<Impl> owner;
         const std::string path;
         const Handler handler;
+        const std::shared_ptr<Mailbox> mailbox; ///< instead of the handler
         std::atomic<bool> over{false};
         // Runtime's thread: the place in `known`.
         std::uint32_t epoch = 0;
         std::uint32_t place = 0;
     };
+
+    result<Registration> add(std::string path, Handler handler, std::shared_ptr<Mailbox> mailbox) {
+        if (auto ok = ActorAddress::check_path(path); !ok) return std::move(ok).error();
+        const auto bad = [&](const char* advice) {
+            return Error{Errc::invalid_argument, "handler of " + path, advice, {}};
+        };
+        if (!handler && !mailbox) return bad("give one that can be called");
+        if (path.starts_with(wire::ask_path_front)) return bad("use another path: answers come to these");
+        auto entry = std::make_shared<Entry>(weak_from_this(), path, std::move(handler), std::move(mailbox));
+        const std::scoped_lock lock{mutex};
+        if (!entries.emplace(path, entry).second) return bad("end the one that the path has, first");
+        changes.fetch_add(1, std::memory_order_release);
+        return Registration{std::move(entry)};
+    }
 
     void remove(const Entry& entry) noexcept {
         std::shared_ptr<Entry> last; // destroyed without the lock
@@ -172,9 +155,10 @@ struct Dispatcher::Impl : std::enable_shared_from_this<Impl> {
         }
     }
     void handle(const Entry& entry, const ReceivedTell& tell, Failures& failures) {
-        if (entry.over) return; // by a handler before it, or another thread
+        if (entry.over && !entry.mailbox) return; // by a handler before it, or another thread
         const Delivery delivery{tell, entry.path, port};
         try {
+            if (entry.mailbox) return entry.mailbox->put(tell, port);
             entry.handler(delivery);
         } catch (...) {
             const std::string what = failures.note(entry.path);
@@ -245,17 +229,13 @@ Dispatcher::Dispatcher(std::shared_ptr<RemoteMessageSink> rest)
 Dispatcher::~Dispatcher() = default;
 
 result<Registration> Dispatcher::receive(std::string path, Handler handler) {
-    if (auto ok = ActorAddress::check_path(path); !ok) return std::move(ok).error();
-    const auto bad = [&](const char* advice) {
-        return Error{Errc::invalid_argument, "handler of " + path, advice, {}};
-    };
-    if (!handler) return bad("give one that can be called");
-    if (path.starts_with(wire::ask_path_front)) return bad("use another path: answers come to these");
-    auto entry = std::make_shared<Impl::Entry>(impl_, path, std::move(handler));
-    const std::scoped_lock lock{impl_->mutex};
-    if (!impl_->entries.emplace(path, entry).second) return bad("end the one that the path has, first");
-    impl_->changes.fetch_add(1, std::memory_order_release);
-    return Registration{std::move(entry)};
+    return impl_->add(std::move(path), std::move(handler), nullptr);
+}
+
+result<Registration> Dispatcher::receive(std::string path, Handler handler, MailboxOptions mailbox) {
+    if (auto ok = Mailbox::validate(path, mailbox); !ok) return std::move(ok).error();
+    auto queue = handler ? std::make_shared<Mailbox>(path, std::move(handler), std::move(mailbox)) : nullptr;
+    return impl_->add(std::move(path), nullptr, std::move(queue));
 }
 
 void Dispatcher::on_dead_letter(Handler hook) {

@@ -238,7 +238,9 @@ private:
             std::erase_if(shard.askers, [&](const Asker& asker) {
                 // Who is not known here would not be asked from here.
                 if (!state->latest().has_member(asker.node)) return false;
-                node_.tell(asker.answer_to, {.manifest = "shard", .payload = payload_of(told)});
+                // A failure reaches the asker, which asks again.
+                node_.async_reply(asker.answer_to, {.manifest = "shard", .payload = payload_of(told)},
+                                  answer_timeout, [](const result<void>&) {});
                 shard.is_owed = false;
                 return true;
             });

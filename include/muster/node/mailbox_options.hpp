@@ -21,12 +21,12 @@ enum class MailboxOverflow : std::uint8_t {
 };
 
 struct MailboxOptions {
-    /// Runs the handler. Its context must outlive the Registration (or the node, after detach()). An idle
+    /// Runs the handler. Its context must outlive the Registration (or the Runtime, after detach()). An idle
     /// mailbox is not outstanding work, so an io_context needs a work guard.
     boost::asio::any_io_executor executor{};
     /// The mailbox is full once its waiting tells reach either limit. Both are at least 1.
     std::size_t tells_max = 4096;
-    std::size_t bytes_max = std::size_t{8} << 20; ///< includes paths, and about 250 bytes per tell
+    std::size_t bytes_max = std::size_t{8} << 20; ///< includes paths, and about 200 bytes per tell
     MailboxOverflow overflow = MailboxOverflow::Backpressure;
     /// With Backpressure: room beyond bytes_max for senders that cannot be paused at once, which are peers
     /// without sessions and transports without a DeliveryGate. Beyond it their tells are rejected.

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Delivery: a handler's ways to reply.
+#include <muster/node/dispatcher.hpp>
+
+#include "base/setting_limits.hpp"
+#include "delivery_port.hpp"
+#include "mailbox.hpp"
+#include "wire/ask_path.hpp"
+#include <algorithm>
+
+namespace muster {
+namespace {
+
+/// Stops further requests from `peer` while a reply waits. A peer without sessions keeps its credit, which
+/// its own replies need.
+Replies::Holds pause_requests(const Address& peer, DeliveryGate* gate, Mailbox* mailbox) {
+    Replies::Holds holds;
+    if (gate && gate->has_session()) holds.lane = gate->hold();
+    if (mailbox) holds.mailbox = mailbox->pause(peer);
+    return holds;
+}
+
+} // namespace
+
+ActorAddress Delivery::sender() const {
+    if (!tell_.sender_path) return {};
+    const std::string_view path = wire::path_of(*tell_.sender_path);
+    auto sender =
+        tell_.from ? ActorAddress::of(tell_.from->address(), path) : ActorAddress::parse(*tell_.sender_path);
+    return sender ? *std::move(sender) : ActorAddress{};
+}
+
+bool Delivery::is_question() const noexcept {
+    return tell_.sender_path && wire::ask_number(wire::path_of(*tell_.sender_path));
+}
+
+TellResult Delivery::reply(std::string_view manifest, std::span<const std::byte> payload) const {
+    return reply(Tell{.manifest = manifest, .payload = payload});
+}
+
+TellResult Delivery::reply(Tell answer) const {
+    if (!port_ || !tell_.sender_path || !tell_.from) return TellResult::NoRoute;
+    answer.sender_path = path_;
+    answer.target_path = wire::path_of(*tell_.sender_path);
+    if (answer.target_path.empty()) return TellResult::NoRoute;
+    const auto pause = [this] {
+        return pause_requests(tell_.from->address(), tell_.gate ? tell_.gate->get() : nullptr,
+                              call_ ? call_->mailbox : nullptr);
+    };
+    return port_->replies->send(tell_.from->address(), answer, {.pause = pause});
+}
+
+void Delivery::fail(std::string_view why) const {
+    if (!is_question()) return;
+    const std::string said = ask_failure_payload(AskFailure::Failed, why);
+    static_cast<void>(reply(ask_failed_manifest, payload_of(said)));
+}
+
+detail::StartReply Delivery::start_reply() const {
+    detail::StartReply start;
+    if (call_)
+        start.fallback = *call_->executor;
+    else if (port_)
+        port_->node.pass(
+            [&](net::Runtime& runtime, ClusterTransport&) { start.fallback = runtime.executor(); });
+    if (!start.fallback) start.fallback = boost::asio::system_executor{}; // a Dispatcher without a node
+
+    const std::string_view target = wire::path_of(tell_.sender_path.value_or(""));
+    if (!port_ || !tell_.from || target.empty()) return start;
+    detail::ReplyRoute route{port_->replies, tell_.from->address(), std::string{target}, std::string{path_}};
+    if (tell_.gate) route.gate = *tell_.gate;
+    if (call_) route.mailbox = call_->mailbox->weak_from_this();
+    start.route = std::make_shared<detail::ReplyRoute>(std::move(route));
+    return start;
+}
+
+void detail::StartReply::start(const Tell& answer, std::chrono::milliseconds timeout,
+                               const Error& encoding_error, const Replies::Caller& caller) const {
+    if (!route) return caller->complete(Error{Errc::not_found, "reply", "the tell has no sender", {}});
+    if (encoding_error.code != Errc{}) {
+        if (wire::ask_number(route->target_path))
+            route->replies->reject(route->to, route->target_path, AskFailure::Failed,
+                                   encoding_error.message());
+        return caller->complete(encoding_error);
+    }
+    Tell reply = answer;
+    reply.target_path = route->target_path;
+    reply.sender_path = route->sender_path;
+    const auto pause = [this] {
+        return pause_requests(route->to, route->gate.get(), route->mailbox.lock().get());
+    };
+    const Duration wait = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
+    route->replies->send(route->to, reply, {.timeout = wait, .pause = pause, .caller = caller});
+}
+
+} // namespace muster

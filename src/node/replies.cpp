@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "replies.hpp"
+
+#include "tell_bytes.hpp"
+#include "wire/ask_path.hpp"
+#include <string>
+#include <vector>
+
+namespace muster {
+namespace {
+
+/// Until the next attempt, when the transport does not let a reply wait.
+constexpr std::chrono::milliseconds reply_retry_interval{20};
+/// A queue below this fraction of the limit always accepts a reply, so one peer cannot exclude the others.
+constexpr std::size_t reply_shares = 64;
+
+struct ReplyDropCause {
+    Errc code;
+    AskFailure failure;
+    std::string_view text;
+};
+/// By Replies::Drop.
+constexpr std::array<ReplyDropCause, 5> reply_drop_causes{{
+    {Errc::too_large, AskFailure::TooLarge, "the reply exceeds tell_bytes_max of one of the two nodes"},
+    {Errc::limit_reached, AskFailure::LimitReached, "the queue is full, and no further reply can wait"},
+    {Errc::timed_out, AskFailure::TimedOut, "the queue had no room for the reply before its deadline"},
+    {Errc::not_found, AskFailure::Failed, "there is no route for the reply"},
+    {Errc::closed, AskFailure::Failed, "the replying node stopped before it could send the reply"},
+}};
+
+Error replier_stopped(const Address& to) {
+    return {Errc::closed, to.to_string(), "this node has stopped", {}};
+}
+
+} // namespace
+
+struct Replies::Waiting {
+    Waiting(Key to, const KeptTell& borrowed, Caller waits)
+        : key(std::move(to)), reply(borrowed), caller(std::move(waits)) {}
+    std::size_t bytes() const noexcept { return sizeof(Waiting) + content_bytes(reply.view()); }
+
+    Key key;
+    KeptTell reply;
+    Caller caller;
+    Holds holds;
+    Registration deadline;
+    std::optional<std::list<WaitingPtr>::iterator> place; ///< absent once it has left its queue
+};
+
+Replies::Replies(NodeAccess node, Metrics& metrics, Duration timeout, std::size_t bytes_max)
+    : node_(std::move(node)), timeout_(timeout), bytes_max_(bytes_max),
+      waited_(metrics.counter("node.replies.waited")),
+      waiting_bytes_(metrics.gauge("node.replies.waiting_bytes")),
+      notices_dropped_(metrics.counter("node.replies.notices_dropped")),
+      dropped_{&metrics.counter("node.replies.dropped.too_large"),
+               &metrics.counter("node.replies.dropped.full"),
+               &metrics.counter("node.replies.dropped.timed_out"),
+               &metrics.counter("node.replies.dropped.no_route"),
+               &metrics.counter("node.replies.dropped.stopped")} {}
+
+Replies::Lane Replies::lane_of(const Tell& reply) noexcept {
+    if (reply.priority) return Lane::Priority;
+    return wire::ask_number(reply.target_path) ? Lane::Reply : Lane::Ordinary;
+}
+
+Replies::Drop Replies::drop_of(TellResult result) noexcept {
+    if (result == TellResult::TooLarge) return Drop::TooLarge;
+    return result == TellResult::Full ? Drop::Full : Drop::NoRoute;
+}
+
+TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait) {
+    TellResult told = TellResult::NoRoute;
+    const bool runs = node_.pass([&](net::Runtime&, ClusterTransport& transport) {
+        // A reply must not overtake those that wait: the first one to an ask counts.
+        told = has_queue(to, reply) ? TellResult::Full : transport.tell(to, reply);
+        if (told == TellResult::Queued) {
+            if (wait.caller) wait.caller->complete({});
+            return;
+        }
+        const bool may_wait = wait.caller || wire::ask_number(reply.target_path);
+        if (told == TellResult::Full && may_wait && enqueue(to, reply, wait))
+            told = TellResult::Queued;
+        else
+            report(to, reply, drop_of(told), wait.caller);
+    });
+    if (!runs && wait.caller) wait.caller->complete(replier_stopped(to));
+    return told;
+}
+
+bool Replies::has_queue(const Address& to, const Tell& reply) const {
+    if (!has_queues_.load(std::memory_order_acquire)) return false;
+    const Key key{to, lane_of(reply)};
+    const std::scoped_lock lock{mutex_};
+    return queues_.contains(key);
+}
+
+bool Replies::enqueue(const Address& to, const Tell& reply, const Wait& wait) {
+    const Key key{to, lane_of(reply)};
+    const auto waiting = std::make_shared<Waiting>(key, KeptTell{reply}, wait.caller);
+    // Nobody pauses a reply lane, so it always drains. Two nodes that paused each other while they waited for
+    // room in any other lane could deadlock.
+    if (key.second == Lane::Reply && wait.pause) waiting->holds = wait.pause();
+
+    const std::scoped_lock lock{mutex_};
+    const auto found = queues_.find(key);
+    const bool is_first = found == queues_.end();
+    const bool has_share = (is_first ? 0 : found->second.bytes) < bytes_max_ / reply_shares;
+    if (is_flushed_ || (bytes_ + waiting->bytes() > bytes_max_ && !has_share)) return false;
+    waiting->deadline = node_.call_after(wait.timeout.value_or(timeout_),
+                                         [self = shared_from_this(), weak = std::weak_ptr{waiting}] {
+                                             self->finish(weak.lock(), Drop::TimedOut);
+                                         });
+    if (is_first) pump_after({}, key);
+    Queue& queue = queues_[key];
+    waiting->place = queue.replies.insert(queue.replies.end(), waiting);
+    has_queues_.store(true, std::memory_order_release);
+    queue.bytes += waiting->bytes();
+    bytes_ += waiting->bytes();
+    waiting_bytes_.add(static_cast<std::int64_t>(waiting->bytes()));
+    waited_.add();
+    return true;
+}
+
+void Replies::pump_after(Duration delay, const Key& key) {
+    node_.call_after(delay, [self = shared_from_this(), key] { self->pump(key); }).detach();
+}
+
+void Replies::pump(const Key& key) {
+    node_.pass([&](net::Runtime&, ClusterTransport& transport) {
+        constexpr int replies_per_iteration = 64;
+        for (int i = 0; i < replies_per_iteration; ++i) {
+            const WaitingPtr first = first_or_erase(key);
+            if (!first) return;
+            const TellResult told = transport.tell(key.first, first->reply.view());
+            if (told == TellResult::Full)
+                return transport.tell_when_room(
+                    key.first, first->reply.view(),
+                    [self = shared_from_this(), key, weak = std::weak_ptr{first}](TellResult result) {
+                        self->on_room(key, weak.lock(), result);
+                    });
+            finish(first, told == TellResult::Queued ? std::nullopt : std::optional{drop_of(told)});
+        }
+        pump_after({}, key);
+    });
+}
+
+Replies::WaitingPtr Replies::first_or_erase(const Key& key) {
+    const std::scoped_lock lock{mutex_};
+    const auto found = queues_.find(key);
+    if (found == queues_.end()) return nullptr;
+    if (!found->second.replies.empty()) return found->second.replies.front();
+    queues_.erase(found);
+    has_queues_.store(!queues_.empty(), std::memory_order_release);
+    return nullptr;
+}
+
+void Replies::on_room(const Key& key, const WaitingPtr& offered, TellResult result) {
+    if (result == TellResult::Full || result == TellResult::Unreachable)
+        return pump_after(reply_retry_interval, key);
+    finish(offered, result == TellResult::Queued ? std::nullopt : std::optional{drop_of(result)});
+    pump_after({}, key);
+}
+
+/// Does nothing for a reply that has finished already.
+void Replies::finish(const WaitingPtr& waiting, std::optional<Drop> drop) {
+    node_.pass([&](net::Runtime&, ClusterTransport&) {
+        std::unique_lock lock{mutex_};
+        if (!waiting || !waiting->place) return;
+        Queue& queue = queues_.at(waiting->key);
+        queue.replies.erase(*waiting->place);
+        waiting->place.reset();
+        queue.bytes -= waiting->bytes();
+        bytes_ -= waiting->bytes();
+        const bool ends_flush = on_flushed_ && bytes_ == 0;
+        is_flushed_ = is_flushed_ || ends_flush;
+        lock.unlock();
+
+        waiting_bytes_.add(-static_cast<std::int64_t>(waiting->bytes()));
+        if (drop)
+            report(waiting->key.first, waiting->reply.view(), *drop, waiting->caller);
+        else if (waiting->caller)
+            waiting->caller->complete({});
+        // Not from here, which may be inside a call from the transport.
+        if (ends_flush) node_.call_after({}, [self = shared_from_this()] { self->end_flush(); }).detach();
+    });
+}
+
+void Replies::report(const Address& to, const Tell& reply, Drop drop, const Caller& caller) {
+    const ReplyDropCause& cause = reply_drop_causes.at(static_cast<std::size_t>(drop));
+    dropped_.at(static_cast<std::size_t>(drop))->add();
+    if (drop != Drop::NoRoute && wire::ask_number(reply.target_path)) {
+        const std::string notice = ask_failure_payload(cause.failure, cause.text);
+        send_notice(to, {.target_path = reply.target_path,
+                         .manifest = ask_failed_manifest,
+                         .payload = payload_of(notice)});
+    }
+    if (caller) caller->complete(Error{cause.code, to.to_string(), std::string{cause.text}, {}});
+}
+
+void Replies::reject(const Address& to, std::string_view ask_path, AskFailure failure,
+                     std::string_view cause) {
+    node_.pass([&](net::Runtime&, ClusterTransport& transport) {
+        const std::string payload = ask_failure_payload(failure, cause);
+        const Tell notice{
+            .target_path = ask_path, .manifest = ask_failed_manifest, .payload = payload_of(payload)};
+        // The reply lane comes first, so that a flood of rejections leaves room for system messages.
+        if (transport.tell(to, notice) != TellResult::Queued) send_notice(to, notice);
+    });
+}
+
+/// Inside node_.pass(). The transport limits how many notices wait.
+void Replies::send_notice(const Address& to, Tell notice) {
+    notice.priority = true;
+    node_.transport->tell_when_room(to, notice, [self = shared_from_this()](TellResult result) {
+        if (result == TellResult::Queued) return;
+        self->node_.pass([&](net::Runtime&, ClusterTransport&) { self->notices_dropped_.add(); });
+    });
+}
+
+void Replies::flush(Duration timeout, UniqueFunction<void()> done) {
+    on_flushed_ = std::move(done);
+    std::unique_lock lock{mutex_};
+    const bool is_empty = bytes_ == 0;
+    lock.unlock();
+    if (is_empty) return end_flush();
+    node_.call_after(timeout, [self = shared_from_this()] { self->end_flush(); }).detach();
+}
+
+void Replies::end_flush() {
+    if (!on_flushed_) return;
+    auto done = std::exchange(on_flushed_, {});
+    std::vector<WaitingPtr> left;
+    {
+        const std::scoped_lock lock{mutex_};
+        is_flushed_ = true;
+        for (const auto& [key, queue] : queues_)
+            left.insert(left.end(), queue.replies.begin(), queue.replies.end());
+    }
+    for (const WaitingPtr& waiting : left) finish(waiting, Drop::Stopped);
+    done();
+}
+
+void Replies::close() {
+    on_flushed_ = {};
+    std::map<Key, Queue> left;
+    {
+        const std::scoped_lock lock{mutex_};
+        left.swap(queues_);
+    }
+    for (const auto& [key, queue] : left)
+        for (const WaitingPtr& waiting : queue.replies)
+            if (waiting->caller) waiting->caller->complete(replier_stopped(key.first));
+}
+
+} // namespace muster

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Sends a node's replies. A reply that meets a full queue waits here; one that cannot be sent fails its ask.
+#include "asks.hpp"
+#include "node_access.hpp"
+#include <array>
+#include <atomic>
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+namespace muster {
+
+/// Waiting replies form one queue per peer and lane. Only the first of a queue is passed to
+/// ClusterTransport::tell_when_room, because that call has no deadline and cannot be withdrawn.
+///
+/// Any thread adds replies. Only the Runtime's thread removes them.
+class Replies : public std::enable_shared_from_this<Replies> {
+public:
+    using Caller = std::shared_ptr<detail::Completable<result<void>>>;
+    /// Keeps the request's lane and its mailbox paused.
+    struct Holds {
+        std::shared_ptr<void> lane;
+        std::shared_ptr<void> mailbox;
+    };
+    struct Wait {
+        std::optional<Duration> timeout{}; ///< absent: the node's reply_timeout
+        std::function<Holds()> pause{};    ///< called inside send(), if the reply waits for the reply lane
+        Caller caller{};                   ///< of async_reply
+    };
+
+    Replies(NodeAccess node, Metrics& metrics, Duration timeout, std::size_t bytes_max);
+
+    /// Queued also if the reply waits. It may wait if it answers an ask, or has a caller.
+    TellResult send(const Address& to, const Tell& reply, const Wait& wait);
+    /// Fails an ask that gets no reply. Pauses nothing.
+    void reject(const Address& to, std::string_view ask_path, AskFailure failure, std::string_view cause);
+
+    /// Calls `done` once no reply waits; those left after `timeout` fail. Later replies do not wait.
+    /// Runtime's thread.
+    void flush(Duration timeout, UniqueFunction<void()> done);
+    /// Releases everything. Called after the node's gate has closed.
+    void close();
+
+private:
+    enum class Lane : std::uint8_t { Priority, Reply, Ordinary };
+    enum class Drop : std::uint8_t { TooLarge, Full, TimedOut, NoRoute, Stopped };
+    using Key = std::pair<Address, Lane>;
+    struct Waiting;
+    using WaitingPtr = std::shared_ptr<Waiting>;
+    struct Queue {
+        std::list<WaitingPtr> replies;
+        std::size_t bytes = 0;
+    };
+
+    static Lane lane_of(const Tell& reply) noexcept;
+    static Drop drop_of(TellResult result) noexcept;
+    bool has_queue(const Address& to, const Tell& reply) const;
+    bool enqueue(const Address& to, const Tell& reply, const Wait& wait);
+    void pump_after(Duration delay, const Key& key);
+    void pump(const Key& key);
+    WaitingPtr first_or_erase(const Key& key);
+    void on_room(const Key& key, const WaitingPtr& offered, TellResult result);
+    void finish(const WaitingPtr& waiting, std::optional<Drop> drop);
+    void report(const Address& to, const Tell& reply, Drop drop, const Caller& caller);
+    void send_notice(const Address& to, Tell notice);
+    void end_flush();
+
+    const NodeAccess node_;
+    const Duration timeout_;
+    const std::size_t bytes_max_;
+    // Metrics are valid inside node_.pass().
+    Counter& waited_;
+    Gauge& waiting_bytes_;
+    Counter& notices_dropped_;
+    const std::array<Counter*, 5> dropped_; ///< by Drop
+
+    mutable std::mutex mutex_;
+    /// A queue exists for as long as exactly one pump() or on_room() is pending for it.
+    std::map<Key, Queue> queues_;
+    std::atomic<bool> has_queues_{false};
+    std::size_t bytes_ = 0;
+    bool is_flushed_ = false;
+
+    UniqueFunction<void()> on_flushed_; ///< Runtime's thread
+};
+
+} // namespace muster
