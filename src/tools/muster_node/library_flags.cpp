@@ -21,11 +21,16 @@ constexpr Knob<TcpTransportOptions, milliseconds> transport_times[] = {
     {"--backoff-min", &TcpTransportOptions::backoff_min, "after a failed attempt to connect"},
     {"--backoff-max", &TcpTransportOptions::backoff_max, "after many of them"},
     {"--quarantine-for", &TcpTransportOptions::quarantine_for, "before a quarantine is forgotten"},
+    {"--session-timeout", &TcpTransportOptions::session_timeout,
+     "without an acknowledgement before a session ends"},
 };
 constexpr Knob<TcpTransportOptions, std::size_t> transport_limits[] = {
     {"--frame-bytes-max", &TcpTransportOptions::frame_bytes_max, "of one frame"},
     {"--tell-bytes-max", &TcpTransportOptions::tell_bytes_max, "of one tell; 0: half of assembly-bytes-max"},
-    {"--association-bytes-max", &TcpTransportOptions::association_bytes_max, "of unsent tells for one node"},
+    {"--association-bytes-max", &TcpTransportOptions::association_bytes_max,
+     "of unconfirmed tells for one node"},
+    {"--priority-bytes-max", &TcpTransportOptions::priority_bytes_max,
+     "of unconfirmed priority tells for one node"},
     {"--tell-window-bytes", &TcpTransportOptions::tell_window_bytes, "of tells on their way to a slow sink"},
     {"--membership-queue-max", &TcpTransportOptions::membership_queue_max,
      "unsent membership messages for one node"},
@@ -115,6 +120,10 @@ constexpr Knob<MultiDcSettings, std::size_t> data_center_numbers[] = {
 constexpr Knob<DaemonConfig, milliseconds> daemon_times[] = {
     {"--transport-shutdown-timeout", &DaemonConfig::transport_shutdown_timeout,
      "for the last words to other nodes"},
+    {"--reply-timeout", &DaemonConfig::reply_timeout, "how long a reply to an ask waits for room"},
+};
+constexpr Knob<DaemonConfig, std::size_t> daemon_limits[] = {
+    {"--waiting-reply-bytes-max", &DaemonConfig::waiting_reply_bytes_max, "of replies that wait for room"},
 };
 constexpr Knob<DaemonConfig, std::optional<milliseconds>> daemon_times_or_off[] = {
     {"--leave-timeout", &DaemonConfig::leave_timeout,
@@ -186,6 +195,7 @@ void for_each_table(const Use& use, Nodes&... nodes) {
     use(detector_times, nodes.daemon.cluster.failure_detector...);
     use(detector_numbers, nodes.daemon.cluster.failure_detector...);
     use(daemon_times, nodes.daemon...);
+    use(daemon_limits, nodes.daemon...);
     use(daemon_times_or_off, nodes.daemon...);
 }
 
