@@ -2,6 +2,7 @@
 /// A node's handle on threads that are not the Runtime's.
 #include <algorithm>
 #include <array>
+#include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_future.hpp>
 #include <future>
 #include <gtest/gtest.h>
@@ -94,6 +95,74 @@ TEST(NodeThreads, ShardsMayComeAndGoOnAnyThread) {
         }
         EXPECT_EQ(std::ranges::count(here, true), 0) << "round " << round;
     }
+}
+
+/// Two nodes on their own threads. The server's queues are so small that its replies wait.
+class MailboxThreads : public testing::Test {
+protected:
+    static ClusterRemoteAdapter start(net::Runtime& runtime) {
+        RemoteAdapterConfig config;
+        config.transport.cluster_name = "threads";
+        config.transport.listen_host = "127.0.0.1";
+        config.transport.listen_port = 0;
+        config.transport.association_bytes_max = 256 * 1024;
+        auto node = ClusterRemoteAdapter::start(runtime, std::move(config)).value();
+        runtime.start_thread();
+        return node;
+    }
+    ~MailboxThreads() override {
+        handler.end();
+        pool.join();
+    }
+    void ask_all(Dispatcher::Handler serve) {
+        handler =
+            server.receive("/user/a", std::move(serve), {.executor = pool.get_executor(), .tells_max = 8})
+                .value();
+        for (int i = 0; i < 500; ++i)
+            answers.push_back(client.async_ask(server.actor("/user/a"), text(std::to_string(i)),
+                                               std::chrono::seconds{60}, boost::asio::use_future));
+    }
+
+    const std::string body = std::string(32 * 1024, 'x');
+    int handled = 0; ///< not atomic: the mailbox orders the calls
+    boost::asio::thread_pool pool{4};
+    std::unique_ptr<net::Runtime> client_runtime = quiet_runtime(), server_runtime = quiet_runtime();
+    ClusterRemoteAdapter client = start(*client_runtime), server = start(*server_runtime);
+    Registration handler;
+    std::vector<std::future<result<Answer>>> answers;
+};
+
+TEST_F(MailboxThreads, APoolRunsOneCallAtATimeInOrder) {
+    ask_all([this](const Delivery& delivery) {
+        EXPECT_TRUE(pool.get_executor().running_in_this_thread());
+        EXPECT_EQ(delivery.text(), std::to_string(handled));
+        delivery.reply(text(body));
+        std::this_thread::yield();
+        ++handled;
+    });
+    for (auto& answer : answers) ASSERT_TRUE(answer.get());
+}
+
+TEST_F(MailboxThreads, EveryAskEndsWhenTheRegistrationEndsUnderLoad) {
+    ask_all([this](const Delivery& delivery) { delivery.reply(text(body)); });
+    answers[50].wait();
+    handler.end();
+    for (auto& future : answers) {
+        const auto answer = future.get();
+        ASSERT_TRUE(answer || answer.error() == Errc::not_found) << answer.error().message();
+    }
+}
+
+TEST_F(MailboxThreads, AHandlerMayReplyWhileItsRuntimeIsDestroyed) {
+    ask_all([this](const Delivery& delivery) {
+        delivery.async_reply(text(body), std::chrono::seconds{60}, [](const result<void>&) {});
+        if (++handled < 50) return;
+        while (delivery.reply(text("again")) != TellResult::NoRoute) std::this_thread::yield();
+    });
+    EXPECT_TRUE(answers[49].get());
+    server_runtime.reset();
+    pool.join(); // returns only once every async_reply has completed
+    EXPECT_GE(handled, 50);
 }
 
 } // namespace

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Sessions and the priority lane, as an application sees them.
+#include "node_pair.hpp"
+#include <boost/asio/deferred.hpp>
+#include <stdexcept>
+
+namespace muster::test {
+namespace {
+
+class NodeSessions : public NodePair {
+public:
+    Registration observe() {
+        return node(0).on_session_ended([this](const SessionEnd& end) {
+            EXPECT_FALSE(world[0].stopped);
+            ends.push_back(end);
+        });
+    }
+    void leave_five_tells_unconfirmed() {
+        tell(0, 1, 3);
+        world.network.run_for(1s);
+        cut(0, 1);
+        tell(0, 1, 5);
+    }
+    void expect_one_end(SessionEnd::Reason reason) {
+        world.network.run_for(20s);
+        ASSERT_EQ(ends.size(), 1U);
+        EXPECT_EQ(ends[0].peer, node(1).unique_address());
+        EXPECT_EQ(to_string(ends[0].reason), to_string(reason));
+        EXPECT_EQ(ends[0].unconfirmed, 5U);
+        EXPECT_EQ(metric(0, "transport.tells.dropped.unconfirmed"), 5);
+    }
+    /// Pauses the ordinary lane from node 0 to node 1, until `hold` is reset.
+    void pause_lane() {
+        const auto pause = [&](const Delivery& delivery) {
+            ASSERT_NE(delivery.raw().gate, nullptr);
+            hold = (*delivery.raw().gate)->hold();
+        };
+        const auto handler = node(1).receive(path, pause).value();
+        tell(0, 1, 1);
+        world.network.run_for(1s);
+    }
+    std::vector<SessionEnd> ends;
+    std::shared_ptr<void> hold;
+};
+
+TEST_F(NodeSessions, ReportATimeoutToEveryRegisteredCallback) {
+    start([](RemoteAdapterConfig& config) { config.transport.session_timeout = 5s; });
+    const auto throws = node(0).on_session_ended([](const SessionEnd&) { throw std::runtime_error("no"); });
+    const auto observer = observe();
+    observe().end();
+    leave_five_tells_unconfirmed();
+    expect_one_end(SessionEnd::Reason::TimedOut);
+    EXPECT_EQ(metric(0, "node.subscribers.threw"), 1);
+}
+
+TEST_F(NodeSessions, ReportTheRemovalOfThePeer) {
+    start();
+    const auto observer = observe();
+    leave_five_tells_unconfirmed();
+    node(0).down(world.address_of(1));
+    expect_one_end(SessionEnd::Reason::Removed);
+}
+
+TEST_F(NodeSessions, ReportTheOwnShutdownBeforeTheNodeStops) {
+    start();
+    const auto observer = observe();
+    leave_five_tells_unconfirmed();
+    world[0].node.reset();
+    expect_one_end(SessionEnd::Reason::Shutdown);
+}
+
+TEST_F(NodeSessions, ALeaverDeliversItsTellsAfterItsRemoval) {
+    start({}, 3);
+    const auto observer = observe();
+    pause_lane();
+    const std::string body(4 * kib, 'x');
+    for (int i = 0; i < 1000; ++i) ASSERT_EQ(node(0).tell(worker(1), text(body)), TellResult::Queued);
+    node(0).leave();
+    ASSERT_TRUE(world.run_until([&] { return node(1).snapshot().members().size() == 2; }));
+    world.network.run_for(2s);
+    EXPECT_FALSE(world[0].stopped);
+    hold.reset();
+    ASSERT_TRUE(world.run_until([&] { return world[0].stopped.has_value(); }));
+    EXPECT_EQ(world[1].sink->count(), 1000U);
+    EXPECT_TRUE(ends.empty());
+}
+
+TEST_F(NodeSessions, PrioritySurvivesEveryWayToTellAndAsk) {
+    start();
+    pause_lane();
+    std::size_t sent = 0;
+    const auto arrives = [&](const char* way) {
+        world.network.run_for(100ms);
+        EXPECT_EQ(world[1].sink->count(), ++sent) << way;
+        sent = world[1].sink->count();
+    };
+    const Address to = world.address_of(1);
+    const Tell urgent{.target_path = path, .manifest = "m", .priority = true};
+    EXPECT_TRUE(typed(0).tell(worker(1), TextValue{"stays behind"}));
+    node(0).tell(worker(1), urgent);
+    arrives("tell");
+    node(0).tell_members(path, urgent);
+    arrives("tell_members");
+    node(0).route(to).tell(urgent);
+    arrives("route");
+    node(0).route(to).tell_batch({&urgent, 1});
+    arrives("tell_batch");
+    node(0).route(to).tell_all(urgent, {&urgent.target_path, 1});
+    arrives("tell_all");
+    node(0).route(to).teller()->tell(urgent);
+    arrives("Teller");
+    node(0).route(to).teller()->tell_in_place(urgent, 0, [](std::span<std::byte>) {});
+    arrives("tell_in_place");
+    node(0).async_tell(to, urgent, boost::asio::deferred)(replies.token());
+    arrives("async_tell");
+    node(0).async_ask(to, urgent, 1h, boost::asio::deferred)(asks.token());
+    arrives("async_ask");
+    node(0).async_reply(worker(1), urgent, 1h, replies.token());
+    arrives("async_reply");
+
+    TypedNode system = typed(0).with_priority();
+    EXPECT_TRUE(system.tell(worker(1), TextValue{}));
+    arrives("typed tell");
+    system.async_ask<TextValue>(worker(1), TextValue{}, 1h, asks.token());
+    arrives("typed async_ask");
+    system.async_reply(worker(1), TextValue{}, 1h, replies.token());
+    arrives("typed async_reply");
+    const auto echo = system.receive<TextValue>(path, [](const TextValue& value) { return value; }).value();
+    EXPECT_TRUE(typed(1).tell(worker(0), TextValue{}, worker(1)));
+    arrives("typed reply");
+}
+
+} // namespace
+} // namespace muster::test
