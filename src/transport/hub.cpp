@@ -16,49 +16,59 @@ namespace muster::transport {
 namespace asio = boost::asio;
 namespace {
 
-constexpr std::chrono::milliseconds sweep_interval_min{5};
-constexpr std::chrono::milliseconds sweep_interval_max{1000};
-/// A process that ends closes its sockets first. How long it may still take, and how often this node looks.
-constexpr std::chrono::milliseconds process_end_max{100};
-constexpr std::chrono::milliseconds process_end_step{1};
+/// The last part of the time for a shutdown is kept for the Goodbyes.
+constexpr Duration goodbye_time_max = std::chrono::milliseconds{250};
 
 } // namespace
 
 Identity HubView::identity() const { return hub_.identity.get(); }
 bool HubView::stops() const { return hub_.stopping; }
 bool HubView::acquainted(const Address& address) const { return hub_.reporter.acquainted(address); }
-bool HubView::has_place_for_stranger() const { return hub_.acceptor().has_place_for_stranger(); }
+bool HubView::has_place_for_stranger() const { return hub_.acceptor_.has_place_for_stranger(); }
 Quarantined HubView::quarantine_of(const UniqueAddress& node) { return hub_.quarantine_of(node); }
-bool HubView::is_claimed(const UniqueAddress& peer) { return hub_.claims().is_claimed(peer); }
+bool HubView::is_claimed(const UniqueAddress& peer) {
+    const auto association = hub_.table().find(peer.address());
+    if (association && is_claim(peer, association->resident().known())) return true;
+    return hub_.acceptor_.hears_from_another(peer);
+}
 wire::Interner& HubView::interner() { return hub_.interner; }
 MemoryBudget& HubView::text_memory() { return hub_.texts; }
-std::optional<wire::SameHostOffer> HubView::same_host_offer() { return hub_.same_host().offer(); }
+std::optional<wire::SameHostOffer> HubView::same_host_offer() { return hub_.same_host_.offer(); }
 bool HubView::redeem(const UniqueAddress& peer, const wire::SameHostToken& token) {
-    return hub_.acceptor().redeem(peer, token);
+    return hub_.acceptor_.redeem(peer, token);
 }
 MemoryBudget& HubView::tell_memory() { return hub_.assembly; }
-bool HubView::takes_tells(bool acquainted) const { return hub_.kept->has_room(acquainted); }
+bool HubView::takes_tells(const Address& peer, bool acquainted) const {
+    return hub_.budget_.grants_credit(peer, acquainted);
+}
 
 Pair* HubView::pair_with(const Address& address) {
     const auto association = hub_.table().get(address);
-    return association ? &association->pair() : nullptr;
+    if (!association) return nullptr;
+    association->notify(); // the caller may leave a Proof to be sent
+    return &association->dialler().pair();
 }
 std::optional<wire::Pairing> HubView::pairing_for(const Address& to) {
     const auto association = hub_.table().find(to);
     if (!association) return std::nullopt;
     std::array<wire::Token, 2> drawn; // the name, which others may know, and the challenge
     for (wire::Token& token : drawn) hub_.runtime.fill_entropy(token);
-    return association->pair().dials(drawn[0], drawn[1], hub_.acceptor().held_from(to));
+    return association->dialler().pair().dials(drawn[0], drawn[1], hub_.acceptor_.held_from(to));
 }
 bool HubView::keeps(const UniqueAddress& peer) const { return hub_.reporter.keeps(peer); }
 
 Hub::Hub(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> g,
          std::unique_ptr<net::Listener> listener, UniqueAddress self)
-    : Context(r, std::move(o), std::move(g), std::move(self)), acceptor_(*this, std::move(listener)) {
+    : Context(r, std::move(o), std::move(g), std::move(self)),
+      acceptor_(link_services_, same_host_, std::move(listener)) {
+    sweep = [this] { check_deadlines(); };
     if (guard)
         guard->hear_knocks([this](const wire::Token& held, const wire::Token& challenge) {
-            const bool is_answered = std::ranges::any_of(
-                table_.running(), [&](Association* there) { return there->is_asked(held, challenge); });
+            const bool is_answered = std::ranges::any_of(table_.running(), [&](Association* there) {
+                if (!there->dialler().is_asked(held, challenge)) return false;
+                there->notify();
+                return true;
+            });
             if (is_answered) counters.handshakes_spared.add();
             return is_answered;
         });
@@ -75,25 +85,18 @@ void Hub::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> s)
         if (!association->dormant()) association->kick();
 }
 
-void Hub::arm_sweep() {
-    if (sweep_timer_ != net::TimerId::None || stopping) return;
-    const auto shortest =
-        std::min({options.association_idle_timeout, options.half_open_timeout, options.frame_timeout});
-    const auto interval = std::clamp(shortest / 8, sweep_interval_min, sweep_interval_max);
-    auto action = [weak = weak_from_this()] {
-        if (const auto hub = weak.lock()) {
-            hub->sweep_timer_ = net::TimerId::None;
-            hub->sweep();
-        }
-    };
-    sweep_timer_ = runtime.schedule(now() + interval, std::move(action));
+void Hub::gate_opened(const Address& peer) {
+    if (peer != identity.address()) return sessions_.scheduler().retry();
+    if (const auto loopback = table_.find(peer)) loopback->notify();
 }
 
-void Hub::sweep() {
+void Hub::check_deadlines() {
     const Instant at = now();
     for (Association* association : table_.running()) association->sweep(at);
     acceptor_.sweep(at);
-    if (!table_.running().empty() || !acceptor_.empty()) arm_sweep();
+    sessions_.sweep(at);
+    budget_.sweep();
+    if (!table_.running().empty() || !sessions_.empty() || !acceptor_.empty()) arm_sweep();
 }
 
 // --- what a link says about its peer
@@ -101,17 +104,52 @@ void Hub::sweep() {
 void Hub::inbound_established(LiveLink& link) {
     const UniqueAddress peer = link.peer();
     const bool is_new = acceptor_.established(link);
+    sessions_.end_predecessors(peer);
     if (const auto there = table_.get(peer.address())) {
         link.count_into(there->received_bytes());
         there->seen_alive(peer);
-        link.follow(there->former_of(link));
+        link.follow(there->dialler().former_of(link));
     }
     if (is_new) reporter.link(peer, LinkEvent::Accepted);
 }
 
 void Hub::inbound_proven(const std::shared_ptr<LiveLink>& link) {
     acceptor_.proven(*link);
-    if (const auto there = table_.get(link->peer().address())) there->take_over(link);
+    if (const auto there = table_.get(link->peer().address())) {
+        there->dialler().offer(link);
+        there->kick();
+    }
+}
+
+void Hub::inbound_ended(LiveLink& link) {
+    acceptor_.hand_back(link);
+    acceptor_.ended(link);
+    // Its association may wait for its proof.
+    const auto there = table_.find(link.peer().address());
+    if (there && there->state() == Association::State::Handshaking) there->kick();
+}
+
+/// A peer tells on one connection at a time. Without a session, what is still unread on an earlier one would
+/// arrive out of order.
+void Hub::tells_begin(LiveLink& link) {
+    const auto is_proven = [](LiveLink& one) { return one.dials() || one.link().about().proven; };
+    for (const auto& other : links_of(link.peer())) {
+        const Link& it = other->link();
+        if (other.get() == &link || !it.takes_frames() || it.about().lane != link.link().about().lane)
+            continue;
+        const bool may_tell = it.goes_both_ways() && !it.is_succeeded() && other->number() < link.number();
+        // Anybody can connect in the peer's name, and must not end its working connection.
+        const bool is_protected = it.is_open() && is_proven(*other) && !is_proven(link);
+        if ((other->has_told() || may_tell) && !is_protected) other->superseded(link.peer());
+    }
+}
+
+std::vector<std::shared_ptr<LiveLink>> Hub::links_of(const UniqueAddress& peer) {
+    std::vector<std::shared_ptr<LiveLink>> links = acceptor_.links_of(peer);
+    if (const auto there = table_.find(peer.address()))
+        for (const auto& ours : {there->dialler().link(), there->dialler().left_link()})
+            if (ours && ours->dials() && ours->peer() == peer) links.push_back(ours);
+    return links;
 }
 
 void Hub::answered_at_its_address(const UniqueAddress& node) {
@@ -121,49 +159,13 @@ void Hub::answered_at_its_address(const UniqueAddress& node) {
 }
 
 std::vector<std::shared_ptr<LiveLink>> Hub::mute_links(const UniqueAddress& peer, Instant since) {
-    std::vector<std::shared_ptr<LiveLink>> links = acceptor_.links_of(peer);
-    const auto there = table_.find(peer.address());
-    const std::shared_ptr<LiveLink> ours = there ? there->link() : nullptr;
-    if (ours && ours->dials() && ours->peer() == peer) links.push_back(ours);
+    std::vector<std::shared_ptr<LiveLink>> links = links_of(peer);
     std::erase_if(links, [since](const auto& link) { return !link->is_mute(since); });
     return links;
 }
 
-void Hub::stops(const UniqueAddress& node) {
+void Hub::peer_stops(const UniqueAddress& node) {
     if (const auto there = table_.find(node.address())) there->resident().stops(node);
-}
-
-void Hub::expect_end(const UniqueAddress& peer, std::unique_ptr<net::PeerProcess> process) {
-    tasks.spawn(watch_end(shared_from_this(), peer, std::move(process)));
-}
-
-net::Task<void> Hub::watch_end(std::shared_ptr<Hub> hub, UniqueAddress peer,
-                               std::unique_ptr<net::PeerProcess> process) {
-    for (std::chrono::milliseconds waited{0}; waited < process_end_max; waited += process_end_step) {
-        if (process->has_ended()) {
-            hub->reporter.link(peer, LinkEvent::ProcessEnded);
-            co_return;
-        }
-        auto slept = co_await hub->runtime.sleep_for(process_end_step);
-        if (!slept) co_return;
-    }
-}
-
-void Hub::leave(std::shared_ptr<net::Connection> connection, Slice frame) {
-    tasks.spawn(leave_and_linger(shared_from_this(), std::move(connection), std::move(frame)));
-}
-
-net::Task<void> Hub::leave_and_linger(std::shared_ptr<Hub> hub, std::shared_ptr<net::Connection> connection,
-                                      Slice frame) {
-    const AbortAt enough{hub->runtime, hub->now() + linger_max, connection};
-    const std::vector<Slice> parts{std::move(frame)};
-    auto sent = co_await connection->send(parts);
-    if (!sent) co_return;
-    connection->close(net::Close::Graceful);
-    for (;;) {
-        auto received = co_await connection->receive();
-        if (!received) co_return;
-    }
 }
 
 // --- the node's wishes
@@ -176,6 +178,7 @@ void Hub::quarantine(const UniqueAddress& node, bool harmless) {
     // If a former incarnation of this very node is quarantined, tells to its address still go to this node.
     if (node.address() != identity.address())
         if (const auto there = table_.get(node.address())) there->quarantine(node, harmless);
+    sessions_.end(node);
     for (const auto& link : acceptor_.links_of(node))
         link->close(harmless ? wire::GoodbyeReason::Link : wire::GoodbyeReason::Quarantined, {});
 }
@@ -190,8 +193,8 @@ void Hub::renew_incarnation(Uid uid) {
     if (guard) guard->renew(uid);
     identity.renew(uid);
     log().info("transport.incarnation.renewed", {}, {{"self", identity.self().to_string()}});
-    const auto running = table_.running();
-    for (Association* association : running) association->renew();
+    for (const auto& association : table_.all()) association->renew();
+    sessions_.end_all();
     acceptor_.close_all(wire::GoodbyeReason::Incarnation, {});
 }
 
@@ -200,6 +203,7 @@ void Hub::shutdown(Instant deadline, UniqueFunction<void()> done) {
         runtime.post(std::move(done));
         return;
     }
+    flush_deadline = deadline - std::clamp((deadline - now()) / 4, Duration{}, goodbye_time_max);
     reporter.stop();
     acceptor_.close_listener();
     claims_.stop();
@@ -207,8 +211,7 @@ void Hub::shutdown(Instant deadline, UniqueFunction<void()> done) {
     for (const auto& association : table_.all()) association->shut_down();
     acceptor_.close_all(wire::GoodbyeReason::Stopping, {});
     auto ended = [keep = shared_from_this()](const std::exception_ptr&) {};
-    asio::co_spawn(runtime.executor(), finish(shared_from_this(), deadline, std::move(done)),
-                   std::move(ended));
+    asio::co_spawn(runtime.executor(), finish(share(), deadline, std::move(done)), std::move(ended));
 }
 
 /// Does not belong to `tasks`, since it waits for these.
@@ -226,32 +229,34 @@ net::Task<void> Hub::finish(std::shared_ptr<Hub> hub, Instant deadline, UniqueFu
     co_await hub->tasks.join();
     hub->runtime.cancel(timer);
     hub->tasks.cancel(); // nothing starts any more
-    for (const auto& association : hub->table_.all())
-        association->drop_all(hub->counters.tells_shutdown, hub->counters.messages_shutdown);
-    hub->sink.reset();
-    hub->lifeline->cut();
+    hub->drop_all();
+    hub->reporter.report_sessions();
+    hub->reporter.finish();
     done();
+}
+
+void Hub::drop_all() {
+    for (const auto& association : table_.all()) association->drop_all();
+    sessions_.end_all();
+    sweep_timer.set(std::nullopt);
+    sink.reset();
+    lifeline->cut();
 }
 
 void Hub::abandon() {
     if (std::exchange(abandoned_, true)) return;
     stopping = true;
-    reporter.stop();
-    sink.reset();
-    lifeline->cut();
+    reporter.finish();
     claims_.stop();
     table_.close();
-    for (const auto& association : table_.all()) {
-        association->shut_down();
-        association->drop_all(counters.tells_shutdown, counters.messages_shutdown);
-    }
-    if (sweep_timer_ != net::TimerId::None) runtime.cancel(std::exchange(sweep_timer_, net::TimerId::None));
+    for (const auto& association : table_.all()) association->shut_down();
+    drop_all();
     acceptor_.close_listener();
     tasks.cancel();
     // The tasks hold the Hub, and the Hub holds their group. So outlive() holds the Hub until they have
     // ended.
     auto ended = [keep = shared_from_this()](const std::exception_ptr&) {};
-    asio::co_spawn(runtime.executor(), outlive(shared_from_this()), std::move(ended));
+    asio::co_spawn(runtime.executor(), outlive(share()), std::move(ended));
 }
 
 net::Task<void> Hub::outlive(std::shared_ptr<Hub> hub) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The parts of one TcpClusterTransport, wired: associations, acceptor, claims, messages.
+#include "transport/association/association.hpp"
 #include "transport/association/association_table.hpp"
 #include "transport/association/message_routes.hpp"
 #include "transport/common/context.hpp"
@@ -14,8 +15,7 @@
 
 namespace muster::transport {
 
-class Association;
-class LiveLink;
+class Hub;
 
 /// Answers the questions of links from the parts of a Hub.
 class HubView final : public NodeView {
@@ -32,7 +32,7 @@ public:
     std::optional<wire::SameHostOffer> same_host_offer() override;
     bool redeem(const UniqueAddress& peer, const wire::SameHostToken& token) override;
     MemoryBudget& tell_memory() override;
-    bool takes_tells(bool acquainted) const override;
+    bool takes_tells(const Address& peer, bool acquainted) const override;
     Pair* pair_with(const Address& address) override;
     std::optional<wire::Pairing> pairing_for(const Address& to) override;
     bool keeps(const UniqueAddress& peer) const override;
@@ -42,7 +42,8 @@ private:
 };
 
 /// Shared by the transport and its coroutines. All on the Runtime's thread unless marked "any thread".
-class Hub : public Context, public std::enable_shared_from_this<Hub> {
+/// No part knows it: each reports through the observer interface that its own folder declares.
+class Hub : public Context, private LinkObserver, private ClaimObserver, private AssociationObserver {
 public:
     Hub(net::Runtime& runtime, TcpTransportOptions options, std::unique_ptr<Guard> guard,
         std::unique_ptr<net::Listener> listener, UniqueAddress self);
@@ -57,54 +58,49 @@ public:
     /// The transport is destroyed: aborts everything; the coroutines keep the Hub until they have ended.
     void abandon();
 
-    // --- the parts, for each other
     AssociationTable& table() noexcept { return table_; } ///< any thread: get()
-    Acceptor& acceptor() noexcept { return acceptor_; }
     ClaimCheck& claims() noexcept { return claims_; }
     MessageRoutes& routes() noexcept { return routes_; }
-    SameHostSocket& same_host() noexcept { return same_host_; }
-    NodeView& view() noexcept { return view_; }
-    /// For the log: which lines are about the same link.
-    std::uint64_t next_link_number() noexcept { return ++links_; }
-    /// To be called when a link or association starts: they have deadlines, which the sweep checks.
-    void arm_sweep();
-
-    // --- what a link says about its peer
-    /// An inbound link has shaken hands: ends the older links that it replaces, and tells the association.
-    void inbound_established(LiveLink& link);
-    /// The peer that opened `link` lives at its address. The association sends on `link` from now on.
-    void inbound_proven(const std::shared_ptr<LiveLink>& link);
-    /// `node` answered a question at its address: ends the links to former incarnations.
-    void answered_at_its_address(const UniqueAddress& node);
-    /// The links with `peer` on which nothing comes from it, as of `since` (Link::is_mute).
-    std::vector<std::shared_ptr<LiveLink>> mute_links(const UniqueAddress& peer, Instant since);
-    /// `node` says that it stops.
-    void stops(const UniqueAddress& node);
-    /// The link with `peer` broke: if its `process` has ended, or does within process_end_max, the reporter
-    /// says ProcessEnded.
-    void expect_end(const UniqueAddress& peer, std::unique_ptr<net::PeerProcess> process);
-    /// Sends the Goodbye `frame` on a connection that nothing else uses any more, and lingers, in a task of
-    /// its own.
-    void leave(std::shared_ptr<net::Connection> connection, Slice frame);
 
 private:
-    static net::Task<void> leave_and_linger(std::shared_ptr<Hub> hub,
-                                            std::shared_ptr<net::Connection> connection, Slice frame);
-    static net::Task<void> watch_end(std::shared_ptr<Hub> hub, UniqueAddress peer,
-                                     std::unique_ptr<net::PeerProcess> process);
+    friend class HubView;
+
+    void inbound_established(LiveLink& link) override;
+    void inbound_proven(const std::shared_ptr<LiveLink>& link) override;
+    void inbound_ended(LiveLink& link) override;
+    void tells_begin(LiveLink& link) override;
+    void peer_stops(const UniqueAddress& node) override;
+    void answer(const UniqueAddress& peer, const ClusterMessage& message) override {
+        routes_.send(peer, message);
+    }
+    void claimed(const UniqueAddress& peer, Settled done) override { claims_.settle(peer, std::move(done)); }
+
+    void answered_at_its_address(const UniqueAddress& node) override;
+    std::vector<std::shared_ptr<LiveLink>> mute_links(const UniqueAddress& peer, Instant since) override;
+
+    void runs(Association& association) override { table_.runs(association); }
+    void rests(Association& association) override { table_.rests(association); }
+    void stranger_dial_ended() override { routes_.stranger_dial_ended(); }
+
+    std::shared_ptr<Hub> share() { return {shared_from_this(), this}; }
+    std::vector<std::shared_ptr<LiveLink>> links_of(const UniqueAddress& peer);
+    void gate_opened(const Address& peer);
+    void check_deadlines();
+    void drop_all();
     static net::Task<void> finish(std::shared_ptr<Hub> hub, Instant deadline, UniqueFunction<void()> done);
     static net::Task<void> outlive(std::shared_ptr<Hub> hub);
-    void sweep();
 
     HubView view_{*this};
-    AssociationTable table_{*this};
+    ReceiveBudget budget_{*this, [this](const Address& peer) { gate_opened(peer); }};
+    InboundSessions sessions_{*this, budget_};
+    const LinkServices link_services_{*this, view_, *this, sessions_};
     SameHostSocket same_host_{*this};
     Acceptor acceptor_;
-    ClaimCheck claims_{*this};
-    MessageRoutes routes_{*this};
-    std::uint64_t links_ = 0; ///< ever begun
+    ClaimCheck claims_{*this, acceptor_, *this};
+    const AssociationServices association_services_{{link_services_, acceptor_, same_host_}, *this};
+    AssociationTable table_{*this, association_services_};
+    MessageRoutes routes_{*this, table_, acceptor_};
     bool abandoned_ = false;
-    net::TimerId sweep_timer_ = net::TimerId::None;
 };
 
 } // namespace muster::transport

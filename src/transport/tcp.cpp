@@ -213,17 +213,20 @@ void TcpClusterTransport::send(const Destination& to, const ClusterMessage& mess
 
 TellResult TcpClusterTransport::tell(const Address& to, const Tell& tell) {
     const auto association = impl_->table().get(to);
-    if (association) return association->tell(tell);
+    if (association) return association->tells().tell(tell);
     impl_->counters.tells_refused_no_route.add();
     return TellResult::NoRoute;
 }
 
-TellRoute TcpClusterTransport::route(const Address& to) { return TellRoute{impl_->table().get(to)}; }
+TellRoute TcpClusterTransport::route(const Address& to) {
+    const auto association = impl_->table().get(to);
+    return association ? association->route() : TellRoute{};
+}
 
 void TcpClusterTransport::tell_when_room(const Address& to, const Tell& tell,
                                          UniqueFunction<void(TellResult)> done) {
     if (const auto association = impl_->table().get(to)) {
-        association->tell_when_room(tell, std::move(done));
+        association->tells().tell_when_room(tell, std::move(done));
         return;
     }
     impl_->counters.tells_refused_no_route.add();

@@ -54,6 +54,13 @@ inline std::optional<std::uint64_t> ask_number(std::string_view path) noexcept {
     return parts->number;
 }
 
+/// Whether `text`, with or without an address, is the path of an ask. Quick for other paths.
+inline bool is_ask_path(std::string_view text) noexcept {
+    if (text.size() <= ask_path_front.size() || (text[0] == '/' && text[1] != ask_path_front[1]))
+        return false;
+    return split_ask_path(text).has_value();
+}
+
 /// The number as it stands before the payload of an interned question or answer: 8 bytes, the lowest first.
 inline std::byte* put_question(std::byte* out, std::uint64_t number) noexcept {
     for (unsigned shift = 0; shift < 64; shift += 8) *out++ = static_cast<std::byte>(number >> shift);

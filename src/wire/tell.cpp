@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "field_cursor.hpp"
 #include <cstring>
 #include <fmt/format.h>
 #include <muster/wire/frame.hpp>
@@ -27,75 +28,16 @@ std::size_t trace_bytes(const Tell& tell) noexcept {
     return size == 0 ? 0 : varint_bytes(size) + size;
 }
 
-/// Reads fields off a body; every function answers false at the first byte that is wrong.
-class Fields {
-public:
-    explicit Fields(std::span<const std::byte> body) noexcept
-        : cursor_(body.data()), end_(body.data() + body.size()) {}
-
-    bool at_end() const noexcept { return cursor_ == end_; }
-    const std::byte* cursor() const noexcept { return cursor_; }
-    bool u64(std::uint64_t& value) noexcept {
-        if (cursor_ == end_) return false;
-        const auto first = std::to_integer<std::uint8_t>(*cursor_++);
-        value = first;
-        return first <= 250 || wide(first, value);
-    }
-    bool u32(std::uint32_t& value) noexcept {
-        std::uint64_t wider = 0;
-        // Marked as u64: refused whatever the value, as bincode does.
-        if (cursor_ == end_ || *cursor_ == std::byte{253} || !u64(wider)) return false;
-        value = static_cast<std::uint32_t>(wider);
-        return true;
-    }
-    bool bytes(std::span<const std::byte>& out) noexcept {
-        std::uint64_t size = 0;
-        if (!u64(size) || size > static_cast<std::uint64_t>(end_ - cursor_)) return false;
-        out = {cursor_, static_cast<std::size_t>(size)};
-        cursor_ += size;
-        return true;
-    }
-    bool text(std::string_view& out) noexcept {
-        std::span<const std::byte> raw;
-        if (!bytes(raw)) return false;
-        out = {reinterpret_cast<const char*>(raw.data()), raw.size()};
-        return is_utf8(out);
-    }
-    bool option(bool& present) noexcept {
-        if (cursor_ == end_ || *cursor_ > std::byte{1}) return false;
-        present = *cursor_++ == std::byte{1};
-        return true;
-    }
-    bool kind(FrameKind expected) noexcept {
-        std::uint32_t index = 0;
-        return u32(index) && index == index_of(expected);
-    }
-
-private:
-    bool wide(std::uint8_t marker, std::uint64_t& value) noexcept {
-        if (marker > 253) return false;
-        const std::size_t size = std::size_t{1} << (marker - 250U);
-        if (static_cast<std::size_t>(end_ - cursor_) < size) return false;
-        value = 0;
-        std::memcpy(&value, cursor_, size);
-        cursor_ += size;
-        return true;
-    }
-
-    const std::byte* cursor_;
-    const std::byte* end_;
-};
-
 } // namespace
 
 std::optional<std::uint32_t> frame_variant(std::span<const std::byte> body) noexcept {
     std::uint32_t index = 0;
-    if (!Fields{body}.u32(index)) return std::nullopt;
+    if (!FieldCursor{body}.u32(index)) return std::nullopt;
     return index;
 }
 
 bool parse_tell(std::span<const std::byte> body, Tell& out) noexcept {
-    Fields in{body};
+    FieldCursor in{body};
     std::uint32_t kind = 0;
     if (!in.u32(kind)) return false;
     out.trace_context = {};
@@ -119,7 +61,7 @@ bool parse_tell(std::span<const std::byte> body, Tell& out) noexcept {
 }
 
 bool parse_tell(std::span<const std::byte> body, InternedTellView& out) noexcept {
-    Fields in{body};
+    FieldCursor in{body};
     bool has_sender = false;
     if (!in.kind(FrameKind::InternedTell) || !in.u32(out.target) || !in.u32(out.manifest) ||
         !in.option(has_sender))
@@ -133,7 +75,7 @@ bool parse_tell(std::span<const std::byte> body, InternedTellView& out) noexcept
 }
 
 bool parse_tell(std::span<const std::byte> body, TellAllView& out) noexcept {
-    Fields in{body};
+    FieldCursor in{body};
     std::uint64_t count = 0;
     if (!in.kind(FrameKind::TellAll) || !in.u64(count)) return false;
     const std::byte* const begin = in.cursor();
@@ -150,7 +92,7 @@ bool parse_tell(std::span<const std::byte> body, TellAllView& out) noexcept {
 }
 
 std::uint32_t take_target(std::span<const std::byte>& targets) noexcept {
-    Fields in{targets};
+    FieldCursor in{targets};
     std::uint32_t target = 0;
     static_cast<void>(in.u32(target)); // it was parsed before
     targets = {in.cursor(), targets.data() + targets.size()};
@@ -158,7 +100,7 @@ std::uint32_t take_target(std::span<const std::byte>& targets) noexcept {
 }
 
 bool parse_tell_part(std::span<const std::byte> body, TellPartView& out) noexcept {
-    Fields in{body};
+    FieldCursor in{body};
     if (!in.kind(FrameKind::TellPart) || !in.u64(out.tell) || !in.u64(out.total_bytes) ||
         !in.u64(out.offset) || !in.bytes(out.bytes) || !in.at_end())
         return false;

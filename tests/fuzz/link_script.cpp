@@ -60,7 +60,7 @@ struct Node final : NodeView {
     wire::Interner& interner() override { return interner_; }
     MemoryBudget& text_memory() override { return texts; }
     MemoryBudget& tell_memory() override { return tells; }
-    bool takes_tells(bool) const override { return (flags & 32U) == 0; }
+    bool takes_tells(const Address&, bool) const override { return (flags & 32U) == 0; }
     Pair* pair_with(const Address&) override { return (flags & 64U) == 0 ? &pair : nullptr; }
     std::optional<wire::Pairing> pairing_for(const Address&) override {
         return pair.dials({std::byte{1}}, {std::byte{2}}, {});

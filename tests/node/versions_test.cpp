@@ -32,12 +32,15 @@ public:
     }
     TellResult tell(const Address& to, const Tell& tell) override {
         const auto association = hub_->table().get(to);
-        return association ? association->tell(tell) : TellResult::NoRoute;
+        return association ? association->tells().tell(tell) : TellResult::NoRoute;
     }
-    TellRoute route(const Address& to) override { return TellRoute{hub_->table().get(to)}; }
+    TellRoute route(const Address& to) override {
+        const auto association = hub_->table().get(to);
+        return association ? association->route() : TellRoute{};
+    }
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override {
         if (const auto association = hub_->table().get(to))
-            association->tell_when_room(tell, std::move(done));
+            association->tells().tell_when_room(tell, std::move(done));
     }
     void quarantine(const UniqueAddress& node, bool harmless) override { hub_->quarantine(node, harmless); }
     void expect(const UniqueAddress& node) override { hub_->expect(node); }

@@ -216,8 +216,9 @@ TEST(ATellWithoutMemory, LeavesTheLargeTellsAsTheyWere) {
         tell(1);
         std::size_t sent = 0;
         for (std::vector<Slice> parts; tells.any(); parts.clear()) {
-            sent += tells.take(parts, 1 << 20).frames;
-            tells.sent();
+            const auto taken = tells.take(parts, 1 << 20);
+            sent += taken.frames;
+            tells.sent(taken.held);
         }
         EXPECT_EQ(sent, told) << calls;
         EXPECT_EQ(tells.bytes(), 0U) << calls;

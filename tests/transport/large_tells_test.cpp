@@ -30,9 +30,10 @@ protected:
     /// Makes one send. Returns the tells that it completes at the peer, as "RECIPIENT:BEGINNING".
     std::vector<std::string> send(std::size_t bytes_max = 20'000) {
         std::vector<Slice> parts;
-        std::size_t bytes = large_.take(parts, 1).bytes;
+        const auto before = large_.take(parts, 1);
         const auto batch = outbox_.take(parts, bytes_max);
-        bytes += batch.bytes + large_.take(parts, 1).bytes;
+        const auto behind = large_.take(parts, 1);
+        std::size_t bytes = before.bytes + batch.bytes + behind.bytes;
         std::size_t all = 0;
         std::vector<std::string> arrived;
         for (Slice& part : parts) {
@@ -43,7 +44,8 @@ protected:
         }
         EXPECT_EQ(all, bytes);
         outbox_.sent(batch.bytes);
-        large_.sent();
+        large_.sent(before.held);
+        large_.sent(behind.held);
         return arrived;
     }
     void arrive(std::span<const std::byte> body, std::vector<std::string>& out) {

@@ -2,397 +2,265 @@
 #include "association.hpp"
 
 #include "base/mutants.hpp"
-#include "transport/hub.hpp"
-#include "transport/sending/association_teller.hpp"
-#include <algorithm>
-#include <array>
-#include <fmt/format.h>
-#include <utility>
+#include "loopback.hpp"
 
 namespace muster::transport {
 namespace {
+
+using Unsent = OutboundSession::Unsent;
 
 /// After the last send: then the chunk goes back to the pool.
 constexpr std::chrono::seconds memory_kept_for{1};
 /// A membership message that could not be written within gossip-time-to-live (protocol.md §6.1) is stale.
 constexpr std::chrono::milliseconds message_ttl{2000};
-/// A shared payload is sent from where it lies from this size on. A smaller one is copied faster.
-constexpr std::size_t referred_bytes_min = 32 * 1024;
-
-Outbox::Limits limits_of(const TcpTransportOptions& options, std::size_t frame_bytes_max) {
-    return {options.association_bytes_max, options.waiting_tells_max, options.waiting_bytes_max,
-            frame_bytes_max};
-}
+/// A dial that has waited so long for its turn is counted.
+constexpr std::chrono::milliseconds delay_counted{100};
 
 /// A tell to this node itself has no connection, whose frames need a limit.
-std::size_t frame_limit_of(const Hub& hub, const Address& address) {
-    return address == hub.identity.address() ? hub.options.tell_bytes_max : hub.options.frame_bytes_max;
-}
-
-DiallingLimits dialling_limits_of(const TcpTransportOptions& options) {
-    return {options.backoff_min, options.backoff_max, options.association_idle_timeout,
-            options.connect_timeout};
+std::size_t frame_limit_of(const Context& context, const Address& address) {
+    return address == context.identity.address() ? context.options.tell_bytes_max
+                                                 : context.options.frame_bytes_max;
 }
 
 } // namespace
 
-Association::Association(const std::shared_ptr<Hub>& hub, Address address)
-    : address_(std::move(address)), weak_hub_(hub), hub_(hub.get()), lifeline_(hub->lifeline),
-      outbox_(hub->runtime.chunks(), limits_of(hub->options, frame_limit_of(*hub, address_))),
-      large_(outbox_, hub->options.tell_bytes_max), messages_(hub->options.membership_queue_max),
-      dialling_(dialling_limits_of(hub->options), hub->random) {
-    if (address_ != hub->identity.address()) return;
-    large_.begin(false);
-    outbox_.set_takes_traces(true);
+Association::Association(const AssociationServices& services, Address address)
+    : address_(std::move(address)), alive_(services.dial.links.context.weak_from_this()), services_(services),
+      context_(services.dial.links.context), outgoing_(*this, context_, frame_limit_of(context_, address_)),
+      dialler_(services.dial, address_, *this) {
+    if (address_ == context_.identity.address()) tells().begin({.features = wire::feature_traces}, false);
 }
 
-Association::~Association() = default;
-
-// --- any thread
-
-TellResult Association::tell(const Tell& tell) {
-    if (!large_.any()) [[likely]] {
-        const std::optional<Outbox::Put> put = outbox_.put_interned(tell);
-        if (put == Outbox::Put::Queued) [[likely]]
-            return TellResult::Queued;
-        if (put) return answer(*put);
-    }
-    return tell_plain(tell);
+void Association::send(std::optional<Uid> to, MessageLane lane, OutgoingMessage message) {
+    Counters& counters = context_.counters;
+    if (resident().blocks(to)) return counters.messages_quarantined.add();
+    const auto& link = dialler_.link();
+    if (link && link->is_open() && to && *to != link->peer().uid() && !MUSTER_MUTANT(uid_not_compared))
+        return counters.messages_other_incarnation.add();
+    QueuedMessage queued{to, std::move(message), context_.now() + message_ttl};
+    if (const auto side = outgoing_.side.lock(); side && side->carries(lane))
+        return side->send(lane, std::move(queued));
+    counters.messages_full.add(outgoing_.messages.push(lane, std::move(queued)));
+    kick();
 }
 
-TellBatchResult Association::tell_batch(std::span<const Tell> tells) {
-    TellBatchResult done{0, TellResult::Queued};
-    while (done.last == TellResult::Queued && done.queued < tells.size()) {
-        Outbox::Puts puts;
-        if (!large_.any()) [[likely]] // one of the batch may be large, and what its recipient is told waits
-            puts = outbox_.put_interned(tells.subspan(done.queued));
-        done.queued += puts.tells;
-        if (puts.wake) wake_runner();
-        if (puts.refused != Outbox::Put::Queued) {
-            done.last = answer(puts.refused);
-        } else if (done.queued < tells.size()) {
-            done.last = tell_plain(tells[done.queued]);
-            if (done.last == TellResult::Queued) ++done.queued;
-        }
-    }
-    return done;
-}
+// --- the coroutine
 
-/// A tell that has no numbers for its texts, or whose size hides what they would save.
-TellResult Association::tell_plain(const Tell& tell) {
-    const std::size_t bytes = wire::tell_frame_bytes(tell);
-    const std::size_t tell_bytes_max = large_.tell_bytes_max();
-    if (!wire::tell_is_sendable(tell, tell_bytes_max)) [[unlikely]] {
-        return refuse_unsendable(tell, bytes, tell_bytes_max);
-    }
-    if (large_.takes(tell.target_path, bytes)) [[unlikely]]
-        return answer(large_.put(tell, bytes));
-    if (!tell.trace_context.empty()) [[unlikely]]
-        return answer(tell_whole(tell, bytes));
-    if (bytes <= Outbox::whole_bytes_max) [[likely]]
-        return answer(outbox_.put(tell, bytes));
-    return answer(tell_large(tell, bytes));
-}
-
-TellResult Association::refuse_unsendable(const Tell& tell, std::size_t bytes, std::size_t tell_bytes_max) {
-    const bool large = bytes - wire::frame_header_bytes > tell_bytes_max ||
-                       tell.trace_context.size() > trace_context_bytes_max;
-    lifeline_->use([&](net::Runtime&, Counters& c) {
-        (large ? c.tells_refused_too_large : c.tells_refused_not_utf8).add();
-    });
-    return large ? TellResult::TooLarge : TellResult::NoRoute;
-}
-
-Outbox::Put Association::tell_large(const Tell& tell, std::size_t bytes) {
-    std::array<std::byte, 1024> head;
-    std::array<std::byte, 1024> tail;
-    const std::size_t head_bytes = wire::tell_head_bytes(tell);
-    const std::size_t tail_bytes = wire::tell_tail_bytes(tell);
-    const bool refers = tell.payload_owner && tell.payload.size() >= referred_bytes_min;
-    if ((refers || bytes <= Outbox::chunked_bytes_max) && head_bytes <= head.size() &&
-        tail_bytes <= tail.size()) {
-        wire::write_tell_head(head.data(), tell, bytes);
-        wire::write_tell_tail(tail.data(), tell);
-        if (refers)
-            return outbox_.put(std::span{head}.first(head_bytes), Slice{tell.payload, tell.payload_owner},
-                               std::span{tail}.first(tail_bytes));
-        const std::array<std::span<const std::byte>, 3> parts{std::span{head}.first(head_bytes), tell.payload,
-                                                              std::span{tail}.first(tail_bytes)};
-        return outbox_.put(parts);
-    }
-    return tell_whole(tell, bytes);
-}
-
-/// In a buffer of its own.
-Outbox::Put Association::tell_whole(const Tell& tell, std::size_t bytes) {
-    if (const Outbox::Put room = outbox_.probe(bytes); room != Outbox::Put::Queued) return room;
-    Buffer* buffer = Buffer::allocate(bytes);
-    wire::write_tell(buffer->data(), tell, bytes);
-    return outbox_.put(Slice::adopt(buffer, {buffer->data(), bytes}));
-}
-
-TellResult Association::answer(Outbox::Put put) {
-    switch (put) {
-    case Outbox::Put::Queued: return TellResult::Queued;
-    case Outbox::Put::Wake: wake_runner(); return TellResult::Queued;
-    case Outbox::Put::Full:
-        lifeline_->use([](net::Runtime&, Counters& c) { c.tells_refused_full.add(); });
-        return TellResult::Full;
-    case Outbox::Put::Closed:
-        lifeline_->use([](net::Runtime&, Counters& c) { c.tells_refused_no_route.add(); });
-        return TellResult::NoRoute;
-    }
-    return TellResult::NoRoute;
-}
-
-void Association::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
-    const std::size_t bytes = wire::tell_frame_bytes(tell);
-    const std::size_t tell_bytes_max = large_.tell_bytes_max();
-    TellResult result{};
-    if (!wire::tell_is_sendable(tell, tell_bytes_max)) {
-        result = refuse_unsendable(tell, bytes, tell_bytes_max);
-    } else if (large_.takes(tell.target_path, bytes)) {
-        result = answer(large_.put_when_room(tell, bytes, done));
-    } else {
-        Buffer* buffer = Buffer::allocate(bytes);
-        wire::write_tell(buffer->data(), tell, bytes);
-        result = answer(outbox_.put_when_room(Slice::adopt(buffer, {buffer->data(), bytes}), done));
-    }
-    if (!done) return; // the tell waits, and finish_granted() answers
-    lifeline_->use([&](net::Runtime& runtime, Counters&) {
-        runtime.post([done = std::move(done), result]() mutable { done(result); });
-    });
-}
-
-void Association::wake_runner() {
-    bool here = false;
-    lifeline_->use([&](net::Runtime& runtime, Counters&) {
-        here = runtime.in_runtime_thread();
-        if (!here) runtime.post([self = shared_from_this()] { self->kick(); });
-    });
-    if (here) kick(); // on this thread the transport cannot go away meanwhile
-}
-
-TellBatchResult Association::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
-    Tell one = tell;
-    Slice payload;
-    if (!tell.payload_owner && tell.payload.size() > Outbox::whole_bytes_max / 2) {
-        payload = Slice::copy_of(tell.payload);
-        one.payload = payload.bytes();
-        one.payload_owner = payload.owner();
-    }
-    TellBatchResult done{0, TellResult::Queued};
-    while (done.last == TellResult::Queued && done.queued < targets.size()) {
-        Outbox::Puts puts;
-        if (!large_.any()) [[likely]]
-            puts = outbox_.put_to_all(one, targets.subspan(done.queued));
-        done.queued += puts.tells;
-        if (puts.wake) wake_runner();
-        if (puts.refused != Outbox::Put::Queued) {
-            done.last = answer(puts.refused);
-        } else if (puts.tells == 0) { // which gives its recipient a number
-            one.target_path = targets[done.queued];
-            done.last = this->tell(one);
-            if (done.last == TellResult::Queued) ++done.queued;
-        }
-    }
-    return done;
-}
-
-std::unique_ptr<Teller> Association::teller() {
-    return std::make_unique<AssociationTeller>(shared_from_this());
-}
-
-// --- the Runtime's thread
-
-std::string Association::peer_text() const { return address_.to_string(); }
-
-/// Makes run() look again, if it runs.
 void Association::notify() {
     if (wake_) wake_->notify();
 }
 
-void Association::send(std::optional<Uid> to, MessageLane lane, OutgoingMessage message) {
-    Counters& counters = hub_->counters;
-    if (dialling_.resident().blocks(to)) {
-        counters.messages_quarantined.add();
-        return;
-    }
-    if (link_ && link_->is_open() && to && *to != link_->peer().uid() && !MUSTER_MUTANT(uid_not_compared)) {
-        counters.messages_other_incarnation.add();
-        return;
-    }
-    counters.messages_full.add(messages_.push(lane, {to, std::move(message), hub_->now() + message_ttl}));
-    kick();
+void Association::kick() {
+    const std::shared_ptr<Context> context = alive_.lock();
+    if (!context || !context->started || context->cancelled()) return;
+    if (wake_) return wake_->notify();
+    if (!dialler_.dialling().begin()) return; // run() is about to begin
+    services_.observer.runs(*this);
+    context->arm_sweep();
+    context->tasks.spawn(run(context, shared_from_this()));
 }
 
-void Association::kick() {
-    const std::shared_ptr<Hub> hub = weak_hub_.lock();
-    if (!hub || !hub->started || hub->cancelled()) return;
-    if (wake_) {
-        wake_->notify();
-        return;
+net::Task<void> Association::run(std::shared_ptr<Context> context, std::shared_ptr<QueueOwner> /*keep*/) {
+    // Also when the Runtime goes first: a link needs the context, which a route outlives.
+    struct Running {
+        Association& self;
+        ~Running() {
+            self.dialler_.release();
+            self.wake_ = nullptr;
+        }
+    };
+    net::Notifier wake{context->runtime};
+    const Running running{*this};
+    wake_ = &wake;
+    tells().wake();
+    if (address_ == context->identity.address()) {
+        const auto loopback =
+            std::make_unique<Loopback>(context_, services_.dial.links.sessions.budget(), tells());
+        co_await loopback->run(wake);
+    } else {
+        co_await run_until_idle();
     }
-    if (!dialling_.begin()) return; // run() is about to begin
-    hub->table().runs(*this);
-    hub->arm_sweep();
-    hub->tasks.spawn(run(shared_from_this(), hub));
+    tells().trim();
+    outgoing_.messages.trim();
+    dialler_.drive([](Dialling& dialling, DiallingActions& out) { dialling.rested(out); });
+    services_.observer.rests(*this);
+    // A tell may have come between the last look and here, on another thread: its wake-up is on its way.
 }
+
+net::Task<void> Association::run_until_idle() {
+    net::TurnQueue::Dialler turn{context_.handshake_turns};
+    Instant waits_since = Instant::max(); // for its turn
+    while (!context_.cancelled()) {
+        const Instant now = context_.now();
+        context_.counters.messages_expired.add(outgoing_.messages.expire(now));
+        std::shared_ptr<LiveLink> link = dialler_.take_theirs();
+        if (!link) {
+            const bool has_work = !outgoing_.messages.empty() || outgoing_.session.has_tells();
+            Dialling::Step step{};
+            dialler_.drive(
+                [&](Dialling& dialling, DiallingActions& out) { step = dialling.next(has_work, now, out); });
+            if (step == Dialling::Step::Rest && tells().sleep()) co_return;
+            if (step == Dialling::Step::Wait) co_await wake_->wait_until(dialler_.dialling().next_attempt());
+            if (step != Dialling::Step::Dial) continue;
+            waits_since = std::min(waits_since, now);
+            if (!dialler_.only_asks() && !turn.take_turn(purpose_of_dial(), *wake_)) {
+                co_await wake_->wait();
+                continue;
+            }
+            if (now - std::exchange(waits_since, Instant::max()) >= delay_counted)
+                context_.counters.dials_delayed.add();
+            link = co_await dialler_.dial(*wake_);
+            if (!link) continue;
+        }
+        turn.leave();
+        co_await serve(link);
+    }
+}
+
+net::Task<void> Association::serve(std::shared_ptr<LiveLink> link) {
+    link->count_into(received_bytes_);
+    dialler_.use(link);
+    LinkWriter writer{context_, link, outgoing_, dialler_.pair(), *wake_};
+    const bool said_stopping = co_await writer.run();
+    if (said_stopping) drop_tells(Counted::tells_shutdown);
+    dialler_.release();
+    if (link->link().has_sessions() && outgoing_.session.has_progressed()) dialler_.dialling().link_worked();
+    dialler_.link_ended(*link);
+}
+
+net::DialFor Association::purpose_of_dial() const {
+    const MessageQueue& messages = outgoing_.messages;
+    const std::size_t beats =
+        messages.size(MessageLane::Heartbeat) + messages.size(MessageLane::HeartbeatReply);
+    if (messages.empty() || outgoing_.session.has_tells()) return net::DialFor::Anything;
+    if (beats == messages.size()) return net::DialFor::Heartbeats;
+    return beats + messages.size(MessageLane::Gossip) == messages.size() ? net::DialFor::Gossip
+                                                                         : net::DialFor::Anything;
+}
+
+// --- what the transport tells it
 
 void Association::dial_once() {
-    DiallingActions actions;
-    dialling_.dial_once(hub_->now() + StrangerDials::time_max, actions);
-    carry_out(std::move(actions));
-}
-
-std::shared_ptr<LiveLink> Association::left_link() const {
-    std::shared_ptr<LiveLink> opened = opened_.lock();
-    return opened && opened != link_ && opened->link().takes_frames() ? opened : nullptr;
+    dialler_.drive([this](Dialling& dialling, DiallingActions& out) {
+        dialling.dial_once(context_.now() + StrangerDials::time_max, out);
+    });
 }
 
 void Association::seen_alive(const UniqueAddress& peer) {
-    if (const auto left = left_link(); left && left->peer() != peer) left->superseded(peer);
-    if (link_ && link_->peer() != peer) {
-        if (link_->is_open() || (link_->dials() && link_->link().phase() != Link::Phase::Ended))
-            link_->superseded(peer);
-        mark_tells(); // also when the link is about to end by itself
+    if (const auto left = dialler_.left_link(); left && left->peer() != peer) left->superseded(peer);
+    if (const auto link = dialler_.link(); link && link->peer() != peer) {
+        if (link->is_open() || (link->dials() && link->link().phase() != Link::Phase::Ended))
+            link->superseded(peer);
+        tells().suspend(false); // also when the link is about to end by itself
     }
-    DiallingActions actions;
-    dialling_.seen_alive(peer, hub_->now(), actions);
-    carry_out(std::move(actions));
+    dialler_.drive(
+        [&](Dialling& dialling, DiallingActions& out) { dialling.seen_alive(peer, context_.now(), out); });
     notify();
 }
 
 void Association::quarantine(const UniqueAddress& node, bool harmless) {
     const auto reason = harmless ? wire::GoodbyeReason::Link : wire::GoodbyeReason::Quarantined;
-    if (const auto left = left_link(); left && left->peer() == node) left->close(reason, {});
-    DiallingActions actions;
-    if (!dialling_.quarantine(node, actions)) return;
-    carry_out(std::move(actions));
-    if (link_) link_->close(reason, {});
-    notify();
+    if (const auto left = dialler_.left_link(); left && left->peer() == node) left->close(reason, {});
+    bool is_resident = false;
+    dialler_.drive(
+        [&](Dialling& dialling, DiallingActions& out) { is_resident = dialling.quarantine(node, out); });
+    if (is_resident) close_link(reason);
 }
 
 void Association::expect(const UniqueAddress& node) {
-    DiallingActions actions;
-    dialling_.expect(node, actions);
-    carry_out(std::move(actions));
+    dialler_.drive([&](Dialling& dialling, DiallingActions& out) { dialling.expect(node, out); });
 }
 
 void Association::renew() {
-    drop_messages(hub_->counters.messages_other_incarnation);
-    if (const auto left = left_link()) left->close(wire::GoodbyeReason::Incarnation, {});
-    if (link_) link_->close(wire::GoodbyeReason::Incarnation, {});
-    notify();
+    context_.counters.messages_other_incarnation.add(outgoing_.messages.clear());
+    outgoing_.session.end(SessionEnd::Reason::Restarted, Unsent::None);
+    if (const auto left = dialler_.left_link()) left->close(wire::GoodbyeReason::Incarnation, {});
+    close_link(wire::GoodbyeReason::Incarnation);
 }
 
 void Association::shut_down() {
-    DiallingActions actions;
-    dialling_.stop(actions);
-    carry_out(std::move(actions));
-    if (link_) link_->close(wire::GoodbyeReason::Stopping, {});
+    dialler_.drive([](Dialling& dialling, DiallingActions& out) { dialling.stop(out); });
+    close_link(wire::GoodbyeReason::Stopping);
+}
+
+void Association::close_link(wire::GoodbyeReason reason) {
+    if (const auto side = outgoing_.side.lock()) side->close();
+    if (const auto link = dialler_.link()) link->close(reason, {});
     notify();
-}
-
-void Association::take_over(const std::shared_ptr<LiveLink>& theirs) {
-    theirs_ = theirs;
-    kick();
-}
-
-std::shared_ptr<LiveLink> Association::former_of(LiveLink& next) const {
-    const std::shared_ptr<LiveLink> former = opened_.lock();
-    if (!former || former.get() == &next || former->peer() != next.peer()) return nullptr;
-    Link& link = former->link();
-    if (!link.goes_both_ways() || !link.takes_frames()) return nullptr;
-    const auto& name = link.about().name;
-    const auto& lost = next.link().about().lost;
-    // Its name is known to the peer alone.
-    const bool is_left = next.dials() || (name && lost && wire::is_same_token(*name, *lost));
-    return is_left ? former : nullptr;
-}
-
-Pair& Association::pair() {
-    const bool is_ours = link_ && link_->dials();
-    if (is_ours && (!link_->is_open() || link_->link().outflow().is_leaving())) pair_.is_over();
-    notify();
-    return pair_;
-}
-
-bool Association::is_asked(const wire::Token& name, const wire::Token& challenge) {
-    if (pair_.is_named(name)) return pair().is_asked(name, challenge);
-    return state() == State::Handshaking && !elsewhere_ && hub_->identity.address() < address_ &&
-           wire::is_same_token(name, their_dial_) && pair_.is_asked_at_once(challenge);
 }
 
 void Association::sweep(Instant now) {
-    end_waiting(now);
-    if (!link_ || link_->link().phase() == Link::Phase::Ended) return;
-    Outflow& outflow = link_->link().outflow();
+    // There is no room as long as nobody answers, and callers hear that before the queued tells are given up.
+    if (dialler_.dialling().unanswered(now))
+        context_.counters.tells_refused_unreachable.add(
+            tells().sum([](LaneQueue& queue) { return queue.drop_waiting(TellResult::Unreachable); }));
+    if (outgoing_.session.has_expired(now)) {
+        outgoing_.session.end(SessionEnd::Reason::TimedOut, Unsent::All);
+        close_link(wire::GoodbyeReason::Link);
+    }
+    const auto& link = dialler_.link();
+    if (!link || link->link().phase() == Link::Phase::Ended) return;
+    Outflow& outflow = link->link().outflow();
     const Outflow::Due before = outflow.due();
-    link_->sweep(now);
-    if (now - outflow.last_began() >= memory_kept_for) outbox_.trim();
+    link->sweep(now);
+    if (now - outflow.last_began() >= memory_kept_for) tells().trim();
     if (outflow.due() != before) notify();
 }
 
 PeerTraffic Association::traffic() {
-    return {.sent_bytes = sent_bytes_,
+    return {.sent_bytes = outgoing_.sent_bytes,
             .received_bytes = *received_bytes_,
-            .waiting_messages = messages_.size(),
-            .waiting_bytes = outbox_.bytes() + large_.bytes()};
+            .waiting_messages = outgoing_.messages.size(),
+            .waiting_bytes =
+                tells().sum([](LaneQueue& queue) { return queue.outbox().bytes() + queue.large().bytes(); })};
 }
 
-// --- what is queued
+// --- what the Dialling decides
 
-void Association::drop_all(Counter& tells, Counter& messages) {
-    drop_tells(tells);
-    drop_messages(messages);
-}
-
-/// What was accepted until now is for the incarnation that the link led to.
-void Association::mark_tells() {
-    stale_mark_ = outbox_.mark();
-    large_.mark();
-}
-
-void Association::drop_tells(Counter& counter) {
-    std::vector<Outbox::Done> failed;
-    counter.add(outbox_.drop_all(failed).frames);
-    counter.add(large_.drop_all(failed));
-    fail_waiting(std::move(failed), TellResult::NoRoute);
-    finish_granted();
-}
-
-/// There is no room as long as nobody answers, and who waits shall hear that before what is queued is given
-/// up.
-void Association::end_waiting(Instant now) {
-    if (!dialling_.unanswered(now)) return;
-    std::vector<Outbox::Done> failed;
-    outbox_.drop_waiting(failed);
-    large_.drop_waiting(failed);
-    hub_->counters.tells_refused_unreachable.add(failed.size());
-    fail_waiting(std::move(failed), TellResult::Unreachable);
-}
-
-/// Through the Runtime: a callback may call anything, and whoever drops is in the middle of something.
-void Association::fail_waiting(std::vector<Outbox::Done> failed, TellResult answer) {
-    for (auto& done : failed)
-        hub_->runtime.post([done = std::move(done), answer]() mutable { done(answer); });
-}
-
-/// To be called wherever room becomes free.
-void Association::finish_granted() {
-    const auto finish = [this](std::vector<Outbox::Done> granted) {
-        for (auto& done : granted)
-            hub_->runtime.post([done = std::move(done)]() mutable { done(TellResult::Queued); });
+void Association::carry_out(DiallingActions&& actions) {
+    const auto text = [this] { return address_.to_string(); };
+    struct Carrier : NodeCarrier<decltype(text)> {
+        Association& self;
+        using NodeCarrier<decltype(text)>::operator();
+        void operator()(action::ReportConnectRefused&) const {
+            context.reporter.connect_refused(self.address_);
+        }
+        void operator()(action::DropTells& a) const { self.drop_tells(a.as); }
+        void operator()(action::DropMessages& a) const {
+            context.counters.of(a.as).add(self.outgoing_.messages.clear());
+        }
+        void operator()(action::DropStaleTells&) const { self.drop_stale_tells(); }
+        void operator()(action::SetRoute& a) const { self.tells().set_closed(!a.open); }
+        void operator()(action::StrangerDial& a) const {
+            if (a.begins)
+                context.stranger_dials.begin();
+            else
+                self.services_.observer.stranger_dial_ended();
+        }
     };
-    finish(outbox_.take_granted());
-    finish(large_.take_granted());
+    const Carrier carrier{{context_, text}, *this};
+    for (DiallingAction& action : actions) std::visit(carrier, action);
 }
 
-void Association::drop_messages(Counter& counter) { counter.add(messages_.clear()); }
+void Association::drop_all() {
+    drop_tells(Counted::tells_shutdown);
+    context_.counters.messages_shutdown.add(outgoing_.messages.clear());
+}
 
-void Association::expire_messages(Instant now) {
-    if (const std::size_t expired = messages_.expire(now)) hub_->counters.messages_expired.add(expired);
+void Association::drop_tells(Counted cause) {
+    if (!outgoing_.session.exists())
+        return context_.counters.of(cause).add(tells().sum(&LaneQueue::drop_queued));
+    if (cause == Counted::tells_unreachable) return; // a session has session_timeout
+    outgoing_.session.end(cause == Counted::tells_shutdown ? SessionEnd::Reason::Shutdown
+                                                           : SessionEnd::Reason::Removed,
+                          Unsent::All);
+}
+
+/// Another incarnation than before lives at the address.
+void Association::drop_stale_tells() {
+    if (const auto side = outgoing_.side.lock()) side->close();
+    outgoing_.session.end(SessionEnd::Reason::Restarted, Unsent::Marked);
+    context_.counters.tells_other_incarnation.add(tells().sum(&LaneQueue::drop_marked));
 }
 
 } // namespace muster::transport

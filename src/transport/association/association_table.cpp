@@ -2,7 +2,6 @@
 #include "association_table.hpp"
 
 #include "association.hpp"
-#include "transport/hub.hpp"
 #include <algorithm>
 #include <utility>
 
@@ -15,11 +14,11 @@ constexpr std::chrono::seconds dormant_search_interval{1};
 } // namespace
 
 AssociationTable::~AssociationTable() {
-    hub_.counters.associations.add(-static_cast<std::int64_t>(table_.size()));
+    context_.counters.associations.add(-static_cast<std::int64_t>(table_.size()));
 }
 
 std::shared_ptr<Association> AssociationTable::get(const Address& to) {
-    const TcpTransportOptions& options = hub_.options;
+    const TcpTransportOptions& options = context_.options;
     if (!can_be_dialled(to) || to.protocol != options.protocol || to.system != options.cluster_name)
         return nullptr;
     const std::scoped_lock lock{mutex_};
@@ -29,9 +28,9 @@ std::shared_ptr<Association> AssociationTable::get(const Address& to) {
         forget_dormant();
         if (table_.size() >= options.associations_max) return nullptr;
     }
-    auto made = std::make_shared<Association>(hub_.shared_from_this(), to);
+    auto made = std::make_shared<Association>(services_, to);
     table_.emplace(to, made);
-    hub_.counters.associations.add(1);
+    context_.counters.associations.add(1);
     return made;
 }
 
@@ -59,24 +58,24 @@ void AssociationTable::close() {
 
 /// Under mutex_. Drops associations that nobody holds a route to and that have nothing to do.
 void AssociationTable::forget_dormant() {
-    if (!hub_.runtime.in_runtime_thread()) { // only there can one see what is dormant
+    if (!context_.runtime.in_runtime_thread()) { // only there can one see what is dormant
         if (std::exchange(forgetting_, true)) return;
-        hub_.runtime.post([this, weak = hub_.weak_from_this()] {
-            const auto hub = weak.lock(); // which holds the table
-            if (!hub) return;
+        context_.runtime.post([this, weak = context_.weak_from_this()] {
+            const auto context = weak.lock(); // which holds the table
+            if (!context) return;
             const std::scoped_lock lock{mutex_};
             forgetting_ = false;
             forget_dormant();
         });
         return;
     }
-    const Instant now = hub_.now();
+    const Instant now = context_.now();
     if (searched_ && now - *searched_ < dormant_search_interval) return;
     searched_ = now;
     const auto before = table_.size();
     std::erase_if(table_,
                   [](const auto& entry) { return entry.second.use_count() == 1 && entry.second->dormant(); });
-    hub_.counters.associations.add(-static_cast<std::int64_t>(before - table_.size()));
+    context_.counters.associations.add(-static_cast<std::int64_t>(before - table_.size()));
 }
 
 } // namespace muster::transport

@@ -13,12 +13,14 @@
 namespace muster::transport {
 
 class Association;
-class Hub;
+struct AssociationServices;
+struct Context;
 
 /// At most associations_max. The Runtime's thread unless marked "any thread".
 class AssociationTable {
 public:
-    explicit AssociationTable(Hub& hub) noexcept : hub_(hub) {}
+    AssociationTable(Context& context, const AssociationServices& services) noexcept
+        : context_(context), services_(services) {}
     ~AssociationTable();
     AssociationTable(const AssociationTable&) = delete;
     AssociationTable& operator=(const AssociationTable&) = delete;
@@ -40,7 +42,8 @@ public:
 private:
     void forget_dormant();
 
-    Hub& hub_;
+    Context& context_;
+    const AssociationServices& services_;
     std::mutex mutex_;
     std::unordered_map<Address, std::shared_ptr<Association>> table_;
     bool closed_ = false;

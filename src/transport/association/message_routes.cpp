@@ -2,7 +2,6 @@
 #include "message_routes.hpp"
 
 #include "association.hpp"
-#include "transport/hub.hpp"
 #include <string>
 #include <utility>
 
@@ -18,12 +17,13 @@ constexpr bool is_answer(MessageLane lane) noexcept {
 
 std::shared_ptr<Association> MessageRoutes::way_to(const Destination& to, MessageLane lane,
                                                    std::string_view name, const ClusterMessage* answer) {
-    Counters& counters = hub_.counters;
-    if (hub_.stopping) {
+    Counters& counters = context_.counters;
+    if (context_.stopping) {
         counters.messages_shutdown.add();
         return nullptr;
     }
-    if (to.address == hub_.identity.address()) { // meant for a former incarnation: nothing is said to oneself
+    if (to.address ==
+        context_.identity.address()) { // meant for a former incarnation: nothing is said to oneself
         counters.messages_other_incarnation.add();
         return nullptr;
     }
@@ -36,11 +36,11 @@ std::shared_ptr<Association> MessageRoutes::way_to(const Destination& to, Messag
         counters.messages_stranger.add();
         return nullptr;
     }
-    auto association = hub_.table().get(to.address);
+    auto association = table_.get(to.address);
     if (!association) {
         counters.messages_no_route.add();
-        hub_.log().warning("transport.message.no_route", to.address.to_string(),
-                           {{"message", std::string{name}}});
+        context_.log().warning("transport.message.no_route", to.address.to_string(),
+                               {{"message", std::string{name}}});
     }
     return association;
 }
@@ -48,59 +48,59 @@ std::shared_ptr<Association> MessageRoutes::way_to(const Destination& to, Messag
 /// If the answer needs a new connection, this also tells the association to make only one attempt to
 /// connect.
 AnswerRoute MessageRoutes::answer_route(const Address& to) {
-    std::shared_ptr<Association> there = hub_.table().find(to);
+    std::shared_ptr<Association> there = table_.find(to);
     StrangerDials::Asked asked;
     asked.connected = there && there->state() != Association::State::Idle;
-    asked.acquainted = asked.connected || hub_.reporter.acquainted(to);
-    asked.asking = asked.acquainted || hub_.acceptor().hears_from(to);
-    const AnswerRoute route = hub_.stranger_dials.route(asked);
+    asked.acquainted = asked.connected || context_.reporter.acquainted(to);
+    asked.asking = asked.acquainted || acceptor_.hears_from(to);
+    const AnswerRoute route = context_.stranger_dials.route(asked);
     if (route == AnswerRoute::DialOnce) {
-        if (!there) there = hub_.table().get(to);
+        if (!there) there = table_.get(to);
         if (there) there->dial_once();
     }
     return route;
 }
 
 void MessageRoutes::wait_for_place(const Destination& to, const ClusterMessage& answer) {
-    const Instant now = hub_.now();
+    const Instant now = context_.now();
     while (!waiting_.empty() && waiting_.front().expires <= now) {
         waiting_.pop_front();
-        hub_.counters.messages_stranger.add();
+        context_.counters.messages_stranger.add();
     }
     if (waiting_.size() == waiting_max)
-        hub_.counters.messages_stranger.add();
+        context_.counters.messages_stranger.add();
     else
         waiting_.push_back({to, answer, now + waiting_time_max});
 }
 
 void MessageRoutes::stranger_dial_ended() {
-    hub_.stranger_dials.end();
+    context_.stranger_dials.end();
     if (waiting_.empty() || std::exchange(resumes_, true)) return;
     // Posted, since the association that calls this is about to change its state.
-    hub_.runtime.post([weak = hub_.weak_from_this(), this] {
-        if (const auto hub = weak.lock()) send_waiting();
+    context_.runtime.post([weak = context_.weak_from_this(), this] {
+        if (const auto context = weak.lock()) send_waiting();
     });
 }
 
 void MessageRoutes::send_waiting() {
     resumes_ = false;
-    while (!waiting_.empty() && (hub_.stranger_dials.has_place() || hub_.stopping)) {
+    while (!waiting_.empty() && (context_.stranger_dials.has_place() || context_.stopping)) {
         const Waiting next = std::move(waiting_.front());
         waiting_.pop_front();
-        if (next.expires > hub_.now())
+        if (next.expires > context_.now())
             send(next.to, next.answer);
         else
-            hub_.counters.messages_stranger.add();
+            context_.counters.messages_stranger.add();
     }
 }
 
 std::optional<wire::EncodedMessage>
 MessageRoutes::encode(const ClusterMessage& message, const wire::Agreement& agreement, const Address& to) {
-    auto encoded = wire::encode_message(message, envelopes_, hub_.options.frame_bytes_max, agreement);
+    auto encoded = wire::encode_message(message, envelopes_, context_.options.frame_bytes_max, agreement);
     if (encoded) return std::move(*encoded);
-    hub_.counters.messages_encoding.add();
-    hub_.log().error("transport.message.not_encoded", to.to_string(),
-                     {{"message", std::string{name_of(message)}}, {"error", encoded.error().message()}});
+    context_.counters.messages_encoding.add();
+    context_.log().error("transport.message.not_encoded", to.to_string(),
+                         {{"message", std::string{name_of(message)}}, {"error", encoded.error().message()}});
     return std::nullopt;
 }
 

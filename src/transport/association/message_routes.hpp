@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The way of this node's membership messages to the associations.
+#include "association_table.hpp"
+#include "transport/connecting/acceptor.hpp"
 #include "transport/link/answer_route.hpp"
 #include "transport/link/message_queue.hpp"
 #include <chrono>
@@ -14,15 +16,13 @@
 
 namespace muster::transport {
 
-class Association;
-class Hub;
-
 /// Decides whether and through which association a message goes out, and encodes it. Counts dropped messages.
 /// Answers to strangers wait for one of the limited connections for these. So of a hundred nodes that join at
 /// once each gets its answer, and none has to ask again after its time-out. Runtime's thread.
 class MessageRoutes {
 public:
-    explicit MessageRoutes(Hub& hub) noexcept : hub_(hub) {}
+    MessageRoutes(Context& context, AssociationTable& table, const Acceptor& acceptor) noexcept
+        : context_(context), table_(table), acceptor_(acceptor) {}
 
     void send(const Destination& to, const ClusterMessage& message);
     /// Sends a message that is encoded only once the peer is connected, for the version agreed with it.
@@ -49,7 +49,9 @@ private:
     std::optional<wire::EncodedMessage> encode(const ClusterMessage& message,
                                                const wire::Agreement& agreement, const Address& to);
 
-    Hub& hub_;
+    Context& context_;
+    AssociationTable& table_;
+    const Acceptor& acceptor_;
     wire::EnvelopeEncoder envelopes_;
     std::deque<Waiting> waiting_;
     bool resumes_ = false; // send_waiting() is posted

@@ -11,6 +11,8 @@ namespace {
 
 /// How many frames of full size can be assembled at a time, unless assembly_bytes_max says otherwise.
 constexpr std::size_t assembly_frames = 16;
+constexpr std::chrono::milliseconds sweep_interval_min{5};
+constexpr std::chrono::milliseconds sweep_interval_max{1000};
 
 /// Fills in the limits that follow from others.
 TcpTransportOptions completed(TcpTransportOptions options) {
@@ -86,8 +88,7 @@ Context::Context(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> 
                   options.tell_window_bytes},
       counters(r.metrics()), identity(options.cluster_name, std::move(self)), guard(std::move(g)),
       handshake_turns(net::TurnQueue::of(r)), lifeline(std::make_shared<Lifeline>(r, counters)),
-      retained(std::make_shared<RetainedBytes>(options.retained_bytes_max)),
-      kept(std::make_shared<RetainedBytes>(options.retained_bytes_max)), tasks(r), turns(r, counters),
+      retained(std::make_shared<RetainedBytes>(options.retained_bytes_max)), tasks(r), turns(r, counters),
       interner(LoopInterner::of(r.executor())), assembly(options.assembly_bytes_max),
       texts(options.interned_bytes_max), random(seeded(r)) {}
 
@@ -109,6 +110,20 @@ void Context::refused_by_tls(const Error& error, LogPeer peer, LogLevel level) {
     if (error == Errc::mismatch) counters.peers_unproven.add();
     log().write(level, "transport.handshake.failed", std::move(peer),
                 {{"error", error.message()}, {"side", "dialler"}});
+}
+
+void Context::arm_sweep() {
+    if (sweep_timer.is_set() || stopping) return;
+    const auto shortest = std::min({options.association_idle_timeout, options.half_open_timeout,
+                                    options.frame_timeout, options.session_timeout});
+    sweep_timer.set(now() + std::clamp(shortest / 8, sweep_interval_min, sweep_interval_max));
+}
+
+void Context::report(SessionEnd end) {
+    reporter.note(std::move(end));
+    runtime.post([weak = weak_from_this()] {
+        if (const auto self = weak.lock()) self->reporter.report_sessions();
+    });
 }
 
 void sink_failed(Context& context, std::span<const ReceivedTell> tells, LogPeer peer) {

@@ -55,6 +55,7 @@ public:
     DeadlineTimer(const DeadlineTimer&) = delete;
     DeadlineTimer& operator=(const DeadlineTimer&) = delete;
     void set(const std::optional<Instant>& when);
+    bool is_set() const noexcept { return when_.has_value(); }
 
 private:
     net::Runtime& runtime_;
@@ -99,7 +100,7 @@ private:
 };
 
 /// Runtime's thread, unless its type says otherwise.
-struct Context {
+struct Context : std::enable_shared_from_this<Context> {
     Context(net::Runtime& runtime, TcpTransportOptions options, std::unique_ptr<Guard> guard,
             UniqueAddress self);
     Context(const Context&) = delete;
@@ -117,6 +118,10 @@ struct Context {
 
     /// Counts and logs why a dialled connection came to nothing before Hello, or behind it.
     void refused_by_tls(const Error& error, LogPeer peer, LogLevel level);
+    /// To be called when something starts that has deadlines, which `sweep` checks.
+    void arm_sweep();
+    /// Tells the node, later in this loop iteration.
+    void report(SessionEnd end);
 
     net::Runtime& runtime;
     const TcpTransportOptions options;
@@ -129,7 +134,6 @@ struct Context {
     const std::shared_ptr<net::TurnQueue> handshake_turns;
     const std::shared_ptr<Lifeline> lifeline;
     const std::shared_ptr<RetainedBytes> retained; ///< receive buffers; each counts whole
-    const std::shared_ptr<RetainedBytes> kept;     ///< blocks of single tells
     net::TaskGroup tasks;
     Turns turns;
     /// Lets each gossip that arrives share memory with the one before, whichever peer sent that, and to
@@ -142,7 +146,14 @@ struct Context {
     SplitMix64 random; ///< for jitter
     std::shared_ptr<RemoteMessageSink> sink;
     bool started = false;
-    bool stopping = false; ///< shuts down in order, or is abandoned
+    bool stopping = false;         ///< shuts down in order, or is abandoned
+    Instant flush_deadline{};      ///< while stopping: until when confirmations are awaited
+    std::uint64_t links_begun = 0; ///< numbers the links
+    UniqueFunction<void()> sweep;
+    DeadlineTimer sweep_timer{runtime, [this] {
+                                  const auto keep = shared_from_this();
+                                  sweep();
+                              }};
 };
 
 /// Counts and logs the exception that a sink threw over `tells`. To be called inside the catch block.

@@ -86,6 +86,14 @@ struct Counters {
           turns_over(m.counter("transport.turns.over")),
           same_host_failed(m.counter("transport.same_host.failed")),
           same_host_refused(m.counter("transport.same_host.refused")),
+          tells_unconfirmed(m.counter("transport.tells.dropped.unconfirmed")),
+          sessions_opened(m.counter("transport.sessions.opened")),
+          sessions_resumed(m.counter("transport.sessions.resumed")),
+          sessions_ended(m.counter("transport.sessions.ended")),
+          sessions_refused(m.counter("transport.sessions.refused")),
+          sessions_violations(m.counter("transport.sessions.violations")),
+          links_stalled(m.counter("transport.links.stalled")),
+          side_channels(m.counter("transport.side_channels.opened")),
           outbound(m.gauge("transport.links.outbound")), same_host(m.gauge("transport.links.same_host")),
           inbound(m.gauge("transport.links.inbound")), associations(m.gauge("transport.associations")) {}
 
@@ -170,6 +178,14 @@ struct Counters {
     Counter& turns_over;
     Counter& same_host_failed;
     Counter& same_host_refused;
+    Counter& tells_unconfirmed;
+    Counter& sessions_opened;
+    Counter& sessions_resumed;
+    Counter& sessions_ended;
+    Counter& sessions_refused;
+    Counter& sessions_violations;
+    Counter& links_stalled;
+    Counter& side_channels;
     Gauge& outbound;
     Gauge& same_host;
     Gauge& inbound;

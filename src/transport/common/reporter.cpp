@@ -16,4 +16,9 @@ void Reporter::quarantined_by(const UniqueAddress& peer) {
     if (handler_) handler_->on_quarantined_by(peer);
 }
 
+void Reporter::report_sessions() {
+    for (const SessionEnd& end : std::exchange(ended_, {}))
+        if (session_handler_) session_handler_->on_session_ended(end);
+}
+
 } // namespace muster::transport

@@ -8,8 +8,10 @@ namespace muster::transport {
 /// Has a handler between start() and stop(): nobody wants to know before and after. Runtime's thread.
 class Reporter {
 public:
-    void start(TransportHandler& handler) noexcept { handler_ = &handler; }
+    void start(TransportHandler& handler) noexcept { handler_ = session_handler_ = &handler; }
     void stop() noexcept { handler_ = nullptr; }
+    /// Ends of sessions are reported beyond stop(), until this call.
+    void finish() noexcept { handler_ = session_handler_ = nullptr; }
     /// Null before start() and after stop().
     TransportHandler* handler() const noexcept { return handler_; }
 
@@ -17,6 +19,9 @@ public:
     void connect_refused(const Address& peer);
     void handshake_refused(const Address& peer, const Error& why);
     void quarantined_by(const UniqueAddress& peer);
+    /// Keeps `end` for report_sessions(), where the handler may use the transport.
+    void note(SessionEnd end) { ended_.push_back(std::move(end)); }
+    void report_sessions();
     /// Whether a member or seed has this address.
     bool acquainted(const Address& address) const { return handler_ && handler_->is_acquainted(address); }
     /// Whether this incarnation is a member.
@@ -26,6 +31,8 @@ public:
 
 private:
     TransportHandler* handler_ = nullptr;
+    TransportHandler* session_handler_ = nullptr;
+    std::vector<SessionEnd> ended_;
 };
 
 } // namespace muster::transport

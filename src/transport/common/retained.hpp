@@ -13,18 +13,27 @@ namespace muster::transport {
 /// Bytes kept by sinks over one transport. Thread-safe.
 class RetainedBytes {
 public:
-    explicit RetainedBytes(std::size_t bytes_max) noexcept : bytes_max_(bytes_max) {}
+    /// `total`, if any, counts the same bytes among others.
+    explicit RetainedBytes(std::size_t bytes_max, std::shared_ptr<RetainedBytes> total = nullptr) noexcept
+        : bytes_max_(bytes_max), total_(std::move(total)) {}
     bool exhausted() const noexcept { return bytes() >= bytes_max_; }
     /// Whether peers may tell more. Strangers get only half, so that they cannot take the members' room.
     bool has_room(bool acquainted) const noexcept {
         return bytes() <= (acquainted ? bytes_max_ : bytes_max_ / 2);
     }
-    void add(std::size_t n) noexcept { bytes_.fetch_add(n, std::memory_order_relaxed); }
-    void remove(std::size_t n) noexcept { bytes_.fetch_sub(n, std::memory_order_relaxed); }
+    void add(std::size_t n) noexcept {
+        bytes_.fetch_add(n, std::memory_order_relaxed);
+        if (total_) total_->add(n);
+    }
+    void remove(std::size_t n) noexcept {
+        bytes_.fetch_sub(n, std::memory_order_relaxed);
+        if (total_) total_->remove(n);
+    }
     std::size_t bytes() const noexcept { return bytes_.load(std::memory_order_relaxed); }
 
 private:
     const std::size_t bytes_max_;
+    const std::shared_ptr<RetainedBytes> total_;
     std::atomic<std::size_t> bytes_{0};
 };
 

@@ -2,8 +2,6 @@
 #include "acceptor.hpp"
 
 #include "live_link.hpp"
-#include "transport/association/association.hpp"
-#include "transport/hub.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <new>
@@ -28,29 +26,31 @@ bool goes_on_as(LiveLink& former, LiveLink& successor) {
 
 } // namespace
 
-Acceptor::Acceptor(Hub& hub, std::unique_ptr<net::Listener> listener)
-    : hub_(hub), listener_(std::move(listener)), places_(hub.options.inbound_connections_max) {}
+Acceptor::Acceptor(const LinkServices& services, SameHostSocket& same_host,
+                   std::unique_ptr<net::Listener> listener)
+    : services_(services), context_(services.context), same_host_(same_host), listener_(std::move(listener)),
+      places_(context_.options.inbound_connections_max) {}
 
 Acceptor::~Acceptor() = default;
 
 void Acceptor::start() {
-    hub_.tasks.spawn(accept_loop(hub_.shared_from_this(), *listener_));
-    if (net::Listener* const here = hub_.same_host().listener())
-        hub_.tasks.spawn(accept_loop(hub_.shared_from_this(), *here));
+    context_.tasks.spawn(accept_loop(context_.shared_from_this(), *listener_));
+    if (net::Listener* const here = same_host_.listener())
+        context_.tasks.spawn(accept_loop(context_.shared_from_this(), *here));
 }
 
 void Acceptor::close_listener() {
     listener_->close();
-    hub_.same_host().close();
+    same_host_.close();
 }
 
-net::Task<void> Acceptor::accept_loop(std::shared_ptr<Hub> /*keep*/, net::Listener& listener) {
+net::Task<void> Acceptor::accept_loop(std::shared_ptr<Context> /*keep*/, net::Listener& listener) {
     bool exhausted = false;
-    while (!hub_.cancelled() && !hub_.stopping) {
+    while (!context_.cancelled() && !context_.stopping) {
         auto connection = co_await listener.accept();
         if (connection) {
             if (std::exchange(exhausted, false))
-                hub_.log().warning("transport.accept.recovered", listener.local().to_string());
+                context_.log().warning("transport.accept.recovered", listener.local().to_string());
             try {
                 accepted(std::move(*connection));
                 continue;
@@ -60,45 +60,45 @@ net::Task<void> Acceptor::accept_loop(std::shared_ptr<Hub> /*keep*/, net::Listen
         }
         const Error& error = connection.error();
         if (error == Errc::cancelled || error == Errc::closed) break;
-        hub_.counters.accepts_failed.add();
+        context_.counters.accepts_failed.add();
         // One line per shortage, not one per attempt.
         if (!std::exchange(exhausted, true))
-            hub_.log().error(
+            context_.log().error(
                 "transport.accept.failed", listener.local().to_string(),
                 {{"error", error.message()}, {"retry_ms", fmt::to_string(accept_retry.count())}});
-        co_await hub_.runtime.sleep_for(accept_retry);
+        co_await context_.runtime.sleep_for(accept_retry);
     }
 }
 
 void Acceptor::accepted(std::unique_ptr<net::Connection> connection) {
-    if (connection->local().family == net::Endpoint::Family::Unix && !hub_.same_host().admits(*connection))
-        return;
+    if (connection->local().family == net::Endpoint::Family::Unix && !same_host_.admits(*connection)) return;
     if (takes_too_many(connection->remote())) {
-        hub_.counters.accepts_per_ip.add();
-        hub_.log().warning("transport.accept.per_ip", connection->remote().to_string(),
-                           {{"handshakes_per_ip_max", fmt::to_string(hub_.options.handshakes_per_ip_max)}});
+        context_.counters.accepts_per_ip.add();
+        context_.log().warning(
+            "transport.accept.per_ip", connection->remote().to_string(),
+            {{"handshakes_per_ip_max", fmt::to_string(context_.options.handshakes_per_ip_max)}});
         connection->close(net::Close::Abort);
         return;
     }
     if (!make_place()) {
-        hub_.counters.accepts_over_limit.add();
-        hub_.log().warning(
+        context_.counters.accepts_over_limit.add();
+        context_.log().warning(
             "transport.accept.over_limit", connection->remote().to_string(),
-            {{"inbound_connections_max", fmt::to_string(hub_.options.inbound_connections_max)}});
+            {{"inbound_connections_max", fmt::to_string(context_.options.inbound_connections_max)}});
         connection->close(net::Close::Abort);
         return;
     }
-    connection = hub_.decorated(std::move(connection), net::ConnectionRole::Accepted);
+    connection = context_.decorated(std::move(connection), net::ConnectionRole::Accepted);
     if (!connection) return;
-    auto link = std::make_shared<LiveLink>(hub_, std::move(connection), Link::Role::Acceptor);
+    auto link = std::make_shared<LiveLink>(services_, std::move(connection), Link::Role::Acceptor);
     links_.push_back(link);
-    hub_.arm_sweep();
-    hub_.tasks.spawn(link->run(link, hub_.shared_from_this()));
+    context_.arm_sweep();
+    context_.tasks.spawn(link->run(link, context_.shared_from_this()));
 }
 
 /// Whether as many connections from there as may are about to shake hands.
 bool Acceptor::takes_too_many(const net::Endpoint& from) const {
-    const std::size_t limit = hub_.options.handshakes_per_ip_max;
+    const std::size_t limit = context_.options.handshakes_per_ip_max;
     if (limit == 0 || from.family == net::Endpoint::Family::Unix) return false;
     const auto is_from_there = [&from](const auto& link) {
         return is_greeting(link) && link->connection().remote().family == from.family &&
@@ -109,14 +109,14 @@ bool Acceptor::takes_too_many(const net::Endpoint& from) const {
 
 /// Whether a new connection may stay until its Hello.
 bool Acceptor::make_place() {
-    if (links_.size() < hub_.options.inbound_connections_max) return true;
+    if (links_.size() < context_.options.inbound_connections_max) return true;
     const auto greeting = static_cast<std::size_t>(std::ranges::count_if(links_, is_greeting));
     switch (places_.newcomer(links_.size(), greeting)) {
     case InboundPlaces::Newcomer::Enter: return true;
     case InboundPlaces::Newcomer::Refuse: return false;
     case InboundPlaces::Newcomer::Replace: break;
     }
-    hub_.counters.accepts_displaced.add();
+    context_.counters.accepts_displaced.add();
     (*std::ranges::find_if(links_, is_greeting))->close(wire::GoodbyeReason::Overloaded, {});
     return true;
 }
@@ -171,9 +171,6 @@ void Acceptor::proven(LiveLink& link) {
 
 void Acceptor::ended(LiveLink& link) {
     std::erase_if(links_, [&link](const auto& other) { return other.get() == &link; });
-    // Somebody may wait for its proof.
-    const auto there = hub_.table().find(link.peer().address());
-    if (there && there->state() == Association::State::Handshaking) there->kick();
 }
 
 void Acceptor::close_all(wire::GoodbyeReason reason, std::string_view detail) {
@@ -190,7 +187,7 @@ std::vector<std::shared_ptr<LiveLink>> Acceptor::links_of(const UniqueAddress& p
 
 bool Acceptor::redeem(const UniqueAddress& peer, const wire::SameHostToken& token) const {
     return std::ranges::any_of(links_, [&](const auto& link) {
-        return link->peer() == peer && link->link().redeem(token, hub_.now());
+        return link->peer() == peer && link->link().redeem(token, context_.now());
     });
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The listeners of one transport and the connections that peers opened to it.
+#include "link_services.hpp"
+#include "same_host.hpp"
 #include "transport/link/inbound_places.hpp"
 #include "wire/extensions.hpp"
 #include <memory>
@@ -12,13 +14,11 @@
 
 namespace muster::transport {
 
-class Hub;
-class LiveLink;
-
 /// Accepts connections and keeps their links, at most inbound_connections_max. Runtime's thread.
 class Acceptor {
 public:
-    Acceptor(Hub& hub, std::unique_ptr<net::Listener> listener);
+    Acceptor(const LinkServices& services, SameHostSocket& same_host,
+             std::unique_ptr<net::Listener> listener);
     ~Acceptor();
 
     void start();
@@ -55,12 +55,14 @@ public:
     void ended(LiveLink& link);
 
 private:
-    net::Task<void> accept_loop(std::shared_ptr<Hub> keep, net::Listener& listener);
+    net::Task<void> accept_loop(std::shared_ptr<Context> keep, net::Listener& listener);
     void accepted(std::unique_ptr<net::Connection> connection);
     bool takes_too_many(const net::Endpoint& from) const;
     bool make_place();
 
-    Hub& hub_;
+    const LinkServices& services_;
+    Context& context_;
+    SameHostSocket& same_host_;
     const std::unique_ptr<net::Listener> listener_;
     InboundPlaces places_;
     std::vector<std::shared_ptr<LiveLink>> links_;

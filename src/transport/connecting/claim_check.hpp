@@ -2,6 +2,7 @@
 #pragma once
 /// Asks which node lives at an address, over connections of its own, and settles claims by the answers
 /// (claims.hpp decides).
+#include "acceptor.hpp"
 #include "transport/link/claims.hpp"
 #include <map>
 #include <memory>
@@ -14,9 +15,19 @@
 
 namespace muster::transport {
 
-class Hub;
+/// Learns what a ClaimCheck finds out. Runtime's thread.
+class ClaimObserver {
+public:
+    /// `node` answered at its address.
+    virtual void answered_at_its_address(const UniqueAddress& node) = 0;
+    /// The links with `peer` on which nothing comes from it, as of `since` (Link::is_mute).
+    virtual std::vector<std::shared_ptr<LiveLink>> mute_links(const UniqueAddress& peer, Instant since) = 0;
 
-/// A part of the Hub, which its coroutines keep alive. Runtime's thread.
+protected:
+    ~ClaimObserver() = default;
+};
+
+/// A part of the transport, which its coroutines keep alive. Runtime's thread.
 class ClaimCheck {
 public:
     /// For resolving, connecting and shaking hands together.
@@ -24,12 +35,12 @@ public:
     /// At a time; more come to nothing.
     static constexpr std::size_t probes_max = 64;
     /// `owner`: the node that answered, if one did.
-    using Done = UniqueFunction<void(Verdict verdict, const std::optional<UniqueAddress>& owner)>;
+    using Done = LinkObserver::Settled;
 
-    explicit ClaimCheck(Hub& hub);
+    ClaimCheck(Context& context, Acceptor& acceptor, ClaimObserver& observer);
 
-    /// Calls `done` once, unless the Hub ends before. When too many claims wait, or nobody can be asked at
-    /// the address: at once, with Unanswered.
+    /// Calls `done` once, unless the transport ends before. When too many claims wait, or nobody can be asked
+    /// at the address: at once, with Unanswered.
     void settle(const UniqueAddress& claimed, Done done);
     /// Asks which node lives at `node`'s address. The reporter then says Answered. A process that connected
     /// as `node` without living there is told so.
@@ -37,9 +48,6 @@ public:
     /// Dials `node`'s address once, besides all questions. The reporter then says ReconnectRefused of it, or
     /// who answered.
     void probe(const UniqueAddress& node);
-    /// Whether `peer`, which has connected, names an address that is another incarnation's as far as this
-    /// node knows.
-    bool is_claimed(const UniqueAddress& peer);
     /// Asks nothing more, and no longer waits for answers.
     void stop();
     net::Task<void> join();
@@ -47,21 +55,18 @@ public:
 private:
     bool can_be_asked(const Address& address) const;
     void ask_next();
-    net::Task<void> ask(std::shared_ptr<Hub> keep, Address address);
-    net::Task<void> dial_once(std::shared_ptr<Hub> keep, UniqueAddress node);
-    struct Reached {
-        std::shared_ptr<net::Connection> connection; ///< null: there is none
-        bool is_refused = false;                     ///< by every address of the name
-    };
+    net::Task<void> ask(std::shared_ptr<Context> keep, Address address);
+    net::Task<void> dial_once(std::shared_ptr<Context> keep, UniqueAddress node);
     struct Answer {
         std::optional<UniqueAddress> from;
         bool is_refused = false;
     };
     net::Task<Answer> answer_from(Address address);
-    net::Task<Reached> connect(Address address, Instant deadline);
     void answered(const Address& address, const std::optional<UniqueAddress>& answer);
 
-    Hub& hub_;
+    Context& context_;
+    Acceptor& acceptor_;
+    ClaimObserver& observer_;
     Claims claims_;
     std::map<Claims::Id, Done> waiting_;
     std::set<UniqueAddress> proving_;

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// One connection with a peer, whoever opened it: carries for its Link.
+#include "link_services.hpp"
 #include "same_host.hpp"
 #include "transport/common/context.hpp"
 #include "transport/link/link.hpp"
 #include "transport/link/turn_budget.hpp"
+#include "transport/receiving/session_input.hpp"
 #include "transport/receiving/tell_delivery.hpp"
 #include <cstddef>
 #include <cstdint>
@@ -18,17 +20,18 @@
 
 namespace muster::transport {
 
-class Hub;
-
-/// Sends messages and tells on a link. The link itself sends only handshakes, credit and Goodbye.
+/// Sends messages and tells on a link. The link itself sends only handshakes, credit, acknowledgements and
+/// Goodbye.
 class LinkSender {
 public:
     /// The handshake of a link that this sender dialled is over.
-    virtual void shaken(const action::Shaken& shaken) = 0;
+    virtual void shaken(const action::Shaken& /*shaken*/) {}
     /// The peer takes more tells.
-    virtual void credited() = 0;
+    virtual void credited() {}
+    /// The peer has sent Resumed or Ack.
+    virtual void acknowledged(const wire::SessionFrame& /*frame*/) {}
     /// The sender should look at the link: it has a frame of its own to send, or has ended.
-    virtual void look() = 0;
+    virtual void look() {}
 
 protected:
     ~LinkSender() = default;
@@ -36,25 +39,29 @@ protected:
 
 /// Reads one connection in a coroutine, run(), and hands over what arrives. The sender also sends the link's
 /// own frames; without a sender another coroutine does. Runtime's thread.
-class LiveLink final : public std::enable_shared_from_this<LiveLink> {
+class LiveLink final : public SessionCarrier, public std::enable_shared_from_this<LiveLink> {
 public:
-    LiveLink(Hub& hub, std::shared_ptr<net::Connection> connection, Link::Role role);
+    LiveLink(const LinkServices& services, std::shared_ptr<net::Connection> connection, Link::Role role);
     ~LiveLink();
 
     /// Runs from accept, or from the end of the dialler's handshake, to the end of the stream.
-    net::Task<void> run(std::shared_ptr<LiveLink> keep, std::shared_ptr<Hub> hub);
+    net::Task<void> run(std::shared_ptr<LiveLink> keep, std::shared_ptr<Context> context);
 
     // --- what is known of the link
     Link& link() noexcept { return link_; }
     /// The incarnation that the handshake named; before the handshake the unknown node.
     const UniqueAddress& peer() const noexcept { return link_.about().peer; }
     bool is_open() const noexcept { return link_.is_open(); }
+    /// Rises with every link that the transport begins.
+    std::uint64_t number() const noexcept { return number_; }
+    /// Whether it has delivered a tell outside of a session.
+    bool has_told() const noexcept { return tells_.account() != nullptr; }
     /// Whether this node opened it.
     bool dials() const noexcept { return role_ == Link::Role::Dialler; }
 
     // --- what others ask of the link
     /// Says Goodbye (Link::close).
-    void close(wire::GoodbyeReason reason, std::string_view detail);
+    void close(wire::GoodbyeReason reason, std::string_view detail) override;
     /// `by` answers at the peer's address, or opened a later connection from there.
     void superseded(const UniqueAddress& by);
     /// The peer has gone on from `former` to this link. What it said there comes first, or not at all: tells
@@ -82,10 +89,10 @@ public:
     void set_sender(LinkSender* sender) noexcept { sender_ = sender; }
     bool is_writing() const noexcept { return writing_; }
     net::Connection& connection() noexcept { return *connection_; }
-    /// The newest Credit frame, if one has to be sent.
-    Slice take_credit() noexcept { return std::exchange(credit_, Slice{}); }
+    /// Adds the credit and the acknowledgements that are due.
+    void collect_control(SendBatch& batch);
     /// Sends the link's own frames, such as a Goodbye.
-    net::Task<void> write_own(std::shared_ptr<LiveLink> keep, std::shared_ptr<Hub> hub);
+    net::Task<void> write_own(std::shared_ptr<LiveLink> keep, std::shared_ptr<Context> context);
     /// Reports how it ended, once.
     void report_end();
 
@@ -103,23 +110,26 @@ private:
     net::Task<void> finish_handshake();
     net::Task<void> let_former_finish();
     Step take_frames();
-    template <class Peer>
-    void take_tell_to_all(FrameReader::Frame frame, const Peer& peer);
+    bool take_frame(FrameReader::Frame& frame);
+    void take_session_frame(const wire::SessionFrame& frame);
+    void begin_tells();
     Step after_frames(FrameReader::Next next, bool any);
     bool takes_frames() const noexcept { return link_.takes_frames() || greeting(); }
     void carry_out(LinkActions&& actions);
-    void write_soon();
+    void write_soon() override;
     void deliver(const Slice& assembled);
     void ask_verdict();
     void discard(Slice bytes);
     void discard_frames();
     void discard(const FrameReader::Frame& frame);
     bool can_be_cut() const noexcept {
-        return link_.about().was_open && !link_.about().unreadable && !unreadable_;
+        return link_.about().was_open && !link_.about().unreadable && !unreadable_ &&
+               session_.expected() == 0;
     }
     void ended();
 
-    Hub& hub_;
+    const LinkServices& services_;
+    Context& context_;
     const std::uint64_t number_;
     const Link::Role role_;
     std::shared_ptr<net::Connection> connection_;
@@ -128,7 +138,8 @@ private:
     FrameReader reader_;
     Link link_;
     DeadlineTimer timer_;
-    TellDelivery tells_;
+    SessionInput session_;
+    TellDelivery tells_; ///< outside of sessions
     TurnBudget budget_;
     std::shared_ptr<std::uint64_t> bytes_of_peer_; ///< null: it is not known yet who that is
     LinkSender* sender_ = nullptr;

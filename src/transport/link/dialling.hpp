@@ -68,6 +68,8 @@ public:
     void takes_over(const UniqueAddress& peer, Instant now, DiallingActions& out);
     /// The link is over. `lost`: how, when neither side said Goodbye.
     void link_ended(std::optional<LinkEnd> lost, Instant now) noexcept;
+    /// The peer acknowledged tells on the link, so dialling again pays however short its life was.
+    void link_worked() noexcept { young_links_ = 0; }
     /// The link is over since nobody used it.
     void link_unused(Instant now) noexcept;
     void rested(DiallingActions& out);

@@ -77,6 +77,15 @@ public:
         return true;
     }
 
+    /// Takes up to `count` of the bytes that follow the last frame, without cutting them. Empty: feed() more.
+    Slice take(std::size_t count) noexcept {
+        if (count >= current_.size()) return std::exchange(current_, Slice{});
+        Slice bytes = current_.sub(0, count);
+        current_.remove_prefix(count);
+        return bytes;
+    }
+    /// Bytes of the last slice that were not cut yet.
+    std::size_t unread() const noexcept { return current_.size(); }
     /// The bytes behind the last frame. Nothing more is asked of this reader.
     Slice take_rest() noexcept { return std::move(current_); }
     /// From now on it reads another stream, which begins with `bytes`.

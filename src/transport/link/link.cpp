@@ -14,14 +14,11 @@ using wire::GoodbyeReason;
 
 namespace {
 
-/// Bytes of a foreign sender's path in the log.
-constexpr std::size_t sender_logged_max = 200;
 /// A flood is said again after this.
 constexpr std::chrono::seconds flood_said_every{10};
 /// How TLS looks where a frame's length is expected: the type of its first record, and a 3.
 constexpr std::size_t tls_alert = 0x1503;
 constexpr std::size_t tls_handshake = 0x1603;
-constexpr wire::Needs part_needs = wire::Frames::needs_of(wire::Frames::number_of<wire::TellPart>);
 
 } // namespace
 
@@ -56,10 +53,12 @@ bool Link::frame(const FrameReader::Frame& frame, Instant now, LinkActions& out)
             count(Counted::frames_foreign, out);
             return true;
         }
-        count_told(frame.body);
-        wire::TellPartView view;
-        if (wire::parse_tell_part(frame.body, view) && about_.agreement.meets(part_needs))
-            return part(view, now, out);
+        if (TellDecoder::takes(frame.body)) return tell_frame(frame, now, out);
+        if (has_sessions() && wire::is_session_frame(frame.body)) {
+            count(Counted::frames_malformed, out);
+            malformed("a session frame cannot be parsed", now, out);
+            return false;
+        }
     }
     bool rest_skipped = false;
     auto decoded = wire::decode_frame(Slice{frame.body, frame.owner},
@@ -82,19 +81,8 @@ bool Link::frame(const FrameReader::Frame& frame, Instant now, LinkActions& out)
         return on_credit(*credit, now, out);
     if (const auto* proof = std::get_if<wire::Proof>(&*decoded); proof && !dials() && both_ways_)
         return on_proof(*proof, out);
-    if (receives()) {
-        if (auto* message = std::get_if<ClusterMessage>(&*decoded))
-            return on_message(std::move(*message), out);
-        if (auto* define_text = std::get_if<wire::Define>(&*decoded))
-            return define(std::move(*define_text), now, out);
-        const auto* const traced = std::get_if<wire::TracedTell>(&*decoded);
-        if (const auto* tell = traced ? &traced->tell : std::get_if<wire::RemoteTell>(&*decoded);
-            tell && !tells_.admits(tell->sender_path))
-            return foreign_tell(traced ? "TracedTell" : "RemoteTell", *tell->sender_path, out);
-        if (const auto* tell = std::get_if<wire::InternedTell>(&*decoded))
-            return undelivered(*tell, now, out);
-        if (const auto* tell = std::get_if<wire::TellAll>(&*decoded)) return undelivered(*tell, now, out);
-    }
+    if (auto* message = std::get_if<ClusterMessage>(&*decoded); message && receives())
+        return on_message(std::move(*message), out);
     count(Counted::frames_malformed, out);
     malformed(!receives() ? "only Goodbye and Credit are said on the accepting side"
               : std::holds_alternative<wire::Hello>(*decoded)
@@ -146,7 +134,7 @@ bool Link::on_message(ClusterMessage&& message, LinkActions& out) {
     outflow_.use().note(is_gossip ? Traffic::Gossip : Traffic::Needed, about_.last_received);
     if (!is_made_by(about_.peer, message)) {
         count(Counted::frames_foreign, out);
-        drop_foreign(name_of(message), {}, out);
+        out.emplace_back(foreign_frame_record(origin(), name_of(message), {}));
     } else if (auto why = objection_to(message)) {
         refuse_join(std::move(*why), out);
     } else {
@@ -168,16 +156,6 @@ void Link::refuse_join(std::string why, LinkActions& out) {
     out.emplace_back(action::Log{
         LogLevel::Warning, "transport.join.refused", {{"node", about_.peer.to_string()}, {"reason", why}}});
     out.emplace_back(action::Answer{JoinRefused{node_.identity().self, about_.peer, std::move(why)}});
-}
-
-/// In the name of somebody who is not at the other end. The link stays: all else of it is judged by itself.
-void Link::drop_foreign(std::string_view frame, std::string_view sender, LinkActions& out) {
-    out.emplace_back(action::Log{LogLevel::Warning,
-                                 "transport.frame.foreign",
-                                 {{"frame", std::string{frame}},
-                                  {"sender", std::string{sender.substr(0, sender_logged_max)}},
-                                  {"peer", about_.peer.to_string()},
-                                  {"from", remote_}}});
 }
 
 bool Link::on_goodbye(const wire::Goodbye& goodbye, Instant now, LinkActions& out) {
@@ -219,12 +197,8 @@ void Link::stuck(FrameReader::Next why, std::size_t claimed, std::size_t limit, 
         // again.
         about_.acquainted = node_.acquainted(about_.peer.address());
         if (about_.acquainted) return count(Counted::frames_waited, out);
-        count(Counted::frames_no_room, out);
-        out.emplace_back(
-            action::Log{LogLevel::Warning,
-                        "transport.link.no_room",
-                        {{"bytes", fmt::to_string(claimed)}, {"in_use", fmt::to_string(limit)}}});
-        return close(GoodbyeReason::Overloaded, "too many unfinished frames", now, out);
+        const StreamFault fault = no_room_fault(claimed, limit, out);
+        return close(fault.reason, fault.detail, now, out);
     }
     if (why != FrameReader::Next::TooLarge) return;
     count(Counted::frames_too_large, out);

@@ -4,7 +4,6 @@
 /// protocol.md §16): handshake, proof of a claimed address, frames, goodbye, linger and every deadline.
 #include "action.hpp"
 #include "answer_rate.hpp"
-#include "assembly.hpp"
 #include "claims.hpp"
 #include "frame_reader.hpp"
 #include "handshake.hpp"
@@ -13,8 +12,9 @@
 #include "pair.hpp"
 #include "peer_proof.hpp"
 #include "quarantine_list.hpp"
-#include "tell_reader.hpp"
+#include "tell_decoder.hpp"
 #include "wire/extensions.hpp"
+#include "wire/session_frames.hpp"
 #include <cstdint>
 #include <muster/address.hpp>
 #include <muster/time.hpp>
@@ -49,8 +49,8 @@ public:
     virtual bool redeem(const UniqueAddress& /*peer*/, const wire::SameHostToken& /*token*/) { return false; }
     /// For tells in parts of which only some have come (wire.md, Tells in parts).
     virtual MemoryBudget& tell_memory() = 0;
-    /// Whether the sink keeps up with what it is told. Less is borne from strangers.
-    virtual bool takes_tells(bool acquainted) const = 0;
+    /// Whether the sink keeps up with the tells of `peer`. Less is borne from strangers.
+    virtual bool takes_tells(const Address& peer, bool acquainted) const = 0;
     /// What the node knows of its connections with whoever lives there. Null: each direction has its own.
     virtual Pair* pair_with(const Address& /*address*/) { return nullptr; }
     /// For the Hello to that address.
@@ -119,8 +119,9 @@ public:
     };
 
     Link(Role role, const LinkLimits& limits, NodeView& node) noexcept
-        : role_(role), limits_(limits), node_(node), tells_(node.text_memory()),
-          assembly_(node.tell_memory(), limits.tell_bytes_max), grants_(limits.tell_window_bytes) {}
+        : role_(role), limits_(limits), node_(node),
+          tells_(node.text_memory(), node.tell_memory(), limits.tell_bytes_max),
+          grants_(limits.tell_window_bytes) {}
 
     /// Before the handshake, and until it is over: where there may be encryption under the link.
     void prove_by(const PeerProof* proof) noexcept { proof_ = proof; }
@@ -136,7 +137,7 @@ public:
     /// Whether a frame of an accepted link is a tell that may be delivered, which `out` then shows
     /// (TellReader::read). If not, it goes to frame().
     bool tell(std::span<const std::byte> body, ReceivedTell& out) {
-        if (!receives() || !takes_frames() || !tells_.read(body, out)) return false;
+        if (!receives() || !takes_frames() || !tells().read(body, out)) return false;
         grants_.came(wire::frame_header_bytes + body.size());
         return true;
     }
@@ -147,12 +148,18 @@ public:
     }
     /// For the further recipients of what tell() showed, and, while the link is open, for what
     /// action::Assembled gave.
-    TellReader& tells() noexcept { return tells_; }
+    TellReader& tells() noexcept { return tells_.reader(); }
+    /// The session frame in `body`, which the driver passes to the session. If empty, `body` goes to tell().
+    std::optional<wire::SessionFrame> session_frame(std::span<const std::byte> body) {
+        if (!wire::is_session_frame(body) || !has_sessions() || !takes_frames()) return std::nullopt;
+        outflow_.use().note(Traffic::Needed, about_.last_received);
+        return wire::parse_session_frame(body);
+    }
     /// The reader has no further frame. `any`: it had one; `incomplete`: it has the beginning of one.
     void frames_taken(bool any, bool incomplete, Instant now, LinkActions& out) {
         if (!incomplete || any) frame_began_.reset();
         if (incomplete && !frame_began_) frame_began_ = about_.last_received;
-        if (grants_.is_due() || assembly_.waits_for_room()) grant(now, out);
+        if (grants_.is_due() || tells_.assembly().waits_for_room()) grant(now, out);
     }
     /// The reader cannot go on: a frame is too large, or has no room now. `limit`: what is allowed, or in
     /// use.
@@ -211,6 +218,11 @@ public:
     bool is_open() const noexcept { return phase_ == Phase::Open; }
     /// Whether both sides may send messages and tells on it.
     bool goes_both_ways() const noexcept { return both_ways_; }
+    /// Whether this node sends tells in a session.
+    bool has_sessions() const noexcept {
+        return both_ways_ && about_.agreement.meets({.features = wire::feature_sessions});
+    }
+    const TellOrigin& origin() const noexcept { return tells_.origin(); }
     /// Whether what the peer says is acted on.
     bool takes_frames() const noexcept {
         return phase_ == Phase::Open || phase_ == Phase::Parting || phase_ == Phase::Broken;
@@ -263,17 +275,11 @@ private:
     bool on_credit(const wire::Credit& credit, Instant now, LinkActions& out);
     bool on_proof(const wire::Proof& proof, LinkActions& out);
     // link_tells.cpp
-    bool undelivered(const wire::InternedTell& tell, Instant now, LinkActions& out);
-    bool undelivered(const wire::TellAll& tell, Instant now, LinkActions& out);
-    bool foreign_tell(std::string_view frame, std::string_view sender, LinkActions& out);
-    bool define(wire::Define&& define, Instant now, LinkActions& out);
-    void count_told(std::span<const std::byte> body);
-    bool part(const wire::TellPartView& part, Instant now, LinkActions& out);
-    bool assembled(Assembly::Outcome outcome, Instant now, LinkActions& out);
+    bool tell_frame(const FrameReader::Frame& frame, Instant now, LinkActions& out);
+    bool survives(const TellDecoder::Outcome& fault, Instant now, LinkActions& out);
     void grant(Instant now, LinkActions& out);
     void withhold(Instant now, LinkActions& out);
 
-    void drop_foreign(std::string_view frame, std::string_view sender, LinkActions& out);
     void malformed(const std::string& detail, Instant now, LinkActions& out);
     void say_goodbye(wire::GoodbyeReason reason, std::string_view detail, LinkActions& out);
     bool check_silence(Instant now, LinkActions& out);
@@ -296,8 +302,7 @@ private:
     NodeView& node_;
     const PeerProof* proof_ = nullptr;
     About about_;
-    TellReader tells_;  ///< of the peer
-    Assembly assembly_; ///< of the peer's tell in parts
+    TellDecoder tells_; ///< of the peer, outside of sessions
     Grants grants_;     ///< to the peer
     Outflow outflow_;
     std::uint64_t told_ = 0; ///< of grants_, at the last look

@@ -142,7 +142,7 @@ void Link::check_use(Instant now) {
 /// ago.
 void Link::check_frame(Instant now, LinkActions& out) {
     if ((frame_began_ && now - *frame_began_ >= limits_.frame_timeout) ||
-        assembly_.is_late(now, limits_.frame_timeout, grant_after_ > Duration{})) {
+        tells_.assembly().is_late(now, limits_.frame_timeout, grant_after_ > Duration{})) {
         count(Counted::frames_timed_out, out);
         out.emplace_back(action::Log{LogLevel::Warning, "transport.link.frame_timed_out", {}});
         return close(GoodbyeReason::Overloaded, "a frame or a tell in parts was not complete in time", now,
@@ -178,7 +178,7 @@ std::optional<LinkEnd> Link::loss() const noexcept {
 
 void Link::over(LinkActions& out) const {
     if (succeeded_) return;
-    if (assembly_.is_under_way()) count(Counted::tells_unfinished, out);
+    if (tells_.assembly().is_under_way()) count(Counted::tells_unfinished, out);
     if (!about_.was_open) {
         if (dials() || phase_ == Phase::Lingering)
             return; // a dialler's handshake has told its outcome; a refusal was said

@@ -13,7 +13,6 @@ using wire::RefusalReason;
 
 namespace {
 
-constexpr wire::Needs all_needs = wire::Frames::needs_of(wire::Frames::number_of<wire::TellAll>);
 constexpr wire::Needs both_ways_needs = wire::Frames::needs_of(wire::Frames::number_of<wire::Proof>);
 
 /// A texts' memory that is half in use is for those who have agreed already.
@@ -79,9 +78,7 @@ void Link::distrust(const Error& why, LinkActions& out) {
 void Link::agree(const wire::Agreement& agreement) {
     about_.agreement = agreement;
     both_ways_ = about_.lane == 0 && agreement.meets(both_ways_needs);
-    tells_.begin(about_.peer, agreement.meets(all_needs),
-                 agreement.meets({.features = wire::feature_questions}),
-                 agreement.meets({.features = wire::feature_traces}));
+    tells_.begin({about_.peer, remote_, agreement, peer_is_newer_});
 }
 
 /// Whether the connection that this node opened to the peer stays, and not this one.
@@ -251,11 +248,11 @@ void Link::judge_reply(const FrameReader::Frame& frame, Instant now, LinkActions
                      here == Quarantined::Harmless ? GoodbyeReason::Link : GoodbyeReason::Quarantined, {},
                      reply->from, out);
     about_.peer = reply->from;
+    peer_is_newer_ = reply->version_max > mine.offer.version_max;
     agree(agreement_of(mine, std::get<wire::HelloAccepted>(reply->answer)));
     if (const auto elsewhere = wire::is_elsewhere(reply->extensions); both_ways_ && elsewhere && *elsewhere)
         return leave(Outcome::Elsewhere, GoodbyeReason::Link, {}, reply->from, out);
     take_offer(*reply, out);
-    peer_is_newer_ = reply->version_max > mine.offer.version_max;
     open(now, out);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The way of received tells to the sink.
+#include "receive_budget.hpp"
 #include "transport/common/context.hpp"
 #include "transport/link/turn_budget.hpp"
 #include <array>
@@ -14,8 +15,8 @@ namespace muster::transport {
 /// however many recipients there are. Runtime's thread.
 class OwnMemory {
 public:
-    OwnMemory(const Context& context, Buffer& block)
-        : hold_(ReceiveHold::create(context.kept, block)), held_(Slice::adopt(hold_, {})) {}
+    OwnMemory(ReceiveAccount& account, Buffer& block)
+        : hold_(ReceiveHold::create(account.kept(), block)), held_(Slice::adopt(hold_, {})) {}
     ~OwnMemory() { hold_->charge(); }
     OwnMemory(const OwnMemory&) = delete;
     OwnMemory& operator=(const OwnMemory&) = delete;
@@ -38,6 +39,14 @@ public:
     ~TellDelivery() { drop_hold(); }
     TellDelivery(const TellDelivery&) = delete;
     TellDelivery& operator=(const TellDelivery&) = delete;
+
+    /// Before the first tell.
+    void open(std::shared_ptr<ReceiveAccount> account) noexcept {
+        account_ = account.get();
+        gate_ = std::move(account);
+    }
+    /// Null before open().
+    ReceiveAccount* account() const noexcept { return account_; }
 
     /// Whether there is no room for another tell, so that flush() is due.
     bool full() const noexcept { return count_ == batch_.size(); }
@@ -64,15 +73,18 @@ public:
         ReceivedTell& place = batch_[count_++];
         if (&place != &tell) place = tell;
         place.payload_owner = hold_;
+        place.gate = &gate_;
     }
     /// Collects the tells behind the one in `frame`, which was added last, for as long as they differ from it
-    /// in nothing but the payload's bytes and there is room. `frame` is the last one's then. How many.
-    std::size_t add_alike(FrameReader& reader, FrameReader::Frame& frame) {
+    /// in nothing but the payload's bytes and there is room. `frame` is the last one's then. How many,
+    /// at most `most`.
+    std::size_t add_alike(FrameReader& reader, FrameReader::Frame& frame, std::size_t most = batch_max) {
         if (count_ == 0 || !batch_[count_ - 1].target_tag) return 0; // only numbers lie before the payload
         const std::size_t before = count_;
         const std::size_t payload_bytes = batch_[count_ - 1].payload.size();
         const std::size_t head_bytes = frame.body.size() - payload_bytes;
-        while (count_ != batch_.size() && reader.next_alike(frame, head_bytes)) {
+        const std::size_t end = std::min(batch_.size(), before + most);
+        while (count_ != end && reader.next_alike(frame, head_bytes)) {
             batch_[count_] = batch_[count_ - 1];
             batch_[count_++].payload = frame.body.last(payload_bytes);
         }
@@ -82,7 +94,25 @@ public:
     template <class Peer>
     void deliver_alone(ReceivedTell tell, const OwnMemory& memory, const Peer& peer) {
         tell.payload_owner = memory.owner();
+        tell.gate = &gate_;
         hand_over({&tell, 1}, peer);
+    }
+    /// Begins the TellAll in `frame`, which `reader` has accepted, and collects it for its first recipient.
+    template <class Peer>
+    void begin_fan_out(const FrameReader::Frame& frame, TellReader& reader, const Peer& peer) {
+        const bool copies = frame.in_place && !can_share(frame); // once, not for each recipient
+        if (copies) context_.counters.tells_copied.add();
+        fan_out_ = copies ? Slice::copy_of(frame.body) : Slice{frame.body, frame.owner};
+        if (copies || !frame.in_place) fan_out_memory_.emplace(*account_, *fan_out_.owner());
+        static_cast<void>(reader.read(fan_out_.bytes(), next()));
+        fan_out(reader, peer);
+    }
+    /// Whether that tell has further recipients, so that next_recipient() comes before any other frame.
+    bool fans_out() const noexcept { return !fan_out_.empty(); }
+    template <class Peer>
+    void next_recipient(TellReader& reader, const Peer& peer) {
+        reader.next_recipient(next());
+        fan_out(reader, peer);
     }
     /// To be called before a wait. The hold is kept for the next buffer, unless a sink retains it.
     void let_go_of_buffer() noexcept {
@@ -95,15 +125,27 @@ public:
     }
 
 private:
+    template <class Peer>
+    void fan_out(const TellReader& reader, const Peer& peer) {
+        if (fan_out_memory_)
+            deliver_alone(next(), *fan_out_memory_, peer);
+        else
+            add(next(), {fan_out_.bytes(), fan_out_.owner(), true}, peer);
+        if (full()) flush(peer);
+        if (reader.recipients_left() != 0) return;
+        fan_out_memory_.reset();
+        fan_out_ = Slice{};
+    }
     /// For a tell whose frame was assembled, or that came while sinks already keep too much.
     template <class Peer>
     void deliver_alone(ReceivedTell tell, const FrameReader::Frame& frame, const Peer& peer) {
-        if (!frame.in_place) return deliver_alone(tell, OwnMemory{context_, *frame.owner}, peer);
+        tell.gate = &gate_;
+        if (!frame.in_place) return deliver_alone(tell, OwnMemory{*account_, *frame.owner}, peer);
         if (!frame.owner) return hand_over({&tell, 1}, peer); // the sink copies what it keeps
         context_.counters.tells_copied.add();
         const Slice copy = Slice::copy_of(tell.payload);
         tell.payload = copy.bytes();
-        if (copy.owner()) return deliver_alone(tell, OwnMemory{context_, *copy.owner()}, peer);
+        if (copy.owner()) return deliver_alone(tell, OwnMemory{*account_, *copy.owner()}, peer);
         tell.payload_owner = nullptr;
         hand_over({&tell, 1}, peer);
     }
@@ -124,6 +166,10 @@ private:
     void hold(Buffer& source);
 
     Context& context_;
+    std::shared_ptr<DeliveryGate> gate_;
+    ReceiveAccount* account_ = nullptr; ///< the same object
+    Slice fan_out_;                     ///< the body of a TellAll
+    std::optional<OwnMemory> fan_out_memory_;
     ReceiveHold* hold_ = nullptr;
     Slice held_; ///< holds our reference on hold_
     std::size_t count_ = 0;

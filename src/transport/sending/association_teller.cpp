@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "association_teller.hpp"
 
-#include "transport/association/association.hpp"
+#include "tell_queues.hpp"
 #include "written_tell.hpp"
 #include <new>
 #include <utility>
 
 namespace muster::transport {
 
-AssociationTeller::AssociationTeller(std::shared_ptr<Association> association)
-    : association_(std::move(association)), gathering_(association_->outbox_) {}
+AssociationTeller::AssociationTeller(std::shared_ptr<TellQueues> queues)
+    : queues_(std::move(queues)), lane_(*queues_->find(wire::Lane::Ordinary)), gathering_(lane_.outbox_) {}
 
 AssociationTeller::~AssociationTeller() {
     try {
@@ -19,11 +19,16 @@ AssociationTeller::~AssociationTeller() {
     }
 }
 
+/// What a recipient is told behind a large tell waits for it.
+inline bool AssociationTeller::goes_alone(const Tell& tell) const noexcept {
+    return lane_.large_.any() || !tell.trace_context.empty() ||
+           queues_->lane_for(tell) != wire::Lane::Ordinary;
+}
+
 TellResult AssociationTeller::tell(const Tell& tell) {
-    // What a recipient is told behind a large tell waits for it.
-    if (association_->large_.any() || !tell.trace_context.empty()) [[unlikely]] {
+    if (goes_alone(tell)) [[unlikely]] {
         hand_over();
-        return association_->tell(tell);
+        return queues_->tell(tell);
     }
     if (!gathering_.has_room(tell.payload.size())) [[unlikely]] {
         if (const TellResult room = make_room(tell.payload.size()); room != TellResult::Queued) return room;
@@ -31,13 +36,12 @@ TellResult AssociationTeller::tell(const Tell& tell) {
     if (tell.payload.size() <= Gathering::payload_bytes_max && gathering_.add(tell)) [[likely]]
         return TellResult::Queued;
     hand_over();
-    return association_->tell(tell);
+    return queues_->tell(tell);
 }
 
 TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payload_bytes,
                                             PayloadWriter write) {
-    const bool gathers = payload_bytes <= Gathering::payload_bytes_max && !association_->large_.any() &&
-                         tell.trace_context.empty();
+    const bool gathers = payload_bytes <= Gathering::payload_bytes_max && !goes_alone(tell);
     if (gathers && !gathering_.has_room(payload_bytes)) [[unlikely]] {
         if (const TellResult room = make_room(payload_bytes); room != TellResult::Queued) return room;
     }
@@ -45,7 +49,7 @@ TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payloa
         return TellResult::Queued;
     const WrittenTell written{tell, payload_bytes, write};
     hand_over();
-    return association_->tell(written.tell());
+    return queues_->tell(written.tell());
 }
 
 void AssociationTeller::flush() {
@@ -57,17 +61,17 @@ void AssociationTeller::flush() {
 TellResult AssociationTeller::make_room(std::size_t payload_bytes) {
     hand_over();
     if (payload_bytes > Gathering::payload_bytes_max) return TellResult::Queued;
-    const Outbox::Put room = association_->outbox_.probe(payload_bytes + InternedHead::written_min);
-    if (room != Outbox::Put::Queued) return association_->answer(room);
+    const Outbox::Put room = lane_.outbox_.probe(payload_bytes + InternedHead::written_min);
+    if (room != Outbox::Put::Queued) return lane_.answer(room);
     gathering_.begin(payload_bytes);
     return TellResult::Queued;
 }
 
 void AssociationTeller::hand_over() {
     const auto [tells, put] = gathering_.hand_over();
-    if (put == Outbox::Put::Wake) association_->wake_runner();
+    if (put == Outbox::Put::Wake) lane_.wake_runner();
     if (put == Outbox::Put::Closed)
-        association_->lifeline_->use([&](net::Runtime&, Counters& c) { c.tells_shutdown.add(tells); });
+        lane_.lifeline_.use([&](net::Runtime&, Counters& c) { c.tells_shutdown.add(tells); });
 }
 
 } // namespace muster::transport

@@ -91,7 +91,7 @@ void LargeQueue::push(std::string_view path, Frame&& frame, const Outbox::Progre
     item.pieces = std::move(frame.pieces);
     item.bytes = frame.bytes;
     item.is_large = frame.is_large;
-    bytes_of(item).kept += item.bytes;
+    bytes_of(item) += item.bytes;
 }
 
 std::byte* LargeQueue::room_for(std::string_view path, std::size_t frame_bytes, bool is_traced,
@@ -116,7 +116,7 @@ std::byte* LargeQueue::room_for(std::string_view path, std::size_t frame_bytes, 
         item.bytes = frame_bytes;
         item.is_open = !is_traced;
     }
-    small_.kept += frame_bytes;
+    small_ += frame_bytes;
     chunk.view({chunk.data(), chunk.size() + frame_bytes});
     find(path)->chunk = std::move(chunk);
     return place;
@@ -124,20 +124,24 @@ std::byte* LargeQueue::room_for(std::string_view path, std::size_t frame_bytes, 
 
 // --- the writer
 
+bool LargeQueue::is_ready(const Outbox::Progress& outbox) noexcept {
+    if (recipients_.empty()) return false;
+    Recipient& next = recipients_.front();
+    find_place(next, outbox);
+    return next.after && outbox.taken >= *next.after;
+}
+
 LargeQueue::Taken LargeQueue::take(std::vector<Slice>& out, std::size_t bytes_max, const Now& now) {
     Taken taken;
     for (Recipient& recipient : recipients_) find_place(recipient, now.outbox); // few: each has a large tell
-    const auto may_begin = [&now](const Recipient& next) {
-        return next.after && now.outbox.taken >= *next.after;
-    };
-    while (taken.bytes < bytes_max && !recipients_.empty() && may_begin(recipients_.front())) {
+    while (taken.bytes < bytes_max && is_ready(now.outbox)) {
         Item& item = recipients_.front().items.front();
         if (item.offset == 0 && !now.takes_traces && wire::is_traced(item.pieces[0].bytes()))
             forget_trace(item);
         const std::size_t body_bytes = item.bytes - wire::frame_header_bytes;
         if (item.is_large && item.offset == 0 && body_bytes > now.tell_bytes_max) {
             ++taken.refused;
-            large_.kept -= item.bytes;
+            large_ -= item.bytes;
             pass_on();
             continue;
         }
@@ -150,7 +154,7 @@ LargeQueue::Taken LargeQueue::take(std::vector<Slice>& out, std::size_t bytes_ma
                        std::move_iterator{item.pieces.end()});
         }
         taken.frames += item.count;
-        bytes_of(item).taken += item.bytes;
+        (item.is_large ? taken.held.large : taken.held.small) += item.bytes;
         pass_on();
     }
     return taken;
@@ -163,7 +167,7 @@ void LargeQueue::forget_trace(Item& item) noexcept {
         wire::forget_trace(head.owner()->data() + (head.data() - head.owner()->data()));
     head.remove_prefix(forgotten);
     item.bytes -= forgotten;
-    bytes_of(item).kept -= forgotten;
+    bytes_of(item) -= forgotten;
 }
 
 /// Takes one part, whose bytes all come from one piece.
@@ -200,14 +204,14 @@ void LargeQueue::pass_on() {
     }
 }
 
-void LargeQueue::sent() noexcept {
-    large_.kept -= std::exchange(large_.taken, 0);
-    small_.kept -= std::exchange(small_.taken, 0);
+void LargeQueue::sent(const Held& held) noexcept {
+    large_ -= held.large;
+    small_ -= held.small;
 }
 
 std::size_t LargeQueue::end() {
     if (recipients_.empty() || recipients_.front().items.front().offset == 0) return 0;
-    large_.kept -= recipients_.front().items.front().bytes;
+    large_ -= recipients_.front().items.front().bytes;
     pass_on();
     return 1;
 }
@@ -228,7 +232,7 @@ std::size_t LargeQueue::drop(bool only_marked) {
         std::erase_if(recipient.items, [&](const Item& item) {
             if (only_marked && !item.marked) return false;
             dropped += item.count;
-            bytes_of(item).kept -= item.bytes;
+            bytes_of(item) -= item.bytes;
             return true;
         });
     std::erase_if(recipients_, [](const Recipient& recipient) { return recipient.items.empty(); });

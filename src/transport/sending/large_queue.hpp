@@ -36,7 +36,7 @@ public:
     bool empty() const noexcept { return recipients_.empty(); }
     bool has(std::string_view recipient) const noexcept;
     /// The bytes of large frames, or of small ones, that are not written yet.
-    std::size_t bytes(bool large) const noexcept { return large ? large_.kept : small_.kept; }
+    std::size_t bytes(bool large) const noexcept { return large ? large_ : small_; }
 
     /// `told`: the outbox at the time of the tell, which goes behind what was told there. Takes `frame`
     /// unless it throws.
@@ -54,17 +54,25 @@ public:
         std::size_t tell_bytes_max = 0; ///< the largest tell that the peer takes
         bool takes_traces = false;      ///< the peer takes TracedTell
     };
+    /// Bytes that were taken, and count against the limits until sent().
+    struct Held {
+        std::size_t large = 0;
+        std::size_t small = 0;
+    };
     struct Taken {
         std::size_t bytes = 0;
         std::size_t frames = 0;  ///< tells that end here
         std::size_t refused = 0; ///< tells that are larger than this peer takes: dropped
+        Held held;
     };
     /// A connection begins.
     void begin() noexcept { number_ = 0; }
     /// Moves frames of up to about `bytes_max` bytes behind `out`.
     Taken take(std::vector<Slice>& out, std::size_t bytes_max, const Now& now);
-    /// The frames that were taken have been written, or are lost.
-    void sent() noexcept;
+    /// Whether take() would give anything.
+    bool is_ready(const Outbox::Progress& outbox) noexcept;
+    /// Frames that were taken are confirmed, or lost.
+    void sent(const Held& held) noexcept;
     /// The connection is over, so a tell of which only some parts were taken is lost. Returns how many are.
     std::size_t end();
 
@@ -91,15 +99,11 @@ private:
         std::list<Item> items;              ///< never empty
         Slice chunk;                        ///< for small frames: what is written of it
     };
-    struct Bytes {
-        std::size_t kept = 0;
-        std::size_t taken = 0; ///< of these, and not written
-    };
 
     std::list<Recipient>::iterator find(std::string_view path) noexcept;
     Item& add_item(std::string_view path, const Outbox::Progress& told);
     static void find_place(Recipient& recipient, const Outbox::Progress& outbox) noexcept;
-    Bytes& bytes_of(const Item& item) noexcept { return item.is_large ? large_ : small_; }
+    std::size_t& bytes_of(const Item& item) noexcept { return item.is_large ? large_ : small_; }
     void forget_trace(Item& item) noexcept;
     void take_part(Item& item, std::vector<Slice>& out, Taken& taken);
     void pass_on();
@@ -108,8 +112,8 @@ private:
     const std::size_t part_bytes_max_;
     std::list<Recipient> recipients_; ///< the first one's first item is under way
     std::uint64_t number_ = 0;        ///< of the last tell on this connection
-    Bytes large_;
-    Bytes small_;
+    std::size_t large_ = 0;
+    std::size_t small_ = 0;
 };
 
 } // namespace muster::transport

@@ -162,9 +162,9 @@ void LargeTells::admit(Kept& kept) {
     look(kept);
 }
 
-bool LargeTells::sent() {
+bool LargeTells::sent(const LargeQueue::Held& held) {
     return with_kept([&](Kept& kept) {
-        kept.queue.sent();
+        kept.queue.sent(held);
         admit(kept);
         return !kept.granted.empty();
     });
@@ -191,7 +191,7 @@ std::vector<LargeTells::Done> LargeTells::take_granted() {
 bool LargeTells::sleep() {
     return !made() || with_kept([&](Kept& kept) {
         admit(kept);
-        if (!kept.queue.empty() || !kept.granted.empty()) return false;
+        if (kept.queue.is_ready(outbox_.progress()) || !kept.granted.empty()) return false;
         return kept.asleep = true;
     });
 }

@@ -68,8 +68,8 @@ public:
     }
     /// Moves frames of up to about `bytes_max` bytes behind `out`, which has what was taken from the outbox.
     Taken take(std::vector<Slice>& out, std::size_t bytes_max);
-    /// The taken frames were written, or are lost: their room is free. True: take_granted() has some.
-    bool sent();
+    /// Taken frames are confirmed, or lost: their room is free. True: take_granted() has some.
+    bool sent(const LargeQueue::Held& held);
     /// The connection is over, so a tell of which only some parts were taken is lost. Returns how many are.
     std::size_t end();
     /// The tells that waited and were accepted meanwhile.

@@ -242,9 +242,7 @@ std::vector<Outbox::Done> Outbox::take_granted() {
 
 bool Outbox::sleep() {
     const std::scoped_lock lock{mutex_};
-    if (first_piece_ < pieces_.size() || tail_begin_ != tail_end_ || first_waiting_ < waiting_.size() ||
-        !granted_.empty())
-        return false;
+    if (first_piece_ < pieces_.size() || tail_begin_ != tail_end_ || !granted_.empty()) return false;
     if (tail_ && tail_->references() == 1) {
         // Everything was sent: the next burst begins where the caches still are. (The pair makes what other
         // threads did with the chunk happen before: references() is a relaxed read.)
@@ -269,7 +267,12 @@ void Outbox::wake() {
     asleep_ = false;
 }
 
-std::uint64_t Outbox::mark() {
+void Outbox::resume() {
+    const std::scoped_lock lock{mutex_};
+    interning_.store(true, std::memory_order_relaxed);
+}
+
+std::uint64_t Outbox::mark(bool resumable) {
     const std::scoped_lock lock{mutex_};
     seal_tail(); // so that the mark lies between two pieces
     if (MUSTER_MUTANT(order_lost_on_reconnect) && pieces_.size() - first_piece_ > 1 &&
@@ -277,7 +280,7 @@ std::uint64_t Outbox::mark() {
         std::rotate(pieces_.begin() + static_cast<std::ptrdiff_t>(first_piece_), pieces_.end() - 1,
                     pieces_.end());
     interning_.store(false, std::memory_order_relaxed);
-    texts_.forget_before(taken_bytes_);
+    if (!resumable) texts_.forget_before(taken_bytes_);
     return marked_ = sealed_bytes_;
 }
 

@@ -120,7 +120,10 @@ public:
     void trim();
 
     /// A connection ends: everything accepted from now on lies behind this mark, and any peer can read it.
-    std::uint64_t mark();
+    /// `resumable`: the numbers stay, for resume().
+    std::uint64_t mark(bool resumable = false);
+    /// The session that was interrupted by mark() continues, and its numbers mean what they did.
+    void resume();
     /// A connection begins, and with it what numbers mean. `interns`: the peer takes Define and InternedTell;
     /// `takes_all`: and TellAll. `takes_questions`: and numbered texts.
     struct Beginning {

@@ -40,7 +40,7 @@ struct TestNode final : NodeView {
         return peer == given_to && offer && offer->token == token;
     }
     MemoryBudget& tell_memory() override { return tells; }
-    bool takes_tells(bool acquainted_one) const override {
+    bool takes_tells(const Address&, bool acquainted_one) const override {
         return acquainted_one ? keeps_up : keeps_up && !half;
     }
 

@@ -62,7 +62,9 @@ struct LinkWorld::Host final : NodeView {
     wire::Interner& interner() override { return view.interner(); }
     MemoryBudget& text_memory() override { return view.text_memory(); }
     MemoryBudget& tell_memory() override { return view.tell_memory(); }
-    bool takes_tells(bool acquainted_one) const override { return view.takes_tells(acquainted_one); }
+    bool takes_tells(const Address& from, bool acquainted_one) const override {
+        return view.takes_tells(from, acquainted_one);
+    }
     Pair* pair_with(const Address&) override { return &pair; }
     std::optional<wire::Pairing> pairing_for(const Address&) override {
         std::optional<wire::Token> held;

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "link_writer.hpp"
+
+#include "transport/sending/message_output.hpp"
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/post.hpp>
+#include <thread>
+
+namespace muster::transport {
+namespace {
+
+/// Sends that complete at once before other work of the loop gets its turn.
+constexpr unsigned sends_per_turn_max = 16;
+/// This many tells in one send are a stream, of which more is about to come.
+constexpr std::size_t stream_tells_min = 16;
+
+} // namespace
+
+LinkWriter::LinkWriter(Context& context, std::shared_ptr<LiveLink> link, Outgoing& outgoing, Pair& pair,
+                       net::Notifier& wake)
+    : context_(context), link_(std::move(link)), outflow_(link_->link().outflow()), outgoing_(outgoing),
+      pair_(pair), wake_(wake), sessionless_(context, outgoing.tells, outflow_.allowance()),
+      output_(link_->link().has_sessions() ? static_cast<TellOutput&>(outgoing.session) : sessionless_),
+      watch_(context, *link_, outgoing.session, outgoing.side, wake) {
+    link_->set_sender(this);
+}
+
+LinkWriter::~LinkWriter() { link_->set_sender(nullptr); }
+
+net::Task<bool> LinkWriter::run() {
+    while (link_->is_writing() && !context_.cancelled()) co_await wake_.wait();
+    try {
+        begin();
+        co_await write_until_end();
+    } catch (const std::bad_alloc&) {
+        link_->drive([](Link& link, LinkActions& out) { link.fail(Errc::no_memory, {}, out); });
+        written(Error{Errc::no_memory, {}, {}, {}});
+        outgoing_.session.end(SessionEnd::Reason::Lost,
+                              OutboundSession::Unsent::None); // a lane may lack a frame
+    }
+    watch_.stop();
+    outgoing_.tells.wake();
+    auto last_words = link_->write_own(link_, context_.shared_from_this());
+    if (!context_.cancelled()) co_await std::move(last_words);
+    // After a failed send, what the peer sent before it went is still to be read: a Goodbye, perhaps.
+    while (link_->link().phase() == Link::Phase::Broken && !context_.cancelled()) co_await wake_.wait();
+    output_.detach();
+    co_return said_stopping_;
+}
+
+void LinkWriter::begin() {
+    link_->drive([this](Link& link, LinkActions& out) { link.serve(context_.now(), out); });
+    if (context_.stopping) link_->close(wire::GoodbyeReason::Stopping, {});
+    if (!link_->is_open()) return;
+    const wire::Agreement& agreement = link_->link().about().agreement;
+    if (link_->link().has_sessions()) {
+        outgoing_.session.attach(link_->peer(), agreement);
+    } else {
+        outgoing_.session.end(SessionEnd::Reason::Restarted, OutboundSession::Unsent::None);
+        outgoing_.tells.begin(agreement, true);
+    }
+    if (outflow_.allowance().granted() != 0) credited(); // before the link was taken over
+}
+
+void LinkWriter::credited() {
+    outgoing_.tells.limit(outflow_.allowance().tell_bytes_max());
+    wake_.notify();
+}
+
+void LinkWriter::acknowledged(const wire::SessionFrame& frame) {
+    if (const Violation wrong = outgoing_.session.receive(frame))
+        link_->close(wire::GoodbyeReason::Protocol, *wrong);
+    wake_.notify();
+}
+
+net::Task<void> LinkWriter::write_until_end() {
+    for (unsigned sends = 0; link_->is_open() && !context_.cancelled();) {
+        const Traffic what = collect();
+        if (!batch_.empty()) {
+            outflow_.begins(context_.now(), what);
+            auto sent = co_await link_->connection().send(batch_.parts());
+            if (!written(sent)) break;
+            if (++sends % sends_per_turn_max == 0) {
+                auto turn = boost::asio::post(boost::asio::deferred);
+                co_await std::move(turn);
+            }
+            if (!outgoing_.messages.empty() || outflow_.due() != Outflow::Due::Nothing) continue;
+        }
+        const std::optional<Instant> deadline = wait_deadline();
+        if (!deadline) {
+            said_stopping_ = outflow_.goodbye() == wire::GoodbyeReason::Stopping;
+            link_->drive([this](Link& link, LinkActions& out) { link.flushed(context_.now(), out); });
+            break;
+        }
+        if (tells_ >= stream_tells_min) {
+            // A thread that tells on the loop's CPU goes on meanwhile: its tells leave together, and wake
+            // nobody.
+            std::this_thread::yield();
+            continue;
+        }
+        if (!output_.sleep()) continue;
+        co_await wake_.wait_until(*deadline);
+        outgoing_.tells.wake();
+    }
+}
+
+/// How long the writer may wait for work. Empty: it is time for the Goodbye.
+std::optional<Instant> LinkWriter::wait_deadline() {
+    if (outflow_.due() == Outflow::Due::Nothing) return Instant::max();
+    if (outflow_.due() == Outflow::Due::AtOnce) return std::nullopt;
+    const std::optional<Instant> deadline = output_.flush_deadline(*outflow_.goodbye());
+    return deadline && context_.now() < *deadline ? deadline : std::nullopt;
+}
+
+Traffic LinkWriter::collect() {
+    if (outflow_.due() == Outflow::Due::AtOnce) return Traffic::OwnWords;
+    while (const auto token = pair_.owed()) batch_.add(wire::encode_frame(wire::Proof{*token}).value());
+    link_->collect_control(batch_);
+
+    MessageQueue& messages = outgoing_.messages;
+    Traffic what = messages.empty() ? Traffic::OwnWords : Traffic::Gossip;
+    if (messages.size() != messages.size(MessageLane::Gossip)) what = Traffic::Needed;
+    messages_ = collect_messages(context_, messages, link_->peer(), link_->link().about().agreement, batch_);
+
+    const std::size_t before = batch_.bytes();
+    tells_ = output_.collect(batch_);
+    if (batch_.bytes() == before) return what;
+    watch_.arm();
+    return Traffic::Needed;
+}
+
+/// False when the link is lost.
+bool LinkWriter::written(const result<void>& sent) {
+    const std::size_t bytes = batch_.bytes();
+    batch_.clear();
+    output_.written(sent.has_value());
+    Counters& counters = context_.counters;
+    if (messages_ != 0)
+        (sent ? counters.messages_sent : counters.messages_lost).add(std::exchange(messages_, 0));
+    if (!sent) {
+        link_->drive([&](Link& link, LinkActions&) { link.send_failed(sent.error(), context_.now()); });
+        return false;
+    }
+    outflow_.ends();
+    counters.sends.add();
+    counters.bytes_sent.add(bytes);
+    outgoing_.sent_bytes += bytes;
+    return true;
+}
+
+} // namespace muster::transport

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Delivers tells to this node's own address, without a connection.
+#include "transport/receiving/receive_budget.hpp"
+#include "transport/sending/tell_queues.hpp"
+
+namespace muster::transport {
+
+/// Has the lanes, gates and time slices of a session. Runtime's thread.
+class Loopback {
+public:
+    Loopback(Context& context, ReceiveBudget& budget, TellQueues& queues) noexcept
+        : context_(context), budget_(budget), queues_(queues) {}
+
+    /// Returns when the queues are empty and asleep. `wake` has to be notified of new tells and opened gates.
+    net::Task<void> run(net::Notifier& wake);
+
+private:
+    struct LaneState {
+        FrameReader reader{std::numeric_limits<std::uint32_t>::max()};
+        std::vector<Slice> parts; ///< taken from the queue; from `next` on not read yet
+        std::size_t next = 0;
+        LaneQueue::Taken taken; ///< `tells` counts down
+        std::shared_ptr<ReceiveAccount> account;
+    };
+    bool deliver_one(wire::Lane lane);
+    void hand_over(const FrameReader::Frame& frame, const std::shared_ptr<DeliveryGate>& gate);
+    bool is_paused(wire::Lane lane) const noexcept { return lanes_[lane].taken.tells != 0; }
+
+    Context& context_;
+    ReceiveBudget& budget_;
+    TellQueues& queues_;
+    wire::PerLane<LaneState> lanes_;
+};
+
+} // namespace muster::transport

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The parts of one gathered send.
+#include "wire/session_frames.hpp"
+#include <muster/buffer.hpp>
+#include <muster/ensure.hpp>
+#include <vector>
+
+namespace muster::transport {
+
+/// Must stay where it is until the send has completed, since session frames are encoded into it.
+class SendBatch {
+public:
+    /// Large enough to amortise the system call, small enough that a heartbeat does not wait long behind it.
+    static constexpr std::size_t tell_bytes_max = 128 * 1024;
+
+    SendBatch() = default;
+    SendBatch(const SendBatch&) = delete;
+    SendBatch& operator=(const SendBatch&) = delete;
+
+    void clear() noexcept {
+        parts_.clear();
+        bytes_ = scratch_used_ = 0;
+    }
+    void add(Slice part) {
+        if (part.empty()) return;
+        bytes_ += part.size();
+        parts_.push_back(std::move(part));
+    }
+    /// Leaves `parts` empty.
+    void add_all(std::vector<Slice>& parts) {
+        for (Slice& part : parts) add(std::move(part));
+        parts.clear();
+    }
+    void add_frame(const wire::SessionFrame& frame) {
+        MUSTER_ENSURE(scratch_.size() - scratch_used_ >= wire::session_frame_bytes_max,
+                      "a send has few session frames");
+        std::byte* const begin = scratch_.data() + scratch_used_;
+        const std::span<const std::byte> encoded{begin, wire::write_session_frame(begin, frame)};
+        scratch_used_ += encoded.size();
+        add(Slice{encoded});
+    }
+
+    bool empty() const noexcept { return parts_.empty(); }
+    std::span<const Slice> parts() const noexcept { return parts_; }
+    std::size_t bytes() const noexcept { return bytes_; }
+
+private:
+    std::vector<Slice> parts_;
+    std::size_t bytes_ = 0;
+    /// Fits a Resume, a Resumed, and an Ack and a Segment per lane.
+    std::array<std::byte, 4 * wire::session_frame_bytes_max> scratch_{};
+    std::size_t scratch_used_ = 0;
+};
+
+} // namespace muster::transport

@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "dialler.hpp"
+
+#include "connections.hpp"
+#include <muster/hash.hpp>
+
+namespace muster::transport {
+namespace {
+
+/// For a connection that the peer is opening at the same time to be open, and to be proven.
+constexpr std::chrono::milliseconds proof_timeout{1000};
+
+/// By which a knock names the connection that the other side may be opening at the same time.
+wire::Token name_of_dial(const Address& from, const Address& to) {
+    const Hash128 digest = Hasher{"muster dial"}.add(from.to_string()).add(to.to_string()).finish();
+    wire::Token name{};
+    for (std::size_t i = 0; i < name.size(); ++i)
+        name[i] = static_cast<std::byte>((i < 8 ? digest.high : digest.low) >> (8 * (i % 8)));
+    return name;
+}
+
+DiallingLimits dialling_limits_of(const TcpTransportOptions& options) {
+    return {options.backoff_min, options.backoff_max, options.association_idle_timeout,
+            options.connect_timeout};
+}
+
+} // namespace
+
+Dialler::Dialler(const DialServices& services, const Address& address, DiallingObserver& observer)
+    : services_(services), context_(services.links.context), address_(address), observer_(observer),
+      dialling_(dialling_limits_of(context_.options), context_.random) {}
+
+bool Dialler::only_asks() const {
+    const auto held = services_.acceptor.held_from(address_);
+    return held && *held != asked_on_;
+}
+
+net::Task<std::shared_ptr<LiveLink>> Dialler::dial(net::Notifier& wake) {
+    std::shared_ptr<LiveLink> link;
+    try {
+        link = co_await open_link(wake);
+    } catch (const std::bad_alloc&) { // ends the attempt, not the process
+        context_.counters.links_no_memory.add();
+        context_.log().error("transport.link.no_memory", address_.to_string(), {{"direction", "outbound"}});
+        failed();
+    }
+    co_return link;
+}
+
+void Dialler::failed() {
+    drive([this](Dialling& dialling, DiallingActions& out) { dialling.failed(false, context_.now(), out); });
+}
+
+/// Null when it failed, which the Dialling then knows.
+net::Task<std::shared_ptr<net::Connection>> Dialler::connect() {
+    const net::ConnectOptions options{
+        .deadline = dialling_.deadline(context_.options.connect_timeout, context_.now()),
+        .notsent_lowat = notsent_lowat,
+        .silence_max = context_.options.half_open_timeout,
+        .congestion_control = context_.options.congestion_control};
+    auto attempt = connect_to(context_, address_, options,
+                              dialling_.dials_once() ? net::NamedBy::Stranger : net::NamedBy::Member);
+    const ConnectOutcome outcome = co_await std::move(attempt);
+    if (outcome.connection || (outcome.error && *outcome.error == Errc::cancelled))
+        co_return outcome.connection;
+    drive([&](Dialling& dialling, DiallingActions& out) {
+        if (!outcome.error)
+            dialling.failed(false, context_.now(), out);
+        else if (!outcome.is_resolved)
+            dialling.resolve_failed(*outcome.error, context_.now(), out);
+        else
+            dialling.connect_failed(*outcome.error, outcome.is_refused, context_.now(), out);
+    });
+    co_return nullptr;
+}
+
+void Dialler::use(const std::shared_ptr<LiveLink>& link) {
+    link_ = link;
+    asked_on_ = {};
+    if (!link->dials()) return;
+    if (link->link().goes_both_ways()) pair_.leads_to(link->peer());
+    link->follow(former_of(*link));
+    opened_ = link;
+    context_.tasks.spawn(link->run(link, context_.shared_from_this()));
+}
+
+net::Task<std::shared_ptr<LiveLink>> Dialler::open_link(net::Notifier& wake) {
+    std::shared_ptr<net::Connection> connection = co_await connect();
+    if (!connection) co_return nullptr;
+    dialling_.connected();
+    const Instant deadline = dialling_.deadline(context_.options.handshake_timeout, context_.now());
+    elsewhere_ = false;
+    if (context_.guard) {
+        const bool is_secured = co_await secure(connection, deadline);
+        if (!is_secured && !elsewhere_) co_return nullptr;
+    }
+    std::shared_ptr<LiveLink> link;
+    if (!elsewhere_) {
+        link = std::make_shared<LiveLink>(services_.links, std::move(connection), Link::Role::Dialler);
+        co_await link->greet(address_, deadline, dialling_.resident().level_of_failure(), *this);
+    }
+    if (elsewhere_) link = co_await wait_for_theirs(wake);
+    if (!link || !link->link().about().was_open) co_return nullptr;
+    if (link->dials()) co_await leave_the_network(link);
+    co_return link;
+}
+
+/// A peer that has a connection to this node, or is opening one, need not shake hands for a second one. It is
+/// asked in that way once for each: if it ends the connection for another reason, the next attempt finds out.
+bool Dialler::knock(net::Connection& connection) {
+    const Identity mine = context_.identity.get();
+    if ((mine.offer.features & wire::feature_both_ways) == 0) return false;
+    const auto held = services_.acceptor.held_from(address_);
+    const wire::Token name = held.value_or(name_of_dial(mine.self.address(), address_));
+    their_dial_ = name_of_dial(address_, mine.self.address());
+    if (name == asked_on_) return false;
+    wire::Token challenge{};
+    context_.runtime.fill_entropy(challenge);
+    if (!Guard::knock(connection, name, challenge)) return false;
+    asked_on_ = name;
+    pair_.asks(challenge);
+    return true;
+}
+
+/// False when it is elsewhere_, or when the peer and this node do not accept each other, which the Dialling
+/// then knows.
+net::Task<bool> Dialler::secure(std::shared_ptr<net::Connection> connection, Instant deadline) {
+    const AbortAt enough{context_.runtime, deadline, connection};
+    const bool knocked = knock(*connection);
+    auto secured = co_await Guard::secure(connection, address_, *context_.guard, context_.reporter);
+    if (secured) co_return true;
+    elsewhere_ = knocked && (secured.error() == Errc::end_of_stream || secured.error() == Errc::reset);
+    if (elsewhere_) co_return false;
+    Error why = secured.error();
+    if (enough.expired()) why = Error{Errc::timed_out, "TLS", "the handshake was not done in time", {}};
+    pair_.is_over();
+    context_.refused_by_tls(why, address_.to_string(), dialling_.resident().level_of_failure());
+    failed();
+    if (is_refusal_over_tls(why)) context_.reporter.handshake_refused(address_, why);
+    co_return false;
+}
+
+/// What the peer opened and has proven, if it is open still.
+std::shared_ptr<LiveLink> Dialler::take_theirs() {
+    std::shared_ptr<LiveLink> theirs = std::exchange(theirs_, {}).lock();
+    if (!theirs || !theirs->is_open()) return nullptr;
+    DiallingActions actions;
+    dialling_.takes_over(theirs->peer(), context_.now(), actions);
+    observer_.carry_out(std::move(actions));
+    return theirs;
+}
+
+/// The peer has answered at its address, and its own connection is to stay. It proves itself as soon as its
+/// side is open.
+net::Task<std::shared_ptr<LiveLink>> Dialler::wait_for_theirs(net::Notifier& wake) {
+    const Instant deadline = dialling_.deadline(proof_timeout, context_.now());
+    bool hears = false;
+    while (theirs_.expired() && !context_.cancelled() && context_.now() < deadline) {
+        const bool heard = std::exchange(hears, services_.acceptor.held_from(address_).has_value());
+        if (heard && !hears) break; // it has ended meanwhile
+        co_await wake.wait_until(deadline);
+    }
+    if (auto theirs = take_theirs()) co_return theirs;
+    failed();
+    co_return nullptr;
+}
+
+/// A peer on this host is reached without TCP. The link waits for that: nothing was sent on its connection,
+/// so nothing can be lost, overtaken or come twice, and where it comes to nothing the connection is as it
+/// was.
+net::Task<void> Dialler::leave_the_network(std::shared_ptr<LiveLink> link) {
+    const Link::About& about = link->link().about();
+    if (!about.same_host) co_return;
+    link_ = link; // for whoever ends it meanwhile
+    std::optional<SameHostSocket::Reached> reached;
+    try {
+        auto attempt = services_.same_host.reach(about.peer, *about.same_host);
+        reached = co_await std::move(attempt);
+    } catch (const std::bad_alloc&) { // then it stays where it is
+    }
+    if (!reached || context_.cancelled() || !link->is_open()) co_return;
+    link->move_to(std::move(*reached));
+    context_.counters.same_host.add(1);
+}
+
+/// How a handshake ended, for when the address is dialled next.
+void Dialler::shaken(const action::Shaken& shaken) {
+    const Instant now = context_.now();
+    DiallingActions actions;
+    if (shaken.outcome != action::Shaken::Outcome::Open) pair_.is_over();
+    switch (shaken.outcome) {
+    case action::Shaken::Outcome::Open:
+        context_.counters.outbound.add(1);
+        dialling_.established(shaken.peer, now, actions);
+        break;
+    case action::Shaken::Outcome::Failed:
+    case action::Shaken::Outcome::RefusedForNow: dialling_.failed(false, now, actions); break;
+    case action::Shaken::Outcome::RefusedForGood: dialling_.failed(true, now, actions); break;
+    case action::Shaken::Outcome::Renewed: break;
+    case action::Shaken::Outcome::Elsewhere: elsewhere_ = true; break;
+    case action::Shaken::Outcome::Quarantined:
+        dialling_.quarantined_answered(shaken.peer, actions);
+        dialling_.failed(true, now, actions);
+        break;
+    }
+    observer_.carry_out(std::move(actions));
+    if (shaken.refusal) context_.reporter.handshake_refused(address_, *shaken.refusal);
+}
+
+void Dialler::link_ended(LiveLink& link) {
+    if (link.link().was_unused())
+        dialling_.link_unused(context_.now());
+    else
+        dialling_.link_ended(link.link().loss(), context_.now());
+    if (!link.dials()) return;
+    pair_.is_over();
+    context_.counters.outbound.add(-1);
+    if (link.link().about().via == Link::Via::SameHost) context_.counters.same_host.add(-1);
+    if (!link.link().goes_both_ways()) link.report_end(); // else when nothing comes any more
+}
+
+std::shared_ptr<LiveLink> Dialler::left_link() const {
+    std::shared_ptr<LiveLink> opened = opened_.lock();
+    return opened && opened != link_ && opened->link().takes_frames() ? opened : nullptr;
+}
+
+std::shared_ptr<LiveLink> Dialler::former_of(LiveLink& next) const {
+    const std::shared_ptr<LiveLink> former = opened_.lock();
+    if (!former || former.get() == &next || former->peer() != next.peer()) return nullptr;
+    Link& link = former->link();
+    if (!link.goes_both_ways() || !link.takes_frames()) return nullptr;
+    const auto& name = link.about().name;
+    const auto& lost = next.link().about().lost;
+    // Its name is known to the peer alone.
+    const bool is_left = next.dials() || (name && lost && wire::is_same_token(*name, *lost));
+    return is_left ? former : nullptr;
+}
+
+Pair& Dialler::pair() {
+    const bool is_ours = link_ && link_->dials();
+    if (is_ours && (!link_->is_open() || link_->link().outflow().is_leaving())) pair_.is_over();
+    return pair_;
+}
+
+bool Dialler::is_asked(const wire::Token& name, const wire::Token& challenge) {
+    if (pair_.is_named(name)) return pair().is_asked(name, challenge);
+    return dialling_.state() == Dialling::State::Handshaking && !elsewhere_ &&
+           context_.identity.address() < address_ && wire::is_same_token(name, their_dial_) &&
+           pair_.is_asked_at_once(challenge);
+}
+
+} // namespace muster::transport

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tell_decoder.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+
+namespace muster::transport {
+namespace {
+
+/// Bytes of a foreign sender's path in the log.
+constexpr std::size_t sender_logged_max = 200;
+constexpr wire::Needs part_needs = wire::Frames::needs_of(wire::Frames::number_of<wire::TellPart>);
+constexpr wire::Needs all_needs = wire::Frames::needs_of(wire::Frames::number_of<wire::TellAll>);
+
+StreamFault malformed_tell(std::string detail, LinkActions& out) {
+    out.emplace_back(action::Count{Counted::frames_malformed});
+    return {wire::GoodbyeReason::Protocol, std::move(detail)};
+}
+
+} // namespace
+
+action::Log foreign_frame_record(const TellOrigin& origin, std::string_view frame, std::string_view sender) {
+    return {LogLevel::Warning,
+            "transport.frame.foreign",
+            {{"frame", std::string{frame}},
+             {"sender", std::string{sender.substr(0, sender_logged_max)}},
+             {"peer", origin.peer.to_string()},
+             {"from", origin.remote}}};
+}
+
+StreamFault no_room_fault(std::size_t bytes, std::size_t in_use, LinkActions& out) {
+    out.emplace_back(action::Count{Counted::frames_no_room});
+    out.emplace_back(action::Log{LogLevel::Warning,
+                                 "transport.link.no_room",
+                                 {{"bytes", fmt::to_string(bytes)}, {"in_use", fmt::to_string(in_use)}}});
+    return {wire::GoodbyeReason::Overloaded, "too many unfinished frames"};
+}
+
+bool TellDecoder::takes(std::span<const std::byte> body) noexcept {
+    switch (static_cast<wire::FrameKind>(wire::frame_variant(body).value_or(wire::frame_number_end))) {
+    case wire::FrameKind::RemoteTell:
+    case wire::FrameKind::TracedTell:
+    case wire::FrameKind::TellPart:
+    case wire::FrameKind::TellAll:
+    case wire::FrameKind::InternedTell:
+    case wire::FrameKind::Define: return true;
+    default: return false;
+    }
+}
+
+void TellDecoder::begin(TellOrigin origin) {
+    origin_ = std::move(origin);
+    const wire::Agreement& agreement = origin_.agreement;
+    reader_.begin(origin_.peer, agreement.meets(all_needs),
+                  agreement.meets({.features = wire::feature_questions}),
+                  agreement.meets({.features = wire::feature_traces}));
+}
+
+TellDecoder::Outcome TellDecoder::frame(const FrameReader::Frame& frame, bool acquainted, Instant now,
+                                        LinkActions& out) {
+    if (!takes(frame.body)) return malformed_tell("a lane contains a frame that is no tell", out);
+    if (wire::TellPartView part;
+        wire::parse_tell_part(frame.body, part) && origin_.agreement.meets(part_needs))
+        return assembled(assembly_.add(part, acquainted, now), out);
+
+    bool rest_skipped = false;
+    auto decoded = wire::decode_frame(Slice{frame.body, frame.owner}, {.peer_is_newer = origin_.peer_is_newer,
+                                                                       .agreement = origin_.agreement,
+                                                                       .rest_skipped = &rest_skipped});
+    if (rest_skipped) out.emplace_back(action::Count{Counted::frames_rest});
+    if (!decoded) return malformed_tell(decoded.error().message(), out);
+    if (auto* text = std::get_if<wire::Define>(&*decoded)) return define(std::move(*text), acquainted, out);
+    if (const auto* tell = std::get_if<wire::InternedTell>(&*decoded)) return undelivered(*tell, out);
+    if (const auto* tell = std::get_if<wire::TellAll>(&*decoded)) return undelivered(*tell, out);
+    const auto* const traced = std::get_if<wire::TracedTell>(&*decoded);
+    const auto* const tell = traced ? &traced->tell : std::get_if<wire::RemoteTell>(&*decoded);
+    if (tell && !reader_.admits(tell->sender_path))
+        return foreign(traced ? "TracedTell" : "RemoteTell", *tell->sender_path, out);
+    return malformed_tell(fmt::format("a frame that was not agreed upon, variant {}",
+                                      wire::frame_variant(frame.body).value_or(0)),
+                          out);
+}
+
+TellDecoder::Outcome TellDecoder::undelivered(const wire::TellAll& tell, LinkActions& out) {
+    const std::size_t recipients = tell.targets.size();
+    if (recipients == 0 || recipients > wire::tell_all_targets_max)
+        return malformed_tell(
+            fmt::format("TellAll to {} recipients: use 1 to {}", recipients, wire::tell_all_targets_max),
+            out);
+    const auto undefined =
+        std::ranges::find_if(tell.targets, [&](std::uint32_t n) { return !reader_.texts().find(n); });
+    const std::uint32_t target = undefined != tell.targets.end() ? *undefined : tell.targets.front();
+    if (Outcome fault = undelivered(wire::InternedTell{target, tell.manifest, tell.sender, {}}, out))
+        return fault;
+    for (std::size_t i = 1; i < recipients; ++i)
+        out.emplace_back(action::Count{Counted::tells_foreign_sender});
+    return std::nullopt;
+}
+
+/// The reader refused it, so it is malformed or names a foreign sender.
+TellDecoder::Outcome TellDecoder::undelivered(const wire::InternedTell& tell, LinkActions& out) {
+    std::optional<std::uint32_t> undefined;
+    const auto look = [&](std::uint32_t number, const DefinedText* text) {
+        if (!text) undefined = number;
+        return text;
+    };
+    look(tell.target, reader_.path(tell.target));
+    look(tell.manifest, reader_.texts().find(tell.manifest));
+    const DefinedText* const sender = tell.sender ? look(*tell.sender, reader_.path(*tell.sender)) : nullptr;
+    if (undefined)
+        return malformed_tell(
+            fmt::format("InternedTell of number {}, which Define has to name first", *undefined), out);
+    if (sender && !reader_.admits(sender->text)) return foreign("InternedTell", sender->text, out);
+    return malformed_tell("InternedTell without the number of its question", out);
+}
+
+TellDecoder::Outcome TellDecoder::foreign(std::string_view frame, std::string_view sender,
+                                          LinkActions& out) const {
+    out.emplace_back(action::Count{Counted::tells_foreign_sender});
+    out.emplace_back(foreign_frame_record(origin_, frame, sender));
+    return std::nullopt;
+}
+
+TellDecoder::Outcome TellDecoder::define(wire::Define&& define, bool acquainted, LinkActions& out) {
+    const std::uint32_t number = define.number;
+    const std::size_t bytes = define.text.size();
+    switch (reader_.define(std::move(define), acquainted)) {
+    case DefinedTexts::Outcome::Taken: return std::nullopt;
+    case DefinedTexts::Outcome::NumberTooHigh:
+        return malformed_tell(
+            fmt::format("Define of number {}: use less than {}", number, wire::interned_texts_max), out);
+    case DefinedTexts::Outcome::TextTooLong:
+        return malformed_tell(
+            fmt::format("Define of a text of {} bytes: use at most {}", bytes, wire::interned_text_bytes_max),
+            out);
+    case DefinedTexts::Outcome::NoRoom: break;
+    }
+    // The next handshake does not agree upon interned tells while so much is in use.
+    out.emplace_back(action::Count{Counted::texts_no_room});
+    out.emplace_back(action::Log{
+        LogLevel::Warning, "transport.texts.no_room", {{"in_use", fmt::to_string(texts_.bytes())}}});
+    return StreamFault{wire::GoodbyeReason::Overloaded, "too many interned texts"};
+}
+
+TellDecoder::Outcome TellDecoder::assembled(Assembly::Outcome outcome, LinkActions& out) {
+    switch (outcome) {
+    case Assembly::Outcome::More: return std::nullopt;
+    case Assembly::Outcome::Complete: break;
+    case Assembly::Outcome::NoRoom: return no_room_fault(assembly_.total_bytes(), fragments_.bytes(), out);
+    case Assembly::Outcome::Wrong: return malformed_tell(fmt::format("TellPart: {}", assembly_.wrong()), out);
+    }
+    Slice body = assembly_.take();
+    if (ReceivedTell shown; reader_.read(body.bytes(), shown)) {
+        out.emplace_back(action::Assembled{std::move(body)});
+        return std::nullopt;
+    }
+    if (Tell tell; wire::parse_tell(body.bytes(), tell))
+        return foreign("RemoteTell", tell.sender_path.value_or(""), out);
+    return malformed_tell("TellPart: what came in parts is no tell", out);
+}
+
+} // namespace muster::transport

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Decodes a stream of tell frames: a lane of a session, or a connection with a peer that has no sessions.
+#include "action.hpp"
+#include "assembly.hpp"
+#include "frame_reader.hpp"
+#include "tell_reader.hpp"
+
+namespace muster::transport {
+
+/// Who sends a stream of tells, and under which terms.
+struct TellOrigin {
+    UniqueAddress peer;
+    std::string remote; ///< where the connection comes from
+    wire::Agreement agreement = wire::agreed_by_all;
+    bool peer_is_newer = false;
+};
+
+/// Why a stream cannot continue.
+struct StreamFault {
+    wire::GoodbyeReason reason{};
+    std::string detail;
+};
+
+/// The log record for a frame whose sender is not the peer.
+action::Log foreign_frame_record(const TellOrigin& origin, std::string_view frame, std::string_view sender);
+/// Counts and logs that a non-member's frame of `bytes` bytes finds no memory.
+StreamFault no_room_fault(std::size_t bytes, std::size_t in_use, LinkActions& out);
+
+/// Offer each frame to reader() first. What that does not accept goes to frame(), which appends only Count,
+/// Log and Assembled.
+class TellDecoder {
+public:
+    using Outcome = std::optional<StreamFault>;
+
+    TellDecoder(MemoryBudget& texts, MemoryBudget& fragments, std::uint64_t tell_bytes_max) noexcept
+        : texts_(texts), fragments_(fragments), reader_(texts), assembly_(fragments, tell_bytes_max) {}
+
+    /// Whether `body` belongs in a stream of tells.
+    static bool takes(std::span<const std::byte> body) noexcept;
+
+    void begin(TellOrigin origin);
+    const TellOrigin& origin() const noexcept { return origin_; }
+    TellReader& reader() noexcept { return reader_; }
+    Assembly& assembly() noexcept { return assembly_; }
+    const Assembly& assembly() const noexcept { return assembly_; }
+
+    Outcome frame(const FrameReader::Frame& frame, bool acquainted, Instant now, LinkActions& out);
+    /// Looks for memory again, if a fragmented tell waits for it.
+    Outcome settle(bool acquainted, LinkActions& out) { return assembled(assembly_.settle(acquainted), out); }
+
+private:
+    Outcome undelivered(const wire::InternedTell& tell, LinkActions& out);
+    Outcome undelivered(const wire::TellAll& tell, LinkActions& out);
+    Outcome foreign(std::string_view frame, std::string_view sender, LinkActions& out) const;
+    Outcome define(wire::Define&& define, bool acquainted, LinkActions& out);
+    Outcome assembled(Assembly::Outcome outcome, LinkActions& out);
+
+    const MemoryBudget& texts_;
+    const MemoryBudget& fragments_;
+    TellOrigin origin_;
+    TellReader reader_;
+    Assembly assembly_;
+};
+
+} // namespace muster::transport

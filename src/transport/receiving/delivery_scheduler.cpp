@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "delivery_scheduler.hpp"
+
+namespace muster::transport {
+namespace {
+
+/// Sinks release payloads on any thread and without notice, so a lane that lacks memory polls.
+constexpr std::chrono::milliseconds memory_poll_interval{5};
+
+} // namespace
+
+DeliveryScheduler::DeliveryScheduler(Context& context)
+    : context_(context), next_iteration_(context.runtime, [this] { run(); }),
+      memory_poll_(context.runtime, [this] { retry(); }) {}
+
+void DeliveryScheduler::add(const std::shared_ptr<InboundSession>& session, wire::Lane lane) {
+    if (session->scheduled(lane)) return;
+    ready_.push_back({session, lane});
+    session->scheduled(lane) = true;
+}
+
+void DeliveryScheduler::run() {
+    if (ready_.empty() || next_iteration_.is_set()) return;
+    // A handler may destroy the transport.
+    const auto keep = context_.shared_from_this();
+    const std::shared_ptr<RemoteMessageSink> sink = context_.sink;
+    Instant now = context_.now();
+    const Instant end = now + TurnBudget::time_max;
+    while (!ready_.empty() && now < end) {
+        const Duration slice = std::max(TurnBudget::time_min, TurnBudget::time_max / std::ssize(ready_));
+        Entry entry = std::move(ready_.front());
+        ready_.erase(ready_.begin());
+        serve(std::move(entry), std::min(end, now + slice));
+        now = context_.now();
+    }
+    if (now < end || context_.cancelled()) return;
+    // A timer, since a posted task would run before the sockets are read.
+    context_.counters.turns_over.add();
+    next_iteration_.set(now);
+}
+
+void DeliveryScheduler::serve(Entry entry, Instant deadline) {
+    const std::shared_ptr<InboundSession> session = entry.session.lock();
+    if (!session) return;
+    switch (session->deliver(entry.lane, deadline)) {
+    case DeliveryStop::Idle: session->scheduled(entry.lane) = false; break;
+    case DeliveryStop::TimeUp: ready_.push_back(std::move(entry)); break;
+    case DeliveryStop::NoMemory:
+        if (!memory_poll_.is_set()) memory_poll_.set(context_.now() + memory_poll_interval);
+        [[fallthrough]];
+    case DeliveryStop::Held:
+        std::erase_if(paused_, [](const Entry& other) { return other.session.expired(); });
+        paused_.push_back(std::move(entry));
+        break;
+    }
+}
+
+void DeliveryScheduler::retry() {
+    ready_.insert(ready_.end(), paused_.begin(), paused_.end());
+    paused_.clear();
+    run();
+}
+
+void DeliveryScheduler::stop() {
+    ready_.clear();
+    paused_.clear();
+    next_iteration_.set(std::nullopt);
+    memory_poll_.set(std::nullopt);
+}
+
+} // namespace muster::transport

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "inbound_session.hpp"
+
+namespace muster::transport {
+
+InboundSession::InboundSession(Context& context, ReceiveBudget& budget, TellOrigin origin,
+                               const wire::Resume& opening)
+    : context_(context), budget_(budget), origin_(std::move(origin)), token_(opening.token),
+      receiver_(origin_.peer, opening.session), ack_timer_(context.runtime, [this] {
+          if (carrier_ && receiver_.ack_due() != AckDue::No) carrier_->write_soon();
+      }) {}
+
+void InboundSession::set_carrier(SessionCarrier* carrier) noexcept {
+    carrier_ = carrier;
+    unused_since_.reset();
+}
+
+DeliveryStop InboundSession::deliver(wire::Lane id, Instant deadline) {
+    if (closed_) return DeliveryStop::Idle;
+    try {
+        std::unique_ptr<LaneDelivery>& lane = lanes_[id];
+        if (!lane) lane = std::make_unique<LaneDelivery>(context_, budget_, origin_, id, receiver_.inbox(id));
+        const DeliveryStop stop = lane->deliver(deadline);
+        if (lane->fault()) fail(*lane->fault());
+        schedule_acks();
+        return stop;
+    } catch (const std::bad_alloc&) {
+        context_.counters.links_no_memory.add();
+        fail({wire::GoodbyeReason::Overloaded, "out of memory"});
+        return DeliveryStop::Idle;
+    }
+}
+
+void InboundSession::schedule_acks() {
+    if (!carrier_) return;
+    const AckDue due = receiver_.ack_due();
+    if (due == AckDue::Now) carrier_->write_soon();
+    if (due == AckDue::Delayed && !ack_timer_.is_set()) ack_timer_.set(context_.now() + ack_delay_max);
+}
+
+void InboundSession::collect_acks(SendBatch& batch) {
+    for (const wire::Lane lane : wire::all_lanes) {
+        Inbox& inbox = receiver_.inbox(lane);
+        if (inbox.ack_due() != AckDue::No) batch.add_frame(wire::Ack{lane, inbox.acknowledge()});
+    }
+}
+
+void InboundSession::close() {
+    if (std::exchange(closed_, true)) return;
+    carrier_ = nullptr;
+    ack_timer_.set(std::nullopt);
+    context_.counters.bytes_discarded.add(receiver_.backlog());
+    for (const auto& lane : lanes_.items)
+        if (lane) lane->close();
+}
+
+void InboundSession::fail(const StreamFault& fault) {
+    SessionCarrier* const carrier = carrier_;
+    close();
+    if (fault.reason == wire::GoodbyeReason::Protocol) context_.counters.sessions_violations.add();
+    context_.log().warning("transport.session.failed", {origin_.peer.address().to_string(), origin_.remote},
+                           {{"detail", fault.detail}, {"direction", "inbound"}});
+    if (carrier) carrier->close(fault.reason, fault.detail);
+}
+
+void InboundSession::sweep(Instant now) {
+    for (const auto& lane : lanes_.items) {
+        if (!lane || closed_) continue;
+        lane->sweep(now, carrier_ != nullptr);
+        if (lane->fault()) fail(*lane->fault());
+    }
+    if (carrier_) return;
+    if (!unused_since_) unused_since_ = now;
+    // The sender gives up first.
+    if (now - *unused_since_ >= 2 * context_.options.session_timeout) close();
+}
+
+} // namespace muster::transport

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Drives the receiving end of one session.
+#include "lane_delivery.hpp"
+#include "transport/common/send_batch.hpp"
+#include "transport/session/session_receiver.hpp"
+
+namespace muster::transport {
+
+/// The connection to which an inbound session is attached.
+class SessionCarrier {
+public:
+    /// There are acknowledgements to send.
+    virtual void write_soon() = 0;
+    virtual void close(wire::GoodbyeReason reason, std::string_view detail) = 0;
+
+protected:
+    ~SessionCarrier() = default;
+};
+
+/// Goes on delivering what it has received while it has no connection. Runtime's thread.
+class InboundSession {
+public:
+    static constexpr std::chrono::milliseconds ack_delay_max{20};
+
+    InboundSession(Context& context, ReceiveBudget& budget, TellOrigin origin, const wire::Resume& opening);
+
+    const wire::Token& token() const noexcept { return token_; }
+    SessionReceiver& receiver() noexcept { return receiver_; }
+    /// Null between connections.
+    SessionCarrier* carrier() const noexcept { return carrier_; }
+    void set_carrier(SessionCarrier* carrier) noexcept;
+
+    /// Whether the scheduler has the lane in one of its queues.
+    bool& scheduled(wire::Lane lane) noexcept { return scheduled_[lane]; }
+    DeliveryStop deliver(wire::Lane lane, Instant deadline);
+    /// Has the carrier acknowledge, now or after the delay, if there is news.
+    void schedule_acks();
+    void collect_acks(SendBatch& batch);
+
+    /// Discards what was not delivered, which the sender counts as unconfirmed.
+    void close();
+    /// Also logs the cause, and closes the connection.
+    void fail(const StreamFault& fault);
+    bool is_closed() const noexcept { return closed_; }
+    void sweep(Instant now);
+
+private:
+    Context& context_;
+    ReceiveBudget& budget_;
+    const TellOrigin origin_;
+    const wire::Token token_;
+    SessionReceiver receiver_;
+    wire::PerLane<std::unique_ptr<LaneDelivery>> lanes_; ///< made on first use
+    wire::PerLane<bool> scheduled_;
+    SessionCarrier* carrier_ = nullptr;
+    std::optional<Instant> unused_since_;
+    DeadlineTimer ack_timer_;
+    bool closed_ = false;
+};
+
+} // namespace muster::transport

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The sessions in which peers send to this node.
+#include "delivery_scheduler.hpp"
+#include <map>
+
+namespace muster::transport {
+
+/// Runtime's thread.
+class InboundSessions {
+public:
+    /// A peer needs one. Others may be left from an association that it has forgotten, or be opened in its
+    /// name.
+    static constexpr std::size_t per_address_max = 4;
+
+    InboundSessions(Context& context, ReceiveBudget& budget)
+        : context_(context), budget_(budget), scheduler_(context) {}
+
+    /// Both empty: there is no such session.
+    struct Found {
+        std::shared_ptr<InboundSession> session;
+        std::optional<StreamFault> refusal;
+    };
+    /// The session that `resume` continues or opens.
+    Found find(const TellOrigin& origin, const wire::Resume& resume);
+    /// Ends the sessions of a quarantined peer.
+    void end(const UniqueAddress& peer);
+    /// Ends the sessions of other incarnations at the address of `peer`.
+    void end_predecessors(const UniqueAddress& peer);
+    void end_all();
+    void sweep(Instant now);
+    bool empty() const noexcept { return by_address_.empty(); }
+
+    DeliveryScheduler& scheduler() noexcept { return scheduler_; }
+    ReceiveBudget& budget() noexcept { return budget_; }
+
+private:
+    using Sessions = std::vector<std::shared_ptr<InboundSession>>;
+    Found open(const TellOrigin& origin, const wire::Resume& resume);
+    Sessions at(const Address& address) const;
+    void remove(const std::shared_ptr<InboundSession>& session);
+
+    Context& context_;
+    ReceiveBudget& budget_;
+    std::map<wire::Token, std::shared_ptr<InboundSession>> by_token_;
+    std::map<Address, Sessions> by_address_; ///< the oldest first
+    DeliveryScheduler scheduler_;
+};
+
+} // namespace muster::transport

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "lane_delivery.hpp"
+
+#include <fmt/format.h>
+
+namespace muster::transport {
+namespace {
+
+constexpr std::chrono::seconds shortage_logged_every{10};
+
+} // namespace
+
+LaneDelivery::LaneDelivery(Context& context, ReceiveBudget& budget, const TellOrigin& origin, wire::Lane lane,
+                           Inbox& inbox)
+    : context_(context), budget_(budget), inbox_(inbox),
+      reader_(context.options.frame_bytes_max, &context.assembly),
+      decoder_(context.texts, context.assembly, context.options.tell_bytes_max), tells_(context) {
+    decoder_.begin(origin);
+    tells_.open(budget.account(origin.peer.address(), lane));
+    look_at_membership();
+    budget_.window_changed(0, inbox_.window());
+}
+
+LaneDelivery::~LaneDelivery() { budget_.window_changed(inbox_.window(), 0); }
+
+void LaneDelivery::look_at_membership() {
+    acquainted_ = context_.reporter.acquainted(decoder_.origin().peer.address());
+    reader_.set_acquainted(acquainted_);
+}
+
+DeliveryStop LaneDelivery::deliver(Instant deadline) {
+    if (!acquainted_) look_at_membership();
+    std::optional<DeliveryStop> stop;
+    // Batches grow only while the handlers prove quick.
+    for (std::size_t batch = 1; !stop; batch = std::min(2 * batch, TellDelivery::batch_max)) {
+        stop = pause();
+        if (!stop) stop = collect(batch);
+        tells_.flush(peer_text());
+        if (!stop && context_.now() >= deadline) stop = DeliveryStop::TimeUp;
+    }
+    tells_.let_go_of_buffer();
+    if (stop == DeliveryStop::NoMemory && stop_ != stop) note_shortage();
+    stop_ = *stop;
+    if (closed_) return DeliveryStop::Idle;
+
+    // The start of an incomplete frame counts as consumed, or a frame larger than the window would never end.
+    // The last byte of a TellAll does not while recipients are left.
+    const std::size_t unread =
+        stop_ == DeliveryStop::Idle ? 0 : reader_.unread() + (tells_.fans_out() ? 1 : 0);
+    const std::size_t window = inbox_.window();
+    inbox_.consumed(unread, delivered_, budget_.window_max(window, acquainted_));
+    budget_.window_changed(window, inbox_.window());
+    return stop_;
+}
+
+std::optional<DeliveryStop> LaneDelivery::pause() {
+    if (tells_.account()->is_held()) return DeliveryStop::Held;
+    if (!budget_.has_room(*tells_.account(), acquainted_)) return DeliveryStop::NoMemory;
+    return std::nullopt;
+}
+
+/// Takes about `count` tells or frames. Empty: there may be more.
+std::optional<DeliveryStop> LaneDelivery::collect(std::size_t count) {
+    const std::uint64_t end = delivered_ + count;
+    FrameReader::Frame frame;
+    for (; count != 0 && delivered_ < end; --count) {
+        if (closed_) [[unlikely]]
+            return DeliveryStop::Idle;
+        if (tells_.fans_out()) [[unlikely]] {
+            tells_.next_recipient(decoder_.reader(), peer_text());
+            ++delivered_;
+        } else if (decoder_.assembly().waits_for_room()) [[unlikely]] {
+            carry_out(decoder_.settle(acquainted_, actions_));
+            if (decoder_.assembly().waits_for_room()) return DeliveryStop::NoMemory;
+        } else {
+            for (FrameReader::Next next; (next = reader_.next(frame)) != FrameReader::Next::Frame;)
+                if (const auto stop = refill(next)) return stop;
+            take(frame, end - delivered_);
+        }
+    }
+    return std::nullopt;
+}
+
+/// Empty when the reader has got more bytes.
+std::optional<DeliveryStop> LaneDelivery::refill(FrameReader::Next why) {
+    if (why == FrameReader::Next::NeedMore) {
+        if (inbox_.empty()) return DeliveryStop::Idle;
+        reader_.feed(inbox_.pop());
+        return std::nullopt;
+    }
+    if (why == FrameReader::Next::TooLarge) {
+        context_.counters.frames_too_large.add();
+        carry_out(StreamFault{
+            wire::GoodbyeReason::Protocol,
+            fmt::format("frame of {} bytes, {} are allowed", reader_.claimed(), reader_.frame_bytes_max())});
+    } else if (acquainted_) {
+        context_.counters.frames_waited.add();
+        return DeliveryStop::NoMemory;
+    } else {
+        carry_out(no_room_fault(reader_.claimed(), context_.assembly.bytes(), actions_));
+    }
+    return DeliveryStop::Idle;
+}
+
+/// Takes `frame`, and similar ones behind it up to `most` tells.
+void LaneDelivery::take(FrameReader::Frame& frame, std::size_t most) {
+    ++frames_;
+    ReceivedTell& tell = tells_.next();
+    const bool is_tell = decoder_.reader().read(frame.body, tell);
+    if (!is_tell || tells_.parts_with(frame)) [[unlikely]] {
+        tells_.flush(peer_text());
+        if (closed_) return;
+        if (!is_tell) return carry_out(decoder_.frame(frame, acquainted_, context_.now(), actions_));
+    }
+    ++delivered_;
+    if (decoder_.reader().recipients_left() != 0) [[unlikely]]
+        return tells_.begin_fan_out(frame, decoder_.reader(), peer_text());
+    tells_.add(tell, frame, peer_text());
+    delivered_ += tells_.add_alike(reader_, frame, most - 1);
+}
+
+void LaneDelivery::carry_out(TellDecoder::Outcome outcome) {
+    for (LinkAction& action : actions_) {
+        if (const auto* count = std::get_if<action::Count>(&action)) {
+            context_.counters.of(count->what).add();
+            if (count->what == Counted::tells_foreign_sender) ++delivered_;
+        } else if (auto* record = std::get_if<action::Log>(&action)) {
+            context_.log().write(record->level, record->code, peer_text()(), std::move(record->fields));
+        } else {
+            const Slice& body = std::get<action::Assembled>(action).body;
+            if (ReceivedTell tell; decoder_.reader().read(body.bytes(), tell))
+                tells_.deliver_alone(tell, OwnMemory{*tells_.account(), *body.owner()}, peer_text());
+            ++delivered_;
+        }
+    }
+    actions_.clear();
+    if (!outcome) return;
+    fault_ = std::move(outcome);
+    close();
+}
+
+void LaneDelivery::note_shortage() {
+    context_.counters.credit_withheld.add();
+    const Instant now = context_.now();
+    if (shortage_logged_ && now - *shortage_logged_ < shortage_logged_every) return;
+    shortage_logged_ = now;
+    context_.log().warning("transport.credit.withheld", peer_text()(), {{"from", decoder_.origin().remote}});
+}
+
+void LaneDelivery::sweep(Instant now, bool connected) {
+    look_at_membership();
+    const bool waits = std::exchange(frames_at_sweep_, frames_) == frames_ && stop_ == DeliveryStop::Idle;
+    if (waits) {
+        reader_.detach();
+        reader_.trim();
+    }
+    // A member may be behind a slow link, and keeps its session however long a frame takes.
+    const bool excused = acquainted_ || !connected || stop_ != DeliveryStop::Idle;
+    if (excused || !waits || !reader_.mid_frame())
+        frame_awaited_since_.reset();
+    else if (!frame_awaited_since_)
+        frame_awaited_since_ = now;
+    const Duration timeout = context_.options.frame_timeout;
+    if (now - frame_awaited_since_.value_or(now) < timeout &&
+        !decoder_.assembly().is_late(now, timeout, excused))
+        return;
+    context_.counters.frames_timed_out.add();
+    carry_out(StreamFault{wire::GoodbyeReason::Overloaded,
+                          "a tell did not arrive completely within frame_timeout"});
+}
+
+} // namespace muster::transport

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Delivers the tells in the inbox of one lane to the sink.
+#include "tell_delivery.hpp"
+#include "transport/link/tell_decoder.hpp"
+#include "transport/session/inbox.hpp"
+
+namespace muster::transport {
+
+/// Why a lane has stopped delivering.
+enum class DeliveryStop : std::uint8_t {
+    Idle, ///< it has no further tell
+    TimeUp,
+    Held,     ///< a sink holds its gate
+    NoMemory, ///< it waits for its share of a budget
+};
+
+/// Has the interned texts and the unfinished frame or fragments of the lane. Runtime's thread.
+class LaneDelivery {
+public:
+    LaneDelivery(Context& context, ReceiveBudget& budget, const TellOrigin& origin, wire::Lane lane,
+                 Inbox& inbox);
+    ~LaneDelivery();
+    LaneDelivery(const LaneDelivery&) = delete;
+    LaneDelivery& operator=(const LaneDelivery&) = delete;
+
+    /// Delivers at least one tell, if it can, and stops soon after `deadline`.
+    DeliveryStop deliver(Instant deadline);
+    /// Delivers nothing more. May be called by the sink.
+    void close() noexcept { closed_ = true; }
+    /// Frees idle memory, and gives up a non-member's frame that takes too long. `connected`: the peer can
+    /// send.
+    void sweep(Instant now, bool connected);
+    /// Set when the lane cannot continue.
+    const std::optional<StreamFault>& fault() const noexcept { return fault_; }
+
+private:
+    std::optional<DeliveryStop> pause();
+    std::optional<DeliveryStop> collect(std::size_t count);
+    std::optional<DeliveryStop> refill(FrameReader::Next why);
+    void take(FrameReader::Frame& frame, std::size_t most);
+    void carry_out(TellDecoder::Outcome outcome);
+    void note_shortage();
+    void look_at_membership();
+    auto peer_text() const {
+        return [this] {
+            return LogPeer{decoder_.origin().peer.address().to_string(), decoder_.origin().remote};
+        };
+    }
+
+    Context& context_;
+    ReceiveBudget& budget_;
+    Inbox& inbox_;
+    FrameReader reader_;
+    TellDecoder decoder_;
+    TellDelivery tells_;
+    LinkActions actions_;
+    std::uint64_t delivered_ = 0; ///< tells, including those dropped for a foreign sender
+    std::uint64_t frames_ = 0;
+    std::uint64_t frames_at_sweep_ = 0;
+    std::optional<Instant> frame_awaited_since_;
+    DeliveryStop stop_ = DeliveryStop::Idle;
+    bool acquainted_ = false;
+    bool closed_ = false;
+    std::optional<Instant> shortage_logged_;
+    std::optional<StreamFault> fault_;
+};
+
+} // namespace muster::transport

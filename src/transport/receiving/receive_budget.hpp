@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Divides the memory for received tells among peers (sessions.md, Delivery).
+#include "transport/common/context.hpp"
+#include "wire/session_frames.hpp"
+#include <functional>
+#include <map>
+
+namespace muster::transport {
+
+/// What sinks keep of the tells of one lane of one address, and whether they pause it. Thread-safe.
+class ReceiveAccount final : public DeliveryGate, public std::enable_shared_from_this<ReceiveAccount> {
+public:
+    /// `released` is called on the thread that ends the last hold.
+    ReceiveAccount(std::shared_ptr<RetainedBytes> total, bool has_session, std::function<void()> released)
+        : kept_(0, std::move(total)), has_session_(has_session), released_(std::move(released)) {}
+
+    std::shared_ptr<void> hold() override;
+    bool has_session() const noexcept override { return has_session_; }
+    bool is_held() const noexcept { return holds_.load(std::memory_order_acquire) != 0; }
+    /// Keeps the account alive, so a peer that reconnects finds its balance again.
+    std::shared_ptr<RetainedBytes> kept() { return {shared_from_this(), &kept_}; }
+    std::size_t kept_bytes() const noexcept { return kept_.bytes(); }
+
+private:
+    RetainedBytes kept_;
+    const bool has_session_;
+    const std::function<void()> released_;
+    std::atomic<std::size_t> holds_{0};
+};
+
+/// Any member may use what is free, and always its equal share. Non-members get half of the limit and no
+/// share. Runtime's thread.
+class ReceiveBudget {
+public:
+    /// `released` is called on the Runtime's thread after a gate of that address has opened.
+    ReceiveBudget(Context& context, UniqueFunction<void(const Address&)> released);
+
+    /// `lane` is empty for tells outside of sessions.
+    std::shared_ptr<ReceiveAccount> account(const Address& peer, std::optional<wire::Lane> lane);
+    /// Whether sinks may get more tells of this account, as far as memory goes.
+    bool has_room(const ReceiveAccount& account, bool acquainted) const noexcept {
+        return kept_->has_room(acquainted) || (acquainted && account.kept_bytes() < share());
+    }
+    /// Whether a peer gets more credit for tells outside of sessions.
+    bool grants_credit(const Address& peer, bool acquainted) const;
+
+    /// The largest credit window for a lane that has `window` now.
+    std::size_t window_max(std::size_t window, bool acquainted) const noexcept;
+    void window_changed(std::size_t from, std::size_t to) noexcept { windows_ += to - from; }
+    /// Forgets accounts that neither a lane nor a sink uses.
+    void sweep();
+
+private:
+    std::size_t share() const noexcept {
+        return context_.options.retained_bytes_max / std::max<std::size_t>(accounts_.size(), 1);
+    }
+
+    Context& context_;
+    UniqueFunction<void(const Address&)> released_;
+    const std::shared_ptr<RetainedBytes> kept_;
+    std::map<std::pair<Address, std::optional<wire::Lane>>, std::weak_ptr<ReceiveAccount>> accounts_;
+    std::size_t windows_ = 0;
+};
+
+} // namespace muster::transport

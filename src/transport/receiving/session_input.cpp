@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "session_input.hpp"
+
+namespace muster::transport {
+
+std::shared_ptr<InboundSession> SessionInput::attached() const noexcept {
+    std::shared_ptr<InboundSession> session = session_.lock();
+    return session && session->carrier() == &carrier_ ? std::move(session) : nullptr;
+}
+
+void SessionInput::detach() noexcept {
+    if (const auto session = attached()) session->set_carrier(nullptr);
+}
+
+void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) {
+    if (was_attached_)
+        return refuse(origin, {wire::GoodbyeReason::Protocol, "a second session on one connection"});
+    const InboundSessions::Found found = sessions_.find(origin, resume);
+    if (found.refusal) return refuse(origin, *found.refusal);
+    reply_.emplace();
+    if (found.session) {
+        reply_ = found.session->receiver().accept(resume, context_.options.tell_bytes_max);
+        found.session->set_carrier(&carrier_);
+        session_ = found.session;
+        was_attached_ = true;
+    }
+    carrier_.write_soon();
+}
+
+void SessionInput::refuse(const TellOrigin& origin, const StreamFault& why) {
+    context_.counters.sessions_refused.add();
+    context_.log().warning("transport.session.refused", {origin.peer.address().to_string(), origin.remote},
+                           {{"node", origin.peer.to_string()}, {"detail", why.detail}});
+    carrier_.close(why.reason, why.detail);
+}
+
+void SessionInput::begin(const TellOrigin& origin, const wire::Segment& segment) {
+    segment_ = segment;
+    expected_ = segment.bytes;
+    if (!was_attached_) return refuse(origin, {wire::GoodbyeReason::Protocol, "a segment without a session"});
+    const auto session = attached();
+    if (session && !session->receiver().inbox(segment.lane).admits(segment))
+        return session->fail({wire::GoodbyeReason::Protocol, "a segment exceeds its lane's credit"});
+    if (expected_ == 0) push({});
+}
+
+void SessionInput::push(Slice bytes) {
+    expected_ -= bytes.size();
+    const auto session = attached();
+    if (!session) return context_.counters.bytes_discarded.add(bytes.size());
+    if (!bytes.empty()) sessions_.scheduler().add(session, segment_.lane);
+    Inbox& inbox = session->receiver().inbox(segment_.lane);
+    inbox.push(std::move(bytes));
+    if (expected_ == 0) inbox.complete(segment_);
+    has_pushed_ = true;
+}
+
+void SessionInput::flush() {
+    if (!std::exchange(has_pushed_, false)) return;
+    sessions_.scheduler().run();
+    if (const auto session = attached()) session->schedule_acks();
+}
+
+void SessionInput::collect(SendBatch& batch) {
+    if (reply_) batch.add_frame(*std::exchange(reply_, std::nullopt));
+    if (const auto session = attached()) session->collect_acks(batch);
+}
+
+} // namespace muster::transport

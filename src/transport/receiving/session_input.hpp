@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Routes the segments that arrive on one connection to the session that is attached to it.
+#include "inbound_sessions.hpp"
+
+namespace muster::transport {
+
+/// Runtime's thread.
+class SessionInput {
+public:
+    SessionInput(Context& context, InboundSessions& sessions, SessionCarrier& carrier) noexcept
+        : context_(context), sessions_(sessions), carrier_(carrier) {}
+    ~SessionInput() { detach(); }
+    SessionInput(const SessionInput&) = delete;
+    SessionInput& operator=(const SessionInput&) = delete;
+
+    void resume(const TellOrigin& origin, const wire::Resume& resume);
+    void begin(const TellOrigin& origin, const wire::Segment& segment);
+    /// How many of the connection's next bytes belong to the segment, and go to push().
+    std::size_t expected() const noexcept { return expected_; }
+    void push(Slice bytes);
+    /// The connection has no further bytes for now: delivers and acknowledges.
+    void flush();
+    /// Adds the frames that the peer waits for.
+    void collect(SendBatch& batch);
+    void detach() noexcept;
+
+private:
+    /// Null if the session has ended or moved to another connection.
+    std::shared_ptr<InboundSession> attached() const noexcept;
+    void refuse(const TellOrigin& origin, const StreamFault& why);
+
+    Context& context_;
+    InboundSessions& sessions_;
+    SessionCarrier& carrier_;
+    std::weak_ptr<InboundSession> session_;
+    std::optional<wire::Resumed> reply_;
+    wire::Segment segment_;
+    std::size_t expected_ = 0;
+    bool was_attached_ = false;
+    bool has_pushed_ = false;
+};
+
+} // namespace muster::transport

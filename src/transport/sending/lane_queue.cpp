@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "lane_queue.hpp"
+
+namespace muster::transport {
+namespace {
+
+/// A shared payload is sent from where it lies from this size on. A smaller one is copied faster.
+constexpr std::size_t referred_bytes_min = 32 * 1024;
+
+} // namespace
+
+// --- any thread
+
+TellResult LaneQueue::tell(const Tell& tell) {
+    if (!large_.any()) [[likely]] {
+        const std::optional<Outbox::Put> put = outbox_.put_interned(tell);
+        if (put == Outbox::Put::Queued) [[likely]]
+            return TellResult::Queued;
+        if (put) return answer(*put);
+    }
+    return tell_plain(tell);
+}
+
+TellBatchResult LaneQueue::tell_batch(std::span<const Tell> tells) {
+    TellBatchResult done{0, TellResult::Queued};
+    while (done.last == TellResult::Queued && done.queued < tells.size()) {
+        Outbox::Puts puts;
+        if (!large_.any()) [[likely]] // one of the batch may be large, and what its recipient is told waits
+            puts = outbox_.put_interned(tells.subspan(done.queued));
+        done.queued += puts.tells;
+        if (puts.wake) wake_runner();
+        if (puts.refused != Outbox::Put::Queued) {
+            done.last = answer(puts.refused);
+        } else if (done.queued < tells.size()) {
+            done.last = tell_plain(tells[done.queued]);
+            if (done.last == TellResult::Queued) ++done.queued;
+        }
+    }
+    return done;
+}
+
+/// A tell that has no numbers for its texts, or whose size hides what they would save.
+TellResult LaneQueue::tell_plain(const Tell& tell) {
+    const std::size_t bytes = wire::tell_frame_bytes(tell);
+    const std::size_t tell_bytes_max = large_.tell_bytes_max();
+    if (!wire::tell_is_sendable(tell, tell_bytes_max)) [[unlikely]] {
+        return refuse_unsendable(tell, bytes, tell_bytes_max);
+    }
+    if (large_.takes(tell.target_path, bytes)) [[unlikely]]
+        return answer(large_.put(tell, bytes));
+    if (!tell.trace_context.empty()) [[unlikely]]
+        return answer(tell_whole(tell, bytes));
+    if (bytes <= Outbox::whole_bytes_max) [[likely]]
+        return answer(outbox_.put(tell, bytes));
+    return answer(tell_large(tell, bytes));
+}
+
+TellResult LaneQueue::refuse_unsendable(const Tell& tell, std::size_t bytes, std::size_t tell_bytes_max) {
+    const bool large = bytes - wire::frame_header_bytes > tell_bytes_max ||
+                       tell.trace_context.size() > trace_context_bytes_max;
+    lifeline_.use([&](net::Runtime&, Counters& c) {
+        (large ? c.tells_refused_too_large : c.tells_refused_not_utf8).add();
+    });
+    return large ? TellResult::TooLarge : TellResult::NoRoute;
+}
+
+Outbox::Put LaneQueue::tell_large(const Tell& tell, std::size_t bytes) {
+    std::array<std::byte, 1024> head;
+    std::array<std::byte, 1024> tail;
+    const std::size_t head_bytes = wire::tell_head_bytes(tell);
+    const std::size_t tail_bytes = wire::tell_tail_bytes(tell);
+    const bool refers = tell.payload_owner && tell.payload.size() >= referred_bytes_min;
+    if ((refers || bytes <= Outbox::chunked_bytes_max) && head_bytes <= head.size() &&
+        tail_bytes <= tail.size()) {
+        wire::write_tell_head(head.data(), tell, bytes);
+        wire::write_tell_tail(tail.data(), tell);
+        if (refers)
+            return outbox_.put(std::span{head}.first(head_bytes), Slice{tell.payload, tell.payload_owner},
+                               std::span{tail}.first(tail_bytes));
+        const std::array<std::span<const std::byte>, 3> parts{std::span{head}.first(head_bytes), tell.payload,
+                                                              std::span{tail}.first(tail_bytes)};
+        return outbox_.put(parts);
+    }
+    return tell_whole(tell, bytes);
+}
+
+/// In a buffer of its own.
+Outbox::Put LaneQueue::tell_whole(const Tell& tell, std::size_t bytes) {
+    if (const Outbox::Put room = outbox_.probe(bytes); room != Outbox::Put::Queued) return room;
+    Buffer* buffer = Buffer::allocate(bytes);
+    wire::write_tell(buffer->data(), tell, bytes);
+    return outbox_.put(Slice::adopt(buffer, {buffer->data(), bytes}));
+}
+
+TellResult LaneQueue::answer(Outbox::Put put) {
+    switch (put) {
+    case Outbox::Put::Queued: return TellResult::Queued;
+    case Outbox::Put::Wake: wake_runner(); return TellResult::Queued;
+    case Outbox::Put::Full:
+        lifeline_.use([](net::Runtime&, Counters& c) { c.tells_refused_full.add(); });
+        return TellResult::Full;
+    case Outbox::Put::Closed:
+        lifeline_.use([](net::Runtime&, Counters& c) { c.tells_refused_no_route.add(); });
+        return TellResult::NoRoute;
+    }
+    return TellResult::NoRoute;
+}
+
+void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
+    const std::size_t bytes = wire::tell_frame_bytes(tell);
+    const std::size_t tell_bytes_max = large_.tell_bytes_max();
+    TellResult result{};
+    if (!wire::tell_is_sendable(tell, tell_bytes_max)) {
+        result = refuse_unsendable(tell, bytes, tell_bytes_max);
+    } else if (large_.takes(tell.target_path, bytes)) {
+        result = answer(large_.put_when_room(tell, bytes, done));
+    } else {
+        Buffer* buffer = Buffer::allocate(bytes);
+        wire::write_tell(buffer->data(), tell, bytes);
+        result = answer(outbox_.put_when_room(Slice::adopt(buffer, {buffer->data(), bytes}), done));
+    }
+    if (!done) return; // the tell waits, and complete_granted() answers
+    lifeline_.use([&](net::Runtime& runtime, Counters&) {
+        runtime.post([done = std::move(done), result]() mutable { done(result); });
+    });
+}
+
+void LaneQueue::wake_runner() {
+    bool here = false;
+    lifeline_.use([&](net::Runtime& runtime, Counters&) {
+        here = runtime.in_runtime_thread();
+        if (!here) runtime.post([owner = owner_.shared_from_this()] { owner->kick(); });
+    });
+    if (here) owner_.kick(); // on this thread the transport cannot go away meanwhile
+}
+
+TellBatchResult LaneQueue::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
+    Tell one = tell;
+    Slice payload;
+    if (!tell.payload_owner && tell.payload.size() > Outbox::whole_bytes_max / 2) {
+        payload = Slice::copy_of(tell.payload);
+        one.payload = payload.bytes();
+        one.payload_owner = payload.owner();
+    }
+    TellBatchResult done{0, TellResult::Queued};
+    while (done.last == TellResult::Queued && done.queued < targets.size()) {
+        Outbox::Puts puts;
+        if (!large_.any()) [[likely]]
+            puts = outbox_.put_to_all(one, targets.subspan(done.queued));
+        done.queued += puts.tells;
+        if (puts.wake) wake_runner();
+        if (puts.refused != Outbox::Put::Queued) {
+            done.last = answer(puts.refused);
+        } else if (puts.tells == 0) { // which gives its recipient a number
+            one.target_path = targets[done.queued];
+            done.last = this->tell(one);
+            if (done.last == TellResult::Queued) ++done.queued;
+        }
+    }
+    return done;
+}
+
+// --- the Runtime's thread
+
+void LaneQueue::begin(const LaneTerms& terms) {
+    Outbox::Beginning beginning = outbox_.begin(terms.interns, terms.tell_all, terms.asks);
+    definitions_ = std::move(beginning.definitions);
+    interns_ = terms.interns;
+    outbox_.set_takes_traces(terms.traces);
+    large_.begin(terms.fragments, terms.traces);
+    if (beginning.lost.frames == 0) return;
+    lifeline_.use([&](net::Runtime&, Counters& c) { c.tells_lost.add(beginning.lost.frames); });
+    complete_granted();
+}
+
+void LaneQueue::suspend(bool resumable) {
+    mark_ = outbox_.mark(resumable);
+    large_.mark();
+}
+
+void LaneQueue::resume() {
+    if (interns_) outbox_.resume();
+}
+
+LaneQueue::Taken LaneQueue::take(std::vector<Slice>& out, std::size_t bytes_max) {
+    Taken taken{.bytes = definitions_.size()};
+    if (!definitions_.empty()) out.push_back(std::exchange(definitions_, Slice{}));
+    // One fragment, what is queued, and more fragments if there is room: neither holds up the other.
+    take_large(out, 1, taken);
+    const Outbox::Batch small = outbox_.take(out, bytes_max - std::min(bytes_max, taken.bytes));
+    taken.of_outbox = small.bytes;
+    taken.bytes += small.bytes;
+    taken.tells += small.frames;
+    if (taken.bytes < bytes_max) take_large(out, bytes_max - taken.bytes, taken);
+    return taken;
+}
+
+void LaneQueue::take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken& taken) {
+    const LargeTells::Taken more = large_.take(out, bytes_max);
+    taken.bytes += more.bytes;
+    taken.tells += more.frames;
+    taken.of_large.large += more.held.large;
+    taken.of_large.small += more.held.small;
+    if (more.refused != 0)
+        lifeline_.use([&](net::Runtime&, Counters& c) { c.tells_too_large_for_peer.add(more.refused); });
+}
+
+void LaneQueue::release(const Taken& taken) {
+    const bool granted = taken.of_outbox != 0 && outbox_.sent(taken.of_outbox);
+    if (large_.sent(taken.of_large) || granted) complete_granted();
+}
+
+bool LaneQueue::sleep() {
+    if (large_.sleep() && outbox_.sleep()) return true;
+    complete_granted();
+    return false;
+}
+
+void LaneQueue::wake() {
+    outbox_.wake();
+    large_.wake();
+}
+
+std::size_t LaneQueue::drop_unfinished() {
+    const std::size_t dropped = large_.end();
+    complete_granted();
+    return dropped;
+}
+
+std::size_t LaneQueue::drop_marked() {
+    const std::size_t small = outbox_.drop_before(mark_).frames;
+    const std::size_t large = large_.drop_marked();
+    complete_granted();
+    return small + large;
+}
+
+std::size_t LaneQueue::drop_queued() {
+    std::vector<Outbox::Done> failed;
+    const std::size_t small = outbox_.drop_all(failed).frames;
+    const std::size_t large = large_.drop_all(failed);
+    complete(std::move(failed), TellResult::NoRoute);
+    complete_granted();
+    return small + large;
+}
+
+std::size_t LaneQueue::drop_waiting(TellResult result) {
+    std::vector<Outbox::Done> failed;
+    outbox_.drop_waiting(failed);
+    large_.drop_waiting(failed);
+    const std::size_t count = failed.size();
+    complete(std::move(failed), result);
+    return count;
+}
+
+/// Through the Runtime, since a callback may call anything.
+void LaneQueue::complete(std::vector<Outbox::Done> calls, TellResult result) {
+    if (calls.empty()) return;
+    lifeline_.use([&](net::Runtime& runtime, Counters&) {
+        for (auto& done : calls) runtime.post([done = std::move(done), result]() mutable { done(result); });
+    });
+}
+
+void LaneQueue::complete_granted() {
+    complete(outbox_.take_granted(), TellResult::Queued);
+    complete(large_.take_granted(), TellResult::Queued);
+}
+
+} // namespace muster::transport

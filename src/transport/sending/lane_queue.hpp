@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The queued and unconfirmed tells of one lane.
+#include "large_tells.hpp"
+#include "outbox.hpp"
+#include "transport/common/lifeline.hpp"
+
+namespace muster::transport {
+
+/// Owns queues and empties them.
+class QueueOwner : public std::enable_shared_from_this<QueueOwner> {
+public:
+    virtual ~QueueOwner() = default;
+    /// There may be something to send. Runtime's thread.
+    virtual void kick() = 0;
+};
+
+/// Which frames the reader of a lane accepts.
+struct LaneTerms {
+    bool interns = false;
+    bool tell_all = false;
+    bool asks = false;
+    bool traces = false;
+    bool fragments = false;
+};
+
+/// Encodes each tell into the outbox, or into the queue of large tells. The tell functions may be called from
+/// any thread, also when the transport is gone. The rest belongs to the Runtime's thread.
+class LaneQueue {
+public:
+    LaneQueue(QueueOwner& owner, Lifeline& lifeline, std::shared_ptr<ChunkPool> chunks,
+              const Outbox::Limits& limits, std::size_t tell_bytes_max)
+        : owner_(owner), lifeline_(lifeline), outbox_(std::move(chunks), limits),
+          large_(outbox_, tell_bytes_max) {}
+
+    TellResult tell(const Tell& tell);
+    TellBatchResult tell_batch(std::span<const Tell> tells);
+    TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
+    void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);
+
+    /// What take() gave. It counts against the limits until release().
+    struct Taken {
+        std::size_t bytes = 0;
+        std::size_t tells = 0;
+        std::size_t of_outbox = 0;
+        LargeQueue::Held of_large;
+    };
+    /// Starts a new stream, whose reader knows no interned text.
+    void begin(const LaneTerms& terms);
+    /// The connection has ended: marks what was accepted so far, and stops interning until begin() or
+    /// resume().
+    void suspend(bool resumable);
+    void resume();
+    /// Appends whole frames of about `bytes_max` bytes to `out`.
+    Taken take(std::vector<Slice>& out, std::size_t bytes_max);
+    void release(const Taken& taken);
+    /// Makes the next tell wake the owner. False: there is something to take.
+    bool sleep();
+    void wake();
+
+    // These return how many tells they dropped.
+    /// The tell of which only some fragments were taken.
+    std::size_t drop_unfinished();
+    /// What was accepted before suspend().
+    std::size_t drop_marked();
+    std::size_t drop_queued();
+    /// Completes the calls that wait for room with `result`.
+    std::size_t drop_waiting(TellResult result);
+
+    bool empty() const { return !large_.any() && outbox_.empty(); }
+    Outbox& outbox() noexcept { return outbox_; }
+    LargeTells& large() noexcept { return large_; }
+
+private:
+    friend class AssociationTeller;
+    TellResult answer(Outbox::Put put);
+    TellResult tell_plain(const Tell& tell);
+    TellResult refuse_unsendable(const Tell& tell, std::size_t bytes, std::size_t tell_bytes_max);
+    Outbox::Put tell_large(const Tell& tell, std::size_t bytes);
+    Outbox::Put tell_whole(const Tell& tell, std::size_t bytes);
+    void wake_runner();
+    void take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken& taken);
+    void complete(std::vector<Outbox::Done> calls, TellResult result);
+    void complete_granted();
+
+    QueueOwner& owner_;
+    Lifeline& lifeline_;
+    Outbox outbox_;
+    LargeTells large_;
+    Slice definitions_; ///< of the texts in what was queued before begin()
+    std::uint64_t mark_ = 0;
+    bool interns_ = false;
+};
+
+} // namespace muster::transport

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "outbound_session.hpp"
+
+#include <fmt/format.h>
+
+namespace muster::transport {
+namespace {
+
+constexpr std::chrono::milliseconds keepalive_interval_max{1000};
+/// A longer gap between two checks is a stall of this process, and is not held against the peer.
+constexpr Duration check_gap_max = std::chrono::seconds{2};
+
+} // namespace
+
+struct OutboundSession::Stream {
+    /// Room in a queue that is free once the peer has consumed up to `end`.
+    struct Pending {
+        std::uint64_t end = 0;
+        LaneQueue::Taken taken;
+    };
+    explicit Stream(std::size_t queue_bytes_max) : sender(queue_bytes_max) {}
+
+    SessionSender sender;
+    wire::PerLane<std::deque<Pending>> pending;
+    std::vector<Slice> parts;
+    std::size_t first_lane = 0;
+    Instant sent_at{};
+};
+
+OutboundSession::OutboundSession(Context& context, TellQueues& queues) : context_(context), queues_(queues) {}
+OutboundSession::~OutboundSession() = default;
+
+const SessionSender* OutboundSession::sender() const noexcept { return stream_ ? &stream_->sender : nullptr; }
+
+void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& agreement) {
+    if (exists() && peer != peer_) end(SessionEnd::Reason::Restarted, Unsent::None);
+    peer_ = peer;
+    agreement_ = agreement;
+    progressed_ = false;
+    if (stream_)
+        queues_.resume();
+    else
+        queues_.begin(agreement, false);
+    attached_ = true;
+}
+
+void OutboundSession::detach() {
+    attached_ = false;
+    if (stream_ && (!stream_->sender.is_established() || !has_tells())) stream_.reset();
+    if (stream_) stream_->sender.disconnect();
+    queues_.suspend(stream_ != nullptr);
+}
+
+// --- sending
+
+std::size_t OutboundSession::collect(SendBatch& batch) {
+    if (!attached_) return 0;
+    if (!stream_ || !stream_->sender.is_connected()) {
+        if (has_tells()) connect(batch);
+        return 0;
+    }
+    SessionSender& sender = stream_->sender;
+    std::size_t tells = 0;
+    const std::size_t first = stream_->first_lane;
+    for (std::size_t turn = first; turn < first + wire::all_lanes.size(); ++turn) {
+        const wire::Lane lane = wire::all_lanes[turn % wire::all_lanes.size()];
+        LaneQueue* const queue = queues_.find(lane);
+        if (!queue || sender.room(lane) == 0) continue;
+        if (sender.unsent(lane) == 0) tells += refill(lane, *queue);
+        if (sender.unsent(lane) == 0) continue;
+        add_segment(lane, batch);
+        stream_->first_lane = turn + 1;
+    }
+    if (batch.empty() && needs_keepalive(context_.now())) add_segment(wire::Lane::Ordinary, batch);
+    return tells;
+}
+
+void OutboundSession::connect(SendBatch& batch) {
+    const TcpTransportOptions& options = context_.options;
+    if (!stream_)
+        stream_ =
+            std::make_unique<Stream>(std::min(options.association_bytes_max, options.priority_bytes_max));
+    if (attempts_ == 0) context_.runtime.fill_entropy(token_);
+    batch.add_frame(stream_->sender.connect(token_, ++attempts_, context_.now()));
+}
+
+std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
+    const LaneQueue::Taken taken = queue.take(stream_->parts, SendBatch::tell_bytes_max);
+    if (taken.bytes == 0) return 0;
+    Stream::Pending& pending = stream_->pending[lane].emplace_back(Stream::Pending{0, taken});
+    pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
+    stream_->parts.clear();
+    context_.counters.tells_sent.add(taken.tells);
+    return taken.tells;
+}
+
+void OutboundSession::add_segment(wire::Lane lane, SendBatch& batch) {
+    stream_->sent_at = context_.now();
+    batch.add_frame(stream_->sender.cut(lane, stream_->parts, stream_->sent_at));
+    batch.add_all(stream_->parts);
+}
+
+/// While the peer has received everything and its handlers are behind, only keepalives show that it lives.
+bool OutboundSession::needs_keepalive(Instant now) const noexcept {
+    const Duration interval = std::min(keepalive_interval_max, context_.options.session_timeout / 4);
+    return awaits_confirmation() && !stream_->sender.stalled(now) && now - stream_->sent_at >= interval;
+}
+
+bool OutboundSession::sleep() {
+    if (!attached_) return true;
+    if (!stream_ || !stream_->sender.is_connected()) return !awaits_confirmation() && queues_.sleep();
+    return std::ranges::all_of(wire::all_lanes, [this](wire::Lane lane) {
+        LaneQueue* const queue = queues_.find(lane);
+        return !queue || stream_->sender.room(lane) == 0 ||
+               (stream_->sender.unsent(lane) == 0 && queue->sleep());
+    });
+}
+
+/// After any other Goodbye the session continues on the next connection.
+std::optional<Instant> OutboundSession::flush_deadline(wire::GoodbyeReason reason) {
+    if (reason != wire::GoodbyeReason::Stopping || !attached_ || !has_tells()) return std::nullopt;
+    return context_.flush_deadline;
+}
+
+// --- acknowledgements
+
+Violation OutboundSession::receive(const wire::SessionFrame& frame) {
+    if (!attached_) return std::nullopt;
+    const std::uint64_t progress = stream_ ? stream_->sender.progress() : 0;
+    const auto* const ack = std::get_if<wire::Ack>(&frame);
+    Violation wrong = "the peer acknowledges a session that was not opened";
+    if (stream_)
+        wrong = ack ? stream_->sender.acknowledged(*ack, context_.now())
+                    : resumed(std::get<wire::Resumed>(frame));
+    if (wrong) {
+        context_.counters.sessions_violations.add();
+        context_.log().warning("transport.session.failed", peer_.address().to_string(),
+                               {{"detail", std::string{*wrong}}, {"direction", "outbound"}});
+        end(SessionEnd::Reason::Lost, Unsent::None);
+    }
+    if (!stream_) return wrong;
+    if (stream_->sender.progress() != progress) {
+        progressed_ = true;
+        checked_at_.reset();
+    }
+    for (const wire::Lane lane : wire::all_lanes) release(lane, stream_->sender.consumed(lane));
+    return std::nullopt;
+}
+
+Violation OutboundSession::resumed(const wire::Resumed& reply) {
+    const bool continues = stream_->sender.is_established();
+    if (const Violation wrong = stream_->sender.resumed(reply, context_.now())) return wrong;
+    if (reply.known) {
+        (continues ? context_.counters.sessions_resumed : context_.counters.sessions_opened).add();
+        queues_.limit(reply.tell_bytes_max);
+    } else {
+        end(SessionEnd::Reason::Lost, Unsent::None);
+        detach();
+        attach(peer_, agreement_);
+    }
+    return std::nullopt;
+}
+
+void OutboundSession::release(wire::Lane lane, std::uint64_t consumed) {
+    std::deque<Stream::Pending>& pending = stream_->pending[lane];
+    LaneQueue::Taken sum; // one release takes the queue's lock once
+    for (; !pending.empty() && pending.front().end <= consumed; pending.pop_front()) {
+        const LaneQueue::Taken& taken = pending.front().taken;
+        sum.bytes += taken.bytes;
+        sum.of_outbox += taken.of_outbox;
+        sum.of_large.large += taken.of_large.large;
+        sum.of_large.small += taken.of_large.small;
+    }
+    if (sum.bytes != 0) queues_.find(lane)->release(sum);
+}
+
+// --- the end
+
+bool OutboundSession::has_expired(Instant now) {
+    if (!exists() || !has_tells()) {
+        checked_at_.reset();
+        return false;
+    }
+    waited_ = checked_at_ ? waited_ + std::min(now - *checked_at_, check_gap_max) : Duration{};
+    checked_at_ = now;
+    return waited_ >= context_.options.session_timeout;
+}
+
+void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
+    if (!exists()) return;
+    std::uint64_t tells = 0;
+    if (unsent == Unsent::All) {
+        // These were never answered Queued.
+        context_.counters.tells_refused_no_route.add(
+            queues_.sum([](LaneQueue& queue) { return queue.drop_waiting(TellResult::NoRoute); }));
+        tells += queues_.sum(&LaneQueue::drop_queued);
+    }
+    if (unsent == Unsent::Marked) tells += queues_.sum(&LaneQueue::drop_marked);
+    if (stream_) {
+        tells += stream_->sender.unconfirmed() + queues_.sum(&LaneQueue::drop_unfinished);
+        for (const wire::Lane lane : wire::all_lanes)
+            release(lane, std::numeric_limits<std::uint64_t>::max());
+        stream_.reset();
+    }
+    attached_ = false;
+    if (reason != SessionEnd::Reason::Lost) checked_at_.reset();
+    if (tells != 0) {
+        context_.counters.sessions_ended.add();
+        context_.counters.tells_unconfirmed.add(tells);
+        context_.log().warning("transport.session.ended", peer_.address().to_string(),
+                               {{"node", peer_.to_string()},
+                                {"reason", std::string{to_string(reason)}},
+                                {"unconfirmed", fmt::to_string(tells)}});
+        context_.report({peer_, reason, tells});
+    }
+    if (reason == SessionEnd::Reason::TimedOut || reason == SessionEnd::Reason::Lost) return;
+    peer_ = {};
+    attempts_ = 0;
+}
+
+} // namespace muster::transport

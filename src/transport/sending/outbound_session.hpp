@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Drives the sending end of the sessions to one address, and accounts for their tells (sessions.md).
+#include "tell_output.hpp"
+#include "tell_queues.hpp"
+#include "transport/session/session_sender.hpp"
+
+namespace muster::transport {
+
+/// Holds a SessionSender only from the first tell until a connection ends with everything confirmed.
+/// Runtime's thread.
+class OutboundSession final : public TellOutput {
+public:
+    /// Which of the unsent tells end with a session.
+    enum class Unsent : std::uint8_t { None, Marked, All };
+
+    OutboundSession(Context& context, TellQueues& queues);
+    ~OutboundSession() override;
+
+    /// A connection with `peer`, which has sessions, is open.
+    void attach(const UniqueAddress& peer, const wire::Agreement& agreement);
+    /// Takes a Resumed or an Ack. After a violation the session has ended, and the connection has to.
+    Violation receive(const wire::SessionFrame& frame);
+
+    std::size_t collect(SendBatch& batch) override;
+    void written(bool /*succeeded*/) override {}
+    bool sleep() override;
+    std::optional<Instant> flush_deadline(wire::GoodbyeReason reason) override;
+    void detach() override;
+
+    /// Drops, counts and reports the unconfirmed tells. The present connection gets no further tell.
+    void end(SessionEnd::Reason reason, Unsent unsent);
+    /// Whether session_timeout has passed without progress. To be called about once a second.
+    bool has_expired(Instant now);
+    /// Whether collect() would add a keepalive.
+    bool needs_keepalive(Instant now) const noexcept;
+
+    /// Whether tells to this address belong to a session.
+    bool exists() const noexcept { return !peer_.is_unknown(); }
+    /// Whether tells were sent and are not confirmed.
+    bool awaits_confirmation() const noexcept { return sender() && !sender()->is_settled(); }
+    bool has_tells() const { return awaits_confirmation() || !queues_.empty(); }
+    /// Whether the peer has acknowledged anything on the last connection.
+    bool has_progressed() const noexcept { return progressed_; }
+    /// Null while there is none.
+    const SessionSender* sender() const noexcept;
+
+private:
+    struct Stream;
+    void connect(SendBatch& batch);
+    std::size_t refill(wire::Lane lane, LaneQueue& queue);
+    void add_segment(wire::Lane lane, SendBatch& batch);
+    Violation resumed(const wire::Resumed& reply);
+    void release(wire::Lane lane, std::uint64_t consumed);
+
+    Context& context_;
+    TellQueues& queues_;
+    UniqueAddress peer_;
+    wire::Agreement agreement_;
+    wire::Token token_{}; ///< the same for all sessions between two incarnations
+    std::uint64_t attempts_ = 0;
+    std::unique_ptr<Stream> stream_;
+    bool attached_ = false;
+    bool progressed_ = false;
+    Duration waited_{}; ///< with tells, since the last progress
+    std::optional<Instant> checked_at_;
+};
+
+} // namespace muster::transport

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tell_queues.hpp"
+
+#include "association_teller.hpp"
+
+namespace muster::transport {
+namespace {
+
+template <class Frame>
+bool accepts_frame(const wire::Agreement& agreement) noexcept {
+    return agreement.meets(wire::Frames::needs_of(wire::Frames::number_of<Frame>));
+}
+
+} // namespace
+
+TellQueues::TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max)
+    : owner_(owner), lifeline_(context.lifeline), priority_bytes_max_(context.options.priority_bytes_max),
+      tell_bytes_max_(context.options.tell_bytes_max),
+      ordinary_(owner, *lifeline_, context.runtime.chunks(),
+                {context.options.association_bytes_max, context.options.waiting_tells_max,
+                 context.options.waiting_bytes_max, frame_bytes_max},
+                tell_bytes_max_) {
+    lanes_[wire::Lane::Ordinary] = &ordinary_;
+}
+
+TellQueues::~TellQueues() {
+    delete find(wire::Lane::Priority);
+    delete find(wire::Lane::Reply);
+}
+
+LaneQueue& TellQueues::make(wire::Lane lane) {
+    const std::scoped_lock lock{mutex_};
+    if (LaneQueue* const known = find(lane)) return *known;
+    Outbox::Limits limits = ordinary_.outbox().limits();
+    if (lane == wire::Lane::Priority) limits.bytes_max = priority_bytes_max_;
+    auto queue =
+        std::make_unique<LaneQueue>(owner_, *lifeline_, ordinary_.outbox().chunks(), limits, tell_bytes_max_);
+    if (terms_) queue->begin(*terms_);
+    if (peer_tell_bytes_max_) queue->large().limit(*peer_tell_bytes_max_);
+    if (suspended_) queue->suspend(false);
+    queue->outbox().set_closed(closed_);
+    lanes_[lane].store(queue.get(), std::memory_order_release);
+    return *queue.release();
+}
+
+TellBatchResult TellQueues::tell_batch(std::span<const Tell> tells) {
+    const auto is_ordinary = [this](const Tell& tell) { return lane_for(tell) == wire::Lane::Ordinary; };
+    return std::ranges::all_of(tells, is_ordinary) ? ordinary_.tell_batch(tells) : Target::tell_batch(tells);
+}
+
+TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
+    if (std::ranges::any_of(targets, wire::is_ask_path)) return Target::tell_all(tell, targets);
+    return queue_for({.priority = tell.priority}).tell_all(tell, targets);
+}
+
+std::unique_ptr<Teller> TellQueues::teller() {
+    return std::make_unique<AssociationTeller>(std::shared_ptr<TellQueues>{owner_.shared_from_this(), this});
+}
+
+void TellQueues::begin(const wire::Agreement& agreement, bool shares_stream) {
+    const LaneTerms terms{.interns = accepts_frame<wire::InternedTell>(agreement),
+                          .tell_all = accepts_frame<wire::TellAll>(agreement),
+                          .asks = agreement.meets({.features = wire::feature_questions}),
+                          .traces = accepts_frame<wire::TracedTell>(agreement),
+                          .fragments = accepts_frame<wire::TellPart>(agreement)};
+    const std::scoped_lock lock{mutex_};
+    shares_stream_.store(shares_stream, std::memory_order_relaxed);
+    terms_ = shares_stream ? LaneTerms{.traces = terms.traces} : terms;
+    peer_tell_bytes_max_.reset();
+    suspended_ = false;
+    for_each([&](LaneQueue& queue) { queue.begin(&queue == &ordinary_ ? terms : *terms_); });
+}
+
+void TellQueues::suspend(bool resumable) {
+    const std::scoped_lock lock{mutex_};
+    suspended_ = true;
+    for_each([&](LaneQueue& queue) { queue.suspend(resumable); });
+}
+
+void TellQueues::resume() {
+    const std::scoped_lock lock{mutex_};
+    suspended_ = false;
+    for_each([](LaneQueue& queue) { queue.resume(); });
+}
+
+void TellQueues::limit(std::uint64_t tell_bytes_max) {
+    const std::scoped_lock lock{mutex_};
+    peer_tell_bytes_max_ = tell_bytes_max;
+    for_each([&](LaneQueue& queue) { queue.large().limit(tell_bytes_max); });
+}
+
+void TellQueues::set_closed(bool closed) {
+    const std::scoped_lock lock{mutex_};
+    closed_ = closed;
+    for_each([&](LaneQueue& queue) { queue.outbox().set_closed(closed); });
+}
+
+} // namespace muster::transport

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The queues of all lanes to one address: what a TellRoute points to.
+#include "lane_queue.hpp"
+#include "transport/common/context.hpp"
+#include "wire/ask_path.hpp"
+#include "wire/session_frames.hpp"
+
+namespace muster::transport {
+
+/// The priority and reply lanes take no memory until their first tell. Threads: as LaneQueue.
+class TellQueues final : public TellRoute::Target {
+public:
+    /// `frame_bytes_max`: of a tell that is not fragmented.
+    TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max);
+    ~TellQueues() override;
+
+    TellResult tell(const Tell& tell) override { return queue_for(tell).tell(tell); }
+    TellBatchResult tell_batch(std::span<const Tell> tells) override;
+    TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) override;
+    std::unique_ptr<Teller> teller() override;
+    void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
+        queue_for(tell).tell_when_room(tell, std::move(done));
+    }
+    wire::Lane lane_for(const Tell& tell) const noexcept {
+        if (tell.priority) [[unlikely]]
+            return wire::Lane::Priority;
+        if (!wire::is_ask_path(tell.target_path)) [[likely]]
+            return wire::Lane::Ordinary;
+        return shares_stream_.load(std::memory_order_relaxed) ? wire::Lane::Ordinary : wire::Lane::Reply;
+    }
+
+    /// Null if the lane was never used.
+    LaneQueue* find(wire::Lane lane) const noexcept { return lanes_[lane].load(std::memory_order_acquire); }
+    template <class Visit>
+    void for_each(const Visit& visit) const {
+        for (const wire::Lane lane : wire::all_lanes)
+            if (LaneQueue* const queue = find(lane)) visit(*queue);
+    }
+    /// The sum of `count(queue)` over the lanes.
+    template <class Count>
+    std::size_t sum(const Count& count) const {
+        std::size_t total = 0;
+        for_each([&](LaneQueue& queue) { total += std::invoke(count, queue); });
+        return total;
+    }
+    bool empty() const {
+        return sum([](const LaneQueue& queue) { return !queue.empty(); }) == 0;
+    }
+
+    /// Starts new streams. `shares_stream`: the peer has no sessions and reads all lanes as one, so only the
+    /// ordinary lane may intern and fragment.
+    void begin(const wire::Agreement& agreement, bool shares_stream);
+    void suspend(bool resumable);
+    void resume();
+    /// The peer accepts no larger tell.
+    void limit(std::uint64_t tell_bytes_max);
+    /// While closed, tells answer NoRoute.
+    void set_closed(bool closed);
+    /// LaneQueue::sleep() for all lanes.
+    bool sleep() const {
+        return sum([](LaneQueue& queue) { return !queue.sleep(); }) == 0;
+    }
+    void wake() const {
+        for_each([](LaneQueue& queue) { queue.wake(); });
+    }
+    void trim() const {
+        for_each([](LaneQueue& queue) { queue.outbox().trim(); });
+    }
+
+private:
+    LaneQueue& queue_for(const Tell& tell) {
+        const wire::Lane lane = lane_for(tell);
+        LaneQueue* const queue = find(lane);
+        return queue ? *queue : make(lane);
+    }
+    LaneQueue& make(wire::Lane lane);
+
+    QueueOwner& owner_;
+    const std::shared_ptr<Lifeline> lifeline_;
+    const std::size_t priority_bytes_max_;
+    const std::size_t tell_bytes_max_;
+    LaneQueue ordinary_;
+    wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owns all but ordinary_
+    std::atomic<bool> shares_stream_{false};
+
+    std::mutex mutex_; ///< for the state that a new lane has to catch up with, below
+    std::optional<LaneTerms> terms_;
+    std::optional<std::uint64_t> peer_tell_bytes_max_;
+    bool suspended_ = false;
+    bool closed_ = false;
+};
+
+} // namespace muster::transport

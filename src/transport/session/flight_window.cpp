@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "flight_window.hpp"
+
+#include <algorithm>
+
+namespace muster::transport {
+
+Duration FlightWindow::drain_time() const noexcept {
+    return std::max(drain_time_min, round_trip_min_ * 3 / 2);
+}
+
+void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noexcept {
+    measured_at_ = now;
+    round_trip_min_ = std::min(round_trip_min_, took);
+    const Duration target = drain_time();
+    // At most twice what was seen to drain: a short burst may have passed faster than the path sustains.
+    const double scale =
+        static_cast<double>(target.count()) / static_cast<double>(std::max(took, target / 2).count());
+    const auto fitting = static_cast<std::size_t>(static_cast<double>(flight) * scale);
+    bytes_ = took <= target ? std::max(bytes_, fitting) : std::clamp(fitting, bytes_ / 2, bytes_);
+    bytes_ = std::clamp(bytes_, bytes_min, bytes_max);
+
+    if (bytes_ > bytes_min || took <= target) {
+        starved_since_.reset();
+    } else if (!starved_since_) {
+        starved_since_ = now;
+    } else if (now - *starved_since_ >= starved_max) {
+        round_trip_min_ = took;
+        starved_since_.reset();
+    }
+}
+
+void FlightWindow::age(Instant now) noexcept {
+    if (now - measured_at_ >= stale_after) bytes_ = std::min(bytes_, bytes_initial);
+}
+
+} // namespace muster::transport

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "inbox.hpp"
+
+#include <algorithm>
+#include <cstring>
+
+namespace muster::transport {
+namespace {
+
+constexpr std::size_t inbox_block_bytes = 16 * 1024;
+/// Smaller slices are merged when they queue up, which bounds the number of slices.
+constexpr std::size_t inbox_slice_bytes_min = 256;
+constexpr std::size_t inbox_small_slices_max = 64;
+constexpr std::size_t credit_step_bytes_max = 1024 * 1024;
+
+} // namespace
+
+void Inbox::push(Slice bytes) {
+    const std::size_t size = bytes.size();
+    if (size == 0) return;
+    Buffer* const owner = bytes.owner();
+    const std::size_t pins = !owner || (!empty() && slices_.back().owner() == owner) ? 0 : owner->size();
+    const bool is_fragment = size < inbox_slice_bytes_min && slices_.size() >= inbox_small_slices_max;
+    if (!owner || is_fragment || pinned_ + pins > 2 * (queued_ + size) + pinned_bytes_free) {
+        copy(bytes.bytes());
+    } else {
+        slices_.push_back(std::move(bytes));
+        pinned_ += pins;
+        owns_last_ = false;
+    }
+    queued_ += size;
+    position_.received += size;
+    sender_blocked_ = false;
+}
+
+void Inbox::copy(std::span<const std::byte> bytes) {
+    if (empty() || !owns_last_ || slices_.back().owner()->size() - slices_.back().size() < bytes.size()) {
+        Buffer* const block = Buffer::allocate(std::max(bytes.size(), inbox_block_bytes));
+        slices_.push_back(Slice::adopt(block, {block->data(), 0}));
+        pinned_ += block->size();
+        owns_last_ = true;
+    }
+    Slice& last = slices_.back();
+    std::memcpy(last.owner()->data() + last.size(), bytes.data(), bytes.size());
+    last.view({last.data(), last.size() + bytes.size()});
+}
+
+void Inbox::complete(const wire::Segment& segment) noexcept {
+    sender_blocked_ = segment.blocked;
+    if (segment.ack_now) ack_now_ = ack_when_drained_ = true;
+}
+
+Slice Inbox::pop() noexcept {
+    Slice first = std::move(slices_.front());
+    slices_.pop_front();
+    queued_ -= first.size();
+    if (empty() || slices_.front().owner() != first.owner()) pinned_ -= first.owner()->size();
+    return first;
+}
+
+void Inbox::consumed(std::size_t unread, std::uint64_t tells, std::size_t window_max) noexcept {
+    position_.consumed = std::max(position_.consumed, position_.received - queued_ - unread);
+    position_.tells = tells;
+    if (backlog() == 0) {
+        // The handlers are idle while the sender waits for credit, so the window is the bottleneck.
+        if (std::exchange(sender_blocked_, false)) window_ *= 2;
+        if (std::exchange(ack_when_drained_, false)) ack_now_ = true;
+    }
+    window_ = std::max(std::min(window_, window_max), window_initial);
+    position_.limit = std::max(position_.limit, position_.consumed + window_);
+}
+
+AckDue Inbox::ack_due() const noexcept {
+    if (ack_now_ || position_.limit - acked_.limit >= std::min(window_ / 4, credit_step_bytes_max))
+        return AckDue::Now;
+    return position_ == acked_ ? AckDue::No : AckDue::Delayed;
+}
+
+wire::LanePosition Inbox::acknowledge() noexcept {
+    ack_now_ = false;
+    return acked_ = position_;
+}
+
+} // namespace muster::transport

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The receiving end of one lane: undelivered bytes, credit, and when to acknowledge (sessions.md, Lanes).
+#include "wire/session_frames.hpp"
+#include <deque>
+#include <muster/buffer.hpp>
+
+namespace muster::transport {
+
+enum class AckDue : std::uint8_t { No, Delayed, Now };
+
+/// Holds at most window() bytes. They stay in their receive buffers, unless that would pin more than twice
+/// their size plus pinned_bytes_free.
+class Inbox {
+public:
+    static constexpr std::size_t window_initial = 64 * 1024;
+    static constexpr std::size_t pinned_bytes_free = 1024 * 1024;
+
+    /// Whether the sender had credit for `segment`.
+    bool admits(const wire::Segment& segment) const noexcept {
+        return position_.received + segment.bytes <= acked_.limit;
+    }
+    void push(Slice bytes);
+    /// All bytes of `segment` were pushed.
+    void complete(const wire::Segment& segment) noexcept;
+
+    bool empty() const noexcept { return slices_.empty(); }
+    Slice pop() noexcept;
+    /// Everything popped but the last `unread` bytes was processed, and `tells` were delivered in total.
+    /// `window_max` is this lane's present share of memory.
+    void consumed(std::size_t unread, std::uint64_t tells, std::size_t window_max) noexcept;
+
+    AckDue ack_due() const noexcept;
+    /// The position to send to the peer.
+    wire::LanePosition acknowledge() noexcept;
+    std::size_t window() const noexcept { return window_; }
+    std::size_t backlog() const noexcept { return position_.received - position_.consumed; }
+    std::size_t pinned() const noexcept { return pinned_; }
+
+private:
+    void copy(std::span<const std::byte> bytes);
+
+    std::deque<Slice> slices_;
+    std::size_t queued_ = 0;
+    std::size_t pinned_ = 0;
+    bool owns_last_ = false; ///< the last slice is a copy, whose block may have room
+    std::size_t window_ = window_initial;
+    wire::LanePosition position_{.limit = window_initial};
+    wire::LanePosition acked_ = position_;
+    bool ack_now_ = false;
+    bool ack_when_drained_ = false;
+    bool sender_blocked_ = false;
+};
+
+} // namespace muster::transport

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "session_sender.hpp"
+
+#include "base/mutants.hpp"
+#include <algorithm>
+
+namespace muster::transport {
+namespace {
+
+constexpr std::size_t unrequested_bytes_max = 1024 * 1024;
+
+} // namespace
+
+wire::Resume SessionSender::connect(const wire::Token& token, std::uint64_t attempt, Instant now) {
+    if (!established_) id_ = attempt;
+    state_ = State::Resuming;
+    progress_at_ = now;
+    return {token, id_, attempt};
+}
+
+void SessionSender::disconnect() noexcept {
+    state_ = State::Detached;
+    for (LaneState& lane : lanes_.items) lane.segments.clear();
+}
+
+Violation SessionSender::check(const LaneState& lane, const wire::LanePosition& position) noexcept {
+    if (position.received > lane.bytes.sent() || position.consumed > position.received ||
+        position.tells > lane.tells)
+        return "the peer acknowledges more than was sent";
+    if (position.received < lane.acked.received || position.consumed < lane.acked.consumed ||
+        position.tells < lane.acked.tells || position.limit < lane.acked.limit)
+        return "the peer's acknowledgement goes backwards";
+    return std::nullopt;
+}
+
+Violation SessionSender::resumed(const wire::Resumed& reply, Instant now) {
+    if (state_ != State::Resuming) return "the peer sent Resumed without a request";
+    if (!reply.known) return established_ ? Violation{} : "the peer does not open a new session";
+    for (const wire::Lane id : wire::all_lanes)
+        if (const Violation wrong = check(lanes_[id], reply.lanes[id])) return wrong;
+    for (const wire::Lane id : wire::all_lanes) {
+        LaneState& lane = lanes_[id];
+        if (established_ && MUSTER_MUTANT(requeued_after_loss)) {
+            lane.bytes.rewind(lane.acked.received);
+            continue;
+        }
+        if (reply.lanes[id].received > lane.acked.received) ++progress_;
+        lane.acked = reply.lanes[id];
+        lane.bytes.rewind(lane.acked.received);
+        lane.bytes.release(lane.acked.received);
+    }
+    window_ = FlightWindow{now - progress_at_};
+    state_ = State::Attached;
+    established_ = true;
+    return std::nullopt;
+}
+
+Violation SessionSender::acknowledged(const wire::Ack& ack, Instant now) {
+    if (state_ != State::Attached) return "the peer sent Ack before Resumed";
+    LaneState& lane = lanes_[ack.lane];
+    if (const Violation wrong = check(lane, ack.position)) return wrong;
+    if (ack.position.received > lane.acked.received || flight() == 0) {
+        ++progress_;
+        progress_at_ = now;
+    }
+    lane.acked = ack.position;
+    lane.bytes.release(lane.acked.received);
+    for (; !lane.segments.empty() && lane.segments.front().end <= lane.acked.received;
+         lane.segments.pop_front()) {
+        const InFlight& segment = lane.segments.front();
+        if (segment.flight != 0) window_.measured(segment.flight, now - segment.sent_at, now);
+    }
+    return std::nullopt;
+}
+
+std::uint64_t SessionSender::append(wire::Lane id, std::span<Slice> frames, std::uint64_t tells) {
+    LaneState& lane = lanes_[id];
+    lane.tells += tells;
+    for (Slice& bytes : frames) lane.bytes.append(std::move(bytes));
+    return lane.bytes.end();
+}
+
+std::size_t SessionSender::flight() const noexcept {
+    std::size_t bytes = 0;
+    for (const LaneState& lane : lanes_.items) bytes += lane.bytes.sent() - lane.acked.received;
+    return bytes;
+}
+
+std::size_t SessionSender::room(wire::Lane id) const noexcept {
+    const std::size_t used = flight();
+    const std::size_t window = window_.bytes();
+    // Waiting for an eighth of the window keeps segments from getting ever smaller.
+    if (state_ != State::Attached || used + window / 8 > window) return 0;
+    const LaneState& lane = lanes_[id];
+    return std::min<std::uint64_t>(
+        {window - used, lane.acked.limit - lane.bytes.sent(), wire::segment_bytes_max});
+}
+
+wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant now) {
+    LaneState& lane = lanes_[id];
+    if (flight() == 0) window_.age(now);
+    const std::size_t bytes = std::min(room(id), lane.bytes.unsent());
+    lane.bytes.read(bytes, out);
+    lane.unrequested += bytes;
+    const bool ack_now =
+        bytes == 0 || room(id) == 0 ||
+        lane.unrequested >= std::min({window_.bytes() / 4, queue_bytes_max_ / 2, unrequested_bytes_max});
+    if (ack_now) lane.unrequested = 0;
+    lane.segments.push_back({lane.bytes.sent(), now, ack_now ? flight() : 0});
+    return {id, ack_now, lane.bytes.sent() == lane.acked.limit, static_cast<std::uint32_t>(bytes)};
+}
+
+bool SessionSender::is_settled() const noexcept {
+    return std::ranges::all_of(lanes_.items,
+                               [](const LaneState& lane) { return lane.acked.consumed == lane.bytes.end(); });
+}
+
+std::uint64_t SessionSender::unconfirmed() const noexcept {
+    std::uint64_t tells = 0;
+    for (const LaneState& lane : lanes_.items) tells += lane.tells - lane.acked.tells;
+    return tells;
+}
+
+std::optional<Instant> SessionSender::oldest_send() const noexcept {
+    if (state_ == State::Resuming) return progress_at_;
+    std::optional<Instant> oldest;
+    for (const LaneState& lane : lanes_.items)
+        if (!lane.segments.empty())
+            oldest = std::min(oldest.value_or(Instant::max()), lane.segments.front().sent_at);
+    return oldest;
+}
+
+Duration SessionSender::overdue(Instant now) const noexcept {
+    if (state_ != State::Attached) return {};
+    return std::max(now - oldest_send().value_or(now) - window_.drain_time(), Duration{});
+}
+
+std::optional<Duration> SessionSender::stalled(Instant now) const noexcept {
+    const std::optional<Instant> oldest = oldest_send();
+    if (!oldest) return std::nullopt;
+    return now - std::max(*oldest, progress_at_);
+}
+
+} // namespace muster::transport

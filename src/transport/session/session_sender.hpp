@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The sending end of a session (sessions.md).
+#include "flight_window.hpp"
+#include "replay_buffer.hpp"
+#include "wire/session_frames.hpp"
+#include <deque>
+#include <optional>
+#include <string_view>
+
+namespace muster::transport {
+
+/// What the peer did wrong. The input that returns one has changed nothing.
+using Violation = std::optional<std::string_view>;
+
+/// On each connection: send the frame that connect() returns, and pass the reply to resumed(). Then append()
+/// to a lane while it has room() and nothing unsent(), send what cut() returns, and pass every Ack to
+/// acknowledged().
+class SessionSender {
+public:
+    /// `queue_bytes_max`: the smallest limit of a lane's queue. Acknowledgements are requested before it
+    /// fills.
+    explicit SessionSender(std::size_t queue_bytes_max) : queue_bytes_max_(queue_bytes_max) {}
+
+    wire::Resume connect(const wire::Token& token, std::uint64_t attempt, Instant now);
+    void disconnect() noexcept;
+    /// If the reply is valid but not `known`, the session is over.
+    Violation resumed(const wire::Resumed& reply, Instant now);
+    Violation acknowledged(const wire::Ack& ack, Instant now);
+
+    /// Takes `frames`, which complete `tells` tells. Returns the position of their end.
+    std::uint64_t append(wire::Lane lane, std::span<Slice> frames, std::uint64_t tells);
+    /// Appends as many unsent bytes to `out` as there is room() for, and returns their header. An empty
+    /// segment is a keepalive.
+    wire::Segment cut(wire::Lane lane, std::vector<Slice>& out, Instant now);
+    /// How many bytes the next segment of a lane may have.
+    std::size_t room(wire::Lane lane) const noexcept;
+    std::size_t unsent(wire::Lane lane) const noexcept { return lanes_[lane].bytes.unsent(); }
+    std::uint64_t consumed(wire::Lane lane) const noexcept { return lanes_[lane].acked.consumed; }
+
+    bool is_connected() const noexcept { return state_ != State::Detached; }
+    /// Whether the peer has ever accepted this session.
+    bool is_established() const noexcept { return established_; }
+    /// Whether everything appended was consumed.
+    bool is_settled() const noexcept;
+    std::uint64_t unconfirmed() const noexcept;
+    /// Rises whenever the peer acknowledges new bytes, or all that were sent.
+    std::uint64_t progress() const noexcept { return progress_; }
+    /// By how much the oldest unacknowledged send exceeds the window's drain time.
+    Duration overdue(Instant now) const noexcept;
+    /// How long an acknowledgement has been awaited without progress. Empty: none is awaited.
+    std::optional<Duration> stalled(Instant now) const noexcept;
+
+private:
+    enum class State : std::uint8_t { Detached, Resuming, Attached };
+    struct InFlight {
+        std::uint64_t end = 0;
+        Instant sent_at;
+        std::size_t flight = 0; ///< of all lanes, if the acknowledgement measures the drain rate
+    };
+    struct LaneState {
+        ReplayBuffer bytes;
+        std::uint64_t tells = 0;
+        wire::LanePosition acked;
+        std::size_t unrequested = 0; ///< bytes since the last request for an acknowledgement
+        std::deque<InFlight> segments;
+    };
+
+    static Violation check(const LaneState& lane, const wire::LanePosition& position) noexcept;
+    std::size_t flight() const noexcept;
+    std::optional<Instant> oldest_send() const noexcept;
+
+    const std::size_t queue_bytes_max_;
+    State state_ = State::Detached;
+    bool established_ = false;
+    std::uint64_t id_ = 0;
+    std::uint64_t progress_ = 0;
+    Instant progress_at_{}; ///< or the time of the Resume
+    FlightWindow window_;
+    wire::PerLane<LaneState> lanes_;
+};
+
+} // namespace muster::transport

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The frames of sessions (wire.md, Sessions). They are not part of the public ClusterFrame, which released
+/// programs may visit exhaustively.
+#include <array>
+#include <cstdint>
+#include <muster/wire/frame.hpp>
+#include <optional>
+#include <span>
+#include <variant>
+
+namespace muster::wire {
+
+/// One of the byte streams of a session.
+enum class Lane : std::uint8_t { Priority, Reply, Ordinary };
+inline constexpr std::array all_lanes{Lane::Priority, Lane::Reply, Lane::Ordinary};
+
+template <class T>
+struct PerLane {
+    T& operator[](Lane lane) noexcept { return items[static_cast<std::size_t>(lane)]; }
+    const T& operator[](Lane lane) const noexcept { return items[static_cast<std::size_t>(lane)]; }
+    bool operator==(const PerLane&) const = default;
+    std::array<T, all_lanes.size()> items{};
+};
+
+/// The receiver's state of a lane, counted from the start of the session. No field ever decreases.
+struct LanePosition {
+    std::uint64_t received = 0; ///< bytes
+    std::uint64_t consumed = 0; ///< bytes; every tell that ends within them was delivered
+    std::uint64_t tells = 0;    ///< delivered
+    std::uint64_t limit = 0;    ///< bytes that may be sent
+    bool operator==(const LanePosition&) const = default;
+};
+
+/// Attaches a session to the connection.
+struct Resume {
+    Token token{};
+    std::uint64_t session = 0; ///< the attempt that opened it; equal to `attempt` for a new one
+    std::uint64_t attempt = 0; ///< rises with every Resume that has this token
+    bool operator==(const Resume&) const = default;
+};
+
+/// The reply to Resume.
+struct Resumed {
+    bool known = false; ///< false: the receiver has no such session
+    std::uint64_t tell_bytes_max = 0;
+    PerLane<LanePosition> lanes;
+    bool operator==(const Resumed&) const = default;
+};
+
+/// Announces that the next `bytes` bytes of the connection belong to a lane.
+struct Segment {
+    Lane lane{};
+    bool ack_now = false;
+    bool blocked = false; ///< it uses up the sender's credit
+    std::uint32_t bytes = 0;
+    bool operator==(const Segment&) const = default;
+};
+
+struct Ack {
+    Lane lane{};
+    LanePosition position;
+    bool operator==(const Ack&) const = default;
+};
+
+/// In the order of their numbers on the wire.
+using SessionFrame = std::variant<Resume, Resumed, Segment, Ack>;
+inline constexpr std::uint32_t session_frame_number_first = 64;
+static_assert(frame_number_end <= session_frame_number_first);
+
+inline constexpr std::size_t segment_bytes_max = 512 * 1024;
+/// Of any encoded session frame, length prefix included.
+inline constexpr std::size_t session_frame_bytes_max = 128;
+
+inline bool is_session_frame(std::span<const std::byte> body) noexcept {
+    return !body.empty() && std::to_integer<std::uint32_t>(body.front()) - session_frame_number_first <
+                                std::variant_size_v<SessionFrame>;
+}
+/// Empty if `body` is no well-formed session frame.
+std::optional<SessionFrame> parse_session_frame(std::span<const std::byte> body) noexcept;
+/// Writes the frame with its length prefix, and returns its end.
+std::byte* write_session_frame(std::byte* out, const SessionFrame& frame) noexcept;
+
+} // namespace muster::wire
