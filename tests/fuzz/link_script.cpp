@@ -3,6 +3,7 @@
 
 #include "../wire/samples.hpp"
 #include "script.hpp"
+#include "session_model.hpp"
 #include "transport/link/link.hpp"
 #include "transport/link/peer_proof.hpp"
 #include "wire/extensions.hpp"
@@ -238,6 +239,11 @@ private:
             if (link_.phase() == Phase::Replying || link_.phase() == Phase::Claiming) return;
             if (link_.phase() == Phase::Greeting && writing_) return; // Hello is being sent
             link_.received(now_);
+            if (const auto frame = link_.session_frame(body)) {
+                MUSTER_ENSURE(link_.takes_frames() && receives(), "only an open link has a session");
+                if (!session_) session_.emplace(link_.origin());
+                return session_->take(*frame, script_, now_);
+            }
             ReceivedTell tell;
             if (link_.tell(body, tell)) {
                 delivered(tell);
@@ -336,6 +342,7 @@ private:
     const bool dials_;
     const bool is_encrypted_;
     Link link_;
+    std::optional<SessionModel> session_;
     Instant now_{std::chrono::hours{1}};
     std::uint64_t granted_ = 0;
     bool sends_ = dials_;

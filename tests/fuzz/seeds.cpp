@@ -7,6 +7,7 @@
 #include "link_script.hpp"
 #include "tls_script.hpp"
 #include "wire/extensions.hpp"
+#include "wire/session_frames.hpp"
 
 #include <boost/json.hpp>
 #include <filesystem>
@@ -145,6 +146,20 @@ int main(int argc, char** argv) {
         links.push_back(muster::transport::fuzz::link_script_of(false, proves, true));
         const std::vector<Bytes> answers{body_of(reply), messages.front(), goodbye};
         links.push_back(muster::transport::fuzz::link_script_of(true, answers, true));
+        std::vector<Bytes> session{body_of(offers)};
+        Resumed resumed{true, 1000, {}};
+        resumed.lanes.items.fill({.limit = 1000});
+        Bytes lane(frame_header_bytes);
+        put_frame_length(lane.data(), whole.size());
+        lane.insert(lane.end(), whole.begin(), whole.end());
+        const Segment segment{Lane::Ordinary, true, false, static_cast<std::uint32_t>(lane.size())};
+        for (const SessionFrame& frame : std::vector<SessionFrame>{
+                 Resume{{}, 1, 1}, resumed, Ack{Lane::Reply, {6, 6, 1, 1000}}, segment}) {
+            Bytes bytes(session_frame_bytes_max);
+            session.emplace_back(bytes.data() + frame_header_bytes, write_session_frame(bytes.data(), frame));
+        }
+        links.push_back(muster::transport::fuzz::link_script_of(false, session));
+        links.back().insert(links.back().end() - 2, lane.begin(), lane.end()); // right behind the segment
         write(out / "fuzz_link", links);
 
         write(out / "fuzz_tls", muster::tls::fuzz::tls_scripts());

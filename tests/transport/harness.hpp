@@ -52,6 +52,7 @@ struct RecordingHandler final : TransportHandler {
         handshakes_refused.push_back(peer);
     }
     void on_quarantined_by(const UniqueAddress& peer) override { quarantined_by.push_back(peer); }
+    void on_session_ended(const SessionEnd& end) override { sessions_ended.push_back(end); }
     bool is_acquainted(const Address& address) const override { return acquainted.contains(address); }
 
     bool is_member(const UniqueAddress& node) const override { return members.contains(node); }
@@ -65,6 +66,7 @@ struct RecordingHandler final : TransportHandler {
     std::vector<Instant> refused_at;
     std::vector<Address> handshakes_refused;
     std::vector<UniqueAddress> quarantined_by;
+    std::vector<SessionEnd> sessions_ended;
     std::function<void()> also;   ///< called with every message
     std::set<Address> acquainted; ///< members and seeds
     std::set<UniqueAddress> members;

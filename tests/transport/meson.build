@@ -4,7 +4,8 @@ transport_tests = executable('muster-transport-tests',
   files('agreement_test.cpp', 'association_test.cpp', 'bad_input_test.cpp', 'claim_check_test.cpp', 'congestion_test.cpp', 'credential_rights_test.cpp', 'decorator_test.cpp', 'drops_test.cpp', 'flood_test.cpp',
         'both_ways_test.cpp', 'harness.cpp', 'inprocess_test.cpp', 'large_tells_test.cpp', 'link_end_test.cpp', 'order_test.cpp', 'outbox_interning_test.cpp', 'outbox_test.cpp',
         'parting_test.cpp', 'proxy_test.cpp', 'raw_peer.cpp', 'reference_names_test.cpp', 'same_host_test.cpp', 'shortage_test.cpp',
-        'stranger_test.cpp', 'tells_test.cpp', 'tls_test.cpp', 'traces_test.cpp', '../tls/pki.cpp'),
+        'stranger_test.cpp', 'tells_test.cpp', 'tls_test.cpp', 'traces_test.cpp', '../tls/pki.cpp',
+        'session/session_bad_input_test.cpp', 'session/session_test.cpp'),
   include_directories: include_directories('../../src/transport'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_transport, muster_uring, muster_sim, gtest, gmock, threads])
 # Counts what operator new gives, for the whole program.
@@ -17,7 +18,8 @@ link_tests = executable('muster-link-tests',
   files('link/accepted_link_test.cpp', 'link/both_ways_test.cpp', 'link/claims_test.cpp', 'link/credit_test.cpp', 'link/dialled_link_test.cpp',
         'link/dialling_test.cpp', 'link/frame_reader_test.cpp', 'link/intern_table_test.cpp', 'link/interned_tells_test.cpp',
         'link/limits_test.cpp', 'link/link_properties_test.cpp', 'link/link_world.cpp', 'link/link_world_faults.cpp',
-        'link/pair_test.cpp', 'link/parts_test.cpp', 'link/quarantine_list_test.cpp', 'link/same_host_test.cpp', 'link/speaker_test.cpp', 'link/vouching_test.cpp'),
+        'link/pair_test.cpp', 'link/parts_test.cpp', 'link/quarantine_list_test.cpp', 'link/same_host_test.cpp', 'link/speaker_test.cpp', 'link/vouching_test.cpp',
+        'session/session_values_test.cpp'),
   include_directories: include_directories('../../src/transport'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_transport, gtest, gmock, rapidcheck])
 test('link', link_tests, protocol: 'gtest', suite: 'transport', env: ['RC_PARAMS=max_success=2000'])

@@ -106,18 +106,41 @@ void RawPeer::close(net::Close how) {
     if (connection_) connection_->close(how);
 }
 
-std::vector<wire::ClusterFrame> RawPeer::frames() const {
-    std::vector<wire::ClusterFrame> frames;
-    std::size_t at = 0;
-    while (received_.size() - at >= 4) {
+void RawPeer::send(const wire::SessionFrame& frame) {
+    std::array<std::byte, wire::session_frame_bytes_max> bytes{};
+    send(std::string{Slice{std::span{bytes.data(), wire::write_session_frame(bytes.data(), frame)}}.text()});
+}
+
+/// Without the bytes of segments.
+std::vector<Slice> RawPeer::bodies() const {
+    std::vector<Slice> bodies;
+    for (std::size_t at = 0; at + 4 <= received_.size();) {
         const std::size_t length =
             wire::get_frame_length(reinterpret_cast<const std::byte*>(received_.data()) + at);
         if (received_.size() - at - 4 < length) break;
-        auto frame = wire::decode_frame(Slice::copy_of(std::string_view{received_}.substr(at + 4, length)));
+        bodies.push_back(Slice::copy_of(std::string_view{received_}.substr(at + 4, length)));
+        at += 4 + length;
+        const auto frame = wire::parse_session_frame(bodies.back().bytes());
+        if (const auto* segment = frame ? std::get_if<wire::Segment>(&*frame) : nullptr) at += segment->bytes;
+    }
+    return bodies;
+}
+
+std::vector<wire::ClusterFrame> RawPeer::frames() const {
+    std::vector<wire::ClusterFrame> frames;
+    for (const Slice& body : bodies()) {
+        if (wire::parse_session_frame(body.bytes())) continue;
+        auto frame = wire::decode_frame(body);
         MUSTER_ENSURE(frame.has_value(), "a transport says only what can be decoded");
         frames.push_back(std::move(*frame));
-        at += 4 + length;
     }
+    return frames;
+}
+
+std::vector<wire::SessionFrame> RawPeer::session_frames() const {
+    std::vector<wire::SessionFrame> frames;
+    for (const Slice& body : bodies())
+        if (const auto frame = wire::parse_session_frame(body.bytes())) frames.push_back(*frame);
     return frames;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The other end of a connection, byte by byte: for what a well-behaved transport never says.
+#include "wire/session_frames.hpp"
 #include <functional>
 #include <memory>
 #include <muster/net/runtime.hpp>
@@ -41,6 +42,7 @@ public:
     /// Sends now, or as soon as there is a connection.
     void send(std::string bytes);
     void send(const wire::ClusterFrame& frame);
+    void send(const wire::SessionFrame& frame);
     void close(net::Close how);
 
     /// Puts something around every later connection.
@@ -54,6 +56,8 @@ public:
     const std::optional<Errc>& end() const noexcept { return end_; }
     /// Complete frames received so far, decoded.
     std::vector<wire::ClusterFrame> frames() const;
+    /// The frames of sessions, which frames() leaves out.
+    std::vector<wire::SessionFrame> session_frames() const;
     /// The first frame of type T.
     template <class T>
     std::optional<T> first() const {
@@ -64,6 +68,7 @@ public:
     std::size_t accepted() const noexcept { return accepted_; }
 
 private:
+    std::vector<Slice> bodies() const;
     net::Task<void> dial_task(std::uint16_t port);
     net::Task<void> accept_task();
     net::Task<void> read_task(std::shared_ptr<net::Connection> connection);

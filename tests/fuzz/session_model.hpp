@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Feeds the session frames that a fuzzed link accepts to both ends of a session.
+#include "script.hpp"
+#include "transport/link/tell_decoder.hpp"
+#include "transport/session/session_receiver.hpp"
+#include "transport/session/session_sender.hpp"
+#include <muster/ensure.hpp>
+
+namespace muster::transport::fuzz {
+
+class SessionModel {
+public:
+    explicit SessionModel(const TellOrigin& origin) : receiver_(origin.peer, 1) { decoder_.begin(origin); }
+
+    /// The bytes of a segment come from `script`.
+    void take(const wire::SessionFrame& frame, muster::fuzz::Script& script, Instant now) {
+        std::array<std::byte, wire::session_frame_bytes_max> bytes{};
+        std::byte* const end = wire::write_session_frame(bytes.data(), frame);
+        MUSTER_ENSURE(wire::parse_session_frame({bytes.data() + wire::frame_header_bytes, end}) == frame,
+                      "a session frame round-trips");
+        if (const auto* resume = std::get_if<wire::Resume>(&frame)) return take(*resume);
+        if (const auto* segment = std::get_if<wire::Segment>(&frame))
+            return take(*segment, script.bytes(segment->bytes), now);
+        if (const auto* ack = std::get_if<wire::Ack>(&frame)) {
+            sender_.acknowledged(*ack, now);
+        } else {
+            sender_.disconnect();
+            sender_.connect({}, 1, now);
+            sender_.resumed(std::get<wire::Resumed>(frame), now);
+        }
+        send(now);
+    }
+
+private:
+    void take(const wire::Resume& resume) {
+        const auto resumes = [&] {
+            return receiver_.judge(receiver_.peer(), resume) == SessionReceiver::Verdict::Resume;
+        };
+        if (resumes()) receiver_.accept(resume, 0);
+        MUSTER_ENSURE(!resumes(), "an attempt counts once");
+    }
+    void take(const wire::Segment& segment, std::span<const std::byte> bytes, Instant now) {
+        Inbox& inbox = receiver_.inbox(segment.lane);
+        if (!inbox.admits(segment)) return;
+        inbox.push(Slice{bytes});
+        inbox.complete(segment);
+        MUSTER_ENSURE(inbox.backlog() <= inbox.window(), "credit bounds the inbox");
+        while (segment.lane == wire::Lane::Ordinary && !inbox.empty() && !failed_) decode(inbox.pop(), now);
+        inbox.consumed(0, 0, limit);
+        inbox.acknowledge();
+    }
+    void decode(Slice bytes, Instant now) {
+        reader_.feed(std::move(bytes));
+        FrameReader::Frame frame;
+        FrameReader::Next next{};
+        while ((next = reader_.next(frame)) == FrameReader::Next::Frame) {
+            ReceivedTell tell;
+            LinkActions out;
+            if (!decoder_.reader().read(frame.body, tell) && decoder_.frame(frame, true, now, out)) break;
+        }
+        failed_ = next != FrameReader::Next::NeedMore;
+    }
+    void send(Instant now) {
+        for (const wire::Lane lane : wire::all_lanes) {
+            Slice tell = Slice::copy_of("a tell");
+            const std::uint64_t end = sender_.append(lane, {&tell, 1}, 1);
+            std::vector<Slice> parts;
+            sender_.cut(lane, parts, now);
+            MUSTER_ENSURE(sender_.consumed(lane) + sender_.unsent(lane) <= end && !sender_.is_settled(),
+                          "only sent bytes are confirmed");
+        }
+    }
+
+    static constexpr std::size_t limit = 1 << 20;
+    SessionSender sender_{limit};
+    SessionReceiver receiver_;
+    MemoryBudget memory_{limit};
+    TellDecoder decoder_{memory_, memory_, limit};
+    FrameReader reader_{limit};
+    bool failed_ = false;
+};
+
+} // namespace muster::transport::fuzz

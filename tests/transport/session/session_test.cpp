@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sessions between whole transports on simulated hosts.
+#include "../harness.hpp"
+#include <gmock/gmock.h>
+#include <muster/sim/faults.hpp>
+
+namespace muster::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A path with an MTU black hole: nothing arrives from the first large send on.
+class BlackHoleConnection final : public net::Connection {
+public:
+    BlackHoleConnection(std::unique_ptr<net::Connection> inner, const bool& active)
+        : inner_(std::move(inner)), active_(active) {}
+    net::Task<result<Slice>> receive() override { return inner_->receive(); }
+    bool try_receive(Slice& out) override { return inner_->try_receive(out); }
+    net::Task<result<void>> send(std::span<const Slice> parts) override {
+        for (const Slice& part : parts) stuck_ = stuck_ || (active_ && part.size() > 1400);
+        if (stuck_) co_return result<void>{};
+        co_return co_await inner_->send(parts);
+    }
+    void close(net::Close how) override { inner_->close(how); }
+    const net::Endpoint& local() const noexcept override { return inner_->local(); }
+    const net::Endpoint& remote() const noexcept override { return inner_->remote(); }
+
+private:
+    const std::unique_ptr<net::Connection> inner_;
+    const bool& active_;
+    bool stuck_ = false;
+};
+
+/// Checks that each path gets 0, 1, 2 and so on. "/hold" holds its gate, and "/keep" retains its payloads.
+struct SequenceSink final : RemoteMessageSink {
+    void deliver(std::string_view, std::string_view, const Slice&, std::optional<std::string_view>) override {
+    }
+    void deliver_batch(std::span<const ReceivedTell> tells) override {
+        for (const ReceivedTell& tell : tells) {
+            const std::string number{Slice{tell.payload}.text().substr(0, 10)};
+            ASSERT_EQ(std::stoi(number), next[std::string{tell.target_path}]++) << tell.target_path;
+            if (tell.target_path == "/hold") hold = (*tell.gate)->hold();
+            if (tell.target_path == "/keep") kept.push_back(tell.retain());
+        }
+    }
+    std::map<std::string, int> next;
+    std::shared_ptr<void> hold;
+    std::vector<Slice> kept;
+};
+
+class Sessions : public testing::Test {
+protected:
+    using Reason = SessionEnd::Reason;
+    struct Host {
+        std::int64_t metric(std::string_view name) const { return runtime->metrics().value(name); }
+        Address address() const { return transport->self().address(); }
+
+        std::string ip;
+        sim::HostId id{};
+        std::unique_ptr<sim::Runtime> runtime;
+        RecordingHandler handler;
+        std::shared_ptr<SequenceSink> sink = std::make_shared<SequenceSink>();
+        std::unique_ptr<TcpClusterTransport> transport;
+    };
+
+    Sessions() {
+        for (Host* const host : {&a, &b, &c}) {
+            host->id = network.add_host({});
+            host->runtime = network.make_runtime(host->id, {.log_sink = log});
+            start(*host);
+        }
+    }
+    ~Sessions() override {
+        for (Host* const host : {&a, &b, &c}) host->transport.reset();
+        network.run_for(10ms);
+    }
+    void start(Host& host, TcpTransportOptions options = {}) {
+        host.transport.reset();
+        network.run_for(1ms);
+        options.cluster_name = "test";
+        options.listen_host = host.ip;
+        options.listen_port = 2551;
+        options.decorate_connection = [this](auto inner, auto) {
+            return std::make_unique<BlackHoleConnection>(std::move(inner), black_hole);
+        };
+        host.transport = TcpClusterTransport::listen(*host.runtime, options).value();
+        host.transport->start(host.handler, host.sink);
+        for (Host* const other : {&a, &b, &c}) {
+            other->handler.acquainted.insert(host.address());
+            other->handler.members.insert(host.transport->self());
+        }
+    }
+    /// Sends the path's next number to `b`. False: it was refused.
+    bool tell(Host& from, const std::string& path, std::size_t bytes = 16) {
+        std::string text = std::to_string(told[path]);
+        text.resize(bytes, ' ');
+        const Tell message{
+            .target_path = path, .payload = std::as_bytes(std::span{text}), .priority = path == "/priority"};
+        if (from.transport->tell(b.address(), message) != TellResult::Queued) return false;
+        ++told[path];
+        return true;
+    }
+    void fill(Host& from, const std::string& path, std::size_t bytes) {
+        while (tell(from, path, bytes)) {
+        }
+    }
+    bool within(Duration limit, const std::function<bool()>& condition) {
+        return network.run_until(condition, network.now() + limit);
+    }
+    bool all_arrive() {
+        return within(30s, [&] { return b.sink->next == told; });
+    }
+    bool arrives(const std::string& path) {
+        return within(1s, [&] { return b.sink->next[path] == told[path]; });
+    }
+    /// The longest gap between heartbeats that `a` sends every 100 ms for ten seconds.
+    Duration longest_silence() {
+        Duration longest{};
+        Instant last = network.now();
+        b.handler.also = [&] {
+            longest = std::max(longest, network.now() - std::exchange(last, network.now()));
+        };
+        for (int i = 0; i < 100; ++i) {
+            a.transport->send(Destination{b.address()}, Heartbeat{a.address(), i, 0});
+            network.run_for(100ms);
+        }
+        std::exchange(b.handler.also, nullptr)();
+        return longest;
+    }
+    /// Leaves `a` with three tells that `b` has received and not delivered.
+    void hold_three(Host& from) {
+        tell(from, "/hold");
+        ASSERT_TRUE(all_arrive());
+        for (int i = 0; i < 3; ++i) tell(from, "/x");
+        network.run_for(1s);
+    }
+    void expect_end(Reason reason, int unconfirmed) {
+        ASSERT_TRUE(within(10s, [&] { return !a.handler.sessions_ended.empty(); }));
+        EXPECT_THAT(a.handler.sessions_ended,
+                    testing::ElementsAre(testing::FieldsAre(testing::_, reason, unconfirmed)));
+        EXPECT_EQ(a.metric("transport.tells.dropped.unconfirmed"), unconfirmed);
+        EXPECT_EQ(log->count("transport.session.ended"), 1U);
+    }
+    void cut() {
+        links->cut({&a.id, 1}, {&b.id, 1});
+        network.reset_connections(a.id, b.id);
+    }
+
+    bool black_hole = false;
+    std::shared_ptr<MemoryLogSink> log = std::make_shared<MemoryLogSink>();
+    std::shared_ptr<sim::FaultyLinks> links = std::make_shared<sim::FaultyLinks>();
+    sim::Network network{{.links = links}};
+    Host a{"10.0.0.1"};
+    Host b{"10.0.0.2"};
+    Host c{"10.0.0.3"};
+    std::map<std::string, int> told;
+};
+
+TEST_F(Sessions, DeliverEveryTellOnceAndInOrderAcrossAThousandResets) {
+    for (int round = 0; round < 1000; ++round) {
+        for (int i = 0; i < 8; ++i) tell(a, "/user/" + std::to_string((round * 8 + i) % 5000), 500);
+        for (const char* const path : {"/priority", "/temp/ask/1", "/mixed"})
+            tell(a, path, round % 100 == 0 ? 300'000 : 2000);
+        const std::int64_t before = b.metric("transport.bytes.received");
+        ASSERT_TRUE(within(500ms, [&] { return b.metric("transport.bytes.received") > before + 9000; }))
+            << round;
+        network.reset_connections(a.id, b.id);
+    }
+    EXPECT_TRUE(all_arrive());
+    EXPECT_EQ(a.metric("transport.sessions.opened"), 1);
+    EXPECT_GT(a.metric("transport.sessions.resumed"), 900);
+    EXPECT_TRUE(a.handler.sessions_ended.empty());
+}
+
+TEST_F(Sessions, LetHeartbeatsPassLargeTellsOnASlowLinkAndStillFillIt) {
+    links->set(a.id, b.id, {.bytes_per_second = 125'000});
+    fill(a, "/x", 200'000);
+    EXPECT_LT(longest_silence(), 200ms);
+    EXPECT_GE(b.sink->next["/x"], 5);
+    EXPECT_EQ(a.metric("transport.side_channels.opened"), 0);
+}
+
+TEST_F(Sessions, MoveHeartbeatsToASecondConnectionWhileTheStreamIsStuck) {
+    black_hole = true;
+    tell(a, "/x", 5000);
+    EXPECT_LT(longest_silence(), 450ms);
+    EXPECT_GE(a.metric("transport.links.stalled"), 2);
+    EXPECT_GE(log->count("transport.link.stalled"), 1U);
+    black_hole = false;
+    EXPECT_TRUE(all_arrive());
+    network.run_for(6s);
+    EXPECT_EQ(b.metric("transport.links.inbound"), 1);
+}
+
+TEST_F(Sessions, PauseOneLaneOfOnePeerForAsLongAsItsGateIsHeld) {
+    hold_three(a);
+    fill(a, "/x", 5000);
+    network.run_for(5min);
+    EXPECT_FALSE(tell(a, "/x", 5000)) << "unconfirmed tells keep their room";
+    EXPECT_TRUE(tell(a, "/priority") && arrives("/priority"));
+    EXPECT_TRUE(tell(a, "/temp/ask/7") && arrives("/temp/ask/7"));
+    EXPECT_TRUE(tell(c, "/y") && arrives("/y"));
+    EXPECT_EQ(b.sink->next["/x"], 0);
+    b.sink->hold.reset();
+    EXPECT_TRUE(all_arrive());
+}
+
+TEST_F(Sessions, HaveLanesAndGatesAtTheOwnAddressToo) {
+    hold_three(b);
+    EXPECT_TRUE(tell(b, "/temp/ask/7") && arrives("/temp/ask/7"));
+    EXPECT_EQ(b.sink->next["/x"], 0);
+    b.sink->hold.reset();
+    EXPECT_TRUE(all_arrive());
+}
+
+TEST_F(Sessions, LimitThePriorityLane) {
+    fill(a, "/priority", 100'000);
+    EXPECT_EQ(told["/priority"], 10);
+    EXPECT_TRUE(tell(a, "/x") && all_arrive());
+}
+
+TEST_F(Sessions, GiveAMemberItsShareWhileAnotherHasUsedUpTheBudget) {
+    start(b, {.retained_bytes_max = 1 << 20});
+    fill(a, "/keep", 5000);
+    network.run_for(1s);
+    EXPECT_LT(b.sink->kept.size() * 5000, 3U << 20U);
+    fill(c, "/y", 5000);
+    EXPECT_TRUE(arrives("/y"));
+}
+
+TEST_F(Sessions, OutliveAPartitionThatIsShorterThanTheirTimeout) {
+    hold_three(a);
+    cut();
+    b.sink->hold.reset();
+    tell(a, "/x");
+    network.run_for(45s);
+    links->heal();
+    EXPECT_TRUE(all_arrive());
+}
+
+TEST_F(Sessions, EndAtTheirTimeoutAndAreFollowedByANewOne) {
+    hold_three(a);
+    cut();
+    tell(a, "/x");
+    network.run_for(58s);
+    EXPECT_TRUE(a.handler.sessions_ended.empty());
+    expect_end(Reason::TimedOut, 4);
+    links->heal();
+    network.run_for(10s);
+    EXPECT_TRUE(tell(a, "/priority") && arrives("/priority"));
+}
+
+TEST_F(Sessions, EndWhenThePeerHasForgottenThemAndKeepWhatWasNotSent) {
+    start(b, {.session_timeout = 1s});
+    hold_three(a);
+    cut();
+    network.run_for(5s);
+    b.sink->hold.reset();
+    tell(a, "/y");
+    links->heal();
+    expect_end(Reason::Lost, 3);
+    EXPECT_TRUE(arrives("/y"));
+}
+
+TEST_F(Sessions, EndWhenThePeerIsRemoved) {
+    hold_three(a);
+    a.transport->quarantine(b.transport->self(), false);
+    expect_end(Reason::Removed, 3);
+}
+
+TEST_F(Sessions, EndWhenThePeerRestarts) {
+    hold_three(a);
+    start(b);
+    expect_end(Reason::Restarted, 3);
+    EXPECT_TRUE(tell(a, "/y") && arrives("/y"));
+    EXPECT_EQ(b.sink->next["/x"], 0);
+}
+
+TEST_F(Sessions, DeliverNothingOfAQuarantinedSender) {
+    hold_three(a);
+    b.transport->quarantine(a.transport->self(), false);
+    b.sink->hold.reset();
+    expect_end(Reason::Removed, 3);
+    EXPECT_EQ(b.sink->next["/x"], 0);
+}
+
+TEST_F(Sessions, MakeAShutdownWaitForDeliveryAcrossAReset) {
+    hold_three(a);
+    fill(a, "/x", 5000);
+    bool done = false;
+    a.transport->shutdown(network.now() + 5s, [&] { done = true; });
+    EXPECT_FALSE(within(2s, [&] { return done; }));
+    network.reset_connections(a.id, b.id);
+    b.sink->hold.reset();
+    EXPECT_TRUE(within(1s, [&] { return done; }));
+    EXPECT_EQ(b.sink->next, told);
+    EXPECT_TRUE(a.handler.sessions_ended.empty());
+}
+
+TEST_F(Sessions, EndAtTheDeadlineOfAShutdownBeforeItCompletes) {
+    hold_three(a);
+    std::size_t reported = 0;
+    a.transport->shutdown(network.now() + 2s, [&] { reported = a.handler.sessions_ended.size(); });
+    network.run_for(2s);
+    EXPECT_EQ(reported, 1U);
+    expect_end(Reason::Shutdown, 3);
+}
+
+} // namespace
+} // namespace muster::test

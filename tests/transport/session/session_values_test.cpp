@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+// Both ends of a session as values, and their frames.
+#include "transport/session/session_receiver.hpp"
+#include "transport/session/session_sender.hpp"
+#include <gtest/gtest.h>
+#include <random>
+
+namespace muster::transport {
+namespace {
+
+using namespace std::chrono_literals;
+using wire::Lane;
+
+std::vector<std::byte> session_body(const wire::SessionFrame& frame) {
+    std::array<std::byte, wire::session_frame_bytes_max> bytes{};
+    std::byte* const end = wire::write_session_frame(bytes.data(), frame);
+    EXPECT_EQ(wire::get_frame_length(bytes.data()), end - bytes.data() - 4);
+    return {bytes.data() + 4, end};
+}
+
+TEST(SessionFrames, HaveFixedBytes) {
+    const auto numbers = [](const wire::SessionFrame& frame) {
+        std::vector<int> all;
+        for (const std::byte byte : session_body(frame)) all.push_back(std::to_integer<int>(byte));
+        return all;
+    };
+    EXPECT_EQ(numbers(wire::Resume{{std::byte{9}}, 1, 2}),
+              (std::vector{64, 16, 9, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2}));
+    wire::Resumed reply{true, 7, {}};
+    reply.lanes[Lane::Reply] = {4, 3, 2, 5};
+    EXPECT_EQ(numbers(reply), (std::vector{65, 1, 7, 0, 0, 0, 0, 4, 3, 2, 5, 0, 0, 0, 0}));
+    EXPECT_EQ(numbers(wire::Segment{Lane::Ordinary, true, false, 300}),
+              (std::vector{66, 2, 1, 0, 251, 44, 1}));
+    EXPECT_EQ(numbers(wire::Ack{Lane::Priority, {4, 3, 2, 5}}), (std::vector{67, 0, 4, 3, 2, 5}));
+}
+
+TEST(SessionFrames, RoundTripAndAreRefusedWhenTruncatedOrExtended) {
+    std::mt19937_64 random{1};
+    const auto number = [&] {
+        const auto shift = random() % 64;
+        return random() >> shift;
+    };
+    const auto position = [&] { return wire::LanePosition{number(), number(), number(), number()}; };
+    for (int round = 0; round < 200; ++round) {
+        const Lane lane = wire::all_lanes[random() % 3];
+        const std::array<wire::SessionFrame, 4> frames{
+            wire::Resume{{}, number(), number()},
+            wire::Resumed{true, number(), {{position(), position(), position()}}},
+            wire::Segment{lane, false, true, static_cast<std::uint32_t>(number() % wire::segment_bytes_max)},
+            wire::Ack{lane, position()}};
+        for (const wire::SessionFrame& frame : frames) {
+            std::vector<std::byte> body = session_body(frame);
+            ASSERT_TRUE(wire::parse_session_frame(body) == frame);
+            ASSERT_FALSE(wire::parse_session_frame(std::span{body}.first(random() % body.size())));
+            body.emplace_back();
+            ASSERT_FALSE(wire::parse_session_frame(body));
+        }
+    }
+    EXPECT_FALSE(wire::parse_session_frame(session_body(wire::Ack{Lane{3}, {}})));
+    EXPECT_FALSE(
+        wire::parse_session_frame(session_body(wire::Segment{.bytes = wire::segment_bytes_max + 1})));
+}
+
+/// A sender and a receiver with a connection that the test moves bytes through.
+struct SessionEnds {
+    SessionEnds() { reconnect(); }
+    void reconnect() {
+        sender.disconnect();
+        network.clear();
+        acks.clear();
+        EXPECT_EQ(sender.resumed(receiver.accept(sender.connect({}, ++attempts, now), 0), now), std::nullopt);
+    }
+    void send(Lane lane, const std::string& text) {
+        Slice frame = Slice::copy_of(text);
+        sender.append(lane, {&frame, 1}, 0);
+        told[lane] += text;
+        std::vector<Slice> parts;
+        network.emplace_back(sender.cut(lane, parts, now), "");
+        for (const Slice& part : parts) network.back().second += part.text();
+    }
+    /// A connection that carries only a part of a segment breaks.
+    void transmit(std::size_t bytes_max = wire::segment_bytes_max) {
+        if (network.empty()) return;
+        const auto [segment, bytes] = network.front();
+        network.pop_front();
+        Inbox& inbox = receiver.inbox(segment.lane);
+        EXPECT_TRUE(inbox.admits(segment));
+        inbox.push(Slice::copy_of(bytes.substr(0, bytes_max)));
+        if (bytes_max < bytes.size()) return reconnect();
+        inbox.complete(segment);
+    }
+    void consume(Lane lane) {
+        Inbox& inbox = receiver.inbox(lane);
+        while (!inbox.empty()) delivered[lane] += inbox.pop().text();
+        inbox.consumed(0, 0, 1 << 20);
+        if (inbox.ack_due() != AckDue::No) acks.push_back({lane, inbox.acknowledge()});
+    }
+    void acknowledge() {
+        for (const wire::Ack& ack : std::exchange(acks, {}))
+            EXPECT_EQ(sender.acknowledged(ack, now), std::nullopt);
+    }
+
+    Instant now{1h};
+    std::uint64_t attempts = 0;
+    SessionSender sender{1 << 20};
+    SessionReceiver receiver{{}, 1};
+    std::deque<std::pair<wire::Segment, std::string>> network;
+    std::vector<wire::Ack> acks;
+    wire::PerLane<std::string> told;
+    wire::PerLane<std::string> delivered;
+};
+
+TEST(SessionValues, CarryEveryByteOnceAndInOrderWhereverConnectionsBreak) {
+    for (unsigned seed = 0; seed < 100; ++seed) {
+        std::mt19937 random{seed};
+        SessionEnds ends;
+        for (int step = 0; step < 400; ++step) {
+            const Lane lane = wire::all_lanes[random() % 3];
+            ends.now += 1ms;
+            switch (random() % 6) {
+            case 0: ends.send(lane, std::string(random() % 9000, static_cast<char>(step))); break;
+            case 1: ends.transmit(random() % 9000); break;
+            case 2: ends.consume(lane); break;
+            case 3: ends.acknowledge(); break;
+            default: ends.transmit();
+            }
+        }
+        for (std::size_t round = 0; round < 3000 && !ends.sender.is_settled(); ++round) {
+            ends.send(wire::all_lanes[round % 3], "");
+            while (!ends.network.empty()) ends.transmit();
+            ends.consume(wire::all_lanes[round % 3]);
+            ends.acknowledge();
+        }
+        ASSERT_TRUE(ends.sender.is_settled() && ends.delivered == ends.told) << "seed " << seed;
+    }
+}
+
+TEST(SessionValues, RefuseEachPositionThatIsTooHighOrGoesBackwards) {
+    SessionEnds ends;
+    Slice frames = Slice::copy_of("ten bytes.");
+    ends.sender.append(Lane::Reply, {&frames, 1}, 2);
+    ends.send(Lane::Reply, "");
+    constexpr std::uint64_t limit = Inbox::window_initial;
+    ASSERT_FALSE(ends.sender.acknowledged({Lane::Reply, {8, 5, 1, limit}}, ends.now));
+    for (const wire::LanePosition wrong : {wire::LanePosition{11, 5, 1, limit},
+                                           {8, 9, 1, limit},
+                                           {8, 5, 3, limit},
+                                           {7, 5, 1, limit},
+                                           {8, 4, 1, limit},
+                                           {8, 5, 0, limit},
+                                           {8, 5, 1, limit - 1}})
+        EXPECT_TRUE(ends.sender.acknowledged({Lane::Reply, wrong}, ends.now));
+    EXPECT_EQ(ends.sender.unconfirmed(), 1U);
+    ends.sender.disconnect();
+    ends.sender.connect({}, 2, ends.now);
+    EXPECT_TRUE(ends.sender.resumed({true, 0, {}}, ends.now)) << "a resume goes backwards";
+}
+
+TEST(SessionInbox, GrowsItsWindowOnlyWhenCreditIsTheBottleneck) {
+    Inbox inbox;
+    const auto pass = [&](bool blocked, std::size_t unread) {
+        inbox.push(Slice::copy_of("tells"));
+        inbox.complete({.blocked = blocked});
+        inbox.pop();
+        inbox.consumed(unread, 0, 3 * Inbox::window_initial);
+        return inbox.window() / Inbox::window_initial;
+    };
+    EXPECT_EQ(pass(true, 1), 1U) << "the handlers are behind";
+    EXPECT_EQ(pass(false, 0), 1U) << "the sender has credit";
+    EXPECT_EQ(pass(true, 0), 2U);
+    EXPECT_EQ(pass(true, 0), 3U);
+}
+
+TEST(SessionInbox, CopiesSlicesThatWouldPinFarLargerBuffers) {
+    Inbox inbox;
+    for (int i = 0; i < 50; ++i) inbox.push(Slice::copy_of(std::string(256 * 1024, 'x')).sub(0, 1000));
+    EXPECT_LE(inbox.pinned(), Inbox::pinned_bytes_free + 2 * inbox.backlog());
+    std::string all;
+    while (!inbox.empty()) all += inbox.pop().text();
+    EXPECT_EQ(all, std::string(50'000, 'x'));
+    EXPECT_EQ(inbox.pinned(), 0U);
+}
+
+/// Keeps the window full for ten seconds on a path with this rate and delay. Returns its drain time there.
+Duration saturate(FlightWindow& window, Instant& now, std::int64_t bytes_per_ms, Duration delay) {
+    const auto drain = [&] {
+        return Duration{1ms} * static_cast<std::int64_t>(window.bytes()) / bytes_per_ms;
+    };
+    for (const Instant end = now + 10s; now < end;) {
+        const Duration took = std::max(delay, drain());
+        now += took;
+        window.measured(window.bytes(), took, now);
+    }
+    return drain();
+}
+
+TEST(SessionFlightWindow, FollowsTheRateAndTheDelayOfThePath) {
+    Instant now{1h};
+    FlightWindow window{1ms};
+    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 100'000, 1ms)), 60ms);
+    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 125, 1ms)), 60ms);
+    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 10'000, 200ms)), 300ms);
+    window.age(now + FlightWindow::stale_after);
+    EXPECT_EQ(window.bytes(), FlightWindow::bytes_initial);
+}
+
+} // namespace
+} // namespace muster::transport
