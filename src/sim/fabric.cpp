@@ -84,8 +84,8 @@ Fabric::~Fabric() {
     }
 }
 
-WallTime Fabric::wall_now() const noexcept {
-    return options_.wall_start + std::chrono::duration_cast<std::chrono::milliseconds>(now_ - options_.start);
+WallTime Fabric::wall_at(Instant when) const noexcept {
+    return options_.wall_start + std::chrono::duration_cast<std::chrono::milliseconds>(when - options_.start);
 }
 
 HostId Fabric::add_host(std::string name, std::vector<net::Endpoint> addresses) {
@@ -174,7 +174,7 @@ bool Fabric::step() {
         Process& process = *runnable_.front();
         runnable_.pop_front();
         process.queued_ = false;
-        if (process.paused() || process.closing()) continue;
+        if (process.paused() || process.closing() || process.defer_turn()) continue;
         MUSTER_ENSURE(++turns_ <= options_.turns_per_instant_max, "what is simulated lets time pass");
         trace(TraceEvent::Kind::Turn,
               Segment{.kind = {}, .from = {}, .to = process.host(), .connection = process.number()});

@@ -34,7 +34,8 @@ public:
 
     const NetworkOptions& options() const noexcept { return options_; }
     Instant now() const noexcept { return now_; }
-    WallTime wall_now() const noexcept;
+    WallTime wall_now() const noexcept { return wall_at(now_); }
+    WallTime wall_at(Instant when) const noexcept;
     Random& random() noexcept { return scenario_random_; }
     LinkModel& links() noexcept { return *options_.links; }
 

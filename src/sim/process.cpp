@@ -31,6 +31,7 @@ Process::~Process() {
 void Process::terminate() noexcept {
     if (std::exchange(asleep_, false)) awake();
     disarm();
+    fabric_.cancel(std::exchange(deferred_turn_, net::TimerId::None));
     close();
     leak_counter_->end();
 }
@@ -51,6 +52,20 @@ bool Process::settle() {
         if (asleep_) return true;
     }
     return false;
+}
+
+void Process::spend(Duration cost) noexcept {
+    if (cost > Duration::zero()) busy_until_ = std::max(busy_until_, fabric_.now()) + cost;
+}
+
+bool Process::defer_turn() {
+    if (busy_for() == Duration::zero()) return false;
+    if (deferred_turn_ == net::TimerId::None)
+        deferred_turn_ = fabric_.schedule(busy_until_, [this] {
+            deferred_turn_ = net::TimerId::None;
+            fabric_.make_runnable(*this);
+        });
+    return true;
 }
 
 void Process::sleep() {
@@ -95,7 +110,7 @@ void Process::resume() {
 
 void Process::set_clock(Clock clock) noexcept {
     local_base_ = now();
-    world_base_ = fabric_.now();
+    world_base_ = fabric_.now() + busy_for();
     clock_ = clock;
     disarm(); // its deadline was computed with the old clock
     fabric_.make_runnable(*this);

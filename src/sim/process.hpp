@@ -33,11 +33,19 @@ public:
     void timer_set();
     /// Destroys coroutines and queued work.
     void terminate() noexcept;
+    /// Runtime::spend().
+    void spend(Duration cost) noexcept;
+    /// How far the time spent by handlers has put this process ahead of the world.
+    Duration busy_for() const noexcept {
+        return busy_until_ > fabric_.now() ? busy_until_ - fabric_.now() : Duration::zero();
+    }
 
-    Instant now() const noexcept override { return to_local(fabric_.now()); }
+    Instant now() const noexcept override { return to_local(fabric_.now() + busy_for()); }
     /// When this process's clock shows `local`.
     Instant to_world(Instant local) const noexcept;
-    WallTime wall_now() const noexcept { return fabric_.wall_now() + clock_.wall_offset; }
+    WallTime wall_now() const noexcept {
+        return fabric_.wall_at(fabric_.now() + busy_for()) + clock_.wall_offset;
+    }
     void set_clock(Clock clock) noexcept;
     void pause() noexcept { paused_ = true; }
     void resume();
@@ -49,6 +57,8 @@ private:
     void poll(Instant) override {}
     void wake() noexcept override { fabric_.make_runnable(*this); }
 
+    /// If the process is busy, schedules its next turn for later and returns true.
+    bool defer_turn();
     void sleep();
     void arm(Instant local);
     void disarm() noexcept;
@@ -67,6 +77,8 @@ private:
     Instant local_base_;
     net::TimerId timer_ = net::TimerId::None;
     Instant armed_ = Instant::max();
+    Instant busy_until_ = Instant::min(); ///< by the world's clock
+    net::TimerId deferred_turn_ = net::TimerId::None;
     bool asleep_ = false;
     bool paused_ = false;
     bool queued_ = false; ///< in the Fabric's runnable_

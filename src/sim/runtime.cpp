@@ -147,6 +147,7 @@ public:
     void set_clock(Clock clock) noexcept override { process_.set_clock(clock); }
     std::shared_ptr<const LeakCounter> leak_counter() const override { return process_.leak_counter(); }
     bool settle() override { return process_.settle(); }
+    void spend(Duration cost) noexcept override { process_.spend(cost); }
 
 private:
     result<Socket::Names> route(const net::Endpoint& to);
@@ -351,6 +352,8 @@ void Network::set_proxy(HostId host, Proxy proxy) {
         if (is_through) socket->break_connection();
     }
 }
+
+Proxy Network::proxy(HostId host) const { return fabric_->machine(host).proxy; }
 
 void Network::retry_lost() {
     for (const auto& socket : fabric_->all_sockets()) socket->retry();

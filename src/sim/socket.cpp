@@ -75,6 +75,14 @@ Error Socket::error(Errc code) const { return Error{code, names_.remote.to_strin
 // ---- sending
 // -------------------------------------------------------------------------------------------------
 
+/// A segment sent by a handler leaves after the time that the process has spent. The kernel's own segments,
+/// such as retransmissions, do not wait for the process.
+Fate Socket::decide(const Segment& segment, std::span<std::byte> payload) {
+    Fate fate = fabric_.decide(segment, payload);
+    if (process_ && process_->running_in_this_thread()) fate.delay += process_->busy_for();
+    return fate;
+}
+
 void Socket::transmit(Transmission segment) {
     if (!stalled_.empty()) return stalled_.push_back(std::move(segment));
     if (!attempt(segment)) stall(std::move(segment));
@@ -87,7 +95,7 @@ bool Socket::attempt(Transmission& segment) {
         // Nobody else sees the bytes before they arrive.
         payload = {segment.payload.owner()->data(), segment.payload.size()};
     }
-    const Fate fate = fabric_.decide(segment_of(segment.kind, segment.payload.size()), payload);
+    const Fate fate = decide(segment_of(segment.kind, segment.payload.size()), payload);
     if (fate.lost) return false;
     if (fate.refused) {
         rejected(fate.delay);
@@ -174,7 +182,7 @@ void Socket::retry() {
 void Socket::send_reset() {
     if (peer_.expired()) return;
     const Segment reset = segment_of(Segment::Kind::Reset);
-    const Fate fate = fabric_.decide(reset, {});
+    const Fate fate = decide(reset, {});
     if (fate.lost || fate.refused) return;
     next_arrival_ = std::max(next_arrival_, fabric_.now() + fate.delay);
     fabric_.schedule(next_arrival_, [&fabric = fabric_, peer = peer_, reset, code = Errc::reset] {
@@ -207,7 +215,7 @@ void Socket::answer_reset() {
 void Socket::knock() {
     fabric_.cancel(std::exchange(retry_, net::TimerId::None));
     ++knocks_;
-    const Fate fate = fabric_.decide(segment_of(Segment::Kind::Connect), {});
+    const Fate fate = decide(segment_of(Segment::Kind::Connect), {});
     if (fate.lost) return knock_later();
     if (fate.refused) return rejected(fate.delay);
     fabric_.schedule(fabric_.now() + fate.delay, [self = shared_from_this()] { self->knocked(); });

@@ -54,6 +54,7 @@ private:
     };
 
     Segment segment_of(Segment::Kind kind, std::size_t bytes = 0) const noexcept;
+    Fate decide(const Segment& segment, std::span<std::byte> payload);
     void transmit(Transmission segment);
     bool attempt(Transmission& segment);
     void land(const Transmission& segment);

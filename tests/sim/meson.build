@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the simulated network, below any cluster.
 test('sim', executable('muster-sim-tests',
-  files('determinism_test.cpp', 'faults_test.cpp', 'network_test.cpp', 'process_test.cpp', 'stream_test.cpp'),
+  files('busy_process_test.cpp', 'determinism_test.cpp', 'faults_test.cpp', 'network_test.cpp', 'process_test.cpp', 'stream_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sim, gtest, threads]),
   protocol: 'gtest', timeout: 300)
 
@@ -15,8 +15,10 @@ sim_world_test_sources = files(
   'leak_test.cpp',
   'leavers_test.cpp',
   'links_test.cpp',
+  'load_test.cpp',
   'proxy_test.cpp',
   'scenario_test.cpp',
+  'session_checker_test.cpp',
   'sick_nodes_test.cpp',
   'stopped_nodes_test.cpp',
   'timeline_test.cpp',

@@ -119,6 +119,10 @@ public:
     /// Runtime. No time passes. False when something is still ready after 100 turns. Not from inside a
     /// handler of the process.
     virtual bool settle() = 0;
+    /// Models a handler that computes for `cost`. The clock of this process advances at once, what the
+    /// handler sends afterwards leaves that much later, and the loop runs again when the world has caught up.
+    /// Other processes are not delayed. A cost of zero or less does nothing.
+    virtual void spend(Duration cost) noexcept = 0;
 };
 
 /// The world: virtual time, machines and the network between them. Outlives its Runtimes.
@@ -173,6 +177,7 @@ public:
     /// A proxy that (re)starts: connections of this machine with others break as by reset_connections(), new
     /// ones meet its new behaviour.
     void set_proxy(HostId host, Proxy proxy);
+    Proxy proxy(HostId host) const;
     /// Retries lost segments at once, as a real TCP does some time after a partition heals.
     void retry_lost();
 

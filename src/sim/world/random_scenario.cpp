@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios from a seed alone.
+#include "load_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <muster/sim/random.hpp>
@@ -744,6 +745,6 @@ private:
 
 } // namespace
 
-Scenario Scenario::draw(std::uint64_t seed) { return Drawing(seed).draw(); }
+Scenario Scenario::draw(std::uint64_t seed) { return with_drawn_load(Drawing(seed).draw()); }
 
 } // namespace muster::sim

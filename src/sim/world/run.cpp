@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs a Scenario: the faults, the application's tells, and an operator who restarts downed nodes.
+#include "load.hpp"
 #include "strangers.hpp"
 #include "text.hpp"
 #include "tls/authority.hpp"
@@ -109,11 +110,14 @@ public:
           leases_(std::make_shared<InMemoryLeaseStore>([this] { return world_->now(); })) {
         world_.emplace(options());
         strangers_.emplace(*world_);
+        load_.emplace(*world_, s_.fault_time);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
         if (s_.large_tells) world_->checker().slow_sinks(kept_for_max);
         world_->checker().protect(s_.protected_nodes());
         world_->checker().regular_heartbeats(s_.has_regular_heartbeats());
+        world_->checker().expect_sessions();
+        world_->checker().expect_reachable(s_.has_only_load());
         if (s_.corrupts()) world_->checker().corrupted(true);
     }
 
@@ -131,6 +135,7 @@ public:
         operating_ = false;
         world_->run_for(2s);
         world_->checker().at_rest();
+        world_->checker().expect_reachable(false);
         lasted_ = world_->elapsed();
         stop_all();
         world_->checker().at_end();
@@ -151,11 +156,12 @@ private:
         o.seed_nodes = s_.seed_nodes;
         o.links = links_at(s_.distance);
         o.network.hash_payloads = !s_.tls;
+        if (s_.socket_buffer_bytes != 0) o.network.window_bytes = s_.socket_buffer_bytes;
         o.keep_events = false;
         o.log_level = LogLevel::Info; // the checker reads who was asked for membership
         o.log_lines_max = 200;
         o.configure = [this](std::size_t node, RemoteAdapterConfig& config) { configure(node, config); };
-        o.make_sink = [this](std::size_t node) { return world_->checker().make_sink(node); };
+        o.make_sink = [this](std::size_t node) { return load_->make_sink(node); };
         return o;
     }
 
@@ -314,6 +320,8 @@ private:
             world_->links().lengthen_next(world_->host(m.nodes[0]), world_->host(m.nodes[1]));
             break;
         case Kind::Flood: flood(m.nodes[0], m.nodes[1], m.amount, world_->now() + m.length); break;
+        case Kind::Saturate:
+        case Kind::Busy: load_->begin(m); break;
         case Kind::RollingRestart: roll(m); break;
         case Kind::Reset: reset(m.nodes); break;
         case Kind::ProxyRestart:
@@ -862,6 +870,7 @@ private:
     Random random_;
     bool can_split_;
     std::shared_ptr<InMemoryLeaseStore> leases_;
+    std::optional<Load> load_;
     std::optional<World> world_;
     std::optional<Strangers> strangers_;
     std::size_t strangers_made_ = 0;

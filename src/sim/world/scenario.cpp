@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/world/scenario.hpp>
 
+#include "load_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
@@ -46,6 +47,8 @@ constexpr std::array kind_names = {
     std::pair{Kind::ClockOff, std::string_view("clock-off")},
     std::pair{Kind::Foreign, std::string_view("foreign")},
     std::pair{Kind::ForgedReset, std::string_view("forged-reset")},
+    std::pair{Kind::Saturate, std::string_view("saturate")},
+    std::pair{Kind::Busy, std::string_view("busy")},
 };
 
 /// No silence shorter than this leads to a decision. The classic detectors accept three seconds. The others
@@ -84,6 +87,7 @@ bool is_harmless(const Scenario& s, const Fault& m) {
     case Kind::Start:
     case Kind::Reset:
     case Kind::Flood:
+    case Kind::Saturate:
     case Kind::Claimant:
     case Kind::WrongAddress:
     case Kind::Expiry:
@@ -95,6 +99,7 @@ bool is_harmless(const Scenario& s, const Fault& m) {
     case Kind::ClockDrift: return std::abs(m.amount) <= 1'000'000;
     case Kind::Slow: return m.amount <= 300'000'000;
     case Kind::Overload: return m.amount * static_cast<std::int64_t>(s.nodes) <= Duration(busy_max).count();
+    case Kind::Busy: return Duration(m.amount) <= tolerated_handler_cost;
     case Kind::Narrow: return m.amount >= 1'000'000;
     case Kind::Lossy: return m.amount <= 20;
     case Kind::Stutter: return Duration(m.amount) <= harmless_max(s) / 2;
@@ -267,8 +272,8 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
         clean = clean && is_clean(*this, m);
         if (m.kind == Kind::Flood || m.kind == Kind::Reset || m.kind == Kind::Stuck ||
             m.kind == Kind::Claimant || m.kind == Kind::WrongAddress || m.kind == Kind::Expiry ||
-            m.kind == Kind::ClockOff || m.kind == Kind::ForgedReset ||
-            (m.kind == Kind::Overload && is_harmless(*this, m)))
+            m.kind == Kind::ClockOff || m.kind == Kind::ForgedReset || m.kind == Kind::Saturate ||
+            ((m.kind == Kind::Overload || m.kind == Kind::Busy) && is_harmless(*this, m)))
             continue;
         const bool first_is_actor = m.kind == Kind::Down;
         for (std::size_t i = first_is_actor ? 1 : 0; i < m.nodes.size(); ++i) touched[m.nodes[i]] = true;
@@ -341,6 +346,8 @@ result<void> Scenario::validate() const {
         return wrong("strategy", fmt::format("there is no '{}'", strategy));
     if (!FailureDetectorSettings::preset(detection))
         return wrong("detection", "there are: local, lan, wan, classic");
+    if (socket_buffer_bytes != 0 && socket_buffer_bytes < 4096)
+        return wrong("socket_buffer_bytes", "use at least 4096, or 0 for the default");
     if (certificates && !tls) return wrong("certificates", "they need tls");
     if (fast_failover && (classic || (strategy != "keep-majority" && strategy != "static-quorum")))
         return wrong("fast_failover", "use keep-majority or static-quorum, and not the classic preset");
@@ -370,7 +377,12 @@ result<void> Scenario::validate() const {
             return wrong(subject, "use an amount of at least a millisecond (in ns)");
         const bool is_signed = m.kind == Kind::ClockDrift || m.kind == Kind::ClockOff;
         if (!is_signed && m.amount < 0) return wrong(subject, "use an amount of 0 or more");
-        if (m.kind == Kind::Overload && (m.amount < 1'000 || m.amount > 100'000'000))
+        if (m.kind == Kind::Saturate && (m.amount < 64 || m.amount > 1'048'576))
+            return wrong(subject, "use an amount of 64 to 1048576 bytes per tell");
+        if (m.kind == Kind::Saturate && m.others.empty() && m.nodes.size() < 2)
+            return wrong(subject, "name at least two nodes, or the receivers in others");
+        if ((m.kind == Kind::Overload || m.kind == Kind::Busy) &&
+            (m.amount < 1'000 || m.amount > 100'000'000))
             return wrong(subject, "use an amount of a microsecond to 100 ms (in ns)");
         if (m.kind == Kind::ClockOff && std::abs(m.amount) > clock_off_max)
             return wrong(subject, fmt::format("use {} hours at most", clock_off_max));

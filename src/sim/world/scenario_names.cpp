@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios by name, and faults in words.
+#include "load_scenario.hpp"
 #include "text.hpp"
 #include <algorithm>
 #include <array>
@@ -112,6 +113,9 @@ constexpr std::array named_scenarios = {
               add(s, seconds(30), Kind::Crash, last(s, minority(s)), milliseconds(200));
               add(s, seconds(60), Kind::Crash, {0}, milliseconds(200));
           }},
+    Named{"busy-handlers", make_busy_handlers},
+    Named{"saturated-links", make_saturated_links},
+    Named{"reset-under-load", make_reset_under_load},
 };
 
 // --- faults in words
@@ -173,6 +177,9 @@ std::string describe(const Fault& m) {
     case Kind::Down: return fmt::format("down: {} downs {}", name_one(m.nodes, 0), name_one(m.nodes, 1));
     case Kind::Flood:
         return fmt::format("flood: {} to {}; {}/s", name_one(m.nodes, 0), name_one(m.nodes, 1), m.amount);
+    case Kind::Saturate:
+        return fmt::format("saturate: {} to {}; tells of {} B", who, name_others(m, "each other"), m.amount);
+    case Kind::Busy: return fmt::format("busy handlers: {}; {} per tell", who, short_time(amount));
     case Kind::ProxyRestart: return fmt::format("proxy restarts: {}", who);
     case Kind::Overload: return fmt::format("overload: {}; {} a message", who, short_time(amount));
     case Kind::Stuck:

@@ -124,6 +124,7 @@ private:
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });
         with([](Scenario& s) { s.distance = Scenario::Distance::Lan; });
+        with([](Scenario& s) { s.socket_buffer_bytes = 0; });
         with([](Scenario& s) { s.idle_timeout = {}; });
         with([](Scenario& s) { s.exiting_tasks = {}; });
         with([](Scenario& s) { s.data_centers = 1; });

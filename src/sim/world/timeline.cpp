@@ -74,7 +74,7 @@ json::array status_names() {
     return names;
 }
 
-json::array kind_names() {
+json::array entry_kind_names() {
     json::array names;
     for (std::size_t i = 0; i < Recorder::kinds; ++i)
         names.emplace_back(to_string(static_cast<Entry::Kind>(i)));
@@ -145,7 +145,7 @@ void write_data(std::ostream& out, const Recorder& recorder, std::size_t nodes, 
     const json::object head{{"title", to_utf8(recorder.title())},
                             {"nodes", nodes},
                             {"end", end_of(recorder.entries(), began)},
-                            {"kinds", kind_names()},
+                            {"kinds", entry_kind_names()},
                             {"statuses", status_names()},
                             {"dropped", left_out(recorder, began)}};
     out << '{';

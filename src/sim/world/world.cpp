@@ -24,6 +24,22 @@ Dispatcher::Handler record_to(std::shared_ptr<RecordingSink> sink) {
     };
 }
 
+/// Shows each record to the checker, because the node's own log keeps only the latest ones.
+class CheckedLog final : public LogSink {
+public:
+    CheckedLog(Checker& checker, const World::Node& node)
+        : checker_(checker), node_(node.index), log_(node.log) {}
+    void write(const LogRecord& record) noexcept override {
+        log_->write(record);
+        checker_.logged(node_, record);
+    }
+
+private:
+    Checker& checker_;
+    std::size_t node_;
+    std::shared_ptr<LogSink> log_;
+};
+
 std::string partition_of(const std::vector<std::size_t>& left) {
     return fmt::format("partition: {} and all others", name_nodes(left));
 }
@@ -121,7 +137,7 @@ World::Node& World::start(std::size_t index) {
     const std::shared_ptr<RemoteMessageSink> sink = options_.make_sink ? options_.make_sink(index) : nullptr;
 
     net::RuntimeOptions runtime;
-    runtime.log_sink = node.log;
+    runtime.log_sink = std::make_shared<CheckedLog>(*checker_, node);
     runtime.log.level = options_.log_level;
     runtime.log.burst = UINT32_MAX; // what the checker reads must not be limited; log_lines_max is
     node.runtime = network_.make_runtime(node.host, std::move(runtime));

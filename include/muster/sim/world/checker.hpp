@@ -35,6 +35,10 @@ namespace muster::sim {
 /// - healthy-downed: a protected node was downed, removed, or stopped
 /// - both-sides-live: after a clean partition the resolvers acted, and both sides run [7]
 /// - tell-order, tell-twice: tells of one incarnation to one recipient out of order, or again
+/// - tell-lost: a Queued tell is missing, and its sender neither crashed nor reported it as dropped
+/// - session-ended: a session ended, or dropped tells, between two incarnations that stayed members and
+///   were not cut off for about session_timeout
+/// - unreachable-under-load: a node was marked unreachable although there was only load
 /// - tell-wrong-node: a tell reached another address than it was for
 /// - tell-wrong-recipient: a tell reached another path than it was for
 /// - tell-wrong-incarnation: a tell accepted for one incarnation reached another [6]
@@ -80,6 +84,7 @@ public:
     void stood_still(std::size_t node, Duration how_long);
     void stepped(std::size_t node);
     void second();
+    void logged(std::size_t node, const LogRecord& record);
     /// Takes what the resolver of this node has just decided.
     void decided(std::size_t node, const SbrDecisionRecord& decision);
 
@@ -105,6 +110,11 @@ public:
     void slow_exits(Duration longest);
     /// An operator downs this node, which is no violation.
     void condemned(std::size_t node);
+    /// While set, no node may be marked unreachable.
+    void expect_reachable(bool is_so);
+    /// Enables tell-lost and session-ended. Call it before the first tell(). Every node must deliver to the
+    /// sink of make_sink().
+    void expect_sessions();
 
     // --- an application's tells, with numbers by which the checker knows them again
     /// For WorldOptions::make_sink: checks the tells that reach that node.

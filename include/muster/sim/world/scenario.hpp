@@ -55,6 +55,9 @@ struct Fault {
         Stuck, ///< what nodes[0] says to nodes[1] does not get through the connection that they have; a new
                ///< one works
         Flood, ///< nodes[0] tells nodes[1] as much as it may, `amount` tells of 4 KiB a second, for `length`
+        Saturate, ///< nodes keep their queues to `others` (none: to each other) full of tells of `amount`
+                  ///< bytes, for `length`
+        Busy,     ///< each tell delivered to nodes occupies their loop for `amount` ns, for `length`
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};
@@ -105,6 +108,7 @@ struct Scenario {
     Duration fault_time = std::chrono::seconds(120); ///< the time in which faults begin and end
     Duration quiet = std::chrono::seconds(60);       ///< at the end, when everything has healed
     std::vector<Fault> faults;                       ///< by `at`
+    std::size_t socket_buffer_bytes = 0;             ///< NetworkOptions::window_bytes; 0: the default
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -137,6 +141,9 @@ struct Scenario {
     /// Whether bytes were corrupted in flight: there is no checksum above TCP's, so nodes believe a corrupted
     /// message, and only robustness can be demanded.
     bool corrupts() const;
+    /// Whether there are saturating senders and no fault that may make a node unreachable. Tolerated are
+    /// handlers of up to 2 ms, links of at least 1 Mbit/s, and resets that the detector's preset allows for.
+    bool has_only_load() const;
 };
 
 struct Outcome {

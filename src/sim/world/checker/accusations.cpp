@@ -18,6 +18,17 @@ constexpr Duration accused_max = 10s;
 
 void Checker::healed() { state_->healed = state_->world.now(); }
 
+void Checker::expect_reachable(bool is_so) { state_->must_be_reachable = is_so; }
+
+void CheckerState::check_reachable(const Gossip& gossip) {
+    if (!must_be_reachable) return;
+    for (const Reachability::Record& record : gossip.reachability().records())
+        if (record.status != ReachabilityStatus::Reachable)
+            note("unreachable-under-load",
+                 fmt::format("{} marked {} unreachable", record.observer.address().host_port(),
+                             record.subject.address().host_port()));
+}
+
 void CheckerState::check_accusations(std::size_t node) {
     Viewer& v = viewer(node);
     if (!v.last || !healed || world.now() < *healed + recovery_max) return;

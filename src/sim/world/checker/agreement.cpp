@@ -108,6 +108,7 @@ void Checker::at_rest() {
     s.check_agreement();
     if (version() != before) s.note("not-at-rest", "nothing happens any more, but the version has changed");
     s.check_all_arrived();
+    if (s.sessions) s.sessions->at_rest();
     s.throw_found();
 }
 

@@ -39,6 +39,7 @@ void Checker::started(std::size_t node) {
     s.happened(node);
     if (const auto& identity = s.world[node].identity) s.meet(node, *identity);
     s.add_exiting_task(node);
+    if (s.sessions) s.sessions->started(node);
 }
 
 void Checker::ended(std::size_t node, End how) {
@@ -61,6 +62,7 @@ void Checker::ended(std::size_t node, End how) {
     if (s.is_protected(node) && !asked)
         s.note("healthy-downed",
                fmt::format("node {} stopped ({})", node, reason ? to_string(*reason) : "?"));
+    if (s.sessions) s.sessions->check_accounted(node, s.world[node].runtime->metrics());
     v.is_protected = false;
     s.throw_found();
 }
@@ -121,9 +123,16 @@ void Checker::second() {
         if (!s.is_corrupted) s.check_deaths(node);
         if (!s.is_corrupted) s.check_accusations(node);
     }
+    if (s.sessions) s.sessions->second();
     s.settle_numbers();
     s.check_split();
     s.throw_found();
+}
+
+void Checker::expect_sessions() { state_->sessions.emplace(*state_); }
+
+void Checker::logged(std::size_t node, const LogRecord& record) {
+    if (state_->sessions) state_->sessions->logged(node, record);
 }
 
 void Checker::report(std::string invariant, std::string detail) {
@@ -184,6 +193,7 @@ void CheckerState::published(std::size_t node, const std::shared_ptr<const Membe
         check_entry(node, *state);
     check_strangers(node, before.get(), *state);
     check_numbers(node, *state);
+    check_reachable(state->latest());
     check_protected(node, *state);
 }
 

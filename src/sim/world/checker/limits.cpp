@@ -37,9 +37,7 @@ void CheckerState::check_limits(std::size_t node) {
     // bytes at most, and as much again of large ones (or one) and of those behind them.
     if (v.tells_accepted == 0) return;
     auto waiting = static_cast<std::int64_t>(v.tells_accepted) - metrics.value("transport.tells.sent");
-    for (const std::string_view reason : {"link_ended", "unreachable", "refused", "other_incarnation",
-                                          "quarantined", "shutdown", "too_large"})
-        waiting -= metrics.value(fmt::format("transport.tells.dropped.{}", reason));
+    waiting -= static_cast<std::int64_t>(tells_dropped_by_sender(metrics));
     const bool large = v.tell_bytes_max > large_from;
     const auto allowed = v.told.size() * (large ? 3 * limits.association_bytes_max + v.tell_bytes_max
                                                 : limits.association_bytes_max);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The state of a Checker.
+#include "sessions.hpp"
 #include <array>
 #include <bit>
 #include <deque>
@@ -130,6 +131,7 @@ struct CheckerState {
 
     // accusations.cpp
     void check_accusations(std::size_t node);
+    void check_reachable(const Gossip& gossip);
 
     // limits.cpp
     void check_limits(std::size_t node);
@@ -160,6 +162,8 @@ struct CheckerState {
     std::vector<Viewer> viewers;
     std::vector<RemoteAdapterConfig> settings; ///< of each node's latest life
     std::map<UniqueAddress, Incarnation> incarnations;
+    std::optional<SessionChecker> sessions;
+    bool must_be_reachable = false;
     bool is_corrupted = false;
     bool is_regular = false; ///< heartbeats
     Duration exiting_tasks{};

@@ -103,6 +103,7 @@ TellResult Checker::tell(std::size_t from, std::size_t to, std::size_t bytes) {
     if (answer != TellResult::Queued) return answer;
     ++stream.sent;
     ++v.tells_accepted;
+    if (s.sessions) s.sessions->accepted(from, to, head.number);
     v.tell_bytes_min = std::min(v.tell_bytes_min, payload.size());
     v.tell_bytes_max = std::max(v.tell_bytes_max, payload.size());
     return answer;
@@ -142,6 +143,7 @@ void CheckerState::delivered(std::size_t node, std::string_view target_path, con
         former && former->ended && former->crashed && Instant(Duration(head.sent_ns)) < *former->ended;
     if (was_alive) check_incarnation(node, stream, sender, head.number, head.links_ended);
     check_quarantine(node, sender);
+    if (sessions) sessions->delivered(sender, node, head.number, (head.number - delivered - 1) / recipients);
     delivered = head.number;
     stream.receiver = viewer(node).self;
     stream.links_ended = head.links_ended;

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Scenarios with load. scenario_test.cpp runs the named ones.
+#include <algorithm>
+#include <gtest/gtest.h>
+#include <muster/sim/world/scenario.hpp>
+
+namespace muster::sim::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+bool draws_load(std::uint64_t seed) {
+    return std::ranges::count(Scenario::draw(seed).faults, Fault::Kind::Saturate, &Fault::kind) != 0;
+}
+
+/// Node 0 saturates node 1 with tells of 1000 bytes for four seconds.
+Scenario saturated_through(Fault::Kind bottleneck, std::int64_t amount) {
+    Scenario scenario;
+    scenario.tells_per_second = 0;
+    scenario.association_bytes_max = 65'536;
+    scenario.fault_time = 15s;
+    scenario.quiet = 5s;
+    scenario.faults = {{9s, bottleneck, {1}, {}, 6s, amount},
+                       {10s, Fault::Kind::Saturate, {0}, {1}, 4s, 1000}};
+    return scenario;
+}
+
+TEST(SimLoad, HandlersLimitTheRateOfASaturatingSender) {
+    const Outcome outcome = run(saturated_through(Fault::Kind::Busy, 2'000'000));
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+    EXPECT_NEAR(static_cast<double>(outcome.tells), 2000, 200);
+}
+
+TEST(SimLoad, BandwidthLimitsTheRateOfASaturatingSender) {
+    const Outcome outcome = run(saturated_through(Fault::Kind::Narrow, 250'000));
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+    EXPECT_NEAR(static_cast<double>(outcome.tells), 1000, 100);
+}
+
+TEST(SimLoad, BusyHandlersAndSaturatedLinksAllowNoUnreachableNode) {
+    for (const auto* name : {"busy-handlers", "saturated-links"})
+        EXPECT_TRUE(Scenario::named(name, 3, 1)->has_only_load()) << name;
+}
+
+TEST(SimLoad, BlockingHandlersAndNetworkFaultsAreMoreThanLoad) {
+    EXPECT_FALSE(saturated_through(Fault::Kind::Busy, 50'000'000).has_only_load());
+    EXPECT_FALSE(saturated_through(Fault::Kind::Narrow, 2000).has_only_load());
+    EXPECT_FALSE(saturated_through(Fault::Kind::Partition, 0).has_only_load());
+}
+
+TEST(SimLoad, RejectsAmountsOutOfRange) {
+    EXPECT_FALSE(saturated_through(Fault::Kind::Busy, 0).validate());
+    Scenario scenario = saturated_through(Fault::Kind::Busy, 50'000);
+    EXPECT_TRUE(scenario.validate());
+    scenario.faults[1].amount = 0;
+    EXPECT_FALSE(scenario.validate());
+    EXPECT_FALSE(Scenario::from_json(R"({"socket_buffer_bytes": 1})"));
+}
+
+TEST(SimLoad, IsDrawnAloneAndWithOtherFaults) {
+    int alone = 0;
+    int mixed = 0;
+    for (std::uint64_t seed = 1; seed <= 500; ++seed)
+        if (draws_load(seed)) ++(Scenario::draw(seed).has_only_load() ? alone : mixed);
+    EXPECT_GE(alone, 8);
+    EXPECT_GE(mixed, 8);
+}
+
+/// The seeds that found.md and mutants.md recorded before load existed.
+TEST(SimLoad, IsNotDrawnByEarlierRecordedSeeds) {
+    const std::vector<std::uint64_t> seeds{
+        1,          2,          3,          4,          10,         19,         48,         56,
+        57,         69,         82,         83,         96,         114,        119,        125,
+        127,        142,        147,        349,        489,        523,        720,        1247,
+        1285,       1425,       2026,       2054,       2093,       2153,       2360,       2839,
+        4548,       4894,       5280,       5651,       5798,       6139,       6429,       6658,
+        6964,       7511,       7989,       9849,       9894,       700003839,  1000001806, 1000004697,
+        1000201082, 3000011284, 3000011754, 3001300152, 3004000094, 3006001079, 3006002193, 3006010195,
+        3006010501, 3009002132, 3010000983, 3011000749, 3021012300, 4100009599};
+    for (const std::uint64_t seed : seeds) EXPECT_FALSE(draws_load(seed)) << seed;
+}
+
+} // namespace
+} // namespace muster::sim::test
