@@ -56,6 +56,7 @@ json::object to_object(const Scenario& s) {
     if (s.tls) o["tls"] = true;
     if (s.certificates) o["certificates"] = true;
     if (s.association_bytes_max != 0) o["association_bytes_max"] = s.association_bytes_max;
+    if (s.socket_buffer_bytes != 0) o["socket_buffer_bytes"] = s.socket_buffer_bytes;
     if (s.idle_timeout != Duration{}) o["idle_timeout_ms"] = to_ms(s.idle_timeout);
     if (s.exiting_tasks != Duration{}) o["exiting_tasks_ms"] = to_ms(s.exiting_tasks);
     o["fault_time_ms"] = to_ms(s.fault_time);
@@ -200,6 +201,7 @@ Scenario scenario_from(const json::value& value) {
     fields.text("distance", distance);
     fields.integer("tells_per_second", s.tells_per_second);
     fields.integer("association_bytes_max", s.association_bytes_max);
+    fields.integer("socket_buffer_bytes", s.socket_buffer_bytes);
     fields.duration("idle_timeout_ms", s.idle_timeout);
     fields.duration("exiting_tasks_ms", s.exiting_tasks);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
