@@ -18,3 +18,4 @@ endif
 foreach layer : ['base', 'cluster', 'wire', 'net', 'tls', 'transport', 'node', 'management', 'tools', 'sim', 'threads', 'conformance']
   subdir(layer)
 endforeach
+subdir('faults')

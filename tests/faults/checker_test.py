@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Shows that the checker accepts correct reports and names each kind of violation."""
+
+import sys
+
+import checker
+
+SENT = {"queued": 10, "digest": 7}
+REPLY = {"ask": "0", "reply": "0", "bytes": 5}
+ALARM = {"event": "UnreachableMember", "address": "a"}
+
+
+def received(*ranges, **changes):
+    return {"ranges": ranges, "count": sum(end - begin for begin, end in ranges), "digest": 7, **changes}
+
+
+# The name, the checker's verdict, and a part of each violation that the verdict must have.
+CASES = [
+    ("complete", checker.exactly_once(SENT, received((0, 10)))),
+    ("lost head", checker.exactly_once(SENT, received((1, 10))), "1 of 10 tells lost"),
+    ("lost middle", checker.exactly_once(SENT, received((0, 4), (6, 10))), "2 of 10 tells lost"),
+    ("lost tail", checker.exactly_once(SENT, received((0, 9))), "1 of 10 tells lost"),
+    ("duplicate", checker.exactly_once(SENT, received((0, 5), (4, 10))), "1 tells duplicated"),
+    ("duplicate hides a loss", checker.exactly_once(SENT, received((0, 5), (4, 9))), "duplicated", "lost"),
+    ("replay", checker.exactly_once(SENT, received((0, 8), (2, 4), (8, 10))), "2 tells duplicated", "2 after 7"),
+    ("swap", checker.exactly_once(SENT, received((0, 4), (5, 6), (4, 5), (6, 10))), "4 after 5"),
+    ("refused tell arrives", checker.exactly_once(SENT, received((0, 11))), "never queued"),
+    ("corruption", checker.exactly_once(SENT, received((0, 10), digest=8)), "corrupted"),
+    ("truncated record", checker.exactly_once(SENT, received((0, 10), count=11)), "listed"),
+    ("empty stream", checker.exactly_once({"queued": 0, "digest": 0}, checker.NOTHING_RECEIVED), "no tell"),
+    ("allowed loss", checker.at_most_once(SENT, received((1, 4), (6, 9), digest=8))),
+    ("reordering among losses", checker.at_most_once(SENT, received((6, 9), (1, 4))), "reordered"),
+    ("reported loss", checker.loss_is_reported(SENT, received((0, 6)), 4)),
+    ("delivered but unconfirmed", checker.loss_is_reported(SENT, received((0, 6)), 5)),
+    ("silent loss", checker.loss_is_reported(SENT, received((0, 6)), 3), "3 unconfirmed"),
+    ("inflated count", checker.loss_is_reported(SENT, received((0, 6)), 11), "11 unconfirmed"),
+    ("gap in a session", checker.loss_is_reported(SENT, received((0, 2), (3, 6)), 5), "gap"),
+    ("reply", checker.all_replied([REPLY], 1, 5)),
+    ("failed ask", checker.all_replied([{"ask": "0", "error": "timed out"}], 1, 5), "timed out"),
+    ("ask completes twice", checker.all_replied([REPLY, REPLY], 2, 5), "exactly once"),
+    ("reply to another ask", checker.all_replied([{**REPLY, "reply": "1"}], 1, 5), "wrong"),
+    ("short reply", checker.all_replied([REPLY], 1, 6), "wrong"),
+    ("true alarm", checker.no_false_alarm([{"event": "status"}, ALARM], ["a"])),
+    ("false alarm", checker.no_false_alarm([ALARM], ["b"]), "UnreachableMember of a"),
+    ("downed member", checker.no_false_alarm([{**ALARM, "event": "MemberDowned"}]), "MemberDowned of a"),
+]
+
+
+def main():
+    failed = 0
+    for name, verdict, *expected in CASES:
+        if len(verdict) != len(expected) or not all(part in text for part, text in zip(expected, verdict)):
+            failed += 1
+            print(f"FAILED {name}: expected {expected}, got {verdict}")
+    print(f"{len(CASES) - failed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The handlers of the load program.
+#include "stream.hpp"
+
+#include <boost/asio/post.hpp>
+#include <boost/asio/thread_pool.hpp>
+
+namespace load {
+
+/// | path        | for each tell                                                           |
+/// |-------------|-------------------------------------------------------------------------|
+/// | /user/sink  | records it                                                              |
+/// | /user/busy  | records it, and computes on the loop for the set cost                   |
+/// | /user/slow  | records it, and retains it for a worker that sleeps for the set cost    |
+/// | /user/reply | replies with the request's manifest, and as many bytes as its text says |
+class Recipients {
+public:
+    explicit Recipients(muster::ClusterDaemonHandle& node) {
+        using muster::Delivery;
+        node.receive("/user/sink", [this](const Delivery& tell) { arrivals_.record(tell); }).value().detach();
+        node.receive("/user/busy", [this](const Delivery& tell) { compute(tell); }).value().detach();
+        node.receive("/user/slow", [this](const Delivery& tell) { pass_to_worker(tell); }).value().detach();
+        node.receive("/user/reply", reply).value().detach();
+    }
+
+    void set_cost(std::chrono::microseconds cost) { cost_ = cost; }
+    const Arrivals& arrivals() const { return arrivals_; }
+    std::uint64_t retained_bytes() const { return retained_bytes_; }
+
+private:
+    void compute(const muster::Delivery& tell) {
+        arrivals_.record(tell);
+        const auto end = std::chrono::steady_clock::now() + cost_.load();
+        while (std::chrono::steady_clock::now() < end) {
+        }
+    }
+
+    void pass_to_worker(const muster::Delivery& tell) {
+        arrivals_.record(tell);
+        retained_bytes_ += tell.payload().size();
+        boost::asio::post(worker_, [this, payload = tell.retain()] {
+            std::this_thread::sleep_for(cost_.load());
+            retained_bytes_ -= payload.size();
+        });
+    }
+
+    // Ignores the result of reply(), as most applications do.
+    static void reply(const muster::Delivery& ask) {
+        const std::string payload(std::stoul(std::string{ask.text()}), 'r');
+        ask.reply(ask.manifest(), muster::payload_of(payload));
+    }
+
+    Arrivals arrivals_;
+    std::atomic<std::chrono::microseconds> cost_{};
+    std::atomic<std::uint64_t> retained_bytes_ = 0;
+    boost::asio::thread_pool worker_{1};
+};
+
+} // namespace load

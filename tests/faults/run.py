@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Runs clusters of real processes under load and faults, and judges them from outside.
+
+Prints a line per case and ends with "N passed, N failed". A case that the machine forbids prints
+"not run: NAME (cause and cure)". The logs of a failed case stay in BUILD/tests/faults/logs.
+The scenarios with release 5f064bc build it from git history, unless MUSTER_RELEASED_PREFIX names an installation.
+"""
+
+import argparse
+import collections
+import contextlib
+import pathlib
+import shutil
+import signal
+import sys
+import tempfile
+import time
+import traceback
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path[1:1] = [str(ROOT / "src" / "tools"), str(ROOT / "tests" / "processes")]
+sys.dont_write_bytecode = True
+from catalog import SCENARIOS  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from machine import NotRun, uring_unavailable  # noqa: E402
+from scenarios import departures, links, overload, resets, upgrade  # noqa: E402, F401
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", type=pathlib.Path, help="meson build directory, configured with -Dtests=true")
+    parser.add_argument("--backend", default="epoll", choices=("epoll", "uring"))
+    parser.add_argument("--long", action="store_true", help="all scenarios at full length, with and without TLS")
+    parser.add_argument("--tls", action="store_true", help="run every selected scenario with TLS only")
+    parser.add_argument("--only", default="", metavar="TEXT[,TEXT..]", help="only cases whose name contains a TEXT")
+    parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run each case N times")
+    parser.add_argument("--list", action="store_true", help="print the selected cases and exit")
+    options = parser.parse_args()
+    if options.repeat < 1:
+        parser.error("--repeat must be at least 1")
+    cases, texts = all_cases(options), options.only.split(",")
+    for text in texts:
+        if not any(text in name for name in cases):
+            parser.error(f"no case matches '{text}'; see --list and --list --long")
+    options.cases = {name: case for name, case in cases.items() if any(text in name for text in texts)}
+    if not options.list:
+        if not options.build:
+            parser.error("--build is required")
+        options.build = options.build.resolve()
+        options.load = options.build / "tests" / "faults" / "muster-load"
+        options.node = options.build / "src" / "tools" / "muster-node"
+        for program in options.load, options.node:
+            if not program.exists():
+                parser.error(f"{program} is not built")
+    return options
+
+
+def all_cases(options):
+    """Maps the name of each case to its scenario and whether it uses TLS."""
+    cases = {}
+    for scenario in SCENARIOS:
+        variants = ("plain", "tls") if options.long else scenario.short
+        for variant in ("tls",) if variants and options.tls else variants:
+            cases[f"faults/{options.backend}/{variant}/{scenario.name}"] = scenario, variant == "tls"
+    return cases
+
+
+def run_case(options, name, scenario, tls):
+    """Prints the result, and returns "passed", "failed" or "not run"."""
+    logs = options.load.parent / "logs"
+    logs.mkdir(exist_ok=True)
+    log_dir = pathlib.Path(tempfile.mkdtemp(prefix=f"{scenario.name}-", dir=logs))
+    began = time.monotonic()
+    with contextlib.closing(Cluster(options, log_dir, tls)) as cluster:
+        try:
+            scenario.run(cluster)
+        except NotRun as cause:
+            print(f"not run: {name} ({cause})")
+            outcome = "not run"
+        except Exception:
+            print(f"FAILED {name}\n{traceback.format_exc()}{summary(cluster, began)}; logs are in {log_dir}")
+            print(*cluster.describe(), sep="\n")
+            return "failed"
+        else:
+            print(f"ok {name} ({summary(cluster, began)})")
+            outcome = "passed"
+    shutil.rmtree(log_dir)
+    return outcome
+
+
+def summary(cluster, began):
+    return "; ".join([f"{time.monotonic() - began:.1f} s", *(f"{key}={value}" for key, value in cluster.facts.items())])
+
+
+def main():
+    options = parse_options()
+    if options.list:
+        print(*options.cases, sep="\n")
+        return 0
+    sys.stdout.reconfigure(line_buffering=True)
+    # SystemExit unwinds through Cluster.close, which removes the namespaces as well as the processes.
+    for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP:
+        signal.signal(number, lambda received, _frame: sys.exit(128 + received))
+    outcomes = collections.Counter()
+    if options.backend == "uring" and (cause := uring_unavailable(options.node)):
+        print(f"not run: faults/uring (uring: {' '.join(cause.split())})")
+    else:
+        for name, case in options.cases.items():
+            outcomes.update(run_case(options, name, *case) for _ in range(options.repeat))
+    print(f"{outcomes['passed']} passed, {outcomes['failed']} failed")
+    return 1 if outcomes["failed"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
