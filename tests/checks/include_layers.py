@@ -27,6 +27,16 @@ ROOMS = {
 }
 CLUSTER = set(ROOMS)
 BELOW_TRANSPORT = CLUSTER | {'base', 'wire', 'net'}
+# The folders of the transport, and the folders that each may include (transport.md, Folders).
+TRANSPORT_VALUES = {'transport/link', 'transport/session'}
+TRANSPORT_PARTS = {
+    'transport/common': set(),
+    'transport/sending': {'transport/common'},
+    'transport/receiving': {'transport/common'},
+    'transport/connecting': {'transport/common', 'transport/sending', 'transport/receiving'},
+    'transport/association': {'transport/common', 'transport/sending', 'transport/receiving', 'transport/connecting'},
+}
+BELOW_TRANSPORT_PARTS = BELOW_TRANSPORT | TRANSPORT_VALUES | {'tls', 'transport'}
 # What each layer may include of muster, itself aside.
 ALLOWED = {
     'base': set(),
@@ -39,7 +49,11 @@ ALLOWED = {
     'sim/runtime': {'base', 'net'},
     # The protocol of a connection as values: no Runtime, no socket, no clock.
     'transport/link': CLUSTER | {'base', 'wire'},
-    'transport': BELOW_TRANSPORT | {'tls', 'transport/link'},
+    'transport/session': CLUSTER | {'base', 'wire'},
+    **{part: below | BELOW_TRANSPORT_PARTS for part, below in TRANSPORT_PARTS.items()},
+    # The installed headers, and the sources that wire the parts behind them.
+    'transport': BELOW_TRANSPORT | {'tls'},
+    'transport/wiring': BELOW_TRANSPORT_PARTS | set(TRANSPORT_PARTS),
     'node': BELOW_TRANSPORT | {'transport'},
     'management': BELOW_TRANSPORT | {'tls', 'transport', 'node'},
     'sim/world': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'sim/runtime'},
@@ -51,9 +65,9 @@ ALLOWED = {
 }
 # Tools, examples, benchmarks and tests are users: they may include everything.
 USERS = {'user'}
-WITHOUT_ASIO = CLUSTER | {'base', 'wire', 'transport/link'}
+WITHOUT_ASIO = CLUSTER | TRANSPORT_VALUES | {'base', 'wire'}
 # Same seed, same run: no clock of its own, and nothing whose results differ between standard libraries.
-PURE = CLUSTER | {'transport/link', 'sim/runtime', 'sim/world'}
+PURE = CLUSTER | TRANSPORT_VALUES | {'sim/runtime', 'sim/world'}
 IMPURE = re.compile(r'\b(?:steady_clock|system_clock|high_resolution_clock)::now\b|'
                     r'\bstd::(?:\w+_distribution|shuffle|sample|random_device|default_random_engine)\b')
 
@@ -94,8 +108,8 @@ def layer_of(path):
         if len(rest) == 2:
             return 'moved' if parts[0] == 'include' else None
         return f'cluster/{rest[1]}' if rest[1] in {room.split('/')[1] for room in ROOMS} else None
-    if rest[:2] == ('transport', 'link'):
-        return 'transport/link'
+    if parts[:2] == ('src', 'transport'):
+        return 'transport/wiring' if len(rest) == 2 else f'transport/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None
 
 

@@ -47,7 +47,8 @@ private:
         inbox.complete(segment);
         MUSTER_ENSURE(inbox.backlog() <= inbox.window(), "credit bounds the inbox");
         while (segment.lane == wire::Lane::Ordinary && !inbox.empty() && !failed_) decode(inbox.pop(), now);
-        inbox.consumed(0, 0, limit);
+        inbox.consumed(0, 0);
+        inbox.grant(limit);
         inbox.acknowledge();
     }
     void decode(Slice bytes, Instant now) {
@@ -73,7 +74,7 @@ private:
     }
 
     static constexpr std::size_t limit = 1 << 20;
-    SessionSender sender_{limit};
+    SessionSender sender_{limit, limit};
     SessionReceiver receiver_;
     MemoryBudget memory_{limit};
     TellDecoder decoder_{memory_, memory_, limit};

@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 
 class Association : public TransportTest {};
-INSTANTIATE_TEST_SUITE_P(On, Association, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, Association, testing::ValuesIn(backends_of_both_releases()), backend_name);
 
 Heartbeat heartbeat(const Node& from, std::int64_t number) { return Heartbeat{from.address(), number, 0}; }
 
@@ -116,7 +116,8 @@ TEST_P(Association, AnswersFullAtItsByteLimitAndQueuesAgainWhenThereIsRoom) {
     while (a->transport->tell(b->address(), told.tell()) == TellResult::Queued) ++queued;
     EXPECT_EQ(queued, 9);
     EXPECT_EQ(metric("transport.tells.refused.full"), 1);
-    ASSERT_TRUE(run_until([&] { return b->sink->count() == 9; }));
+    ASSERT_TRUE(run_until(
+        [&] { return b->sink->count() == 9 && a->transport->traffic(b->address()).waiting_bytes == 0; }));
     EXPECT_EQ(a->transport->tell(b->address(), told.tell()), TellResult::Queued);
     ASSERT_TRUE(run_until([&] { return b->sink->count() == 10; }));
     stop(*a);
@@ -286,6 +287,7 @@ TEST_P(Association, ReportsTheLossOfALinkAndTwoRefusedReconnectsSomeTimeApart) {
     auto b = node();
     a->transport->tell(b->address(), Told{}.tell());
     ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
+    ASSERT_TRUE(run_until([&] { return a->transport->traffic(b->address()).waiting_bytes == 0; }));
     const UniqueAddress gone = b->self();
     crash(*b);
     std::vector<Instant> refusals;
@@ -788,6 +790,7 @@ TEST(AssociationMemory, IsUnderTwoKibibytesWhenIdle) {
     // An idle association is this object and its texts: chunks, queues, coroutines and connections are gone
     // (ClosesWhenIdleAndReturnsItsMemory).
     EXPECT_LT(sizeof(transport::Association), 1536U);
+    EXPECT_LT(sizeof(transport::Association) + sizeof(transport::LaneQueue), 2048U);
 }
 
 } // namespace

@@ -99,7 +99,7 @@ TEST_P(BothWays, WhoOnlyCallsItselfAMemberIsToldNothing) {
     RawPeer stranger{*runtime_};
     stranger.dial(*b->address().port);
     wire::Hello hello{
-        .features = wire::features_known, .cluster_name = "test", .from = a->self(), .to = b->address()};
+        .features = features_without_sessions, .cluster_name = "test", .from = a->self(), .to = b->address()};
     stranger.send(hello);
     ASSERT_TRUE(run_until([&] { return stranger.first<wire::HelloReply>().has_value(); }));
     stranger.send(wire::Proof{});
@@ -128,7 +128,7 @@ TEST_P(BothWays, AConnectionThatThePeerGaveUpWhileItWasOpenedDoesNotHideTheNextO
 
     // Its reply is late, so the peer dials. It proves itself before the reply comes.
     ours.dial(*a->address().port);
-    ours.send(wire::Hello{.features = wire::features_known,
+    ours.send(wire::Hello{.features = features_without_sessions,
                           .cluster_name = "test",
                           .from = peer,
                           .to = a->address(),
@@ -140,7 +140,7 @@ TEST_P(BothWays, AConnectionThatThePeerGaveUpWhileItWasOpenedDoesNotHideTheNextO
     run_for(50ms);
     theirs.send(wire::HelloReply{.cluster_name = "test",
                                  .from = peer,
-                                 .answer = wire::HelloAccepted{wire_version_max, wire::features_known}});
+                                 .answer = wire::HelloAccepted{wire_version_max, features_without_sessions}});
     theirs.send(wire::Goodbye{wire::GoodbyeReason::Overloaded, {}});
     ASSERT_TRUE(run_until([&] { return theirs.end().has_value(); }));
 
@@ -164,7 +164,7 @@ TEST_P(BothWaysInVirtualTime, WhatComesBehindTheOwnGoodbyeWaitsForMemoryAndIsWho
     ASSERT_TRUE(run_until([&] { return peer.first<wire::Hello>().has_value(); }));
     peer.send(wire::HelloReply{.cluster_name = "test",
                                .from = {there, Uid{7}},
-                               .answer = wire::HelloAccepted{wire_version_max, wire::features_known}});
+                               .answer = wire::HelloAccepted{wire_version_max, features_without_sessions}});
     peer.send(wire::Credit{1'000'000, 1'000'000});
     ASSERT_TRUE(run_until([&] { return peer.first<wire::Goodbye>().has_value(); })) << "nobody uses the link";
 

@@ -37,7 +37,7 @@ protected:
         raw.send(hello);
     }
 };
-INSTANTIATE_TEST_SUITE_P(On, Drops, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, Drops, testing::ValuesIn(backends_of_both_releases()), backend_name);
 
 TEST_P(Drops, WhatWasSentOnSupersededLinksIsDeliveredOrCounted) {
     const auto a = node();
@@ -70,7 +70,10 @@ TEST_P(Drops, WhatWasSentOnSupersededLinksIsDeliveredOrCounted) {
     })) << metric("transport.tells.sent")
         << " sent, " << metric("transport.tells.delivered") << " delivered, " << dropped_on_arrival()
         << " dropped";
-    EXPECT_GT(metric("transport.tells.dropped.closing"), 0) << "the test is about these";
+    if (GetParam().sessions)
+        EXPECT_EQ(metric("transport.tells.delivered"), accepted);
+    else
+        EXPECT_GT(metric("transport.tells.dropped.closing"), 0) << "the test is about these";
     EXPECT_EQ(metric("transport.tells.delivered"), static_cast<std::int64_t>(b->sink->count()));
     stop(*a);
     stop(*b);

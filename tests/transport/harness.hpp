@@ -11,6 +11,7 @@
 #include <muster/sim/runtime.hpp>
 #include <muster/transport/recording_sink.hpp>
 #include <muster/transport/tcp.hpp>
+#include <muster/wire/frame.hpp>
 #include <optional>
 #include <ostream>
 #include <set>
@@ -73,6 +74,19 @@ struct RecordingHandler final : TransportHandler {
     net::Runtime* clock = nullptr;
 };
 
+/// The base of decorators that change what is sent.
+class SendFilter : public net::Connection {
+public:
+    explicit SendFilter(std::unique_ptr<net::Connection> connection) : inner(std::move(connection)) {}
+    net::Task<result<Slice>> receive() override { return inner->receive(); }
+    bool try_receive(Slice& out) override { return inner->try_receive(out); }
+    void close(net::Close how) override { inner->close(how); }
+    const net::Endpoint& local() const noexcept override { return inner->local(); }
+    const net::Endpoint& remote() const noexcept override { return inner->remote(); }
+
+    const std::unique_ptr<net::Connection> inner;
+};
+
 /// A back end to test on: a Runtime, and the world it lives in when it is simulated.
 struct Backend {
     std::unique_ptr<sim::Network> network;
@@ -82,9 +96,17 @@ struct BackendParam {
     const char* name;
     Backend (*make)(std::shared_ptr<LogSink> log);
     bool simulated;
+    bool sessions = true; ///< false: nodes act as those of a release without sessions
 };
 /// All back ends that run here. Without io_uring its tests are left out, and a line says why.
 std::vector<BackendParam> backends();
+/// These, and the simulated one without sessions.
+std::vector<BackendParam> backends_of_both_releases();
+/// A decorator that takes the feature `sessions` out of the Hello.
+std::unique_ptr<net::Connection> without_sessions(std::unique_ptr<net::Connection> connection,
+                                                  net::ConnectionRole role);
+inline constexpr std::uint64_t features_without_sessions =
+    wire::features_known & ~std::uint64_t{wire::feature_sessions};
 /// The back ends with real sockets and threads.
 std::vector<BackendParam> real_backends();
 /// The simulated back end, for tests that need faults or hours of time.

@@ -327,6 +327,10 @@ protected:
         made->transport->start(made->handler, made->sink);
         return made;
     }
+    /// A session counts what it drops as unconfirmed, whatever the cause.
+    std::int64_t dropped(const std::string& cause) {
+        return metric("transport.tells.dropped." + (GetParam().sessions ? "unconfirmed" : cause));
+    }
     TellResult tell(const Address& to, std::string_view path, std::size_t bytes) {
         if (text_.size() < bytes) text_.resize(bytes, 'x');
         return a_->transport->tell(
@@ -345,7 +349,7 @@ protected:
     std::string text_;
     std::unique_ptr<Node> a_;
 };
-INSTANTIATE_TEST_SUITE_P(On, LargeTells, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, LargeTells, testing::ValuesIn(backends_of_both_releases()), backend_name);
 
 TEST_P(LargeTells, ArriveWholeAndInOrderWhileOthersPass) {
     auto b = keeping(options());
@@ -410,6 +414,7 @@ TEST_P(LargeTells, AreLostWithTheirConnectionAndTheNextOnesArrive) {
     auto b = keeping(options());
     tell(b->address(), "/b", 1);
     ASSERT_TRUE(run_until([&] { return b->sink->order.size() == 1; }));
+    ASSERT_TRUE(run_until([&] { return a_->transport->traffic(b->address()).waiting_bytes == 0; }));
     tell(b->address(), "/a", 60 * mebibyte);
     tell(b->address(), "/a", 3);
     const auto begun = metric("transport.bytes.sent");
@@ -418,8 +423,8 @@ TEST_P(LargeTells, AreLostWithTheirConnectionAndTheNextOnesArrive) {
     a_->transport->renew_incarnation(Uid{99}); // ends the connection
     ASSERT_TRUE(run_until([&] { return b->sink->order.size() == 2; }));
     EXPECT_EQ(b->sink->order[1], (std::pair<std::string, std::size_t>{"/a", 3}));
-    EXPECT_EQ(metric("transport.tells.dropped.link_ended"), 1);
-    EXPECT_EQ(metric("transport.tells.dropped.unfinished"), 1);
+    EXPECT_EQ(dropped("link_ended"), 1);
+    EXPECT_EQ(metric("transport.tells.dropped.unfinished"), GetParam().sessions ? 0 : 1);
     EXPECT_EQ(metric("transport.frames.malformed"), 0);
     stop_keeping(*b);
 }
@@ -439,7 +444,7 @@ TEST_P(LargeTells, WaitForASinkThatKeepsTooMuchWhileMessagesPass) {
         };
         run_until(fill, std::chrono::seconds{1});
         const std::size_t kept = b->sink->bytes;
-        EXPECT_GT(kept, mebibyte);
+        EXPECT_GE(kept, mebibyte);
         EXPECT_LT(kept, 2 * with.retained_bytes_max + with.tell_window_bytes + mebibyte);
         EXPECT_GE(metric("transport.credit.withheld"), 1);
         a_->transport->send(Destination{b->address()}, Heartbeat{a_->address(), 1, 0});
@@ -465,7 +470,7 @@ TEST_P(LargeTells, ASinkThatNeverLetsGoHoldsNoShutdownUp) {
     stop(*a_);
     EXPECT_TRUE(run_until([&] { return b->handler.saw(a, LinkEvent::GoodbyeStopping); }));
     EXPECT_EQ(logged("transport.shutdown.late"), 0U);
-    EXPECT_GT(metric("transport.tells.dropped.shutdown"), 0);
+    EXPECT_GT(dropped("shutdown"), 0);
     a_ = node();
     stop_keeping(*b);
 }

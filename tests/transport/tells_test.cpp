@@ -43,7 +43,7 @@ struct BatchSink final : RemoteMessageSink {
 };
 
 class Tells : public TransportTest {};
-INSTANTIATE_TEST_SUITE_P(On, Tells, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, Tells, testing::ValuesIn(backends_of_both_releases()), backend_name);
 
 TEST_P(Tells, OfABatchReachTheSinkThoughOneOfThemThrows) {
     struct PickySink final : RemoteMessageSink {

@@ -59,7 +59,7 @@ protected:
     std::unique_ptr<TcpClusterTransport> there_;
     TellRoute route_;
 };
-INSTANTIATE_TEST_SUITE_P(On, Traces, testing::ValuesIn(backends()), backend_name);
+INSTANTIATE_TEST_SUITE_P(On, Traces, testing::ValuesIn(backends_of_both_releases()), backend_name);
 
 TEST_P(Traces, ArriveWithTheirTellAndWithNoOther) {
     const std::vector<std::string> expected{traced("/a"), "/a ", traced("/b"), "/a ", "/a ", traced("/a")};

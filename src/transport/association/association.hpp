@@ -27,7 +27,8 @@ struct AssociationServices {
 };
 
 /// Owns the queues for one address. One coroutine, run(), gets a link from the Dialler and lets a LinkWriter
-/// serve it. An idle association has no connection, no coroutine and no chunk, and takes under 2 KiB.
+/// serve it. An idle association has no connection, no coroutine and no chunk, and takes under 2 KiB, plus
+/// 0.6 KiB for each lane that it has used.
 ///
 /// tells() and route() may be used from any thread, also when the transport is gone. Everything else belongs
 /// to the Runtime's thread.

@@ -124,9 +124,8 @@ Traffic LinkWriter::collect() {
 
     const std::size_t before = batch_.bytes();
     tells_ = output_.collect(batch_);
-    if (batch_.bytes() == before) return what;
     watch_.arm();
-    return Traffic::Needed;
+    return batch_.bytes() == before ? what : Traffic::Needed;
 }
 
 /// False when the link is lost.

@@ -12,7 +12,9 @@ StreamWatch::StreamWatch(Context& context, LiveLink& link, const OutboundSession
 
 void StreamWatch::arm() {
     if (timer_.is_set() || !session_.sender()) return;
-    due_ = context_.now() + interval;
+    const Instant now = context_.now();
+    if (!session_.awaits_confirmation() && !session_.sender()->stalled(now)) return stop();
+    due_ = now + interval;
     timer_.set(due_);
 }
 
@@ -43,7 +45,7 @@ void StreamWatch::check() {
                                   : context_.options.half_open_timeout;
     if (stalled && *stalled >= patience) return replace(*stalled);
     if (session_.needs_keepalive(now)) writer_.notify();
-    if (stalled || session_.awaits_confirmation()) arm();
+    arm();
 }
 
 void StreamWatch::replace(Duration stalled) {

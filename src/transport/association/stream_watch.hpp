@@ -18,7 +18,7 @@ public:
     StreamWatch(Context& context, LiveLink& link, const OutboundSession& session,
                 std::weak_ptr<SideChannel>& side, net::Notifier& writer);
 
-    /// The session has sent something.
+    /// To be called whenever the session may have taken or sent something.
     void arm();
     void stop();
 

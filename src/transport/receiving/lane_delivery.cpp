@@ -33,30 +33,30 @@ DeliveryStop LaneDelivery::deliver(Instant deadline) {
     std::optional<DeliveryStop> stop;
     // Batches grow only while the handlers prove quick.
     for (std::size_t batch = 1; !stop; batch = std::min(2 * batch, TellDelivery::batch_max)) {
-        stop = pause();
-        if (!stop) stop = collect(batch);
+        stop = tells_.account()->is_held() ? DeliveryStop::Held : collect(batch);
         tells_.flush(peer_text());
         if (!stop && context_.now() >= deadline) stop = DeliveryStop::TimeUp;
     }
     tells_.let_go_of_buffer();
-    if (stop == DeliveryStop::NoMemory && stop_ != stop) note_shortage();
-    stop_ = *stop;
     if (closed_) return DeliveryStop::Idle;
 
     // The start of an incomplete frame counts as consumed, or a frame larger than the window would never end.
     // The last byte of a TellAll does not while recipients are left.
     const std::size_t unread =
-        stop_ == DeliveryStop::Idle ? 0 : reader_.unread() + (tells_.fans_out() ? 1 : 0);
-    const std::size_t window = inbox_.window();
-    inbox_.consumed(unread, delivered_, budget_.window_max(window, acquainted_));
-    budget_.window_changed(window, inbox_.window());
-    return stop_;
+        stop == DeliveryStop::Idle ? 0 : reader_.unread() + (tells_.fans_out() ? 1 : 0);
+    inbox_.consumed(unread, delivered_);
+    if (!grant() && stop == DeliveryStop::Idle) stop = DeliveryStop::NoMemory;
+    if (stop == DeliveryStop::NoMemory && stop_ != stop) note_shortage();
+    return stop_ = *stop;
 }
 
-std::optional<DeliveryStop> LaneDelivery::pause() {
-    if (tells_.account()->is_held()) return DeliveryStop::Held;
-    if (!budget_.has_room(*tells_.account(), acquainted_)) return DeliveryStop::NoMemory;
-    return std::nullopt;
+/// False while sinks keep too much of this lane.
+bool LaneDelivery::grant() {
+    if (!budget_.has_room(*tells_.account(), acquainted_)) return false;
+    const std::size_t window = inbox_.window();
+    inbox_.grant(budget_.window_max(window, acquainted_));
+    budget_.window_changed(window, inbox_.window());
+    return true;
 }
 
 /// Takes about `count` tells or frames. Empty: there may be more.

@@ -35,7 +35,7 @@ public:
     const std::optional<StreamFault>& fault() const noexcept { return fault_; }
 
 private:
-    std::optional<DeliveryStop> pause();
+    bool grant();
     std::optional<DeliveryStop> collect(std::size_t count);
     std::optional<DeliveryStop> refill(FrameReader::Next why);
     void take(FrameReader::Frame& frame, std::size_t most);

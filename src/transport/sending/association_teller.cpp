@@ -9,7 +9,7 @@
 namespace muster::transport {
 
 AssociationTeller::AssociationTeller(std::shared_ptr<TellQueues> queues)
-    : queues_(std::move(queues)), lane_(*queues_->find(wire::Lane::Ordinary)), gathering_(lane_.outbox_) {}
+    : queues_(std::move(queues)), lane_(queues_->get(wire::Lane::Ordinary)), gathering_(lane_.outbox_) {}
 
 AssociationTeller::~AssociationTeller() {
     try {

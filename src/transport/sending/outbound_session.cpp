@@ -18,7 +18,8 @@ struct OutboundSession::Stream {
         std::uint64_t end = 0;
         LaneQueue::Taken taken;
     };
-    explicit Stream(std::size_t queue_bytes_max) : sender(queue_bytes_max) {}
+    explicit Stream(const TcpTransportOptions& options)
+        : sender(options.priority_bytes_max, options.association_bytes_max) {}
 
     SessionSender sender;
     wire::PerLane<std::deque<Pending>> pending;
@@ -65,21 +66,18 @@ std::size_t OutboundSession::collect(SendBatch& batch) {
     for (std::size_t turn = first; turn < first + wire::all_lanes.size(); ++turn) {
         const wire::Lane lane = wire::all_lanes[turn % wire::all_lanes.size()];
         LaneQueue* const queue = queues_.find(lane);
-        if (!queue || sender.room(lane) == 0) continue;
-        if (sender.unsent(lane) == 0) tells += refill(lane, *queue);
-        if (sender.unsent(lane) == 0) continue;
+        if (queue && sender.is_hungry(lane)) tells += refill(lane, *queue);
+        if (!sender.can_send(lane)) continue;
         add_segment(lane, batch);
         stream_->first_lane = turn + 1;
     }
-    if (batch.empty() && needs_keepalive(context_.now())) add_segment(wire::Lane::Ordinary, batch);
+    if (stream_->first_lane == first && needs_keepalive(context_.now()))
+        add_segment(wire::Lane::Ordinary, batch);
     return tells;
 }
 
 void OutboundSession::connect(SendBatch& batch) {
-    const TcpTransportOptions& options = context_.options;
-    if (!stream_)
-        stream_ =
-            std::make_unique<Stream>(std::min(options.association_bytes_max, options.priority_bytes_max));
+    if (!stream_) stream_ = std::make_unique<Stream>(context_.options);
     if (attempts_ == 0) context_.runtime.fill_entropy(token_);
     batch.add_frame(stream_->sender.connect(token_, ++attempts_, context_.now()));
 }
@@ -111,8 +109,7 @@ bool OutboundSession::sleep() {
     if (!stream_ || !stream_->sender.is_connected()) return !awaits_confirmation() && queues_.sleep();
     return std::ranges::all_of(wire::all_lanes, [this](wire::Lane lane) {
         LaneQueue* const queue = queues_.find(lane);
-        return !queue || stream_->sender.room(lane) == 0 ||
-               (stream_->sender.unsent(lane) == 0 && queue->sleep());
+        return !queue || (stream_->sender.is_hungry(lane) ? queue->sleep() : !stream_->sender.can_send(lane));
     });
 }
 

@@ -15,27 +15,25 @@ bool accepts_frame(const wire::Agreement& agreement) noexcept {
 
 TellQueues::TellQueues(QueueOwner& owner, Context& context, std::size_t frame_bytes_max)
     : owner_(owner), lifeline_(context.lifeline), priority_bytes_max_(context.options.priority_bytes_max),
-      tell_bytes_max_(context.options.tell_bytes_max),
-      ordinary_(owner, *lifeline_, context.runtime.chunks(),
-                {context.options.association_bytes_max, context.options.waiting_tells_max,
-                 context.options.waiting_bytes_max, frame_bytes_max},
-                tell_bytes_max_) {
-    lanes_[wire::Lane::Ordinary] = &ordinary_;
-}
+      tell_bytes_max_(context.options.tell_bytes_max), chunks_(context.runtime.chunks()),
+      limits_{context.options.association_bytes_max, context.options.waiting_tells_max,
+              context.options.waiting_bytes_max, frame_bytes_max} {}
 
 TellQueues::~TellQueues() {
-    delete find(wire::Lane::Priority);
-    delete find(wire::Lane::Reply);
+    for (const wire::Lane lane : wire::all_lanes) delete find(lane);
+}
+
+LaneTerms TellQueues::terms_of(wire::Lane lane) const {
+    return shares_stream_ && lane != wire::Lane::Ordinary ? LaneTerms{.traces = terms_->traces} : *terms_;
 }
 
 LaneQueue& TellQueues::make(wire::Lane lane) {
     const std::scoped_lock lock{mutex_};
     if (LaneQueue* const known = find(lane)) return *known;
-    Outbox::Limits limits = ordinary_.outbox().limits();
+    Outbox::Limits limits = limits_;
     if (lane == wire::Lane::Priority) limits.bytes_max = priority_bytes_max_;
-    auto queue =
-        std::make_unique<LaneQueue>(owner_, *lifeline_, ordinary_.outbox().chunks(), limits, tell_bytes_max_);
-    if (terms_) queue->begin(*terms_);
+    auto queue = std::make_unique<LaneQueue>(owner_, *lifeline_, chunks_, limits, tell_bytes_max_);
+    if (terms_) queue->begin(terms_of(lane));
     if (peer_tell_bytes_max_) queue->large().limit(*peer_tell_bytes_max_);
     if (suspended_) queue->suspend(false);
     queue->outbox().set_closed(closed_);
@@ -45,7 +43,8 @@ LaneQueue& TellQueues::make(wire::Lane lane) {
 
 TellBatchResult TellQueues::tell_batch(std::span<const Tell> tells) {
     const auto is_ordinary = [this](const Tell& tell) { return lane_for(tell) == wire::Lane::Ordinary; };
-    return std::ranges::all_of(tells, is_ordinary) ? ordinary_.tell_batch(tells) : Target::tell_batch(tells);
+    return std::ranges::all_of(tells, is_ordinary) ? get(wire::Lane::Ordinary).tell_batch(tells)
+                                                   : Target::tell_batch(tells);
 }
 
 TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
@@ -65,10 +64,11 @@ void TellQueues::begin(const wire::Agreement& agreement, bool shares_stream) {
                           .fragments = accepts_frame<wire::TellPart>(agreement)};
     const std::scoped_lock lock{mutex_};
     shares_stream_.store(shares_stream, std::memory_order_relaxed);
-    terms_ = shares_stream ? LaneTerms{.traces = terms.traces} : terms;
+    terms_ = terms;
     peer_tell_bytes_max_.reset();
     suspended_ = false;
-    for_each([&](LaneQueue& queue) { queue.begin(&queue == &ordinary_ ? terms : *terms_); });
+    for (const wire::Lane lane : wire::all_lanes)
+        if (LaneQueue* const queue = find(lane)) queue->begin(terms_of(lane));
 }
 
 void TellQueues::suspend(bool resumable) {

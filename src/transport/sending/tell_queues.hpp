@@ -8,7 +8,7 @@
 
 namespace muster::transport {
 
-/// The priority and reply lanes take no memory until their first tell. Threads: as LaneQueue.
+/// A lane takes no memory until its first tell. Threads: as LaneQueue.
 class TellQueues final : public TellRoute::Target {
 public:
     /// `frame_bytes_max`: of a tell that is not fragmented.
@@ -30,6 +30,10 @@ public:
         return shares_stream_.load(std::memory_order_relaxed) ? wire::Lane::Ordinary : wire::Lane::Reply;
     }
 
+    LaneQueue& get(wire::Lane lane) {
+        LaneQueue* const queue = find(lane);
+        return queue ? *queue : make(lane);
+    }
     /// Null if the lane was never used.
     LaneQueue* find(wire::Lane lane) const noexcept { return lanes_[lane].load(std::memory_order_acquire); }
     template <class Visit>
@@ -69,19 +73,17 @@ public:
     }
 
 private:
-    LaneQueue& queue_for(const Tell& tell) {
-        const wire::Lane lane = lane_for(tell);
-        LaneQueue* const queue = find(lane);
-        return queue ? *queue : make(lane);
-    }
+    LaneQueue& queue_for(const Tell& tell) { return get(lane_for(tell)); }
+    LaneTerms terms_of(wire::Lane lane) const;
     LaneQueue& make(wire::Lane lane);
 
     QueueOwner& owner_;
     const std::shared_ptr<Lifeline> lifeline_;
     const std::size_t priority_bytes_max_;
     const std::size_t tell_bytes_max_;
-    LaneQueue ordinary_;
-    wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owns all but ordinary_
+    const std::shared_ptr<ChunkPool> chunks_;
+    const Outbox::Limits limits_;
+    wire::PerLane<std::atomic<LaneQueue*>> lanes_; ///< owned
     std::atomic<bool> shares_stream_{false};
 
     std::mutex mutex_; ///< for the state that a new lane has to catch up with, below

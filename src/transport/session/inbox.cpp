@@ -58,14 +58,15 @@ Slice Inbox::pop() noexcept {
     return first;
 }
 
-void Inbox::consumed(std::size_t unread, std::uint64_t tells, std::size_t window_max) noexcept {
+void Inbox::consumed(std::size_t unread, std::uint64_t tells) noexcept {
     position_.consumed = std::max(position_.consumed, position_.received - queued_ - unread);
     position_.tells = tells;
-    if (backlog() == 0) {
-        // The handlers are idle while the sender waits for credit, so the window is the bottleneck.
-        if (std::exchange(sender_blocked_, false)) window_ *= 2;
-        if (std::exchange(ack_when_drained_, false)) ack_now_ = true;
-    }
+    if (backlog() == 0 && std::exchange(ack_when_drained_, false)) ack_now_ = true;
+}
+
+void Inbox::grant(std::size_t window_max) noexcept {
+    // The handlers are idle while the sender waits for credit, so the window is the bottleneck.
+    if (backlog() == 0 && std::exchange(sender_blocked_, false)) window_ *= 2;
     window_ = std::max(std::min(window_, window_max), window_initial);
     position_.limit = std::max(position_.limit, position_.consumed + window_);
 }

@@ -27,8 +27,9 @@ public:
     bool empty() const noexcept { return slices_.empty(); }
     Slice pop() noexcept;
     /// Everything popped but the last `unread` bytes was processed, and `tells` were delivered in total.
-    /// `window_max` is this lane's present share of memory.
-    void consumed(std::size_t unread, std::uint64_t tells, std::size_t window_max) noexcept;
+    void consumed(std::size_t unread, std::uint64_t tells) noexcept;
+    /// Extends the credit. `window_max` is this lane's present share of memory.
+    void grant(std::size_t window_max) noexcept;
 
     AckDue ack_due() const noexcept;
     /// The position to send to the peer.

@@ -102,9 +102,9 @@ wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant
     const std::size_t bytes = std::min(room(id), lane.bytes.unsent());
     lane.bytes.read(bytes, out);
     lane.unrequested += bytes;
-    const bool ack_now =
-        bytes == 0 || room(id) == 0 ||
-        lane.unrequested >= std::min({window_.bytes() / 4, queue_bytes_max_ / 2, unrequested_bytes_max});
+    const bool queue_fills = lane.bytes.end() - lane.acked.consumed >= lane.queue_bytes_max / 2;
+    const bool ack_now = bytes == 0 || room(id) == 0 || queue_fills ||
+                         lane.unrequested >= std::min(window_.bytes() / 4, unrequested_bytes_max);
     if (ack_now) lane.unrequested = 0;
     lane.segments.push_back({lane.bytes.sent(), now, ack_now ? flight() : 0});
     return {id, ack_now, lane.bytes.sent() == lane.acked.limit, static_cast<std::uint32_t>(bytes)};

@@ -14,13 +14,15 @@ namespace muster::transport {
 using Violation = std::optional<std::string_view>;
 
 /// On each connection: send the frame that connect() returns, and pass the reply to resumed(). Then append()
-/// to a lane while it has room() and nothing unsent(), send what cut() returns, and pass every Ack to
+/// to a lane while it is_hungry(), send what cut() returns, and pass every Ack to
 /// acknowledged().
 class SessionSender {
 public:
-    /// `queue_bytes_max`: the smallest limit of a lane's queue. Acknowledgements are requested before it
-    /// fills.
-    explicit SessionSender(std::size_t queue_bytes_max) : queue_bytes_max_(queue_bytes_max) {}
+    /// The limits of the lanes' queues: acknowledgements are requested before they fill.
+    SessionSender(std::size_t priority_bytes_max, std::size_t other_bytes_max) {
+        for (LaneState& lane : lanes_.items) lane.queue_bytes_max = other_bytes_max;
+        lanes_[wire::Lane::Priority].queue_bytes_max = priority_bytes_max;
+    }
 
     wire::Resume connect(const wire::Token& token, std::uint64_t attempt, Instant now);
     void disconnect() noexcept;
@@ -33,6 +35,12 @@ public:
     /// Appends as many unsent bytes to `out` as there is room() for, and returns their header. An empty
     /// segment is a keepalive.
     wire::Segment cut(wire::Lane lane, std::vector<Slice>& out, Instant now);
+    /// Whether to append() to a lane. A settled session takes frames without room too, so that it has a
+    /// reason for keepalives while credit is withheld.
+    bool is_hungry(wire::Lane lane) const noexcept {
+        return state_ == State::Attached && unsent(lane) == 0 && (room(lane) != 0 || is_settled());
+    }
+    bool can_send(wire::Lane lane) const noexcept { return unsent(lane) != 0 && room(lane) != 0; }
     /// How many bytes the next segment of a lane may have.
     std::size_t room(wire::Lane lane) const noexcept;
     std::size_t unsent(wire::Lane lane) const noexcept { return lanes_[lane].bytes.unsent(); }
@@ -60,6 +68,7 @@ private:
     };
     struct LaneState {
         ReplayBuffer bytes;
+        std::size_t queue_bytes_max = 0;
         std::uint64_t tells = 0;
         wire::LanePosition acked;
         std::size_t unrequested = 0; ///< bytes since the last request for an acknowledgement
@@ -70,7 +79,6 @@ private:
     std::size_t flight() const noexcept;
     std::optional<Instant> oldest_send() const noexcept;
 
-    const std::size_t queue_bytes_max_;
     State state_ = State::Detached;
     bool established_ = false;
     std::uint64_t id_ = 0;

@@ -10,23 +10,17 @@ namespace {
 using namespace std::chrono_literals;
 
 /// A path with an MTU black hole: nothing arrives from the first large send on.
-class BlackHoleConnection final : public net::Connection {
+class BlackHoleConnection final : public SendFilter {
 public:
-    BlackHoleConnection(std::unique_ptr<net::Connection> inner, const bool& active)
-        : inner_(std::move(inner)), active_(active) {}
-    net::Task<result<Slice>> receive() override { return inner_->receive(); }
-    bool try_receive(Slice& out) override { return inner_->try_receive(out); }
+    BlackHoleConnection(std::unique_ptr<net::Connection> connection, const bool& active)
+        : SendFilter(std::move(connection)), active_(active) {}
     net::Task<result<void>> send(std::span<const Slice> parts) override {
         for (const Slice& part : parts) stuck_ = stuck_ || (active_ && part.size() > 1400);
         if (stuck_) co_return result<void>{};
-        co_return co_await inner_->send(parts);
+        co_return co_await inner->send(parts);
     }
-    void close(net::Close how) override { inner_->close(how); }
-    const net::Endpoint& local() const noexcept override { return inner_->local(); }
-    const net::Endpoint& remote() const noexcept override { return inner_->remote(); }
 
 private:
-    const std::unique_ptr<net::Connection> inner_;
     const bool& active_;
     bool stuck_ = false;
 };
@@ -226,6 +220,8 @@ TEST_F(Sessions, GiveAMemberItsShareWhileAnotherHasUsedUpTheBudget) {
     EXPECT_LT(b.sink->kept.size() * 5000, 3U << 20U);
     fill(c, "/y", 5000);
     EXPECT_TRUE(arrives("/y"));
+    network.run_for(2min);
+    EXPECT_TRUE(a.handler.sessions_ended.empty()) << "a peer that withholds credit is alive";
 }
 
 TEST_F(Sessions, OutliveAPartitionThatIsShorterThanTheirTimeout) {

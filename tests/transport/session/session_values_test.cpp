@@ -92,7 +92,8 @@ struct SessionEnds {
     void consume(Lane lane) {
         Inbox& inbox = receiver.inbox(lane);
         while (!inbox.empty()) delivered[lane] += inbox.pop().text();
-        inbox.consumed(0, 0, 1 << 20);
+        inbox.consumed(0, 0);
+        inbox.grant(1 << 20);
         if (inbox.ack_due() != AckDue::No) acks.push_back({lane, inbox.acknowledge()});
     }
     void acknowledge() {
@@ -102,7 +103,7 @@ struct SessionEnds {
 
     Instant now{1h};
     std::uint64_t attempts = 0;
-    SessionSender sender{1 << 20};
+    SessionSender sender{1 << 20, 1 << 20};
     SessionReceiver receiver{{}, 1};
     std::deque<std::pair<wire::Segment, std::string>> network;
     std::vector<wire::Ack> acks;
@@ -162,7 +163,8 @@ TEST(SessionInbox, GrowsItsWindowOnlyWhenCreditIsTheBottleneck) {
         inbox.push(Slice::copy_of("tells"));
         inbox.complete({.blocked = blocked});
         inbox.pop();
-        inbox.consumed(unread, 0, 3 * Inbox::window_initial);
+        inbox.consumed(unread, 0);
+        inbox.grant(3 * Inbox::window_initial);
         return inbox.window() / Inbox::window_initial;
     };
     EXPECT_EQ(pass(true, 1), 1U) << "the handlers are behind";
