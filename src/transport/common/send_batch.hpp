@@ -11,9 +11,6 @@ namespace muster::transport {
 /// Must stay where it is until the send has completed, since session frames are encoded into it.
 class SendBatch {
 public:
-    /// Large enough to amortise the system call, small enough that a heartbeat does not wait long behind it.
-    static constexpr std::size_t tell_bytes_max = 128 * 1024;
-
     SendBatch() = default;
     SendBatch(const SendBatch&) = delete;
     SendBatch& operator=(const SendBatch&) = delete;

@@ -6,6 +6,8 @@
 namespace muster::transport {
 namespace {
 
+/// Taken from a queue at once. The flight window, not this, limits how long a heartbeat waits.
+constexpr std::size_t refill_bytes_max = 256 * 1024;
 constexpr std::chrono::milliseconds keepalive_interval_max{1000};
 /// A longer gap between two checks is a stall of this process, and is not held against the peer.
 constexpr Duration check_gap_max = std::chrono::seconds{2};
@@ -83,7 +85,7 @@ void OutboundSession::connect(SendBatch& batch) {
 }
 
 std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
-    const LaneQueue::Taken taken = queue.take(stream_->parts, SendBatch::tell_bytes_max);
+    const LaneQueue::Taken taken = queue.take(stream_->parts, refill_bytes_max);
     if (taken.bytes == 0) return 0;
     Stream::Pending& pending = stream_->pending[lane].emplace_back(Stream::Pending{0, taken});
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);

@@ -4,6 +4,8 @@
 namespace muster::transport {
 namespace {
 
+/// Large enough to amortise the system call, small enough that a heartbeat does not wait long behind it.
+constexpr std::size_t send_bytes_max = 128 * 1024;
 /// A Goodbye waits this long for a peer that grants no credit.
 constexpr std::chrono::milliseconds goodbye_patience{1000};
 
@@ -14,7 +16,7 @@ std::size_t SessionlessOutput::collect(SendBatch& batch) {
     if (credit_.is_used_up()) return 0;
     for (std::size_t tried = 0; tried < wire::all_lanes.size() && taken_.bytes == 0; ++tried) {
         lane_ = queues_.find(wire::all_lanes[turn_++ % wire::all_lanes.size()]);
-        if (lane_) taken_ = lane_->take(parts_, SendBatch::tell_bytes_max);
+        if (lane_) taken_ = lane_->take(parts_, send_bytes_max);
     }
     credit_.spend(taken_.bytes);
     batch.add_all(parts_);

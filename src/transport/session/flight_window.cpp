@@ -6,12 +6,16 @@
 namespace muster::transport {
 
 Duration FlightWindow::drain_time() const noexcept {
-    return std::max(drain_time_min, round_trip_min_ * 3 / 2);
+    return std::max(drain_time_min, std::max(round_trip_min_, assumed_delay_) * 3 / 2);
 }
 
 void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noexcept {
     measured_at_ = now;
     round_trip_min_ = std::min(round_trip_min_, took);
+    assumed_delay_ = std::min(assumed_delay_, took);
+    // A few more bytes have raised the delay, so the path is slow, not long. Senders that share it would
+    // otherwise take each other's queues for its delay, again and again.
+    if (took > drain_time() && bytes_ < 4 * bytes_initial) assumed_delay_ = {};
     const Duration target = drain_time();
     // At most twice what was seen to drain: a short burst may have passed faster than the path sustains.
     const double scale =
@@ -25,7 +29,7 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     } else if (!starved_since_) {
         starved_since_ = now;
     } else if (now - *starved_since_ >= starved_max) {
-        round_trip_min_ = took;
+        assumed_delay_ = took;
         starved_since_.reset();
     }
 }

@@ -9,11 +9,11 @@ namespace muster::transport {
 
 class FlightWindow {
 public:
-    static constexpr std::size_t bytes_min = 2 * 1024;
-    static constexpr std::size_t bytes_initial = 8 * 1024;
+    static constexpr std::size_t bytes_min = 512;
+    static constexpr std::size_t bytes_initial = 4 * 1024;
     static constexpr std::size_t bytes_max = 1024 * 1024 * 1024;
     static constexpr Duration drain_time_min = std::chrono::milliseconds{60};
-    /// A delay that lasts this long at the smallest window is not caused by this sender.
+    /// A delay that lasts this long at the smallest window is assumed to belong to the path.
     static constexpr Duration starved_max = std::chrono::seconds{3};
     /// A rate that was not measured for this long is forgotten.
     static constexpr Duration stale_after = std::chrono::seconds{5};
@@ -31,6 +31,7 @@ public:
 private:
     std::size_t bytes_ = bytes_initial;
     Duration round_trip_min_;
+    Duration assumed_delay_{};
     Instant measured_at_{};
     std::optional<Instant> starved_since_;
 };

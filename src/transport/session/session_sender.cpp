@@ -102,7 +102,8 @@ wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant
     const std::size_t bytes = std::min(room(id), lane.bytes.unsent());
     lane.bytes.read(bytes, out);
     lane.unrequested += bytes;
-    const bool queue_fills = lane.bytes.end() - lane.acked.consumed >= lane.queue_bytes_max / 2;
+    const bool queue_fills = lane.bytes.end() - lane.acked.consumed >= lane.queue_bytes_max / 2 &&
+                             lane.unrequested >= lane.queue_bytes_max / 16;
     const bool ack_now = bytes == 0 || room(id) == 0 || queue_fills ||
                          lane.unrequested >= std::min(window_.bytes() / 4, unrequested_bytes_max);
     if (ack_now) lane.unrequested = 0;

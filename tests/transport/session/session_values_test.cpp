@@ -206,5 +206,21 @@ TEST(SessionFlightWindow, FollowsTheRateAndTheDelayOfThePath) {
     EXPECT_EQ(window.bytes(), FlightWindow::bytes_initial);
 }
 
+TEST(SessionFlightWindow, DoesNotBuildAQueueTogetherWithOtherSenders) {
+    std::array<FlightWindow, 8> windows;
+    Duration longest{};
+    for (Instant now{0s}; now < Instant{5min};) {
+        Duration took{}; // at 32 kB/s, where the smallest windows take 128 ms together
+        for (const FlightWindow& window : windows)
+            took += Duration{1ms} * static_cast<std::int64_t>(window.bytes()) / 32;
+        now += took;
+        for (std::size_t i = 0; i < windows.size(); ++i)
+            if (now > Instant{1s * static_cast<int>(i)})
+                windows[i].measured(windows[i].bytes(), took + 1ms * static_cast<int>(i), now);
+        if (now > Instant{1min}) longest = std::max(longest, took);
+    }
+    EXPECT_LT(longest, 300ms);
+}
+
 } // namespace
 } // namespace muster::transport
