@@ -409,6 +409,8 @@ void Daemon::carry_out(effect::CancelTimer& e) {
 
 void Daemon::carry_out(effect::Quarantine& e) {
     transport_->quarantine(e.node, e.harmless);
+    // Not at the removal, which overtakes the last replies of a node that leaves gracefully.
+    if (!core_.is_stopped()) end_asks_to(e.node);
     // A node that left in order is quarantined some time after its removal; by then its successor may be a
     // member, for which an earlier expect() had no effect.
     for (const Member& successor : core_.state()->latest().find_all(e.node.address()))

@@ -103,9 +103,6 @@ void Daemon::end_asks_to(const UniqueAddress& node) {
 
 void Daemon::on_published(const effect::Publish& published) {
     if (core_.is_stopped()) return; // it withdraws all members, which says nothing of them
-    for (const ClusterEvent& event : published.events)
-        if (const auto* removed = std::get_if<MemberRemoved>(&event))
-            end_asks_to(removed->member.unique_address());
     if (watches_.size() == 0) return;
     std::vector<Watches::Told> told;
     watches_.on_published(*published.state, published.events, runtime_.monotonic_now(), told);

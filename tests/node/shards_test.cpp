@@ -72,6 +72,20 @@ TEST_F(ShardedNodes, HandTheirStatesOnWhenANodeLeaves) {
     }
 }
 
+TEST_F(ShardedNodes, KeepStatesThatTheRemovalOfTheirNodeOvertakes) {
+    const std::string state(100'000, 's');
+    for (auto& at : histories) at.fill("");
+    histories[2].fill(state);
+    std::vector<std::size_t> moved;
+    for (std::size_t shard = 0; shard < count; ++shard)
+        if (shards[2]->runs(shard)) moved.push_back(shard);
+    world[2].node->leave();
+    ASSERT_TRUE(world.run_until([&] { return world[2].stopped.has_value(); }));
+    ASSERT_TRUE(run_until_all_run());
+    for (const std::size_t shard : moved)
+        EXPECT_TRUE(histories[shards[0]->runs(shard) ? 0 : 1][shard].starts_with(state));
+}
+
 TEST_F(ShardedNodes, GoOnWithoutTheStateOfANodeThatDies) {
     shards[2].reset();
     world[2].kill();
