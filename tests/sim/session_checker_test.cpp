@@ -110,6 +110,11 @@ TEST_F(CheckedSessions, ASenderThatCrashesNeedNotReport) {
     EXPECT_EQ(violated_at_rest(), "");
 }
 
+TEST_F(CheckedSessions, ATellThatWaitsForAStoppedNodeIsNotLost) {
+    EXPECT_EQ(world.checker().tell(0, world.add_node()), TellResult::Queued);
+    EXPECT_EQ(violated_at_rest(), "");
+}
+
 TEST_F(CheckedSessions, AReportDoesNotExcuseAGapBetweenConnectedMembers) {
     unconfirmed().add();
     lose_first_of(10);

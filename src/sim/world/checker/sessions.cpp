@@ -94,19 +94,31 @@ void SessionChecker::second() {
     judge(state_.world.now() - 1s);
 }
 
+bool SessionChecker::is_accounted(std::size_t node, const Metrics& metrics) {
+    const Account& account = accounts_[node];
+    return state_.is_corrupted || account.delivered + tells_dropped_by_sender(metrics) >= account.accepted;
+}
+
 void SessionChecker::check_accounted(std::size_t node, const Metrics& metrics) {
+    if (is_accounted(node, metrics)) return;
     const Account& account = accounts_[node];
     const std::uint64_t dropped = tells_dropped_by_sender(metrics);
-    if (state_.is_corrupted || account.delivered + dropped >= account.accepted) return;
     state_.note("tell-lost",
                 fmt::format("node {} accepted {} tells; {} arrived and {} were reported as dropped", node,
                             account.accepted, account.delivered, dropped));
 }
 
 void SessionChecker::at_rest() {
-    judge(state_.world.now());
-    for (const std::size_t node : state_.world.running())
-        check_accounted(node, state_.world[node].runtime->metrics());
+    World& world = state_.world;
+    const Instant began = world.now();
+    judge(began);
+    for (const std::size_t node : world.running()) {
+        const Instant deadline = began + state_.settings[node].transport.session_timeout + reconnect_max;
+        const auto& runtime = world[node].runtime;
+        while (runtime && !is_accounted(node, runtime->metrics()) && world.now() < deadline)
+            world.run_for(1s);
+        if (runtime) check_accounted(node, runtime->metrics());
+    }
     for (const auto& [route, session] : sessions_)
         if (session.outstanding != 0 && must_last(route, session))
             state_.note(

@@ -31,6 +31,7 @@ public:
     void second();
     /// The process has stopped gracefully or is idle, so each of its tells is delivered or reported.
     void check_accounted(std::size_t node, const Metrics& metrics);
+    /// Runs the World until tells for stopped nodes have timed out, if any are queued.
     void at_rest();
 
 private:
@@ -64,6 +65,7 @@ private:
         std::optional<Session> session; ///< if set, only a violation while this session has to last
     };
 
+    bool is_accounted(std::size_t node, const Metrics& metrics);
     Session* session_of(const Route& route);
     bool must_last(const Route& route, const Session& session);
     bool counts_as_member(std::size_t node, const UniqueAddress& self, const UniqueAddress& peer);
