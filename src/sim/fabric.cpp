@@ -174,7 +174,8 @@ bool Fabric::step() {
         Process& process = *runnable_.front();
         runnable_.pop_front();
         process.queued_ = false;
-        if (process.paused() || process.closing() || process.defer_turn()) continue;
+        if (process.paused() || process.closing()) continue;
+        if (process.defer_turn()) return true; // the next event may lie beyond the caller's time limit
         MUSTER_ENSURE(++turns_ <= options_.turns_per_instant_max, "what is simulated lets time pass");
         trace(TraceEvent::Kind::Turn,
               Segment{.kind = {}, .from = {}, .to = process.host(), .connection = process.number()});
