@@ -369,7 +369,7 @@ TEST(World, BytesThatChangeOnTheWayEndTheirConnectionNotTheirNode) {
 // ---- the recorder
 
 TEST(World, RecordsLivesFaultsStatusReachabilityAndMessages) {
-    using Kind = Recorder::Entry::Kind;
+    using Type = Recorder::Entry::Kind;
     World world({.seed = 7, .nodes = 3});
     const auto recorder = std::make_shared<Recorder>();
     world.record(recorder);
@@ -378,7 +378,7 @@ TEST(World, RecordsLivesFaultsStatusReachabilityAndMessages) {
     world.partition({2});
     world.run_for(60s);
     const auto& entries = recorder->entries();
-    for (const Kind kind : {Kind::Life, Kind::Status, Kind::Reachability, Kind::Fault, Kind::Message})
+    for (const Type kind : {Type::Life, Type::Status, Type::Reachability, Type::Fault, Type::Message})
         EXPECT_TRUE(std::any_of(entries.begin(), entries.end(), [&](const auto& e) {
             return e.kind == kind;
         })) << static_cast<int>(kind);
@@ -418,7 +418,7 @@ TEST(World, AnotherSeedGivesAnotherRun) { EXPECT_NE(eventful(1), eventful(2)); }
 TEST(World, TheRunIsTheSameOnEveryCompiler) {
     // The hash covers every byte that was sent, so it changes with the protocol and with the encoding. Take
     // the new value then, once a debug build by g++ and a release build by clang agree on it.
-    EXPECT_EQ(eventful(1), 11937385341900260245u);
+    EXPECT_EQ(eventful(1), 15091927835385019548u);
 }
 
 } // namespace
