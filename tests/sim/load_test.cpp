@@ -37,6 +37,18 @@ TEST(SimLoad, BandwidthLimitsTheRateOfASaturatingSender) {
     EXPECT_NEAR(static_cast<double>(outcome.tells), 1000, 100);
 }
 
+/// Round trips take 40 to 120 ms. A window at its minimum would carry a tenth of the link's rate.
+TEST(SimLoad, JitterDoesNotCollapseTheRateOfASaturatingSender) {
+    Scenario scenario = saturated_through(Fault::Kind::Narrow, 250'000);
+    scenario.distance = Scenario::Distance::Wan;
+    scenario.association_bytes_max = 524'288;
+    scenario.fault_time = 32s;
+    for (Fault& fault : scenario.faults) fault.length += 16s;
+    const Outcome outcome = run(scenario);
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+    EXPECT_GT(outcome.tells, 3000U) << "the link carries 5500";
+}
+
 TEST(SimLoad, BusyHandlersAndSaturatedLinksAllowNoUnreachableNode) {
     for (const auto* name : {"busy-handlers", "saturated-links"})
         EXPECT_TRUE(Scenario::named(name, 3, 1)->has_only_load()) << name;
