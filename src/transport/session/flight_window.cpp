@@ -6,7 +6,10 @@
 namespace muster::transport {
 
 Duration FlightWindow::drain_time() const noexcept {
-    return std::max(drain_time_min, std::max(round_trip_min_, assumed_delay_) * 3 / 2);
+    const Duration base = std::max(round_trip_min_, assumed_delay_);
+    // Long paths have jitter, which must not be taken for a queue.
+    const Duration jitter = std::min(round_trip_min_, drain_time_min);
+    return base + std::max(drain_time_min + jitter, base / 2);
 }
 
 void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noexcept {

@@ -186,7 +186,7 @@ private:
     const auto backend = muster::parse_backend(field<std::string>(options, "backend")).value();
     const auto runtime = muster::make_runtime(backend, {.log = {.level = muster::LogLevel::Info}}).value();
     auto node = muster::ClusterRemoteAdapter::start(*runtime, config_of(options)).value();
-    const auto subscription = node.events().subscribe(print_event);
+    [[maybe_unused]] const auto subscription = node.events().subscribe(print_event);
     Application application{*runtime, node};
     std::cin.tie(nullptr); // only the loop's thread uses std::cout
     runtime->start_thread();

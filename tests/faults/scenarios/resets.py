@@ -21,12 +21,12 @@ def resets_lose_no_tell_of_any_size(c):
     c.check_unharmed()
 
 
-def reset_with_a_backlog(c, sender, receiver):
+def reset_with_a_backlog(c, sender, receiver, resets):
     """The receiver still has undelivered tells of the old connection when the new one starts."""
     receiver.call("cost", us=5)
     flood = c.stream(sender, receiver, recipient="busy")
     c.stream(receiver, sender, per_second=1000)  # a write notices the reset before the backlog has been read
-    for i in range(c.pick(6, 30)):
+    for i in range(resets):
         flood.wait_delivered(20_000)
         (sender, receiver)[i % 2].reset(bytes_min=64 * KIB)
     return flood
@@ -34,7 +34,7 @@ def reset_with_a_backlog(c, sender, receiver):
 
 @scenario("plain")
 def resets_under_a_flood_keep_the_order(c):
-    reset_with_a_backlog(c, *c.form(2))
+    reset_with_a_backlog(c, *c.form(2), resets=c.pick(6, 30))
     c.check_unharmed()
 
 

@@ -9,7 +9,8 @@ from scenarios.resets import reset_with_a_backlog
 
 @scenario()
 def resets_do_not_reorder_the_tells_of_a_released_sender(c):
-    flood = reset_with_a_backlog(c, *c.form(2, programs=[released.load_program(c.options.build)]))
+    sender, receiver = c.form(2, programs=[released.load_program(c.options.build)])
+    flood = reset_with_a_backlog(c, sender, receiver, resets=10)  # after more, the release backs off for seconds
     flood.wait_delivered(20_000)
     flood.stop()
     flood.drain()

@@ -199,8 +199,8 @@ Duration saturate(FlightWindow& window, Instant& now, std::int64_t bytes_per_ms,
 TEST(SessionFlightWindow, FollowsTheRateAndTheDelayOfThePath) {
     Instant now{1h};
     FlightWindow window{1ms};
-    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 100'000, 1ms)), 60ms);
-    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 125, 1ms)), 60ms);
+    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 100'000, 1ms)), 62ms);
+    EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 125, 1ms)), 62ms);
     EXPECT_EQ(std::chrono::round<std::chrono::milliseconds>(saturate(window, now, 10'000, 200ms)), 300ms);
     window.age(now + FlightWindow::stale_after);
     EXPECT_EQ(window.bytes(), FlightWindow::bytes_initial);
