@@ -284,8 +284,8 @@ def credentials_that_are_not_good_let_nobody_in(c):
                 assert peer.receive_all() == b"", what
             except (tls_peer.Refused, ConnectionError):
                 pass
-            assert counted(c, a, "transport.tls.refused") == before + 1, what
             logged(c, a, "transport.handshake.failed", "", f"127.0.1.{thief.place}:")
+            assert counted(c, a, "transport.tls.refused") == before + 1, what
         c.nodes.pop(a).close()
 
 

@@ -157,7 +157,7 @@ TEST_F(Leak, AReceiveBufferThatASinkKeepsIsFound) {
         Hoard& hoard;
     };
     start([](Runtime&, Hoard&) {}, [this](std::size_t) { return std::make_shared<Keeper>(hoard); });
-    ASSERT_EQ(world->checker().tell(0, 2, 5000), TellResult::Queued);
+    ASSERT_EQ(world->checker().tell(0, 2, 3000), TellResult::Queued); // fits the first segment
     world->run_for(1s);
     ASSERT_EQ(hoard.buffers.size(), 1U);
     const std::string said = complaint_after([this] { world->crash(2); });

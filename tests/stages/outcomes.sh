@@ -37,11 +37,6 @@ suites() { # LABEL BUILD [ARG..]: every test program of a build directory
 wait_for_core() {
     while [ "$(jobs -rp | wc -l)" -ge "$jobs" ]; do wait -n; done
 }
-script_exists() {
-    [ -e "$1" ] && return
-    echo "  skipped: $1 does not exist"
-    return 1
-}
 
 summarize() { # "STAGE SECONDS"..: prints the totals, and fails if a check failed or none ran
     local passed failed not_run

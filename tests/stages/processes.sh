@@ -21,7 +21,6 @@ stage_processes() {
 
 stage_faults() {
     local backend long=()
-    script_exists tests/faults/run.py || return
     need default || return
     if [ "$tier" = full ]; then long=(--long); fi
     for backend in epoll uring; do

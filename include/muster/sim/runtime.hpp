@@ -122,7 +122,8 @@ public:
     /// Models a handler that computes for `cost`. The clock of this process advances at once, what the
     /// handler sends afterwards leaves that much later, and the loop runs again when the world has caught up.
     /// Other processes are not delayed. A cost of zero or less does nothing.
-    virtual void spend(Duration cost) noexcept = 0;
+    /// Not pure, since released programs may derive from this class.
+    virtual void spend(Duration cost) noexcept { static_cast<void>(cost); }
 };
 
 /// The world: virtual time, machines and the network between them. Outlives its Runtimes.

@@ -30,6 +30,11 @@ Dialler::Dialler(const DialServices& services, const Address& address, DiallingO
     : services_(services), context_(services.links.context), address_(address), observer_(observer),
       dialling_(dialling_limits_of(context_.options), context_.random) {}
 
+/// Whether the last knock named a connection that the peer had opened.
+bool Dialler::named_theirs() const {
+    return asked_on_ != wire::Token{} && asked_on_ != name_of_dial(context_.identity.address(), address_);
+}
+
 bool Dialler::only_asks() const {
     const auto held = services_.acceptor.held_from(address_);
     return held && *held != asked_on_;
@@ -126,7 +131,8 @@ bool Dialler::knock(net::Connection& connection) {
 /// then knows.
 net::Task<bool> Dialler::secure(std::shared_ptr<net::Connection> connection, Instant deadline) {
     const AbortAt enough{context_.runtime, deadline, connection};
-    const bool knocked = knock(*connection);
+    // Of two nodes that dial at once only the lower address answers a knock. Any other reset is a failure.
+    const bool knocked = knock(*connection) && (named_theirs() || address_ < context_.identity.address());
     auto secured = co_await Guard::secure(connection, address_, *context_.guard, context_.reporter);
     if (secured) co_return true;
     elsewhere_ = knocked && (secured.error() == Errc::end_of_stream || secured.error() == Errc::reset);
@@ -154,7 +160,7 @@ std::shared_ptr<LiveLink> Dialler::take_theirs() {
 /// side is open.
 net::Task<std::shared_ptr<LiveLink>> Dialler::wait_for_theirs(net::Notifier& wake) {
     const Instant deadline = dialling_.deadline(proof_timeout, context_.now());
-    bool hears = false;
+    bool hears = named_theirs();
     while (theirs_.expired() && !context_.cancelled() && context_.now() < deadline) {
         const bool heard = std::exchange(hears, services_.acceptor.held_from(address_).has_value());
         if (heard && !hears) break; // it has ended meanwhile

@@ -70,6 +70,7 @@ private:
     net::Task<std::shared_ptr<LiveLink>> open_link(net::Notifier& wake);
     net::Task<std::shared_ptr<net::Connection>> connect();
     bool knock(net::Connection& connection);
+    bool named_theirs() const;
     net::Task<bool> secure(std::shared_ptr<net::Connection> connection, Instant deadline);
     net::Task<std::shared_ptr<LiveLink>> wait_for_theirs(net::Notifier& wake);
     net::Task<void> leave_the_network(std::shared_ptr<LiveLink> link);

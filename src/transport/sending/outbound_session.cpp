@@ -24,7 +24,7 @@ struct OutboundSession::Stream {
         : sender(options.priority_bytes_max, options.association_bytes_max) {}
 
     SessionSender sender;
-    wire::PerLane<std::deque<Pending>> pending;
+    wire::PerLane<Fifo<Pending>> pending;
     std::vector<Slice> parts;
     std::size_t first_lane = 0;
     Instant sent_at{};
@@ -87,7 +87,7 @@ void OutboundSession::connect(SendBatch& batch) {
 std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     const LaneQueue::Taken taken = queue.take(stream_->parts, refill_bytes_max);
     if (taken.bytes == 0) return 0;
-    Stream::Pending& pending = stream_->pending[lane].emplace_back(Stream::Pending{0, taken});
+    Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
     stream_->parts.clear();
     context_.counters.tells_sent.add(taken.tells);
@@ -161,7 +161,7 @@ Violation OutboundSession::resumed(const wire::Resumed& reply) {
 }
 
 void OutboundSession::release(wire::Lane lane, std::uint64_t consumed) {
-    std::deque<Stream::Pending>& pending = stream_->pending[lane];
+    Fifo<Stream::Pending>& pending = stream_->pending[lane];
     LaneQueue::Taken sum; // one release takes the queue's lock once
     for (; !pending.empty() && pending.front().end <= consumed; pending.pop_front()) {
         const LaneQueue::Taken& taken = pending.front().taken;

@@ -18,13 +18,15 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     assumed_delay_ = std::min(assumed_delay_, took);
     // A few more bytes have raised the delay, so the path is slow, not long. Senders that share it would
     // otherwise take each other's queues for its delay, again and again.
-    if (took > drain_time() && bytes_ < 4 * bytes_initial) assumed_delay_ = {};
+    if (took > assumed_delay_ + drain_time_min / 2 && bytes_ < 4 * bytes_initial) assumed_delay_ = {};
     const Duration target = drain_time();
     // At most twice what was seen to drain: a short burst may have passed faster than the path sustains.
     const double scale =
         static_cast<double>(target.count()) / static_cast<double>(std::max(took, target / 2).count());
     const auto fitting = static_cast<std::size_t>(static_cast<double>(flight) * scale);
-    bytes_ = took <= target ? std::max(bytes_, fitting) : std::clamp(fitting, bytes_ / 2, bytes_);
+    // A late acknowledgement of a few bytes says little about the rate.
+    const std::size_t lowest = flight < bytes_ / 2 ? bytes_ / 2 : 0;
+    bytes_ = took <= target ? std::max(bytes_, fitting) : std::clamp(fitting, lowest, bytes_);
     bytes_ = std::clamp(bytes_, bytes_min, bytes_max);
 
     if (bytes_ > bytes_min || took <= target) {

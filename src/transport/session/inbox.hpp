@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The receiving end of one lane: undelivered bytes, credit, and when to acknowledge (sessions.md, Lanes).
+#include "fifo.hpp"
 #include "wire/session_frames.hpp"
-#include <deque>
 #include <muster/buffer.hpp>
 
 namespace muster::transport {
@@ -41,7 +41,7 @@ public:
 private:
     void copy(std::span<const std::byte> bytes);
 
-    std::deque<Slice> slices_;
+    Fifo<Slice> slices_;
     std::size_t queued_ = 0;
     std::size_t pinned_ = 0;
     bool owns_last_ = false; ///< the last slice is a copy, whose block may have room

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The bytes of a lane that may have to be sent again.
+#include "fifo.hpp"
 #include <algorithm>
 #include <cstdint>
-#include <deque>
 #include <muster/buffer.hpp>
 #include <vector>
 
@@ -52,7 +52,7 @@ public:
     }
 
 private:
-    std::deque<Slice> slices_;
+    Fifo<Slice> slices_;
     std::uint64_t begin_ = 0;
     std::uint64_t sent_ = 0;
     std::uint64_t end_ = 0;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The sending end of a session (sessions.md).
+#include "fifo.hpp"
 #include "flight_window.hpp"
 #include "replay_buffer.hpp"
 #include "wire/session_frames.hpp"
-#include <deque>
 #include <optional>
 #include <string_view>
 
@@ -72,7 +72,7 @@ private:
         std::uint64_t tells = 0;
         wire::LanePosition acked;
         std::size_t unrequested = 0; ///< bytes since the last request for an acknowledgement
-        std::deque<InFlight> segments;
+        Fifo<InFlight> segments;
     };
 
     static Violation check(const LaneState& lane, const wire::LanePosition& position) noexcept;

@@ -2,6 +2,7 @@
 // Both ends of a session as values, and their frames.
 #include "transport/session/session_receiver.hpp"
 #include "transport/session/session_sender.hpp"
+#include <deque>
 #include <gtest/gtest.h>
 #include <random>
 
