@@ -82,6 +82,12 @@ class Cluster:
         linked = {(stream.sender, stream.receiver) for stream in self.streams}
         return [self.stream(*pair, **shape) for pair in itertools.permutations(self.live(), 2) if pair not in linked]
 
+    def tolerate_alarms(self, seconds):
+        """Lets the load and the faults act for this long. Alarms count again afterwards."""
+        time.sleep(seconds)
+        for node in self.live():
+            node.alarms_since = node.mark()
+
     def check_no_alarm(self, failed=()):
         for node in self.nodes:
             require(node.name, checker.no_false_alarm(node.lines[node.alarms_since:], [n.address for n in failed]))

@@ -35,12 +35,15 @@ def flooded_slow_links_cause_no_alarm(c):
 
 
 @scenario("plain")
-def a_link_throttled_during_a_flood_causes_no_alarm(c):
+def a_link_throttled_during_a_flood_costs_no_member(c):
     a, b, _ = c.form(3, namespaces=True)
     c.network.throttle(b.host, kbit=100_000)
-    for flood in c.stream(a, b, sizes=[KIB]), c.stream(b, a, sizes=[KIB]):
+    floods = c.stream(a, b, sizes=[KIB]), c.stream(b, a, sizes=[KIB])
+    for flood in floods:
         flood.wait_delivered(5000)  # the sender has adapted to the fast link
     c.network.throttle(b.host, kbit=1000)
+    # Bytes sent at the old rate fill the link's queue, and can delay the side channel beyond the detector's patience.
+    c.tolerate_alarms(seconds=4)
     stay_healthy_and_deliver(c, c.pick(5, 40))
     heal_and_check(c)
 
