@@ -108,6 +108,7 @@ void Hub::inbound_established(LiveLink& link) {
     if (const auto there = table_.get(peer.address())) {
         link.count_into(there->received_bytes());
         there->seen_alive(peer);
+        if (link.link().about().lane == 0 && !link.link().has_sessions()) there->peer_lacks_sessions();
         link.follow(there->dialler().former_of(link));
     }
     if (is_new) reporter.link(peer, LinkEvent::Accepted);

@@ -95,6 +95,7 @@ net::Task<void> Association::run_until_idle() {
         context_.counters.messages_expired.add(outgoing_.messages.expire(now));
         std::shared_ptr<LiveLink> link = dialler_.take_theirs();
         if (!link) {
+            if (context_.stopping && now >= context_.flush_deadline) drop_all();
             const bool has_work = !outgoing_.messages.empty() || outgoing_.session.has_tells();
             Dialling::Step step{};
             dialler_.drive(
@@ -158,6 +159,10 @@ void Association::seen_alive(const UniqueAddress& peer) {
     notify();
 }
 
+void Association::peer_lacks_sessions() {
+    if (!outgoing_.session.exists()) tells().expect_shared_stream();
+}
+
 void Association::quarantine(const UniqueAddress& node, bool harmless) {
     const auto reason = harmless ? wire::GoodbyeReason::Link : wire::GoodbyeReason::Quarantined;
     if (const auto left = dialler_.left_link(); left && left->peer() == node) left->close(reason, {});
@@ -179,7 +184,10 @@ void Association::renew() {
 }
 
 void Association::shut_down() {
-    dialler_.drive([](Dialling& dialling, DiallingActions& out) { dialling.stop(out); });
+    // A session is worth further attempts, unless its peer has been silent for long.
+    const bool persists = outgoing_.session.exists() && outgoing_.session.has_tells() &&
+                          !dialler_.dialling().unanswered(context_.now());
+    dialler_.drive([&](Dialling& dialling, DiallingActions& out) { dialling.stop(out, persists); });
     close_link(wire::GoodbyeReason::Stopping);
 }
 

@@ -57,7 +57,7 @@ void LinkWriter::begin() {
         outgoing_.session.attach(link_->peer(), agreement);
     } else {
         outgoing_.session.end(SessionEnd::Reason::Restarted, OutboundSession::Unsent::None);
-        outgoing_.tells.begin(agreement, true);
+        context_.counters.tells_lost.add(outgoing_.tells.begin(agreement, true));
     }
     if (outflow_.allowance().granted() != 0) credited(); // before the link was taken over
 }

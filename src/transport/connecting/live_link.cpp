@@ -359,7 +359,10 @@ void LiveLink::carry_out(LinkActions&& actions) {
             a.fields.push_back({"link_id", fmt::to_string(self.number_)});
             NodeCarrier<decltype(text)>::operator()(a);
         }
-        void operator()(action::PeerStops& a) const { self.services_.observer.peer_stops(a.peer); }
+        void operator()(action::PeerStops& a) const {
+            self.session_.peer_stops();
+            self.services_.observer.peer_stops(a.peer);
+        }
         void operator()(action::Write& a) const {
             self.to_write_ = std::move(a.bytes);
             self.credit_ = Slice{};

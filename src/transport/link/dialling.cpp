@@ -50,6 +50,7 @@ void Dialling::connect_failed(const Error& error, bool refused, Instant now, Dia
         if (const auto& known = resident_.known())
             out.emplace_back(action::Report{*known, LinkEvent::ReconnectRefused});
         out.emplace_back(action::ReportConnectRefused{});
+        persists_ = false;
     }
     failed(false, now, out);
 }
@@ -67,6 +68,10 @@ void Dialling::failed(bool for_good, Instant now, DiallingActions& out) {
         out.emplace_back(action::DropMessages{Counted::messages_no_route});
         probes_left_ = 0;
         next_attempt_ = now + limits_.backoff_max / 2 + random_up_to(limits_.backoff_max / 2);
+        return;
+    }
+    if (persists_) {
+        next_attempt_ = now + limits_.backoff_min;
         return;
     }
     if (stopped_) {
@@ -181,11 +186,13 @@ void Dialling::end_dial_once(DiallingActions& out) {
     if (std::exchange(dial_once_until_, std::nullopt)) out.emplace_back(action::StrangerDial{false});
 }
 
-void Dialling::stop(DiallingActions& out) {
+void Dialling::stop(DiallingActions& out, bool persists) {
     stopped_ = true;
+    persists_ = persists;
+    if (persists) next_attempt_ = {};
     probes_left_ = 0;
     out.emplace_back(action::SetRoute{false});
-    if (state_ != State::Backoff || failures_ == 0) return;
+    if (persists || state_ != State::Backoff || failures_ == 0) return;
     out.emplace_back(action::DropTells{Counted::tells_shutdown});
     out.emplace_back(action::DropMessages{Counted::messages_shutdown});
 }

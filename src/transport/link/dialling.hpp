@@ -87,7 +87,8 @@ public:
     /// The next attempt is for an answer to a stranger: it ends at `until`, and is not repeated.
     void dial_once(Instant until, DiallingActions& out);
     /// This node stops: what failed until now will not succeed in time, what is being tried may.
-    void stop(DiallingActions& out);
+    /// `persists`: keeps dialling until the connection is refused; the caller has the deadline.
+    void stop(DiallingActions& out, bool persists = false);
 
     // --- queries
     State state() const noexcept { return state_; }
@@ -115,6 +116,7 @@ private:
     SplitMix64& random_;
     State state_ = State::Idle;
     bool stopped_ = false;
+    bool persists_ = false;
     Resident resident_;
     std::uint8_t probes_left_ = 0;
     std::uint32_t failures_ = 0;             // attempts in a row

@@ -12,6 +12,10 @@ void SessionInput::detach() noexcept {
     if (const auto session = attached()) session->set_carrier(nullptr);
 }
 
+void SessionInput::peer_stops() {
+    if (const auto session = attached(); session && session->receiver().backlog() == 0) session->close();
+}
+
 void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) {
     if (was_attached_)
         return refuse(origin, {wire::GoodbyeReason::Protocol, "a second session on one connection"});

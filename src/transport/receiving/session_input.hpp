@@ -24,6 +24,8 @@ public:
     /// Adds the frames that the peer waits for.
     void collect(SendBatch& batch);
     void detach() noexcept;
+    /// The peer will not resume: frees its session, unless that still has tells to deliver.
+    void peer_stops();
 
 private:
     /// Null if the session has ended or moved to another connection.

@@ -162,15 +162,14 @@ TellBatchResult LaneQueue::tell_all(const Tell& tell, std::span<const std::strin
 
 // --- the Runtime's thread
 
-void LaneQueue::begin(const LaneTerms& terms) {
+std::size_t LaneQueue::begin(const LaneTerms& terms) {
     Outbox::Beginning beginning = outbox_.begin(terms.interns, terms.tell_all, terms.asks);
     definitions_ = std::move(beginning.definitions);
     interns_ = terms.interns;
     outbox_.set_takes_traces(terms.traces);
     large_.begin(terms.fragments, terms.traces);
-    if (beginning.lost.frames == 0) return;
-    lifeline_.use([&](net::Runtime&, Counters& c) { c.tells_lost.add(beginning.lost.frames); });
     complete_granted();
+    return beginning.lost.frames;
 }
 
 void LaneQueue::suspend(bool resumable) {

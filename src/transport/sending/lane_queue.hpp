@@ -46,7 +46,8 @@ public:
         LargeQueue::Held of_large;
     };
     /// Starts a new stream, whose reader knows no interned text.
-    void begin(const LaneTerms& terms);
+    /// Drops the queued tells whose encoding `terms` exclude, and returns their number.
+    std::size_t begin(const LaneTerms& terms);
     /// The connection has ended: marks what was accepted so far, and stops interning until begin() or
     /// resume().
     void suspend(bool resumable);

@@ -43,7 +43,7 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
     if (stream_)
         queues_.resume();
     else
-        queues_.begin(agreement, false);
+        report(SessionEnd::Reason::Lost, queues_.begin(agreement, false));
     attached_ = true;
 }
 
@@ -89,6 +89,8 @@ std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
     if (taken.bytes == 0) return 0;
     Stream::Pending& pending = stream_->pending[lane].push_back({0, taken});
     pending.end = stream_->sender.append(lane, stream_->parts, taken.tells);
+    // A fragmented tell holds all its room until its end is confirmed.
+    if (taken.of_large.large != 0) stream_->sender.request_ack(lane);
     stream_->parts.clear();
     context_.counters.tells_sent.add(taken.tells);
     return taken.tells;
@@ -203,18 +205,21 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     }
     attached_ = false;
     if (reason != SessionEnd::Reason::Lost) checked_at_.reset();
-    if (tells != 0) {
-        context_.counters.sessions_ended.add();
-        context_.counters.tells_unconfirmed.add(tells);
-        context_.log().warning("transport.session.ended", peer_.address().to_string(),
-                               {{"node", peer_.to_string()},
-                                {"reason", std::string{to_string(reason)}},
-                                {"unconfirmed", fmt::to_string(tells)}});
-        context_.report({peer_, reason, tells});
-    }
+    report(reason, tells);
     if (reason == SessionEnd::Reason::TimedOut || reason == SessionEnd::Reason::Lost) return;
     peer_ = {};
     attempts_ = 0;
+}
+
+void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
+    if (tells == 0) return;
+    context_.counters.sessions_ended.add();
+    context_.counters.tells_unconfirmed.add(tells);
+    context_.log().warning("transport.session.ended", peer_.address().to_string(),
+                           {{"node", peer_.to_string()},
+                            {"reason", std::string{to_string(reason)}},
+                            {"unconfirmed", fmt::to_string(tells)}});
+    context_.report({peer_, reason, tells});
 }
 
 } // namespace muster::transport

@@ -52,6 +52,7 @@ private:
     void add_segment(wire::Lane lane, SendBatch& batch);
     Violation resumed(const wire::Resumed& reply);
     void release(wire::Lane lane, std::uint64_t consumed);
+    void report(SessionEnd::Reason reason, std::uint64_t tells);
 
     Context& context_;
     TellQueues& queues_;

@@ -56,7 +56,7 @@ std::unique_ptr<Teller> TellQueues::teller() {
     return std::make_unique<AssociationTeller>(std::shared_ptr<TellQueues>{owner_.shared_from_this(), this});
 }
 
-void TellQueues::begin(const wire::Agreement& agreement, bool shares_stream) {
+std::size_t TellQueues::begin(const wire::Agreement& agreement, bool shares_stream) {
     const LaneTerms terms{.interns = accepts_frame<wire::InternedTell>(agreement),
                           .tell_all = accepts_frame<wire::TellAll>(agreement),
                           .asks = agreement.meets({.features = wire::feature_questions}),
@@ -67,8 +67,10 @@ void TellQueues::begin(const wire::Agreement& agreement, bool shares_stream) {
     terms_ = terms;
     peer_tell_bytes_max_.reset();
     suspended_ = false;
+    std::size_t dropped = 0;
     for (const wire::Lane lane : wire::all_lanes)
-        if (LaneQueue* const queue = find(lane)) queue->begin(terms_of(lane));
+        if (LaneQueue* const queue = find(lane)) dropped += queue->begin(terms_of(lane));
+    return dropped;
 }
 
 void TellQueues::suspend(bool resumable) {

@@ -54,7 +54,10 @@ public:
 
     /// Starts new streams. `shares_stream`: the peer has no sessions and reads all lanes as one, so only the
     /// ordinary lane may intern and fragment.
-    void begin(const wire::Agreement& agreement, bool shares_stream);
+    /// Returns what LaneQueue::begin() dropped.
+    std::size_t begin(const wire::Agreement& agreement, bool shares_stream);
+    /// The next begin() will share the stream, so replies use the ordinary lane from now on.
+    void expect_shared_stream() noexcept { shares_stream_ = true; }
     void suspend(bool resumable);
     void resume();
     /// The peer accepts no larger tell.

@@ -104,7 +104,7 @@ wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant
     lane.unrequested += bytes;
     const bool queue_fills = lane.bytes.end() - lane.acked.consumed >= lane.queue_bytes_max / 2 &&
                              lane.unrequested >= lane.queue_bytes_max / 16;
-    const bool ack_now = bytes == 0 || room(id) == 0 || queue_fills ||
+    const bool ack_now = bytes == 0 || room(id) == 0 || queue_fills || lane.bytes.sent() == lane.ack_at ||
                          lane.unrequested >= std::min(window_.bytes() / 4, unrequested_bytes_max);
     if (ack_now) lane.unrequested = 0;
     lane.segments.push_back({lane.bytes.sent(), now, ack_now ? flight() : 0});

@@ -32,6 +32,8 @@ public:
 
     /// Takes `frames`, which complete `tells` tells. Returns the position of their end.
     std::uint64_t append(wire::Lane lane, std::span<Slice> frames, std::uint64_t tells);
+    /// What was appended so far shall be acknowledged without delay.
+    void request_ack(wire::Lane lane) noexcept { lanes_[lane].ack_at = lanes_[lane].bytes.end(); }
     /// Appends as many unsent bytes to `out` as there is room() for, and returns their header. An empty
     /// segment is a keepalive.
     wire::Segment cut(wire::Lane lane, std::vector<Slice>& out, Instant now);
@@ -71,6 +73,7 @@ private:
         std::size_t queue_bytes_max = 0;
         std::uint64_t tells = 0;
         wire::LanePosition acked;
+        std::uint64_t ack_at = 0;
         std::size_t unrequested = 0; ///< bytes since the last request for an acknowledgement
         Fifo<InFlight> segments;
     };

@@ -73,9 +73,9 @@ protected:
         network.run_for(1ms);
         options.cluster_name = "test";
         options.listen_host = host.ip;
-        options.listen_port = 2551;
+        if (options.listen_port == 0) options.listen_port = 2551;
         options.decorate_connection = [this](auto inner, auto) {
-            return std::make_unique<BlackHoleConnection>(std::move(inner), black_hole);
+            return refuses ? nullptr : std::make_unique<BlackHoleConnection>(std::move(inner), black_hole);
         };
         host.transport = TcpClusterTransport::listen(*host.runtime, options).value();
         host.transport->start(host.handler, host.sink);
@@ -141,6 +141,7 @@ protected:
     }
 
     bool black_hole = false;
+    bool refuses = false; ///< handshakes fail
     std::shared_ptr<MemoryLogSink> log = std::make_shared<MemoryLogSink>();
     std::shared_ptr<sim::FaultyLinks> links = std::make_shared<sim::FaultyLinks>();
     sim::Network network{{.links = links}};
@@ -205,6 +206,24 @@ TEST_F(Sessions, HaveLanesAndGatesAtTheOwnAddressToo) {
     EXPECT_EQ(b.sink->next["/x"], 0);
     b.sink->hold.reset();
     EXPECT_TRUE(all_arrive());
+}
+
+TEST_F(Sessions, ConfirmAFragmentedTellWithoutDelay) {
+    for (std::size_t i = 0; i < 8; ++i) {
+        ASSERT_TRUE(tell(a, "/x", 4'500'000 + i * 70'000) && arrives("/x"));
+        network.run_for(2ms);
+    }
+}
+
+TEST_F(Sessions, OfNonMembersThatHaveStoppedTakeNoPlace) {
+    start(b, {.inbound_connections_max = 3});
+    for (std::uint16_t port = 1; port < 10; ++port) {
+        start(a, {.listen_port = port});
+        b.handler.acquainted.clear();
+        ASSERT_TRUE(tell(a, "/x") && arrives("/x")) << port;
+        a.transport->shutdown(network.now() + 1s, [] {});
+        network.run_for(2s);
+    }
 }
 
 TEST_F(Sessions, LimitThePriorityLane) {
@@ -286,7 +305,10 @@ TEST_F(Sessions, MakeAShutdownWaitForDeliveryAcrossAReset) {
     bool done = false;
     a.transport->shutdown(network.now() + 5s, [&] { done = true; });
     EXPECT_FALSE(within(2s, [&] { return done; }));
+    refuses = true;
     network.reset_connections(a.id, b.id);
+    EXPECT_FALSE(within(500ms, [&] { return done; }));
+    refuses = false;
     b.sink->hold.reset();
     EXPECT_TRUE(within(1s, [&] { return done; }));
     EXPECT_EQ(b.sink->next, told);
