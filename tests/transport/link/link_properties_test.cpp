@@ -136,6 +136,18 @@ TEST(TwoPeers, HaveARouteToTheNextIncarnationHoweverLateAQuarantinedOneAnswers) 
     EXPECT_EQ(world.settle(), std::vector<std::string>{});
 }
 
+TEST(TwoPeers, TakeNoMessageForAFormerUidFromALinkThatIsClosing) {
+    LinkWorld world;
+    world.tell_much(0);
+    world.run(30ms);
+    world.send(1, false);
+    world.run(5ms);
+    world.quarantine(0, true);
+    world.run(1ms);
+    world.renew(0);
+    EXPECT_EQ(world.settle(), std::vector<std::string>{});
+}
+
 TEST(TwoPeers, HaveOneLinkPerDirectionWhenOneIsOlder) {
     holds("whatever happens between peers of which one is older", true, false);
 }

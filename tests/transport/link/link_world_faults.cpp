@@ -37,7 +37,7 @@ void LinkWorld::renew(std::size_t which) {
     std::erase_if(host.queued, [](const auto& m) { return m.to.has_value(); });
     const auto ends = ends_;
     for (const auto& end : ends) {
-        if (&end->host != &host || (end->dials && end != host.link)) continue;
+        if (&end->host != &host) continue;
         LinkActions actions;
         end->link.close(wire::GoodbyeReason::Incarnation, {}, now_, actions);
         carry_out(end, actions);
