@@ -192,7 +192,8 @@ private:
     // --- daemon_tasks.cpp: the coroutines that wait
     net::Task<void> run(std::unique_ptr<Stake> stake);
     net::Task<void> periodic(Duration interval, Tick tick);
-    net::Task<void> reaper_ticks();
+    /// Reports the lateness of a tick to the core, before its work.
+    void note_tick(Instant due);
     net::Task<void> join_ticks();
     net::Task<void> downing_ticks();
     net::Task<void> stats_ticks(Duration interval);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The daemon's coroutines, which sleep and feed the core and resolver.
 #include "daemon_impl.hpp"
+#include "downing.hpp"
 #include <algorithm>
 
 namespace muster {
@@ -9,7 +10,6 @@ namespace {
 /// The precision of the join process's deadlines.
 constexpr auto join_tick_interval = std::chrono::milliseconds(100);
 constexpr auto joined_check_interval = std::chrono::seconds(1);
-constexpr unsigned reaper_skips_max = 2;
 
 } // namespace
 
@@ -22,12 +22,14 @@ void Daemon::start(std::unique_ptr<Stake> stake) {
 
 net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     const auto& settings = config_.cluster;
+    if (resolver_)
+        core_.expect_removal_margin(std::min(resolver_->settings().stable_after, removal_margin(config_)));
     transport_->start(*this, dispatcher_);
     tasks_.spawn(publisher());
     tasks_.spawn(join_ticks());
     tasks_.spawn(periodic(settings.gossip_interval, &ClusterCore::tick_gossip));
     tasks_.spawn(periodic(settings.leader_actions_interval, &ClusterCore::tick_leader_actions));
-    tasks_.spawn(reaper_ticks());
+    tasks_.spawn(periodic(settings.unreachable_nodes_reaper_interval, &ClusterCore::tick_reaper));
     // Mutual monitoring has a timer of its own.
     if (settings.failure_detector.monitoring == Monitoring::Ring)
         tasks_.spawn(periodic(settings.failure_detector.heartbeat_interval, &ClusterCore::tick_heartbeat));
@@ -72,32 +74,9 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     runtime_.post([last = std::move(stake)] {});
 }
 
-net::Task<void> Daemon::reaper_ticks() {
-    const auto& settings = config_.cluster;
-    const Duration interval = settings.unreachable_nodes_reaper_interval;
-    // A process that was stopped or starved has heard from nobody meanwhile, and would accuse everybody of
-    // its own silence. So it may first send heartbeats and read the answers; this grace is bounded, or a slow
-    // node would never accuse anybody.
-    const Duration late_max =
-        std::max<Duration>(interval, settings.failure_detector.acceptable_heartbeat_pause / 2);
-    unsigned skipped = 0;
-    Duration pause = std::max<Duration>(interval, settings.periodic_tasks_initial_delay);
-    while (!tasks_.stopping()) {
-        const Instant due = runtime_.monotonic_now() + pause;
-        auto slept = co_await runtime_.sleep_until(due);
-        if (!slept) co_return;
-        pause = interval;
-        const Duration late = runtime_.monotonic_now() - due;
-        if (late > late_max && skipped < reaper_skips_max) {
-            ++skipped;
-            runtime_.metrics().counter("node.reaper.skipped_late").add();
-            runtime_.log().warning("node.slow", {},
-                                   {{"late_ms", std::to_string(late / std::chrono::milliseconds(1))}});
-            continue;
-        }
-        skipped = 0;
-        feed([&](const Now& now, Effects& out) { core_.tick_reaper(now, out); });
-    }
+void Daemon::note_tick(Instant due) {
+    feed([&](const Now& now, Effects& out) { core_.note_tick(due, now, out); });
+    runtime_.metrics().gauge("cluster.local_health").set(core_.local_health().score());
 }
 
 net::Task<void> Daemon::periodic(Duration interval, Tick tick) {
@@ -109,6 +88,7 @@ net::Task<void> Daemon::periodic(Duration interval, Tick tick) {
         if (!slept) co_return;
         lateness.record(static_cast<std::uint64_t>(
             std::chrono::duration_cast<std::chrono::microseconds>(runtime_.monotonic_now() - due).count()));
+        note_tick(due);
         feed([&](const Now& now, Effects& out) { (core_.*tick)(now, out); });
         // Fixed delay: after a pause of the process there is one tick, not a burst of those missed.
         pause = interval;
@@ -127,8 +107,10 @@ net::Task<void> Daemon::join_ticks() {
     while (!tasks_.stopping()) {
         const Duration pause =
             core_.is_joined() ? Duration(joined_check_interval) : Duration(join_tick_interval);
-        auto slept = co_await runtime_.sleep_for(pause);
+        const Instant due = runtime_.monotonic_now() + pause;
+        auto slept = co_await runtime_.sleep_until(due);
         if (!slept) co_return;
+        note_tick(due);
         if (!core_.is_joined()) feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
     }
 }
@@ -143,6 +125,7 @@ net::Task<void> Daemon::downing_ticks() {
         const Instant due = runtime_.monotonic_now() + interval;
         auto slept = co_await runtime_.sleep_until(due);
         if (!slept) co_return;
+        note_tick(due);
         tend_lease();
         const bool is_late = runtime_.monotonic_now() - due > late_max;
         feed([&](const Now& now, Effects& out) {

@@ -20,7 +20,7 @@ constexpr bool check_by_default = true;
 
 ClusterCore::Impl::Impl(UniqueAddress self_node, ClusterSettings s, RandomSource r, ConfigCompat c)
     : core(std::move(self_node), std::move(s), std::move(r)), config(std::move(c)),
-      heartbeats(self, settings) {
+      heartbeats(self, settings, ring_hash, health) {
     for (const std::string& prefix : settings.sensitive_config_paths) config.add_sensitive(prefix);
     check_invariants(check_by_default);
     if (settings.eager.eager_gossip) core.held().ask_what_is_seen(&eager);
@@ -57,6 +57,7 @@ void ClusterCore::Impl::finish(const Now& now, Effects& out) {
     if (leaving.may_release()) leave_now(now, out);
     if (is_initialized()) finish_eager(now, out);
     reports.look(now, out);
+    if (is_initialized()) prober.look(now.monotonic, out);
     if (exchange.retires(out)) out.emplace_back(effect::Shutdown{ShutdownReason::IncarnationSpent});
     if (checking) check();
 }
@@ -156,6 +157,7 @@ void ClusterCore::on_new_incarnation(const UniqueAddress& self, const Now& now, 
 }
 void ClusterCore::expect_app_version() { impl_->joining.expect_app_version(); }
 void ClusterCore::report_failures() { impl_->reports.begin(); }
+void ClusterCore::expect_removal_margin(Duration margin) { impl_->health->fit_into(margin); }
 void ClusterCore::expect_proofs() { impl_->admission.expect_proofs(); }
 void ClusterCore::expect_links(LinkCost cost, Duration first_link_time) {
     impl_->expect_links(cost, first_link_time);
@@ -192,6 +194,9 @@ void ClusterCore::on_handshake_refused(const Address& peer, const Error& why, co
     MUSTER_CORE_INPUT(joining.on_handshake_refused(peer, why, now));
 }
 
+void ClusterCore::note_tick(Instant due, const Now& now, Effects& out) {
+    if (!impl_->core.is_stopped()) impl_->health->on_timer(due, now.monotonic, out);
+}
 void ClusterCore::tick_gossip(const Now& now, Effects& out) { MUSTER_CORE_INPUT(exchange.tick(out)); }
 void ClusterCore::tick_leader_actions(const Now& now, Effects& out) {
     MUSTER_CORE_INPUT(tick_leader_actions(now, out));
@@ -220,11 +225,16 @@ void ClusterCore::Impl::on_timer(TimerKey key, const Now& now, Effects& out) {
     case CoreTimer::ExpectFirstHeartbeat:
     case CoreTimer::ExpectFirstCrossDcHeartbeat: heartbeats.on_timer(key, now); break;
     case CoreTimer::EagerForward:
-        eager.on_forward_timer(now.monotonic);
+        eager.on_forward_timer(now.monotonic, out);
         break; // finish() forwards what is due
     case CoreTimer::EagerRepair: on_repair_timer(key.number, now, out); break;
     case CoreTimer::JoinBatch: on_join_batch_timer(now, out); break;
-    case CoreTimer::Evidence: write_rows(evidence.on_timer(now, out), now, out); break;
+    case CoreTimer::Evidence:
+        if (key.number == Prober::timer_number)
+            prober.on_timer(now.monotonic, out); // finish() sends what is due
+        else
+            write_rows(evidence.on_timer(now, out), now, out);
+        break;
     case CoreTimer::Beat: on_beat_timer(now, out); break;
     case CoreTimer::QuarantineRemoved: quarantine.on_timer(key.number, out); break;
     case CoreTimer::Farewell:
@@ -271,6 +281,10 @@ bool ClusterCore::is_available(const UniqueAddress& node, Instant now) const noe
     return m == nullptr || impl_->heartbeats.is_available(*m, now);
 }
 const HeartbeatMonitor& ClusterCore::heartbeats() const noexcept { return impl_->heartbeats; }
+const LocalHealth& ClusterCore::local_health() const noexcept { return *impl_->health; }
+std::vector<UniqueAddress> ClusterCore::confirmed_unreachable(Instant now) const {
+    return impl_->prober.confirmed(now);
+}
 bool ClusterCore::keeps_link(const UniqueAddress& peer) const {
     return impl_->exchange.leader_links().keeps(peer);
 }

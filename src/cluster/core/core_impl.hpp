@@ -15,6 +15,7 @@
 #include "leadership.hpp"
 #include "leaving.hpp"
 #include "peer_links.hpp"
+#include "prober.hpp"
 #include "quarantine.hpp"
 #include "reaper.hpp"
 #include "settling.hpp"
@@ -154,17 +155,20 @@ struct ClusterCore::Impl {
     bool checking = false;
 
     Joining joining{core, config};
+    const std::shared_ptr<LocalHealth> health = std::make_shared<LocalHealth>(settings.failure_detector);
     HeartbeatMonitor heartbeats;
+    ReaperGrace reaper_grace;
     Tombstones tombstones{settings};
     Quarantine quarantine{settings.quarantine_removed_node_after};
     PeerLinks links{core};
     Evidence evidence{core, links, heartbeats};
     FailureReports reports{core, links, evidence};
+    Prober prober{core, links, heartbeats, *health};
     PeerBooks books;
     KnownVersions versions;
     GossipSender sender{core, books, versions};
     Settling settling{core, sender};
-    EagerGossip eager{core, books, sender, settling};
+    EagerGossip eager{core, books, sender, settling, *health};
     GossipExchange exchange{core, links, sender};
     Admission admission{core, links, sender, config};
     Leadership leadership{core};

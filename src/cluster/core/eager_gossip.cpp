@@ -173,7 +173,7 @@ std::vector<std::pair<UniqueAddress, Hash128>> EagerGossip::take_unknown_acks() 
 // --- forwarding
 
 Duration EagerGossip::interval(Instant now) const {
-    const Duration least = core_.settings().eager.interval_min + 2 * lateness_.lasting(now);
+    const Duration least = health_.stretch(core_.settings().eager.interval_min) + 2 * health_.lag(now);
     return hurries_ ? least : std::max(least, unhurried_interval);
 }
 
@@ -204,7 +204,6 @@ void EagerGossip::forward_when_allowed(const Now& now, Effects& out) {
     if (now.monotonic < allowed) {
         if (forward_at_ && *forward_at_ <= allowed) return;
         forward_at_ = allowed;
-        lateness_.expect(allowed);
         return set_timer(out, CoreTimer::EagerForward, 0, allowed - now.monotonic);
     }
     std::vector<UniqueAddress> targets = books_.take_owed();
@@ -266,7 +265,7 @@ bool EagerGossip::is_leader_told() const {
 /// A leader may have to connect to all whom it tells. And an answer takes two turns of the loops at least.
 Duration EagerGossip::repair_patience(Instant now) const {
     const auto links = static_cast<Duration::rep>(1 + gossip().members().size() / members_per_repair_after);
-    const Duration answer = core_.settings().eager.repair_after + 4 * lateness_.lasting(now);
+    const Duration answer = health_.stretch(core_.settings().eager.repair_after) + 4 * health_.lag(now);
     return (is_leader() ? links * answer : answer) + (is_link_missing() ? links * link_time : Duration{}) +
            (hurries_ ? Duration{} : 2 * unhurried_interval);
 }

@@ -4,12 +4,12 @@
 /// trips. Everything here may be lost; the periodic round alone suffices for correctness.
 #include "core_state.hpp"
 #include "gossip_sender.hpp"
-#include "lateness.hpp"
 #include "peer_books.hpp"
 #include "peer_links.hpp"
 #include "settling.hpp"
 #include <cstdint>
 #include <memory>
+#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
 #include <span>
@@ -25,8 +25,9 @@ enum class GossipOutcome : std::uint8_t { Same, Older, Newer, Merge };
 /// more of seen; nullopt: nobody else is known to have seen it.
 class EagerGossip : public KnownSeen {
 public:
-    EagerGossip(const CoreState& core, PeerBooks& books, GossipSender& sender, Settling& settling) noexcept
-        : core_(core), books_(books), sender_(sender), settling_(settling) {}
+    EagerGossip(const CoreState& core, PeerBooks& books, GossipSender& sender, Settling& settling,
+                LocalHealth& health) noexcept
+        : core_(core), books_(books), sender_(sender), settling_(settling), health_(health) {}
 
     /// From now on a repair gives missing links time to be made. Without that hundreds that join dial each
     /// other at random, while the links that would have told them wait for the CPU.
@@ -54,9 +55,8 @@ public:
     void reply(const UniqueAddress& to, GossipOutcome outcome, const Gossip& remote, Effects& out);
 
     // --- timers
-    void on_forward_timer(Instant now) noexcept {
-        forward_at_.reset();
-        lateness_.fired(now);
+    void on_forward_timer(Instant now, Effects& out) {
+        if (const auto due = std::exchange(forward_at_, std::nullopt)) health_.on_timer(*due, now, out);
     }
     enum class Due : std::uint8_t { Acks, UnknownAcks, Repair };
     /// EagerRepair. The acks that came are installed first, whatever is due.
@@ -101,6 +101,7 @@ private:
     PeerBooks& books_;
     GossipSender& sender_;
     Settling& settling_;
+    LocalHealth& health_;
     const PeerLinks* links_ = nullptr; ///< null: a link is made in no time
 
     std::shared_ptr<const MembershipState> looked_at_; ///< by look()
@@ -119,7 +120,6 @@ private:
     bool hurries_ = true;               ///< with version_, or one before it that was not forwarded
     std::optional<Instant> forward_at_; ///< when the forward timer is due
     std::optional<Instant> last_forward_;
-    Lateness lateness_; ///< of the forward timer
     unsigned repairs_ = 0;
     std::optional<Instant> last_awaited_ack_; ///< of this version
 };

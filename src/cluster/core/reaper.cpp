@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "reaper.hpp"
 
+#include "base/milliseconds.hpp"
 #include "emit.hpp"
 #include <string>
+#include <utility>
 
 namespace muster {
 
@@ -30,6 +32,15 @@ std::optional<Reachability> reap(const CoreState& core, const HeartbeatMonitor& 
     }
     if (table == gossip.reachability()) return std::nullopt;
     return table;
+}
+
+bool ReaperGrace::skips(const LocalHealth& health, Effects& out) {
+    const Duration stall = health.stalled() - std::exchange(stalled_, health.stalled());
+    skipped_ = stall > Duration::zero() && skipped_ < LocalHealth::excuses_max ? skipped_ + 1 : 0;
+    if (skipped_ == 0) return false;
+    count(out, "node.reaper.skipped_late");
+    log(out, LogLevel::Warning, "node.slow", {}, {{"late_ms", ms_text(stall)}});
+    return true;
 }
 
 } // namespace muster

@@ -2,6 +2,7 @@
 #pragma once
 /// What the failure detectors say becomes this node's rows (protocol.md §12.4).
 #include "core_state.hpp"
+#include <cstdint>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
@@ -12,5 +13,16 @@ namespace muster {
 /// logged. nullopt: nothing changed. For a member that is not alone.
 std::optional<Reachability> reap(const CoreState& core, const HeartbeatMonitor& heartbeats, const Now& now,
                                  Effects& out);
+
+/// A node that has stalled has heard from nobody, so its next reaper round would accuse everybody.
+class ReaperGrace {
+public:
+    /// Whether the round that is due is left out, which it counts and logs.
+    bool skips(const LocalHealth& health, Effects& out);
+
+private:
+    Duration stalled_{};   ///< as of the last round
+    unsigned skipped_ = 0; ///< in a row
+};
 
 } // namespace muster

@@ -10,7 +10,7 @@ HeartbeatMonitor ClusterCore::Impl::new_heartbeats() const {
     if (core.link_cost() == LinkCost::Encrypted && settings.failure_detector.monitoring != Monitoring::Mutual)
         patient.failure_detector.expected_response_after +=
             std::chrono::floor<std::chrono::milliseconds>(core.first_link_time());
-    HeartbeatMonitor monitor{self, patient};
+    HeartbeatMonitor monitor{self, patient, ring_hash, health};
     if (MutualHeartbeats* const mutual = monitor.mutual(); mutual && core.link_cost() != LinkCost::None)
         mutual->expect_links(core.first_link_time(), [this](const UniqueAddress& node) {
             const PeerLink* const link = links.find(node);
@@ -40,7 +40,8 @@ bool ClusterCore::Impl::may_accuse() const {
 }
 
 void ClusterCore::Impl::tick_reaper(const Now& now, Effects& out) {
-    if (!may_accuse()) return;
+    if (reaper_grace.skips(*health, out) || !may_accuse()) return;
+    prober.look_again();
     if (MutualHeartbeats* const mutual = heartbeats.mutual()) mutual->arm(now, out);
     write_rows(evidence.consider_doubt(now, out), now, out); // which time alone may have ended
     write_rows(reap(core, heartbeats, now, out), now, out);
@@ -93,6 +94,9 @@ void ClusterCore::Impl::on_link(const UniqueAddress& peer, LinkEvent event, cons
     write_rows(evidence.consider_doubt(now, out), now, out);
     evidence.weigh(peer, event, now, out);
     reports.on_link(peer, event, now);
+    prober.on_link(peer, event);
+    if (MutualHeartbeats* const mutual = heartbeats.mutual(); mutual && event == LinkEvent::Answered)
+        mutual->on_answered(peer, now.monotonic);
     if (event == LinkEvent::GoodbyeStopping) eager.look_again(); // convergence may have waited for it
     if (event == LinkEvent::Established || event == LinkEvent::Answered) on_answered(peer, now, out);
 }

@@ -17,11 +17,13 @@ std::uint64_t timer_number(const UniqueAddress& node) noexcept { return node.key
 
 } // namespace
 
-HeartbeatMonitor::HeartbeatMonitor(UniqueAddress self, const ClusterSettings& settings, RingHash hash)
+HeartbeatMonitor::HeartbeatMonitor(UniqueAddress self, const ClusterSettings& settings, RingHash hash,
+                                   std::shared_ptr<LocalHealth> health)
     : self_(std::move(self)), self_data_center_(settings.multi_dc.self_data_center),
       settings_(settings.failure_detector), multi_dc_(settings.multi_dc),
-      own_(self_, settings.failure_detector, std::move(hash)), cross_(self_, settings.multi_dc) {
-    if (settings_.monitoring == Monitoring::Mutual) mutual_.emplace(self_, settings);
+      own_(self_, settings.failure_detector, std::move(hash)), cross_(self_, settings.multi_dc),
+      health_(health ? std::move(health) : std::make_shared<LocalHealth>(settings_)) {
+    if (settings_.monitoring == Monitoring::Mutual) mutual_.emplace(self_, settings, health_);
 }
 
 void HeartbeatMonitor::on_published(const MembershipState& state, std::span<const ClusterEvent> events,
@@ -79,7 +81,10 @@ void HeartbeatMonitor::follow_active(Instant now) {
 
 void HeartbeatMonitor::tick(const Now& now, Effects& out) {
     if (!started_ || mutual_) return;
-    note_lateness(now.monotonic, out);
+    const Instant due = tick_due_.value_or(now.monotonic);
+    tick_due_ = now.monotonic + settings_.heartbeat_interval;
+    lateness_ = std::max(now.monotonic - due, Duration::zero());
+    health_->on_timer(due, now.monotonic, out);
     if (own_.active().empty()) return;
     ++sequence_nr_;
     send_all(own_.active(), false, now, out);
@@ -110,28 +115,6 @@ void HeartbeatMonitor::send_all(std::span<const UniqueAddress> receivers, bool c
             out.push_back(effect::SetTimer{{timer, number}, patience});
     }
     out.push_back(effect::Count{heartbeat_code::sent, receivers.size()});
-}
-
-void HeartbeatMonitor::note_lateness(Instant now, Effects& out) {
-    const Duration interval = settings_.heartbeat_interval;
-    lateness_ = Duration{0};
-    if (last_tick_) {
-        const Duration since_last = now - *last_tick_;
-        lateness_ = std::max(Duration{0}, since_last - interval);
-        // The log line to look for when members are called unreachable for no visible reason.
-        if (since_last >= 2 * interval) {
-            out.push_back(effect::Count{heartbeat_code::starved});
-            out.push_back(
-                effect::Log{LogLevel::Warning,
-                            heartbeat_code::starved,
-                            {},
-                            {{"since_last_tick_ms", ms_text(since_last)},
-                             {"heartbeat_interval_ms", ms_text(interval)},
-                             {"advice", "this process got no CPU in time (load, CPU limits, pauses, "
-                                        "blocking callbacks); others may call it unreachable"}}});
-        }
-    }
-    last_tick_ = now;
 }
 
 void HeartbeatMonitor::on_reply(const HeartbeatReply& reply, const Now& now, Effects& out) {

@@ -18,17 +18,8 @@ namespace {
 constexpr std::size_t asked_max = 4;
 /// One in so many heartbeats asks for an answer, which gives the round trip.
 constexpr std::uint32_t asks_every = 50;
-/// So often in a row may a late timer excuse a silent member: else a slow node would never accuse anybody.
-constexpr std::uint32_t excuses_max = 3;
-/// Strain ends after so many heartbeat intervals without a late timer.
-constexpr int calm_intervals = 10;
-
-/// Until a member that was dialled `probes` times besides its connection since it was heard is dialled again:
-/// ever longer, since it may be gone.
-Duration until_next_probe(std::uint32_t probes) {
-    const std::uint32_t doublings = std::clamp(probes, 1U, 7U) - 1;
-    return std::chrono::seconds{1U << doublings};
-}
+/// Between the probes of one inquiry.
+constexpr Duration inquiry_probe_interval = std::chrono::seconds{1};
 
 void send(const UniqueAddress& to, ClusterMessage message, Effects& out) {
     out.emplace_back(effect::Send{Destination(to), std::move(message)});
@@ -40,10 +31,13 @@ void count_if_any(std::string_view id, std::uint64_t n, Effects& out) {
 
 } // namespace
 
-MutualHeartbeats::MutualHeartbeats(UniqueAddress self, const ClusterSettings& settings)
+MutualHeartbeats::MutualHeartbeats(UniqueAddress self, const ClusterSettings& settings,
+                                   std::shared_ptr<LocalHealth> health)
     : self_(std::move(self)), data_center_(settings.multi_dc.self_data_center),
       settings_(settings.failure_detector), initial_delay_(settings.periodic_tasks_initial_delay),
-      graph_(settings_.monitored_by_nr_of_members, settings_.fast_monitors), prototype_(settings_) {}
+      graph_(settings_.monitored_by_nr_of_members, settings_.fast_monitors), prototype_(settings_),
+      health_(health ? std::move(health) : std::make_shared<LocalHealth>(settings_)),
+      late_timers_seen_(health_->late_timers()) {}
 
 // --- whom
 
@@ -136,8 +130,9 @@ std::vector<UniqueAddress> MutualHeartbeats::monitors(const UniqueAddress& subje
 // --- heartbeats
 
 Duration MutualHeartbeats::interval_to(const Peer& peer) const noexcept {
-    const bool is_fast = (peer.is_fast || peer.inquiry) && peer.is_available() && !is_strained_;
-    return is_fast ? settings_.fast_heartbeat_interval : settings_.heartbeat_interval;
+    const Duration slow = settings_.heartbeat_interval;
+    const bool is_fast = (peer.is_fast || peer.inquiry) && peer.is_available();
+    return is_fast ? std::min(health_->stretch(settings_.fast_heartbeat_interval), slow) : slow;
 }
 
 void MutualHeartbeats::send_beat(const UniqueAddress& to, Peer& peer, bool asks, Instant now,
@@ -177,7 +172,13 @@ void MutualHeartbeats::on_beat(const Beat& beat, const Now& now, Effects& out) {
     if (is_answer && peer->asked_at && beat.heard == peer->asked_number)
         peer->round_trip = now.monotonic - *std::exchange(peer->asked_at, std::nullopt);
     const bool was_available = peer->is_available();
+    learn(beat.from, *peer, now.monotonic, out);
     revive(*peer, now.monotonic);
+    peer->heard_at = now.monotonic;
+    // A neighbour that has got a reply expects heartbeats, so the initial delay ends here.
+    const Instant expected = now.monotonic + interval_to(*peer);
+    const bool starts_early = peer->beats == 0 && !is_answer && expected < peer->next_beat;
+    if (starts_early) peer->next_beat = expected;
     const Duration next =
         is_answer ? std::max(peer->promise, interval_to(*peer)) : milliseconds{beat.next_ms};
     if (!is_answer) peer->promise = next;
@@ -189,7 +190,18 @@ void MutualHeartbeats::on_beat(const Beat& beat, const Now& now, Effects& out) {
                         beat.from.to_string(),
                         {{"interval_ms", ms_text(recorded.interval)},
                          {"acceptable_pause_ms", ms_text(settings_.acceptable_heartbeat_pause)}}});
-    if (!was_available) arm(now, out); // it is told at once that it is heard again
+    if (!was_available || starts_early) arm(now, out); // it is told at once that it is heard again
+}
+
+void MutualHeartbeats::learn(const UniqueAddress& node, const Peer& peer, Instant now, Effects& out) {
+    if (!peer.heard_at || peer.is_dead) return;
+    const Duration silence = now - *peer.heard_at;
+    const bool is_overdue = silence > peer.detector.promised() + settings_.acceptable_heartbeat_pause;
+    // After a longer silence the alarm was right.
+    if (!is_overdue || silence > settings_.detection_max()) return;
+    // One slow peer among punctual ones says nothing about this node or its network.
+    const bool is_same_peer = std::exchange(last_late_peer_, node) == node && peers_.size() > 1;
+    if (peer.is_silent || !is_same_peer) health_->on_refuted(now, out);
 }
 
 void MutualHeartbeats::revive(Peer& peer, Instant now) const {
@@ -200,7 +212,6 @@ void MutualHeartbeats::revive(Peer& peer, Instant now) const {
     peer.is_silent = peer.is_dead = peer.awaits_link = false;
     peer.inquiry.reset();
     peer.excused = 0;
-    peer.probes = 0;
 }
 
 void MutualHeartbeats::send_due_beats(const Now& now, Effects& out) {
@@ -210,7 +221,7 @@ void MutualHeartbeats::send_due_beats(const Now& now, Effects& out) {
     for (auto& [node, peer] : peers_) {
         if (peer.next_beat > soon) continue;
         send_beat(node, peer, false, now.monotonic, out);
-        if (peer.inquiry || !peer.is_available()) probe(node, peer, now.monotonic, out);
+        if (peer.inquiry) pursue(node, peer, now.monotonic, out);
         ++sent;
     }
     count_if_any(heartbeat_code::sent, sent, out);
@@ -239,7 +250,6 @@ void MutualHeartbeats::arm(const Now& now, Effects& out) {
 }
 
 bool MutualHeartbeats::on_timer(const Now& now, Effects& out) {
-    note_strain(now.monotonic, out);
     excuse(now.monotonic, out);
     armed_.reset();
     bool is_urgent = false;
@@ -250,48 +260,24 @@ bool MutualHeartbeats::on_timer(const Now& now, Effects& out) {
     return is_urgent;
 }
 
-bool MutualHeartbeats::is_late(Instant now) const noexcept {
-    return armed_ && now - *armed_ > Duration(settings_.fast_heartbeat_interval) / 2;
-}
-
-/// Questions and dials about silence cost far more than heartbeats. Nodes that lack the CPU for these would
-/// bury each other under those.
-void MutualHeartbeats::note_strain(Instant now, Effects& out) {
-    if (!is_late(now)) {
-        is_strained_ = is_strained_ && now - *last_late_ < calm_intervals * settings_.heartbeat_interval;
-        return;
-    }
-    const bool is_again = last_late_ && *armed_ - *last_late_ < settings_.heartbeat_interval;
-    last_late_ = now;
-    if (is_again && !std::exchange(is_strained_, true)) count_if_any(heartbeat_code::strained, 1, out);
-}
-
+/// Checks and dials cost far more than heartbeats, so overloaded nodes must not start them early.
 Instant MutualHeartbeats::patience_end(const Peer& peer) const noexcept {
-    const Instant usual = peer.detector.deadline();
-    return is_strained_ ? std::max<Instant>(usual, peer.detector.last() + settings_.alone_after) : usual;
+    const Duration least = std::min<Duration>(2 * health_->retransmissions(), settings_.alone_after);
+    return std::max(peer.detector.deadline(), peer.detector.last() + least);
 }
 
 void MutualHeartbeats::excuse(Instant now, Effects& out) {
     lateness_ = armed_ ? std::max(now - *armed_, Duration::zero()) : Duration::zero();
-    if (!is_late(now)) return;
+    if (armed_) health_->on_timer(*armed_, now, out);
+    if (std::exchange(late_timers_seen_, health_->late_timers()) == health_->late_timers()) return;
     for (auto& [node, peer] : peers_) {
-        if (!peer.is_available() || peer.excused == excuses_max) continue;
+        if (!peer.is_available() || peer.excused == LocalHealth::excuses_max) continue;
         ++peer.excused;
         peer.inquiry.reset();
+        peer.heard_at.reset();
         peer.detector.restart(now);
     }
     votes_.withhold();
-    count_if_any(heartbeat_code::starved, 1, out);
-    if (lateness_ < settings_.acceptable_heartbeat_pause) return;
-    // The log line to look for when members are called unreachable for no visible reason.
-    out.emplace_back(effect::Log{
-        LogLevel::Warning,
-        heartbeat_code::starved,
-        {},
-        {{"late_ms", ms_text(lateness_)},
-         {"acceptable_pause_ms", ms_text(settings_.acceptable_heartbeat_pause)},
-         {"advice", "this process got no CPU in time (load, CPU limits, pauses, blocking callbacks); "
-                    "others may call it unreachable"}}});
 }
 
 // --- silence
@@ -306,10 +292,8 @@ bool MutualHeartbeats::judge(const UniqueAddress& node, Peer& peer, Instant now,
     return !is_said;
 }
 
-void MutualHeartbeats::inquire(const UniqueAddress& node, Peer& peer, bool is_said, Instant now,
-                               Effects& out) {
-    std::vector<Neighbour> witnesses;
-    if (!is_said) witnesses = graph_.around(node, members()).nodes;
+std::vector<UniqueAddress> MutualHeartbeats::witnesses_of(const UniqueAddress& node) const {
+    std::vector<Neighbour> witnesses = graph_.around(node, members()).nodes;
     std::erase_if(witnesses, [&](const Neighbour& n) {
         return n.node == self_ || sorted_contains(unreachable_, n.node) || !is_available(n.node);
     });
@@ -317,11 +301,21 @@ void MutualHeartbeats::inquire(const UniqueAddress& node, Peer& peer, bool is_sa
     std::vector<UniqueAddress> asked;
     for (const Neighbour& witness : witnesses)
         if (asked.size() < asked_max) asked.push_back(witness.node);
+    return asked;
+}
+
+void MutualHeartbeats::inquire(const UniqueAddress& node, Peer& peer, bool is_said, Instant now,
+                               Effects& out) {
+    const std::vector<UniqueAddress> asked = is_said ? std::vector<UniqueAddress>{} : witnesses_of(node);
     // Who has promised nothing sooner is not silent until then.
     const Duration promised = peer.detector.promised();
     const Duration expected = promised > settings_.alone_after ? promised : Duration{};
-    peer.inquiry.emplace(asked, now + settings_.confirm_within,
-                         peer.detector.last() + expected + settings_.alone_after);
+    const Instant alone_at = peer.detector.last() + expected + health_->silence_max();
+    const Instant usual = now + settings_.confirm_within;
+    const Instant count_at = std::max(usual, std::min(usual + 2 * health_->retransmissions(), alone_at));
+    peer.inquiry.emplace(asked, count_at, alone_at);
+    // The member itself gets the whole time to reply when there is no witness, or when packets get lost.
+    if (asked.empty() || health_->level() > 0) peer.inquiry->hold_until(count_at);
     send_beat(node, peer, true, now, out);
     if (is_said) return;
     probe(node, peer, now, out);
@@ -329,20 +323,42 @@ void MutualHeartbeats::inquire(const UniqueAddress& node, Peer& peer, bool is_sa
     count_if_any(heartbeat_code::asked, 1, out);
 }
 
-void MutualHeartbeats::probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const {
-    if (peer.is_dead || (peer.probed_at && now - *peer.probed_at < until_next_probe(peer.probes))) return;
-    ++peer.probes;
+bool MutualHeartbeats::probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) {
+    // Probes go out with heartbeats, which may be sent a little early.
+    if (peer.probed_at && now - *peer.probed_at < inquiry_probe_interval * 9 / 10) return false;
     peer.probed_at = now;
     out.emplace_back(effect::Probe{node});
+    return true;
+}
+
+void MutualHeartbeats::pursue(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const {
+    if (!probe(node, peer, now, out) || health_->level() == 0) return;
+    for (const UniqueAddress& witness : witnesses_of(node)) send(witness, SilenceCheck{self_, node}, out);
+}
+
+/// A node that is cut off gets no such sign, so this never delays its own end beyond silence_max().
+void MutualHeartbeats::vouch(Peer& peer, Instant now) const {
+    if (!peer.inquiry || health_->level() == 0) return;
+    peer.inquiry->hold_until(
+        std::min(now + health_->silence_max(), peer.detector.last() + health_->vouched_silence_max()));
+}
+
+void MutualHeartbeats::on_answered(const UniqueAddress& node, Instant now) {
+    if (const auto found = peers_.find(node); found != peers_.end()) vouch(found->second, now);
 }
 
 void MutualHeartbeats::on_check(const SilenceCheck& check, const Now& now, Effects& out) {
     const auto found = peers_.find(check.subject);
+    // The asker has missed more than the acceptable pause, so a recent heartbeat refutes it.
+    if (found != peers_.end() && found->second.is_available() && found->second.heard_at &&
+        now.monotonic - *found->second.heard_at < Duration(settings_.acceptable_heartbeat_pause) / 2)
+        return send(check.from, SilenceVote{self_, check.subject, true}, out);
     if (found != peers_.end())
         send_beat(check.subject, found->second, true, now.monotonic, out);
     else
         send(check.subject, Beat{self_, 1, 0, 0, true}, out);
-    votes_.owe({check.from, check.subject, now.monotonic + Duration(settings_.confirm_within) / 2});
+    const Duration patience = Duration(settings_.confirm_within) / 2 + health_->retransmissions();
+    votes_.owe({check.from, check.subject, now.monotonic + patience});
     arm(now, out);
 }
 
@@ -355,8 +371,11 @@ bool MutualHeartbeats::on_vote(const SilenceVote& vote, const Now& now, Effects&
     const auto found = peers_.find(vote.subject);
     if (found == peers_.end() || !found->second.inquiry) return false;
     found->second.inquiry->vote(vote.from, vote.heard);
+    if (vote.heard) vouch(found->second, now.monotonic);
     // After a standstill votes may be read before the timer fires: it comes first.
-    return !is_late(now.monotonic) && judge(found->first, found->second, now.monotonic, out);
+    const bool is_late =
+        late_timers_seen_ != health_->late_timers() || (armed_ && health_->is_late(*armed_, now.monotonic));
+    return !is_late && judge(found->first, found->second, now.monotonic, out);
 }
 
 // --- what is known of others

@@ -16,10 +16,17 @@ void SilenceInquiry::vote(const UniqueAddress& from, bool heard) {
 }
 
 bool SilenceInquiry::is_confirmed(Instant now, bool is_said) const noexcept {
+    if (now < held_until_) return false;
     if (now >= alone_at_ || (nobody_asked_ && !is_said)) return true;
     if (heard_ != 0) return false;
     return now >= count_at_ ? is_said || silent_ > 0 : silent_ > 0 && open_.empty();
 }
+
+Instant SilenceInquiry::next(Instant now) const noexcept {
+    return now < held_until_ ? held_until_ : now < count_at_ ? count_at_ : alone_at_;
+}
+
+void SilenceInquiry::hold_until(Instant time) noexcept { held_until_ = std::max(held_until_, time); }
 
 void OwedVotes::owe(Vote vote) {
     if (votes_.size() < votes_max) votes_.push_back(std::move(vote));

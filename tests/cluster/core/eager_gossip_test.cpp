@@ -36,7 +36,8 @@ struct EagerOf {
     KnownVersions versions;
     GossipSender sender{core, books, versions};
     Settling settling{core, sender};
-    EagerGossip eager{core, books, sender, settling};
+    LocalHealth health{core.settings().failure_detector};
+    EagerGossip eager{core, books, sender, settling, health};
     Effects out;
 };
 
@@ -103,7 +104,7 @@ TEST(EagerGossipSubject, WhatComesTooSoonIsSentTogetherWhenTheTimerFires) {
     node.finish(seconds{1});
     EXPECT_TRUE(targets<GossipEnvelope>(node.out).empty());
     ASSERT_EQ(of_type<effect::SetTimer>(node.out).size(), 1U);
-    node.eager.on_forward_timer(at(seconds{2}).monotonic);
+    node.eager.on_forward_timer(at(seconds{2}).monotonic, node.out);
     node.finish(seconds{2});
     EXPECT_EQ(targets<GossipEnvelope>(node.out), (std::vector{b.address(), c.address()}));
 }
@@ -146,7 +147,7 @@ struct Busy : EagerOf {
             finish(now);
             if (!targets<GossipEnvelope>(out).empty()) return now - before;
             now += of_type<effect::SetTimer>(out).at(0).delay + late;
-            eager.on_forward_timer(at(now).monotonic);
+            eager.on_forward_timer(at(now).monotonic, out);
         }
     }
     const Duration late;

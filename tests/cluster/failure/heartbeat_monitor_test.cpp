@@ -325,13 +325,16 @@ Silence silence_of_b(Monitored& m, std::int64_t from_ms, std::int64_t to_ms) {
     return silence;
 }
 
-TEST(MutualHeartbeats, DialASilentNeighbourBesidesItsConnectionEverMoreRarely) {
+/// Once it is silent, the core's Prober takes over.
+TEST(MutualHeartbeats, DialANeighbourBesidesItsConnectionEverySecondOfAnInquiry) {
     Monitored m{ClusterSettings{}};
     m.publish({up("a"), up("b"), up("c")});
+    m.monitor.mutual()->on_beat(Beat{node("b"), 1, 0, 200, false}, at(0), m.effects);
     const std::vector<std::int64_t> dialled = silence_of_b(m, 0, 50'000).dialled_ms;
-    ASSERT_EQ(dialled.size(), 6U);
+    ASSERT_GE(dialled.size(), 2U);
     for (std::size_t i = 1; i < dialled.size(); ++i)
-        EXPECT_GE(dialled[i] - dialled[i - 1], 1000 << (i - 1)) << "before probe " << i;
+        EXPECT_NEAR(static_cast<double>(dialled[i] - dialled[i - 1]), 1000, 100) << "before probe " << i;
+    EXPECT_LT(dialled.back(), 6000);
 }
 
 /// A connection may get stuck again and again.
@@ -388,24 +391,28 @@ struct Echoed {
 TEST(MutualHeartbeats, SlowDownWhileTheirTimerIsLateAgainAndAgain) {
     Echoed a;
     a.timer_after(400);
-    a.run_for(2000);
+    EXPECT_EQ(a.promised_ms, 200U) << "a single stop changes nothing";
+    a.run_for(6000);
     a.timer_after(400);
-    EXPECT_EQ(a.promised_ms, 200U) << "a stop now and then is no strain";
+    EXPECT_EQ(a.promised_ms, 200U) << "nor does a stop now and then";
     a.timer_after(400);
+    EXPECT_EQ(a.promised_ms, 400U);
+    for (int i = 0; i < 8; ++i) a.timer_after(1200);
+    EXPECT_EQ(a.promised_ms, 1000U) << "at most heartbeat-interval";
+    a.run_for(4900);
     EXPECT_EQ(a.promised_ms, 1000U);
-    a.run_for(9900);
-    EXPECT_EQ(a.promised_ms, 1000U);
-    a.run_for(1200);
+    a.run_for(13'000);
     EXPECT_EQ(a.promised_ms, 200U);
 }
 
-TEST(MutualHeartbeats, UnderStrainAskAboutNobodyBeforeAloneAfter) {
+TEST(MutualHeartbeats, WithTheWorstHealthAskAboutNobodyBeforeAloneAfter) {
     Echoed a;
-    a.timer_after(400);
-    a.timer_after(400);
+    for (int i = 0; i < 8; ++i) a.timer_after(1200);
     EXPECT_TRUE(silence_of_b(a.m, a.ms, a.ms + 3000).dialled_ms.empty());
     EXPECT_TRUE(a.m.monitor.mutual()->is_available(node("b")));
-    EXPECT_LE(silent_at(a.m, node("b"), a.ms + 3000), a.ms + 3200) << "the dead are still found";
+    EXPECT_LE(silent_at(a.m, node("b"), a.ms + 3000) - 50,
+              a.ms + a.m.settings.failure_detector.detection_max().count())
+        << "the dead are still found";
 }
 
 constexpr auto not_linked = [](const UniqueAddress&) { return false; };

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <muster/cluster/core/report.hpp>
+#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/protocol/config_compat.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/cluster/protocol/messages.hpp>
@@ -120,6 +121,9 @@ public:
     /// §15.9: from now on tells the leader of members that seem to be gone, and as the leader answers with
     /// effect::Evidence.
     void report_failures();
+    /// §12.9: a cut-off node has to stop at most `margin` after the survivors have removed it. Local health
+    /// then stretches timeouts only by a part of it.
+    void expect_removal_margin(Duration margin);
 
     // --- messages
     /// Any message. Bad or misaddressed ones are counted, logged no-ops. `received` is when the bytes arrived
@@ -133,6 +137,8 @@ public:
     void on_handshake_refused(const Address& peer, const Error& why, const Now& now, Effects& out);
 
     // --- time
+    /// Reports to the local health that a tick which was due at `due` runs now. Call it before the tick.
+    void note_tick(Instant due, const Now& now, Effects& out);
     /// The periodic work; the node calls each with fixed delay at its interval of the settings.
     void tick_gossip(const Now& now, Effects& out);
     void tick_leader_actions(const Now& now, Effects& out);
@@ -171,6 +177,12 @@ public:
     bool is_available(const UniqueAddress& node, Instant now) const noexcept;
     /// Whom this node heartbeats and how they look.
     const HeartbeatMonitor& heartbeats() const noexcept;
+    /// §12.9. The reference is valid as long as the core.
+    const LocalHealth& local_health() const noexcept;
+    /// §12.10: the members that this node accuses and whose probe, begun after its last stall, has failed;
+    /// and those that are quarantined, replaced or known to have exited. A timer that is overdue at `now`
+    /// counts as a stall. Sorted.
+    std::vector<UniqueAddress> confirmed_unreachable(Instant now) const;
     /// Whether the connection with this incarnation stays for gossip alone (§7, Links).
     bool keeps_link(const UniqueAddress& peer) const;
     /// Whether extra rounds would follow a round now (§6.5).

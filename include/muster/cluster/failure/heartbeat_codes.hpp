@@ -5,7 +5,7 @@
 
 namespace muster::heartbeat_code {
 inline constexpr std::string_view starved = "cluster.heartbeat.starved";
-/// Counted when timers begin to be late again and again (protocol.md §12.8).
+/// Counted when local health begins to stretch timeouts (protocol.md §12.9).
 inline constexpr std::string_view strained = "cluster.heartbeat.strained";
 inline constexpr std::string_view interval_growing = "cluster.heartbeat.interval_growing";
 inline constexpr std::string_view reply_ignored = "cluster.heartbeat.reply_ignored";

@@ -4,6 +4,7 @@
 /// and ticks.
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <muster/cluster/failure/cross_dc_heartbeats.hpp>
 #include <muster/cluster/failure/heartbeat_codes.hpp>
 #include <muster/cluster/failure/heartbeat_receivers.hpp>
@@ -36,7 +37,9 @@ class HeartbeatMonitor {
 public:
     using PeerHealth = muster::PeerHealth;
 
-    HeartbeatMonitor(UniqueAddress self, const ClusterSettings& settings, RingHash hash = ring_hash);
+    /// `health` is the node's, which this feeds and follows. Null: it has one of its own.
+    HeartbeatMonitor(UniqueAddress self, const ClusterSettings& settings, RingHash hash = ring_hash,
+                     std::shared_ptr<LocalHealth> health = nullptr);
 
     /// Takes what was just published: `events` is the diff that led to `state`.
     void on_published(const MembershipState& state, std::span<const ClusterEvent> events, const Now& now);
@@ -104,7 +107,6 @@ private:
     static Change change_of(const ClusterEvent& event) noexcept;
     void apply(Change change, std::vector<UniqueAddress>& nodes, Instant now);
     void send_all(std::span<const UniqueAddress> receivers, bool cross_dc, const Now& now, Effects& out);
-    void note_lateness(Instant now, Effects& out);
     /// Forgets the data of peers that are no longer active.
     void follow_active(Instant now);
 
@@ -115,11 +117,12 @@ private:
     HeartbeatReceivers own_;
     CrossDcHeartbeats cross_;
     HeartbeatSender sender_;
+    std::shared_ptr<LocalHealth> health_;
     std::optional<MutualHeartbeats> mutual_;
     bool started_ = false;
     std::int64_t sequence_nr_ = 0;
     std::int64_t cross_sequence_nr_ = 0;
-    std::optional<Instant> last_tick_;
+    std::optional<Instant> tick_due_;
     Duration lateness_{};
     std::map<std::uint64_t, UniqueAddress> expecting_; // first heartbeats, by timer number
     std::map<UniqueAddress, Duration> round_trips_;    // of active receivers

@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <muster/cluster/failure/beat_detector.hpp>
 #include <muster/cluster/failure/beat_numbers.hpp>
+#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/failure/monitor_graph.hpp>
 #include <muster/cluster/failure/peer_health.hpp>
 #include <muster/cluster/failure/silence_check.hpp>
@@ -23,7 +25,9 @@ namespace muster {
 /// about the silence of somebody. One timer, CoreTimer::Beat, drives all of it: see arm().
 class MutualHeartbeats {
 public:
-    MutualHeartbeats(UniqueAddress self, const ClusterSettings& settings);
+    /// `health` is the node's, which this feeds and follows. Null: it has one of its own.
+    MutualHeartbeats(UniqueAddress self, const ClusterSettings& settings,
+                     std::shared_ptr<LocalHealth> health = nullptr);
 
     /// Heartbeats need connections, and on_handshake() tells when there is one. While members join a new
     /// neighbour's first sign of life may take `first_link_time` longer, unless `is_linked` with it.
@@ -61,6 +65,8 @@ public:
     void mark_dead(const UniqueAddress& node);
     void unmark_dead(const UniqueAddress& node) noexcept;
     void on_handshake(const UniqueAddress& node, Instant now);
+    /// A probe of `node` got a reply.
+    void on_answered(const UniqueAddress& node, Instant now);
 
     /// A new incarnation comes to the address: what is known of others there means nothing. on_published()
     /// follows.
@@ -82,7 +88,7 @@ private:
         std::optional<Instant> asked_at; ///< for an answer to the beat asked_number
         std::optional<Duration> round_trip;
         std::optional<Instant> probed_at; ///< the last time
-        std::uint32_t probes = 0;         ///< since it was heard
+        std::optional<Instant> heard_at;  ///< the last sign of life
         std::uint32_t beats = 0;          ///< sent
         std::uint32_t excused = 0;
         std::uint8_t asked_number = 0;
@@ -106,9 +112,10 @@ private:
     void answer(const Beat& beat, Peer* peer, Effects& out) const;
     /// `node` gives a sign of life.
     void revive(Peer& peer, Instant now) const;
-    /// The timer is overdue: this node has not listened, so nobody's silence counts.
-    bool is_late(Instant now) const noexcept;
-    void note_strain(Instant now, Effects& out);
+    /// Tells the local health if the sign of life that comes now refutes an alarm.
+    void learn(const UniqueAddress& node, const Peer& peer, Instant now, Effects& out);
+    /// A witness or a probe shows that a silent peer lives.
+    void vouch(Peer& peer, Instant now) const;
     /// When this node begins to ask about a peer that stays silent.
     Instant patience_end(const Peer& peer) const noexcept;
     void excuse(Instant now, Effects& out);
@@ -118,8 +125,12 @@ private:
     bool judge(const UniqueAddress& node, Peer& peer, Instant now, Effects& out);
     /// Asks the member itself, and unless somebody `is_said` to miss it already, its other monitors.
     void inquire(const UniqueAddress& node, Peer& peer, bool is_said, Instant now, Effects& out);
-    /// Dials it besides the connection that is silent, which may be at fault instead of the member.
-    void probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const;
+    std::vector<UniqueAddress> witnesses_of(const UniqueAddress& node) const;
+    /// Dials it besides the connection that is silent, which may be at fault instead of the member. False:
+    /// the last probe is too recent.
+    static bool probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out);
+    /// Repeats the probe of an open inquiry, and under poor local health the checks.
+    void pursue(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const;
     std::optional<Instant> next_time(Instant now) const;
     void set_active();
 
@@ -142,8 +153,9 @@ private:
     OwedVotes votes_;
     std::optional<Instant> armed_; ///< when the timer is due
     Duration lateness_{};
-    std::optional<Instant> last_late_; ///< when the timer fired late
-    bool is_strained_ = false;         ///< it does so again and again: this node has too much to do
+    std::shared_ptr<LocalHealth> health_;
+    std::uint64_t late_timers_seen_ = 0;
+    std::optional<UniqueAddress> last_late_peer_;
 };
 
 } // namespace muster

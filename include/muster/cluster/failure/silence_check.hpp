@@ -24,12 +24,15 @@ public:
     /// answer as the others, for whoever said so may be the sick one.
     bool is_confirmed(Instant now, bool is_said = false) const noexcept;
     /// When time alone may change that.
-    Instant next(Instant now) const noexcept { return now < count_at_ ? count_at_ : alone_at_; }
+    Instant next(Instant now) const noexcept;
+    /// Nothing is confirmed before `time`, whatever the votes. An earlier time than before has no effect.
+    void hold_until(Instant time) noexcept;
 
 private:
     std::vector<UniqueAddress> open_; ///< who has not voted
     Instant count_at_;
     Instant alone_at_;
+    Instant held_until_ = Instant::min();
     std::size_t silent_ = 0;
     std::size_t heard_ = 0;
     bool nobody_asked_;

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/cluster/failure/local_health.hpp>
+
+#include "base/milliseconds.hpp"
+#include <algorithm>
+#include <muster/cluster/failure/heartbeat_codes.hpp>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// In heartbeat intervals: from the last event to the first point that is taken off, and between points.
+constexpr int health_hold_intervals = 5;
+constexpr int health_recovery_intervals = 2;
+/// Linux retransmits after 200 ms plus the round trip.
+constexpr Duration retransmission_time = std::chrono::milliseconds{250};
+constexpr Duration lag_max = std::chrono::milliseconds{100};
+constexpr Duration lag_valid_for = std::chrono::seconds{1};
+constexpr Duration healthy_probe_timeout = std::chrono::seconds{1};
+/// Bounds the stretch of the times that are long already.
+constexpr int long_stretch_max = 4;
+
+Duration late_threshold(const FailureDetectorSettings& settings) noexcept {
+    if (settings.monitoring == Monitoring::Mutual) return Duration(settings.fast_heartbeat_interval) / 2;
+    const Duration interval = settings.heartbeat_interval;
+    return std::min(std::max(Duration(settings.acceptable_heartbeat_pause), interval) / 2, interval);
+}
+
+} // namespace
+
+LocalHealth::LocalHealth(const FailureDetectorSettings& settings) noexcept
+    : heartbeat_interval_(settings.heartbeat_interval),
+      acceptable_pause_(settings.acceptable_heartbeat_pause), alone_after_(settings.alone_after),
+      late_after_(late_threshold(settings)),
+      stall_after_(settings.monitoring == Monitoring::Mutual ? std::max(late_after_, acceptable_pause_)
+                                                             : late_after_) {}
+
+// --- inputs
+
+void LocalHealth::on_timer(Instant due, Instant now, Effects& out) {
+    if (due > lag_measured_) {
+        const Duration late = std::clamp(now - due, Duration::zero(), lag_max);
+        lag_ = std::min(late, std::exchange(last_lateness_, late));
+        lag_measured_ = now;
+    }
+    recover(now);
+    const Instant since = std::max(due, counted_until_);
+    if (!is_late(since, now)) return;
+    counted_until_ = now;
+    ++late_timers_;
+    raise(now, out);
+    out.emplace_back(effect::Count{heartbeat_code::starved});
+    if (!is_stall(since, now)) return;
+    ++stalls_;
+    stalled_ += now - since;
+    out.emplace_back(effect::Log{
+        LogLevel::Warning,
+        heartbeat_code::starved,
+        {},
+        {{"late_ms", ms_text(now - since)},
+         {"acceptable_pause_ms", ms_text(acceptable_pause_)},
+         {"advice", "this process got no CPU in time (load, CPU limits, pauses, blocking callbacks); "
+                    "others may call it unreachable"}}});
+}
+
+void LocalHealth::on_refuted(Instant now, Effects& out) {
+    recover(now);
+    raise(now, out);
+}
+
+void LocalHealth::raise(Instant now, Effects& out) {
+    recovers_at_ = now + health_hold_intervals * heartbeat_interval_;
+    // Events that come together have one cause, such as the end of a stall.
+    if (score_ == score_max || (raised_at_ && now - *raised_at_ < late_after_)) return;
+    raised_at_ = now;
+    ++score_;
+    if (level() == 1) out.emplace_back(effect::Count{heartbeat_code::strained});
+}
+
+void LocalHealth::recover(Instant now) noexcept {
+    for (; score_ > 0 && now >= recovers_at_; --score_)
+        recovers_at_ += health_recovery_intervals * heartbeat_interval_;
+}
+
+// --- stretched times
+
+Duration LocalHealth::lag(Instant now) const noexcept {
+    return now < lag_measured_ + lag_valid_for ? lag_ : Duration::zero();
+}
+
+Duration LocalHealth::retransmissions() const noexcept { return retransmission_time * level(); }
+
+Duration LocalHealth::within_margin(Duration wanted, Duration::rep parts) const noexcept {
+    return margin_ ? std::min(wanted, *margin_ / parts) : wanted;
+}
+
+Duration LocalHealth::silence_max() const noexcept {
+    return alone_after_ + within_margin(std::min(level(), 2U) * heartbeat_interval_, 10);
+}
+
+Duration LocalHealth::vouched_silence_max() const noexcept {
+    const Duration longest = std::min(stretch(alone_after_), long_stretch_max * alone_after_);
+    return alone_after_ + within_margin(longest - alone_after_, 2);
+}
+
+Duration LocalHealth::probe_timeout() const noexcept {
+    return within_margin(std::min(stretch(healthy_probe_timeout), long_stretch_max * healthy_probe_timeout),
+                         4);
+}
+
+} // namespace muster
