@@ -42,7 +42,7 @@ protected:
 class LiveLink final : public SessionCarrier, public std::enable_shared_from_this<LiveLink> {
 public:
     LiveLink(const LinkServices& services, std::shared_ptr<net::Connection> connection, Link::Role role);
-    ~LiveLink();
+    ~LiveLink() override;
 
     /// Runs from accept, or from the end of the dialler's handshake, to the end of the stream.
     net::Task<void> run(std::shared_ptr<LiveLink> keep, std::shared_ptr<Context> context);

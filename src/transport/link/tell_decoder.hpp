@@ -5,6 +5,7 @@
 #include "assembly.hpp"
 #include "frame_reader.hpp"
 #include "tell_reader.hpp"
+#include <muster/wire/handshake.hpp>
 
 namespace muster::transport {
 

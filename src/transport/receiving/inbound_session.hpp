@@ -10,12 +10,10 @@ namespace muster::transport {
 /// The connection to which an inbound session is attached.
 class SessionCarrier {
 public:
+    virtual ~SessionCarrier() = default;
     /// There are acknowledgements to send.
     virtual void write_soon() = 0;
     virtual void close(wire::GoodbyeReason reason, std::string_view detail) = 0;
-
-protected:
-    ~SessionCarrier() = default;
 };
 
 /// Goes on delivering what it has received while it has no connection. Runtime's thread.
