@@ -36,17 +36,23 @@ cluster_failure_sources = files(
 # What a decision needs, apart from when it is taken.
 cluster_sbr_decision_sources = files(
   'sbr/blame.cpp',
+  'sbr/electorate.cpp',
   'sbr/failover.cpp',
   'sbr/model.cpp',
+  'sbr/paxos.cpp',
   'sbr/record.cpp',
   'sbr/strategy.cpp',
+  'sbr/vertex_cover.cpp',
 )
 cluster_sbr_sources = cluster_sbr_decision_sources + files(
+  'sbr/consultation.cpp',
   'sbr/lease.cpp',
+  'sbr/poll.cpp',
   'sbr/provider.cpp',
   'sbr/runtime.cpp',
   'sbr/runtime_lease.cpp',
   'sbr/settings.cpp',
+  'sbr/vote.cpp',
 )
 cluster_core_sources = files(
   'core/admission.cpp',

@@ -258,7 +258,7 @@ void Daemon::execute(DaemonCmd::Any command) {
                                     &ClusterCore::tick_cross_dc_heartbeat, &ClusterCore::tick_reaper,
                                     &ClusterCore::tick_gossip, &ClusterCore::tick_leader_actions})
                 d.feed([&](const Now& now, Effects& out) { (d.core_.*tick)(now, out); });
-            if (d.resolver_) d.feed([&](const Now& now, Effects& out) { d.resolver_->tick(now, out); });
+            if (d.resolver_) d.tick_resolver();
         }
         void operator()(DaemonCmd::Shutdown&) const { d.begin_shutdown(ShutdownReason::Requested); }
     };
@@ -266,6 +266,7 @@ void Daemon::execute(DaemonCmd::Any command) {
 }
 
 void Daemon::on_message(const UniqueAddress&, ClusterMessage message, Instant received) {
+    if (pass_to_resolver(message)) return;
     feed([&](const Now& now, Effects& out) { core_.on_message(message, received, now, out); });
 }
 

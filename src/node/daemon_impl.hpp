@@ -120,6 +120,7 @@ public:
     void on_connect_refused(const Address& peer) override;
     void on_handshake_refused(const Address& peer, const Error& why) override;
     void on_quarantined_by(const UniqueAddress& peer) override;
+    void on_features_missing(const UniqueAddress& peer, std::uint64_t features) override;
     bool is_acquainted(const Address& address) const override;
     bool is_member(const UniqueAddress& node) const override;
     bool keeps_link(const UniqueAddress& peer) const override { return core_.keeps_link(peer); }
@@ -203,6 +204,10 @@ private:
     // --- daemon_resolver.cpp: the resolver
     void make_resolver();
     void tell_resolver(const effect::Publish& published);
+    void tick_resolver();
+    void tell_resolver_health(const Now& now);
+    /// False if `message` is not the resolver's.
+    bool pass_to_resolver(const ClusterMessage& message);
     void update_departed();
     void deny_lease(std::uint64_t generation);
     void note_removals(std::vector<ClusterEvent>& events);

@@ -4,6 +4,7 @@
 #include "daemon_impl.hpp"
 #include "downing.hpp"
 #include <algorithm>
+#include <muster/wire/handshake.hpp>
 
 namespace muster {
 namespace {
@@ -24,6 +25,7 @@ void Daemon::make_resolver() {
         strategy = resolver_strategy(config_);
     resolver_.emplace(core_.self(), config_.cluster.multi_dc.self_data_center, std::move(strategy),
                       *settings);
+    resolver_->consult_members();
     resolver_->set_detection_max(detection_max(config_.cluster));
     for (const auto& observer : quorum_observers_) resolver_->add_quorum_observer(observer);
 }
@@ -32,6 +34,39 @@ void Daemon::tell_resolver(const effect::Publish& published) {
     if (!resolver_) return;
     if (provider_strategy_) provider_strategy_->look_at(published.state);
     feed([&](const Now& now, Effects& out) { resolver_->on_events(published.events, now, out); });
+}
+
+void Daemon::tell_resolver_health(const Now& now) {
+    const LocalHealth& health = core_.local_health();
+    resolver_->set_health({core_.confirmed_unreachable(now.monotonic),
+                           static_cast<double>(health.score()) / LocalHealth::score_max, health.stalled()},
+                          now);
+}
+
+void Daemon::tick_resolver() {
+    feed([&](const Now& now, Effects& out) {
+        tell_resolver_health(now);
+        resolver_->tick(now, out);
+    });
+}
+
+bool Daemon::pass_to_resolver(const ClusterMessage& message) {
+    const auto* const request = std::get_if<VoteRequest>(&message);
+    const auto* const reply = std::get_if<VoteReply>(&message);
+    if (request == nullptr && reply == nullptr) return false;
+    feed([&](const Now& now, Effects& out) {
+        if (!resolver_) return out.push_back(effect::Count{sbr_code::votes_ignored});
+        tell_resolver_health(now);
+        if (request != nullptr)
+            resolver_->on_message(*request, out);
+        else
+            resolver_->on_message(*reply, now, out);
+    });
+    return true;
+}
+
+void Daemon::on_features_missing(const UniqueAddress& peer, std::uint64_t features) {
+    if (resolver_ && (features & wire::feature_votes) != 0) resolver_->note_without_votes(peer);
 }
 
 void Daemon::update_departed() {

@@ -116,22 +116,14 @@ net::Task<void> Daemon::join_ticks() {
 }
 
 net::Task<void> Daemon::downing_ticks() {
-    // The resolver's tick interval, shortened with stable-after (protocol.md §18: 1 s for 20 s).
-    const auto interval = std::clamp<std::chrono::milliseconds>(
-        resolver_->settings().stable_after / 20, std::chrono::milliseconds(50), SbrSettings::tick_interval);
-    // For that long the others take no silence amiss.
-    const Duration late_max = config_.cluster.failure_detector.acceptable_heartbeat_pause;
+    const auto interval = resolver_->settings().scaled_tick_interval();
     while (!tasks_.stopping()) {
         const Instant due = runtime_.monotonic_now() + interval;
         auto slept = co_await runtime_.sleep_until(due);
         if (!slept) co_return;
         note_tick(due);
         tend_lease();
-        const bool is_late = runtime_.monotonic_now() - due > late_max;
-        feed([&](const Now& now, Effects& out) {
-            if (is_late) resolver_->overslept(now);
-            resolver_->tick(now, out);
-        });
+        tick_resolver();
     }
 }
 

@@ -44,6 +44,7 @@ cluster_test_sources = files(
   'sbr/failover_test.cpp',
   'sbr/runtime_test.cpp',
   'sbr/strategy_test.cpp',
+  'sbr/vote_test.cpp',
   'state/gossip_limits_test.cpp',
   'compat/membership_test.cpp',
   'compat/reference_names_test.cpp',

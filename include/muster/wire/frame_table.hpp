@@ -54,7 +54,9 @@
     FRAME(28, SilenceCheck, SilenceCheck, 1, feature_beats)                                                  \
     FRAME(29, SilenceVote, SilenceVote, 1, feature_beats)                                                    \
     FRAME(30, FailureReport, FailureReport, 1, feature_fast_failover)                                        \
-    FRAME(31, TracedTell, TracedTell, 1, feature_traces)
+    FRAME(31, TracedTell, TracedTell, 1, feature_traces)                                                     \
+    FRAME(32, VoteRequest, VoteRequest, 1, feature_votes)                                                    \
+    FRAME(33, VoteReply, VoteReply, 1, feature_votes)
 
 namespace muster::wire {
 
@@ -328,6 +330,15 @@ void fields(Fields& f, Like<FailureReport> auto& m) {
     f("from", m.from)("to", m.to)("subject", m.subject)("finding", m.finding);
 }
 template <class Fields>
+void fields(Fields& f, Like<VoteRequest> auto& m) {
+    f("from", m.from)("to", m.to)("phase", m.phase)("ballot", m.ballot)("nodes", m.nodes);
+}
+template <class Fields>
+void fields(Fields& f, Like<VoteReply> auto& m) {
+    f("from", m.from)("to", m.to)("phase", m.phase)("ballot", m.ballot);
+    f("promised", m.promised)("accepted", m.accepted)("nodes", m.nodes);
+}
+template <class Fields>
 void fields(Fields& f, Like<TellPart> auto& m) {
     f("tell", m.tell)("total_bytes", m.total_bytes)("offset", m.offset)("bytes", m.bytes);
     f.check(m.offset <= m.total_bytes && m.bytes.size() <= m.total_bytes - m.offset,
@@ -387,6 +398,10 @@ void fields(Fields& f, Like<GossipDelta::Observer> auto& o) {
 template <class Fields>
 void fields(Fields& f, Like<GossipDelta::Observer::Row> auto& r) {
     f("delta.observers", r.subject)("delta.observers", r.status)("delta.observers", r.version);
+}
+template <class Fields>
+void fields(Fields& f, Like<Ballot> auto& b) {
+    f("ballot", b.round)("ballot", b.proposer);
 }
 template <class Fields>
 void fields(Fields& f, Like<Tombstone> auto& t) {

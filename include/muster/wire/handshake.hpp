@@ -34,11 +34,12 @@ enum Feature : std::uint64_t {
     feature_questions = 1U << 9U, ///< takes InternedTell with numbered texts (src/doc/wire.md, Questions)
     feature_traces = 1U << 10U,   ///< takes TracedTell
     feature_sessions = 1U << 11U, ///< acknowledges tells and resumes after a reconnect
+    feature_votes = 1U << 12U,    ///< takes VoteRequest and VoteReply
 };
 inline constexpr std::uint64_t features_known =
     feature_tell_parts | feature_interned_tells | feature_open_reasons | feature_tell_all | feature_credit |
     feature_both_ways | feature_deltas | feature_beats | feature_fast_failover | feature_questions |
-    feature_traces | feature_sessions;
+    feature_traces | feature_sessions | feature_votes;
 /// The features of this build.
 inline constexpr std::uint64_t features_offered = features_known;
 

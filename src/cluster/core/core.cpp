@@ -176,7 +176,10 @@ void ClusterCore::on_message(const ClusterMessage& message, Instant received, co
         std::visit(
             [&](const auto& m) {
                 using M = std::decay_t<decltype(m)>;
-                if constexpr (!std::is_same_v<M, GossipEnvelope> && !std::is_same_v<M, DeltaEnvelope>)
+                constexpr bool is_for_resolver =
+                    std::is_same_v<M, VoteRequest> || std::is_same_v<M, VoteReply>;
+                if constexpr (!std::is_same_v<M, GossipEnvelope> && !std::is_same_v<M, DeltaEnvelope> &&
+                              !is_for_resolver)
                     impl_->on(m, now, out);
             },
             message);

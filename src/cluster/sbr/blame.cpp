@@ -2,10 +2,12 @@
 #include <muster/cluster/sbr/blame.hpp>
 
 #include "base/sorted_vector.hpp"
+#include "vertex_cover.hpp"
 #include <algorithm>
 #include <cstdint>
 #include <iterator>
 #include <map>
+#include <numeric>
 #include <set>
 #include <utility>
 
@@ -45,24 +47,30 @@ struct Counterparts {
     std::vector<std::vector<std::size_t>> of;
 };
 
-/// Leaves out of `named` whose every counterpart is named anyway, because of somebody who stays: with that
-/// one gone nothing speaks against it any more. Two who only accuse each other both stay named, since no name
-/// may decide between them.
-std::vector<UniqueAddress> without_bystanders(std::vector<UniqueAddress> named,
-                                              std::span<const Suspicion> suspicions) {
+/// The fewest members that have an end of every suspicion, starting from `named`, which has. Ties spare the
+/// oldest member, so every node with these suspicions gets the same answer.
+std::vector<UniqueAddress> fewest_of(const SbrModel& model, std::span<const UniqueAddress> named,
+                                     std::span<const Suspicion> suspicions) {
     const Counterparts counterparts(suspicions);
-    const auto is_named = [&](std::size_t i) {
-        return std::ranges::binary_search(named, counterparts.nodes[i]);
-    };
-    std::vector<char> is_needed;
-    for (const auto& others : counterparts.of) is_needed.push_back(!std::ranges::all_of(others, is_named));
-    std::vector<UniqueAddress> bystanders;
-    for (std::size_t i = 0; i < counterparts.nodes.size(); ++i)
-        if (std::ranges::all_of(counterparts.of[i],
-                                [&](std::size_t other) { return is_named(other) && is_needed[other]; }))
-            bystanders.push_back(counterparts.nodes[i]);
-    std::erase_if(named, [&](const UniqueAddress& n) { return std::ranges::binary_search(bystanders, n); });
-    return named;
+    std::vector<std::size_t> by_age(counterparts.nodes.size());
+    std::iota(by_age.begin(), by_age.end(), std::size_t{0});
+    std::ranges::stable_sort(by_age, {},
+                             [&](std::size_t i) { return model.find(counterparts.nodes[i])->up_number(); });
+    std::vector<std::size_t> rank(by_age.size());
+    for (std::size_t r = 0; r < by_age.size(); ++r) rank[by_age[r]] = r;
+
+    std::vector<std::vector<std::size_t>> neighbours;
+    std::vector<bool> cover;
+    for (const std::size_t i : by_age) {
+        cover.push_back(sorted_contains(named, counterparts.nodes[i]));
+        neighbours.emplace_back();
+        for (const std::size_t other : counterparts.of[i]) neighbours.back().push_back(rank[other]);
+    }
+    cover = shrink_vertex_cover(neighbours, std::move(cover));
+    std::vector<UniqueAddress> fewest;
+    for (std::size_t i = 0; i < rank.size(); ++i)
+        if (cover[rank[i]]) fewest.push_back(counterparts.nodes[i]);
+    return fewest;
 }
 
 /// For each of `nodes` (sorted) who accuses it.
@@ -214,10 +222,7 @@ Blame blame(const SbrModel& model, std::vector<UniqueAddress> lost, std::span<co
     std::vector<Address> known;
     for (const UniqueAddress& node : most_suspected(before)) known.push_back(node.address());
     known = sorted_unique(std::move(known));
-    std::vector<UniqueAddress> sick;
-    std::ranges::set_intersection(most_suspected(all, model.informed(), known), ends_of(open, downable),
-                                  std::back_inserter(sick));
-    sick = without_bystanders(std::move(sick), open);
+    std::vector<UniqueAddress> sick = fewest_of(model, most_suspected(all, model.informed(), known), open);
 
     // The word of a sick member about somebody else counts as little as that of one who is gone.
     const auto missed_by_others_than = [&](std::span<const UniqueAddress> discredited) {

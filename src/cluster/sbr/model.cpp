@@ -142,6 +142,8 @@ void SbrModel::note_informed() {
     informed_ = std::move(all);
 }
 
+void SbrModel::note_informed(const UniqueAddress& node) { sorted_insert(informed_, node); }
+
 bool SbrModel::is_informed(const UniqueAddress& node) const noexcept {
     return sorted_contains(seen_by_, node) || sorted_contains(informed_, node);
 }

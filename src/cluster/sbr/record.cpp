@@ -111,6 +111,8 @@ std::string_view to_string(SbrTrigger trigger) noexcept {
     case SbrTrigger::LeaseDenied: return "lease-denied";
     case SbrTrigger::QuarantinedByRemote: return "quarantined-by-remote";
     case SbrTrigger::Evidence: return "evidence";
+    case SbrTrigger::VoteCompleted: return "vote-completed";
+    case SbrTrigger::NoQuorum: return "no-quorum";
     }
     return "?";
 }

@@ -4,6 +4,8 @@
 #include "base/milliseconds.hpp"
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
+#include "consultation.hpp"
+#include "electorate.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/failover.hpp>
 #include <muster/ensure.hpp>
@@ -39,6 +41,13 @@ SbrAction action_of(DowningDecision decision, std::vector<UniqueAddress> nodes, 
     return sbr_action::DownUnreachable{std::move(nodes)};
 }
 
+/// Self last: its own Down may end this process before the others are downed.
+std::vector<UniqueAddress> with_self_last(std::vector<UniqueAddress> nodes, const UniqueAddress& self) {
+    const auto found = std::find(nodes.begin(), nodes.end(), self);
+    if (found != nodes.end()) std::rotate(found, found + 1, nodes.end());
+    return nodes;
+}
+
 } // namespace
 
 SbrRuntime::SbrRuntime(UniqueAddress self, std::string self_data_center, SbrSettings settings)
@@ -50,6 +59,44 @@ SbrRuntime::SbrRuntime(UniqueAddress self, std::string self_data_center,
       model_(self_, std::move(self_data_center)) {
     MUSTER_ENSURE(strategy_ != nullptr, "a resolver needs a strategy");
     if (settings_.fast_failover) model_.count_downed();
+}
+
+// --- the other members
+
+void SbrRuntime::consult_members() {
+    consultation_ = Consultation(self_);
+    votes_ = is_decided_by_vote(*strategy_);
+    if (votes_) model_.count_downed();
+}
+
+Consultation* SbrRuntime::consultation() noexcept { return std::any_cast<Consultation>(&consultation_); }
+
+void SbrRuntime::set_health(SbrHealth health, const Now& now) {
+    degradation_ = std::clamp(health.degradation, 0.0, 1.0);
+    if (std::exchange(stalled_, health.stalled) < health.stalled) overslept(now);
+    if (Consultation* const members = consultation())
+        members->set_failed_probes(std::move(health.failed_probes));
+}
+
+void SbrRuntime::note_without_votes(const UniqueAddress& member) {
+    Consultation* const members = consultation();
+    if (members != nullptr && model_.find(member) != nullptr) members->note_without_votes(member);
+}
+
+void SbrRuntime::on_message(const VoteRequest& request, Effects& out) {
+    Consultation* const members = consultation();
+    if (members == nullptr || stopped_ || is_self_down_)
+        out.push_back(effect::Count{sbr_code::votes_ignored});
+    else
+        members->on_request(request, model_, out);
+}
+
+SbrAction SbrRuntime::on_message(const VoteReply& reply, const Now& now, Effects& out) {
+    Consultation* const members = consultation();
+    if (members != nullptr && !stopped_ && !is_self_down_)
+        return carry_out(members->on_reply(reply, *strategy_, model_, out), now, out);
+    out.push_back(effect::Count{sbr_code::votes_ignored});
+    return sbr_action::None{};
 }
 
 // --- events
@@ -176,6 +223,7 @@ void SbrRuntime::warn_of_strategy(Effects& out) {
 }
 
 void SbrRuntime::unreachable(const Member& member, const Now& now) {
+    if (member.unique_address() == self_ && member.status() == MemberStatus::Down) is_self_down_ = true;
     if (member.unique_address() == self_ || !model_.add_unreachable(member)) return;
     absent_.try_emplace(member.unique_address(), Absence{now.monotonic});
     if (!MUSTER_MUTANT(stable_timer_not_restarted)) restart_stable(now);
@@ -207,7 +255,10 @@ std::size_t SbrRuntime::removed(std::span<const ClusterEvent> events, const Now&
 
 void SbrRuntime::forget_removed(std::span<const Member> gone, const Now& now) {
     may_have_settled_ = true;
-    for (const Member& member : gone) absent_.erase(member.unique_address());
+    for (const Member& member : gone) {
+        absent_.erase(member.unique_address());
+        if (Consultation* const members = consultation()) members->forget(member.unique_address());
+    }
     if (!release_ || release_->at) return;
     std::set<UniqueAddress> nodes;
     for (const Member& member : gone) nodes.insert(member.unique_address());
@@ -233,6 +284,13 @@ void SbrRuntime::track_foreign(const ClusterEvent& event) {
         foreign_.erase(member->unique_address());
     else
         foreign_.insert(member->unique_address());
+}
+
+void SbrRuntime::restart_stable(const Now& now) {
+    stable_since_ = now.monotonic;
+    model_.forget_informed();
+    Consultation* const members = consultation();
+    if (members != nullptr && members->proposed() == SbrTrigger::Stable) members->withdraw();
 }
 
 void SbrRuntime::count_change(const Now& now) {
@@ -283,7 +341,7 @@ void SbrRuntime::remove_quorum_observer(const std::shared_ptr<QuorumObserver>& o
 }
 
 bool SbrRuntime::has_quorum() const {
-    if (model_.unreachable().empty()) return true;
+    if (model_.unreachable().empty() || (votes_ && model_.all_unreachable_down_or_exiting())) return true;
     const DowningVerdict verdict = this->verdict();
     if (verdict.decision == DowningDecision::DownReachable || verdict.decision == DowningDecision::DownAll ||
         verdict.acquire_delay.count() > 0)
@@ -326,12 +384,12 @@ void SbrRuntime::overslept(const Now& now) {
         wait_->deadline = now.monotonic + settings_.lease_operation_timeout;
     if (excuses_ == oversleeps_excused) return;
     ++excuses_;
-    listens_since_ = now.monotonic;
-}
-
-bool SbrRuntime::is_listening(const Now& now) const {
-    if (MUSTER_MUTANT(decided_on_waking)) return false;
-    return listens_since_ && now.monotonic - *listens_since_ < std::min(listen_min, settings_.stable_after);
+    if (Consultation* const members = consultation()) {
+        members->cancel_poll();
+        members->withdraw();
+    } else {
+        listens_since_ = now.monotonic;
+    }
 }
 
 bool SbrRuntime::is_anybody_lost(const Now& now) const {
@@ -352,33 +410,50 @@ SbrAction SbrRuntime::tick(const Now& now, Effects& out) {
             return sbr_action::None{};
         return lease_not_obtained(lease_overdue(), now, out);
     }
-    SbrAction action = check_unstable(now, out);
-    const bool due = is_deciding() && !model_.unreachable().empty() &&
-                     now.monotonic - stable_since_ > patience() && !is_listening(now) &&
-                     !is_word_awaited(now) && !is_pair_spared(now);
-    if (due) {
-        SbrAction decided = decide(now, out);
-        if (!std::holds_alternative<sbr_action::None>(decided)) action = std::move(decided);
+    Consultation* const members = consultation();
+    if (members != nullptr && is_self_down_) return sbr_action::None{};
+    SbrAction action;
+    if (const std::optional<SbrTrigger> trigger = due_trigger(now, out))
+        action = decide(*trigger, now, out);
+    else if (members != nullptr)
+        members->withdraw();
+    if (votes_ && !settings_.dry_run && std::holds_alternative<sbr_action::None>(action)) {
+        // Within detection_max_, members that do not answer become unreachable and change the verdict.
+        const Duration timeout = std::max<Duration>(detection_max_, settings_.stable_after / 2);
+        action = carry_out(members->tick(*strategy_, model_, timeout, now.monotonic, out), now, out);
     }
     if (!wait_) release_lease_when_due(now, out);
     return action;
 }
 
-std::chrono::milliseconds SbrRuntime::patience() const {
-    const bool is_unclear = settings_.indirect == SbrSettings::Indirect::Blamed &&
-                            (is_lone_accuser(model_) || is_lone_pair(model_));
-    return is_unclear ? 2 * settings_.stable_after : settings_.stable_after;
+Duration SbrRuntime::patience() const {
+    // At most a quarter more: a degraded loser must stop before the survivors' removal margin ends.
+    const Duration stable = settings_.stable_after;
+    return stable + std::chrono::duration_cast<Duration>(stable * (degradation_ / 4));
 }
 
-bool SbrRuntime::is_pair_spared(const Now& now) const {
-    const auto is_recent = [&](const auto& item) {
-        return now.monotonic - item.second.since < lone_pair_min;
-    };
-    return settings_.indirect == SbrSettings::Indirect::Blamed && std::ranges::all_of(absent_, is_recent) &&
-           is_lone_pair(model_);
+std::optional<SbrTrigger> SbrRuntime::due_trigger(const Now& now, Effects& out) {
+    const bool unstable = is_unstable(now);
+    const bool may_decide = is_deciding() && !model_.unreachable().empty();
+    const Duration overdue = now.monotonic - stable_since_ - patience();
+    if (Consultation* const members = consultation()) {
+        // The poll starts one tick early, so that it does not delay the decision.
+        if (!unstable && !(may_decide && overdue + settings_.scaled_tick_interval() > Duration::zero())) {
+            members->cancel_poll();
+            return std::nullopt;
+        }
+        const Duration for_all_lost = unstable ? Duration::zero() : Duration{detection_max_};
+        if (!members->poll(model_, !may_decide, for_all_lost, now.monotonic, out)) return std::nullopt;
+    }
+    if (unstable) return SbrTrigger::Unstable;
+    if (may_decide && overdue > Duration::zero() && (votes_ || !is_view_in_doubt(now)))
+        return SbrTrigger::Stable;
+    return std::nullopt;
 }
 
-bool SbrRuntime::is_word_awaited(const Now& now) const {
+bool SbrRuntime::is_view_in_doubt(const Now& now) const {
+    if (listens_since_ && now.monotonic - *listens_since_ < std::min(listen_min, settings_.stable_after))
+        return true;
     const bool may_wait = settings_.indirect == SbrSettings::Indirect::Blamed &&
                           now.monotonic - stable_since_ <= patience() + detection_max_;
     return may_wait && !model_.are_reachable_informed();
@@ -421,11 +496,14 @@ DowningVerdict SbrRuntime::verdict_when_unstable(const Now& now) const {
     if (may_single_out) {
         Blame few = blame(model_, lost_when_unstable(now), lately, {}, withdrawn_.since(Instant::min()));
         const bool is_safe = few.leaves_majority;
-        verdict.decision = DowningDecision::DownIndirectlyConnected;
+        verdict.decision = needs_lease(verdict.decision)
+                               ? DowningDecision::AcquireLeaseAndDownIndirectlyConnected
+                               : DowningDecision::DownIndirectlyConnected;
         DowningVerdict without_them = verdict_on(*strategy_, model_, std::move(few), verdict);
         const bool stays = without_them.decision == DowningDecision::Stay ||
                            without_them.decision == DowningDecision::DownUnreachable ||
-                           without_them.decision == DowningDecision::DownIndirectlyConnected;
+                           without_them.decision == DowningDecision::DownIndirectlyConnected ||
+                           needs_lease(without_them.decision);
         if (is_safe && stays) {
             without_them.rule = "reachability kept changing, and a few members explain all of it: they go";
             return without_them;
@@ -436,48 +514,65 @@ DowningVerdict SbrRuntime::verdict_when_unstable(const Now& now) const {
     return verdict;
 }
 
-SbrAction SbrRuntime::check_unstable(const Now& now, Effects& out) {
-    if (changes_.count == 0) return sbr_action::None{};
+bool SbrRuntime::is_unstable(const Now& now) {
+    if (changes_.count == 0) return false;
     const auto limit = settings_.down_all_when_unstable.limit(settings_.stable_after);
     if (!limit) {
         // Keeps old changes out of later records.
         if (now.monotonic - changes_.latest > 2 * settings_.stable_after) reset_changes(now);
-        return sbr_action::None{};
+        return false;
     }
-    if (settings_.dry_run && now.monotonic - stable_since_ > settings_.stable_after) {
+    const bool is_quiet = now.monotonic - stable_since_ > settings_.stable_after;
+    if (settings_.dry_run && is_quiet) {
         // By now the leader would have acted, and its Downs would have ended the instability: the remaining
         // unreachable members change no more.
         reset_changes(now);
-        return sbr_action::None{};
+        return false;
     }
-    if (now.monotonic - changes_.first < lone_pair_min && is_pair_spared(now))
-        changes_.spared = now.monotonic;
-    const Duration allowed = unstable_after(now) + *limit;
-    if (now.monotonic - std::max(changes_.first, changes_.spared) <= allowed) return sbr_action::None{};
-    if (now.monotonic - stable_since_ > settings_.stable_after && needs_lease(this->verdict().decision)) {
-        // Nothing changes any more: the leader may be waiting for a grant to expire.
-        reset_changes(now);
-        return sbr_action::None{};
-    }
-    if (overslept_ && now.monotonic - *overslept_ < settings_.stable_after && !is_anybody_lost(now)) {
-        reset_changes(now);
-        return sbr_action::None{};
-    }
-    DowningVerdict verdict = verdict_when_unstable(now);
-    if (verdict.decision == DowningDecision::Stay) return sbr_action::None{}; // other members have ended it
+    if (now.monotonic - changes_.first <= unstable_after(now) + *limit) return false;
+    // A quiet side's leader may be waiting for a lease grant to expire. A local stall is no instability.
+    const bool is_excused =
+        (is_quiet && needs_lease(verdict().decision)) ||
+        (overslept_ && now.monotonic - *overslept_ < settings_.stable_after && !is_anybody_lost(now));
+    if (is_excused) reset_changes(now);
+    return !is_excused;
+}
+
+void SbrRuntime::report_unstable(const Now& now, Effects& out) const {
+    const auto limit = settings_.down_all_when_unstable.limit(settings_.stable_after);
+    const Duration allowed = unstable_after(now) + limit.value_or(std::chrono::milliseconds{0});
     out.push_back(log(LogLevel::Warning, sbr_code::unstable, {},
                       about_decision({{"changes", std::to_string(changes_.count)},
                                       {"since_first_change_ms", ms_text(now.monotonic - changes_.first)},
                                       {"limit_ms", ms_text(allowed)}})));
-    return act(std::move(verdict), SbrTrigger::Unstable, now, out);
 }
 
-SbrAction SbrRuntime::decide(const Now& now, Effects& out) {
-    DowningVerdict verdict = this->verdict();
-    if (!needs_lease(verdict.decision) || settings_.dry_run)
-        return act(std::move(verdict), SbrTrigger::Stable, now, out);
-    begin_lease_wait(std::move(verdict), now, out);
-    return sbr_action::None{};
+SbrAction SbrRuntime::decide(SbrTrigger trigger, const Now& now, Effects& out) {
+    Consultation* const members = consultation();
+    const bool unstable = trigger == SbrTrigger::Unstable;
+    DowningVerdict verdict = unstable ? verdict_when_unstable(now) : this->verdict();
+    std::vector<UniqueAddress> nodes = nodes_to_down(*strategy_, model_, verdict).nodes;
+    const bool keeps = keeps_this_side(model_, nodes);
+    // Every member runs the instability guard, but the leader gets the first chance to save this side.
+    const bool is_left_to_leader =
+        members != nullptr && keeps && !is_deciding() && members->polled_for(now.monotonic) < detection_max_;
+    if (verdict.decision == DowningDecision::Stay || (votes_ && nodes.empty()) || is_left_to_leader) {
+        if (members != nullptr) members->withdraw();
+        return sbr_action::None{};
+    }
+    if (unstable && (members == nullptr || members->proposed() != trigger)) report_unstable(now, out);
+    if (settings_.dry_run) return act(std::move(verdict), trigger, now, out);
+    if (needs_lease(verdict.decision)) {
+        begin_lease_wait(std::move(verdict), now, out);
+        return sbr_action::None{};
+    }
+    if (!votes_) return act(std::move(verdict), trigger, now, out);
+    if (keeps) {
+        members->propose({std::move(verdict), trigger, std::move(nodes)}, now.monotonic);
+        return sbr_action::None{};
+    }
+    members->withdraw();
+    return act(unvoted_verdict(*strategy_, model_, std::move(verdict)), trigger, now, out);
 }
 
 SbrAction SbrRuntime::on_evidence(std::span<const FailureEvidence> against, const Now& now, Effects& out) {
@@ -491,9 +586,22 @@ SbrAction SbrRuntime::on_evidence(std::span<const FailureEvidence> against, cons
 
 SbrAction SbrRuntime::act(DowningVerdict verdict, SbrTrigger trigger, const Now& now, Effects& out,
                           std::optional<UniqueAddress> quarantined_by, std::string lease) {
-    auto record = std::make_shared<SbrDecisionRecord>(make_record(verdict, trigger, now));
-    record->quarantined_by = std::move(quarantined_by);
-    record->lease = std::move(lease);
+    SbrDecisionRecord record = make_record(verdict, trigger, now);
+    record.quarantined_by = std::move(quarantined_by);
+    record.lease = std::move(lease);
+    return carry_out(std::move(record), now, out);
+}
+
+SbrAction SbrRuntime::carry_out(std::optional<SbrResolution> resolution, const Now& now, Effects& out) {
+    if (!resolution) return sbr_action::None{};
+    SbrDecisionRecord record = make_record(resolution->verdict, resolution->trigger, now);
+    record.down = with_self_last(std::move(resolution->nodes), self_);
+    return carry_out(std::move(record), now, out);
+}
+
+SbrAction SbrRuntime::carry_out(SbrDecisionRecord decision, const Now& now, Effects& out) {
+    const auto record = std::make_shared<SbrDecisionRecord>(std::move(decision));
+    const DowningVerdict& verdict = record->verdict;
     record->number = decision_number_;
     const std::vector<UniqueAddress>& nodes = record->down;
     if (record->conflict)
@@ -541,10 +649,7 @@ SbrDecisionRecord SbrRuntime::make_record(const DowningVerdict& verdict, SbrTrig
     record.since_last_change = now.monotonic - stable_since_;
     record.changes = changes_.count;
     record.since_first_change = changes_.count > 0 ? now.monotonic - changes_.first : Duration{0};
-    record.down = std::move(chosen.nodes);
-    // Self last: its own Down may end this process before the others are downed.
-    const auto self = std::find(record.down.begin(), record.down.end(), self_);
-    if (self != record.down.end()) std::rotate(self, self + 1, record.down.end());
+    record.down = with_self_last(std::move(chosen.nodes), self_);
     return record;
 }
 

@@ -183,6 +183,10 @@ result<void> SbrSettings::validate_with(const DowningStrategy& own) const {
     return validate_failover(*this, own);
 }
 
+std::chrono::milliseconds SbrSettings::scaled_tick_interval() const noexcept {
+    return std::clamp(stable_after / 20, std::chrono::milliseconds{50}, tick_interval);
+}
+
 RoleWeights SbrSettings::role_weights() const {
     return {std::map<std::string, std::uint32_t, std::less<>>(weights.begin(), weights.end()),
             weight_of_others};

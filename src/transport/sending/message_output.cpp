@@ -10,11 +10,13 @@ namespace {
 constexpr std::size_t messages_per_send_max = 256;
 
 std::optional<wire::EncodedMessage> encoded_for(const wire::Agreement& agreement, OutgoingMessage message,
-                                                Counters& counters) {
+                                                const UniqueAddress& peer, Context& context) {
     if (auto* encoded = std::get_if<wire::EncodedMessage>(&message)) return std::move(*encoded);
     auto& late = std::get<LateMessage>(message);
     if (agreement.meets(late.needs)) return late.encode(agreement);
-    counters.messages_unknown_to_peer.add();
+    context.counters.messages_unknown_to_peer.add();
+    if (TransportHandler* const handler = context.reporter.handler())
+        handler->on_features_missing(peer, late.needs.features & ~agreement.features);
     return std::nullopt;
 }
 
@@ -32,7 +34,7 @@ std::size_t collect_messages(Context& context, MessageQueue& messages, const Uni
             context.counters.messages_other_incarnation.add();
             continue;
         }
-        auto encoded = encoded_for(agreement, std::move(message->message), context.counters);
+        auto encoded = encoded_for(agreement, std::move(message->message), peer, context);
         if (!encoded) continue;
         ++count;
         batch.add(std::move(encoded->head));

@@ -3,6 +3,7 @@
 #include "../sbr_support.hpp"
 
 #include <array>
+#include <bit>
 #include <gtest/gtest.h>
 #include <muster/cluster/sbr/blame.hpp>
 
@@ -127,16 +128,56 @@ TEST(Blamed, WhoAccusedAndThenDiedIsAsGoneAsWhomItAccused) {
 }
 
 TEST(Blamed, FallsBackToEverybodyInvolved) {
-    const Rows ring = {{"a", "b"}, {"b", "c"}, {"c", "d"}, {"d", "a"}};
+    const Rows ring = {{"a", "b"}, {"b", "c"}, {"c", "d"}, {"d", "e"}, {"e", "a"}};
     EXPECT_EQ(downs_of(model_of("abcde", ring), SbrSettings::Indirect::Blamed),
               downs_of(model_of("abcde", ring), SbrSettings::Indirect::All));
 }
 
+TEST(Blamed, KeepTheOlderHalfAndItsBridge) {
+    Rows halves;
+    for (const char* one : {"b", "d", "g"})
+        for (const char* other : {"a", "e", "f"}) {
+            halves.emplace_back(one, other);
+            halves.emplace_back(other, one);
+        }
+    EXPECT_EQ(downs_of(model_of("abcdefg", halves), SbrSettings::Indirect::Blamed), "bdg");
+}
+
+TEST(Blamed, LeaveTheLargestFullyConnectedMajorityOfSixMembers) {
+    const std::string all = "abcdef";
+    std::vector<std::pair<unsigned, unsigned>> links;
+    for (unsigned i = 0; i < all.size(); ++i)
+        for (unsigned j = 0; j < i; ++j) links.emplace_back(i, j);
+    // Every seventh of the 32 767 topologies.
+    for (unsigned broken = 1; broken < 1U << links.size(); broken += 7) {
+        Rows accusations;
+        std::vector<unsigned> pairs;
+        for (unsigned link = 0; link < links.size(); ++link) {
+            if ((broken >> link & 1U) == 0) continue;
+            const auto [i, j] = links[link];
+            accusations.emplace_back(all.substr(i, 1), all.substr(j, 1));
+            pairs.push_back(1U << i | 1U << j);
+        }
+        const auto is_connected = [&](unsigned set) {
+            return std::ranges::none_of(pairs, [&](unsigned pair) { return (set & pair) == pair; });
+        };
+        int largest = 0;
+        for (unsigned set = 0; set < 1U << all.size(); ++set)
+            if (is_connected(set)) largest = std::max(largest, std::popcount(set));
+        if (largest < 4) continue;
+        unsigned kept = (1U << all.size()) - 1;
+        for (const char host : downs_of(model_of(all, accusations), SbrSettings::Indirect::Blamed))
+            kept &= ~(1U << all.find(host));
+        ASSERT_TRUE(is_connected(kept)) << broken;
+        ASSERT_EQ(std::popcount(kept), largest) << broken;
+    }
+}
+
 TEST(Blamed, WithdrawnSuspicionsTellTheTwoEndsOfARowApart) {
     const SbrModel model = model_of("abcdefgv", {{"v", "a"}});
-    EXPECT_EQ(blamed_of(model), "av");
-    EXPECT_EQ(blamed_of(model, {{"v", "b"}, {"v", "c"}}), "v");
-    EXPECT_EQ(blamed_of(model, {{"w", "b"}, {"w", "c"}}), "av") << "w has nothing to do with this row";
+    EXPECT_EQ(blamed_of(model), "v") << "the younger one";
+    EXPECT_EQ(blamed_of(model, {{"a", "b"}, {"a", "c"}}), "a");
+    EXPECT_EQ(blamed_of(model, {{"w", "b"}, {"w", "c"}}), "v") << "w has nothing to do with this row";
 }
 
 TEST(Blamed, OfTwoThatTieItIsWhoseMachineWasToBlameBefore) {
@@ -146,8 +187,7 @@ TEST(Blamed, OfTwoThatTieItIsWhoseMachineWasToBlameBefore) {
     };
     EXPECT_EQ(blamed_after({{"v", "b"}}), "v");
     EXPECT_EQ(blamed_after({{"b", "a"}, {"c", "a"}}), "a");
-    EXPECT_EQ(blamed_after({{"a", "w"}, {"b", "w"}, {"c", "w"}}), "av")
-        << "w was to blame, not its monitor a";
+    EXPECT_EQ(blamed_after({{"a", "w"}, {"b", "w"}, {"c", "w"}}), "v") << "w was to blame, not its monitor a";
 }
 
 TEST(Blamed, WhoWasOutOfReachForAWhileStaysWhenItsLastAccuserIsGone) {
@@ -160,13 +200,13 @@ TEST(Blamed, WhoWasOutOfReachForAWhileStaysWhenItsLastAccuserIsGone) {
 
 TEST(Blamed, WhoIsOnlyBetweenTwoThatGoAnywayStays) {
     EXPECT_EQ(blamed_of(model_of("abcdefg", {{"a", "b"}, {"b", "c"}, {"c", "d"}, {"d", "e"}})), "bd");
-    EXPECT_EQ(blamed_of(model_of("abcdefg", {{"a", "b"}, {"b", "a"}})), "ab") << "no name decides";
+    EXPECT_EQ(blamed_of(model_of("abcdefg", {{"a", "b"}, {"b", "a"}})), "b") << "the older one stays";
 }
 
 TEST(Blamed, ADownMemberExplainsItsOwnRows) {
     SbrModel model = model_of("abcdefgv", {{"v", "a"}, {"b", "c"}});
     model.add(member("v", MemberStatus::Down));
-    EXPECT_EQ(blamed_of(model), "bc");
+    EXPECT_EQ(blamed_of(model), "c");
 }
 
 TEST(Blamed, IsNobodyFurtherWhenAllRowsHaveADownEnd) {
@@ -193,16 +233,16 @@ TEST(Blamed, BesideASplitAreOnlyThoseOfThisSideAndTheStrategyDecidesAboutTheRest
         return hosts(
             nodes_to_down(strategy, model, verdict_of(strategy, model, SbrSettings::Indirect::Blamed)).nodes);
     };
-    EXPECT_EQ(downs(KeepMajorityStrategy()), "cdr");
+    EXPECT_EQ(downs(KeepMajorityStrategy()), "dr");
     EXPECT_EQ(downs(KeepReferee(node("r").address())), "abcdef") << "r stays";
-    EXPECT_EQ(downs(KeepReferee(node("a").address())), "cdr");
+    EXPECT_EQ(downs(KeepReferee(node("a").address())), "dr");
 }
 
 TEST(Blamed, AreNotTheFewWhoSayThatManyAreDead) {
     const SbrModel model =
         model_of("abcdefxyz",
                  {{"a", "x"}, {"a", "y"}, {"a", "z"}, {"b", "x"}, {"b", "y"}, {"c", "z"}, {"e", "f"}}, "xyz");
-    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::Blamed), "efxyz");
+    EXPECT_EQ(downs_of(model, SbrSettings::Indirect::Blamed), "fxyz");
 }
 
 TEST(Blamed, ASickMemberTakesNobodyAlongWhoHasNotHeardOfItYet) {
@@ -434,9 +474,9 @@ TEST(BlamingResolver, RemembersWhatFlickeredBeforeTheDecision) {
     r.reachable(900, "bc");
     changed(r, 900, {{"v", "d"}});
     r.tell(900, SeenChanged{true, nodes("abcdefgv")});
-    r.tick(20'199);
-    EXPECT_EQ(r.take_downs(), "") << "a single row is no reason to hurry";
-    r.tick(20'200);
+    r.tick(2900);
+    EXPECT_EQ(r.take_downs(), "");
+    r.tick(2901);
     EXPECT_EQ(r.take_downs(), "v") << "and not d, whom it still accuses";
 }
 
@@ -453,15 +493,15 @@ TEST(BlamingResolver, RemembersWhoFlickeredAfterEverythingHealed) {
     EXPECT_EQ(r.take_downs(), "v");
 }
 
-TEST(BlamingResolver, DownsBothWhereNothingTellsThemApart) {
+TEST(BlamingResolver, DownsTheYoungerWhereNothingElseTellsThemApart) {
     Resolver r = eight_nodes(settings_of("keep-majority", 2000));
     r.unreachable(5000, "d");
     changed(r, 5000, {{"v", "d"}});
     r.tell(5000, SeenChanged{true, nodes("abcdefgv")});
-    r.tick(24'999);
+    r.tick(7000);
     EXPECT_EQ(r.take_downs(), "");
-    r.tick(25'000);
-    EXPECT_EQ(r.take_downs(), "dv");
+    r.tick(7001);
+    EXPECT_EQ(r.take_downs(), "v");
 }
 
 /// Who is accused gets further versions late.
@@ -572,7 +612,7 @@ TEST(BlamingResolver, WaitsForTheWordOfWhomOnlyALostMemberCallsUnreachable) {
     EXPECT_EQ(r.take_downs(), "v");
 }
 
-TEST(BlamingResolver, LeavesTheLeaderItsTimeForALonePair) {
+TEST(BlamingResolver, KeepsTwoOfThreeMembersWithOneBrokenLink) {
     SbrSettings settings = settings_of("keep-majority", 20'000);
     settings.down_all_when_unstable = SbrSettings::Unstable::on();
     Resolver r("a", std::move(settings));
@@ -581,10 +621,10 @@ TEST(BlamingResolver, LeavesTheLeaderItsTimeForALonePair) {
     r.unreachable(0, "bc");
     changed(r, 0, {{"b", "c"}, {"c", "b"}});
     r.tell(0, SeenChanged{true, nodes("abc")});
-    for (std::int64_t ms = 1000; ms <= 40'000; ms += 1000) r.tick(ms);
+    for (std::int64_t ms = 1000; ms <= 20'000; ms += 1000) r.tick(ms);
     EXPECT_EQ(r.take_downs(), "");
-    r.tick(40'001);
-    EXPECT_EQ(r.take_downs(), "bc") << "a is well, and stays";
+    r.tick(20'001);
+    EXPECT_EQ(r.take_downs(), "c");
 }
 
 /// b and v call each other unreachable from 0 on, and everybody knows. stable-after is 2 s.
@@ -599,30 +639,31 @@ Resolver lone_pair_until(std::int64_t end_ms, SbrSettings::Unstable guard) {
     return r;
 }
 
-TEST(BlamingResolver, SparesALonePairForTwentySecondsHoweverShortStableAfterIs) {
+TEST(BlamingResolver, DecidesAboutALonePairAfterStableAfter) {
+    static_assert(SbrRuntime::lone_pair_min == milliseconds{20'000}, "released, but no longer a wait");
     for (const auto guard : {SbrSettings::Unstable::off(), SbrSettings::Unstable::on()}) {
-        Resolver r = lone_pair_until(20'000, guard);
+        Resolver r = lone_pair_until(2001, guard);
         EXPECT_EQ(r.take_downs(), "");
-        r.tick(20'000);
-        EXPECT_EQ(r.take_downs(), "bv");
+        r.tick(2001);
+        EXPECT_EQ(r.take_downs(), "v");
     }
 }
 
-TEST(BlamingResolver, TakesTheTimeThatALonePairWasSparedForNoInstability) {
-    Resolver r = lone_pair_until(15'000, SbrSettings::Unstable::on());
-    r.unreachable(15'000, "c");
-    changed(r, 15'000, {{"b", "v"}, {"v", "b"}, {"v", "c"}});
-    r.tell(15'000, SeenChanged{false, nodes("abcdefgv")});
-    r.tick(17'000);
+TEST(BlamingResolver, WaitsAnewWhenALonePairGetsAFurtherRecord) {
+    Resolver r = lone_pair_until(1500, SbrSettings::Unstable::on());
+    r.unreachable(1500, "c");
+    changed(r, 1500, {{"b", "v"}, {"v", "b"}, {"b", "c"}});
+    r.tell(1500, SeenChanged{false, nodes("abcdefgv")});
+    r.tick(3500);
     EXPECT_EQ(r.take_downs(), "");
-    r.tick(17'001);
-    EXPECT_EQ(r.take_downs(), "v") << "a further row tells which of the two is sick";
+    r.tick(3501);
+    EXPECT_EQ(r.take_downs(), "b") << "a further row tells which of the two is sick";
 }
 
 TEST(BlamingResolver, EndsALonePairThatFlickersForEver) {
     Resolver r = eight_nodes(unstable_settings(SbrSettings::Indirect::Blamed));
     r.tell(0, SeenChanged{false, nodes("abcdefgv")});
-    for (std::int64_t ms = 0; ms <= 23'000; ms += 1000) {
+    for (std::int64_t ms = 0; ms <= 4000; ms += 1000) {
         EXPECT_EQ(r.take_downs(), "") << ms;
         const std::string subject = ms % 2000 == 0 ? "b" : "v";
         const std::string observer = subject == "b" ? "v" : "b";
@@ -631,7 +672,7 @@ TEST(BlamingResolver, EndsALonePairThatFlickersForEver) {
         changed(r, ms, {{observer, subject}});
         r.tick(ms);
     }
-    EXPECT_EQ(r.take_downs(), "bv") << "20 s, stable-after and the limit";
+    EXPECT_EQ(r.take_downs(), "v") << "stable-after and the limit";
 }
 
 TEST(BlamingResolver, DownsNobodyForAnInstabilityThatOthersHaveEnded) {
@@ -644,20 +685,16 @@ TEST(BlamingResolver, DownsNobodyForAnInstabilityThatOthersHaveEnded) {
     EXPECT_FALSE(r.logged(sbr_code::unstable));
 }
 
-TEST(BlamingResolver, WaitsTwiceAsLongWhenNobodySharesItsSuspicions) {
+TEST(BlamingResolver, WaitsNoLongerWhenNobodySharesItsSuspicions) {
     for (const auto indirect : {SbrSettings::Indirect::Blamed, SbrSettings::Indirect::All}) {
         SbrSettings settings = settings_of("keep-majority", 2000);
         settings.indirect = indirect;
         Resolver r = eight_nodes(settings);
         r.unreachable(0, "bc");
         changed(r, 0, {{"a", "b"}, {"a", "c"}});
-        const bool blames = indirect == SbrSettings::Indirect::Blamed;
-        r.tick(2001);
-        EXPECT_EQ(r.take_downs(), blames ? "" : "bc");
-        if (!blames) continue;
-        r.tick(4000);
+        r.tick(2000);
         EXPECT_EQ(r.take_downs(), "");
-        r.tick(4001);
+        r.tick(2001);
         EXPECT_EQ(r.take_downs(), "bc")
             << "a cluster in which one node watches alone still gets rid of the dead";
     }

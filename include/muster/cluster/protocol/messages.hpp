@@ -154,10 +154,40 @@ struct FailureReport {
     Finding finding{};
 };
 
-using ClusterMessage =
-    std::variant<InitJoin, InitJoinAck, InitJoinNack, Join, Welcome, JoinDeferred, JoinRefused, NotMember,
-                 GossipEnvelope, GossipStatus, SeenAck, Converged, Heartbeat, HeartbeatReply,
-                 ExitingConfirmed, DeltaEnvelope, Beat, SilenceCheck, SilenceVote, FailureReport>;
+/// A Paxos ballot of the resolver's vote (protocol.md §15.10). Round 0 means "none".
+struct Ballot {
+    std::uint64_t round{};
+    std::uint64_t proposer{}; ///< a hash of the proposer's UniqueAddress
+    auto operator<=>(const Ballot&) const = default;
+};
+enum class VotePhase : std::uint8_t {
+    Poll,    ///< collects fresh evidence and binds nobody; the ballot only identifies the poll
+    Prepare, ///< Paxos phase 1
+    Accept,  ///< Paxos phase 2
+};
+/// From a resolver that is about to decide, to the members of its data center.
+struct VoteRequest {
+    UniqueAddress from;
+    UniqueAddress to;
+    VotePhase phase{};
+    Ballot ballot;
+    std::vector<UniqueAddress> nodes; ///< Accept: the members to down
+};
+struct VoteReply {
+    UniqueAddress from;
+    UniqueAddress to;
+    VotePhase phase{};
+    Ballot ballot;   ///< of the request
+    Ballot promised; ///< the request is refused if this is higher than `ballot`
+    Ballot accepted; ///< Prepare: the ballot in which `nodes` was accepted
+    /// Poll: the members whose probe has failed. Prepare: the accepted value.
+    std::vector<UniqueAddress> nodes;
+};
+
+using ClusterMessage = std::variant<InitJoin, InitJoinAck, InitJoinNack, Join, Welcome, JoinDeferred,
+                                    JoinRefused, NotMember, GossipEnvelope, GossipStatus, SeenAck, Converged,
+                                    Heartbeat, HeartbeatReply, ExitingConfirmed, DeltaEnvelope, Beat,
+                                    SilenceCheck, SilenceVote, FailureReport, VoteRequest, VoteReply>;
 
 /// The message's name: "GossipEnvelope". For logs and counters.
 std::string_view name_of(const ClusterMessage& message) noexcept;

@@ -61,9 +61,8 @@ private:
 
 /// Whom the suspicions among the members speak against (protocol.md §15.4).
 struct Blame {
-    /// Who still hears what the others know, and is to be downed all the same: the most suspected, without
-    /// those who would have no suspicion left once the others are gone. Where that is no majority's word,
-    /// both ends of each suspicion. In UniqueAddress order.
+    /// The members that still receive gossip but are to be downed: as few as have an end of every suspicion,
+    /// or both ends of each if no majority would remain. In UniqueAddress order.
     std::vector<UniqueAddress> sick;
     /// Of whom nothing was heard since they were called unreachable. Whether they go or everybody else is
     /// the strategy's decision, as after a plain split. In UniqueAddress order.
@@ -92,13 +91,11 @@ DowningVerdict verdict_on(const DowningStrategy& strategy, const SbrModel& model
                           DowningVerdict indirect);
 
 /// Whether nobody shares any suspicion of model.self(), although others who could are reachable: either they
-/// have not noticed yet, or this node is the one that hears nothing. Such a node waits twice as long, so that
-/// the others, if they are well, decide first.
+/// have not noticed yet, or this node is the one that hears nothing.
 bool is_lone_accuser(const SbrModel& model);
 
 /// Whether all suspicions are between the same two members, of whom nobody is cut off from what the others
-/// know. Then nothing tells the sick one from the healthy one, and nothing is urgent: it waits twice as long,
-/// too, and for SbrRuntime::lone_pair_min at least.
+/// know.
 bool is_lone_pair(const SbrModel& model);
 
 /// The strategy's verdict; with Indirect::Blamed an indirect one becomes verdict_on(). `withdrawn`:

@@ -50,13 +50,16 @@ public:
     /// Remembers who has seen the current gossip, while anybody is unreachable: the next version does not cut
     /// him off, though it may reach him later than others.
     void note_informed();
+    /// Remembers that `node` has answered this node.
+    void note_informed(const UniqueAddress& node);
     void forget_informed() noexcept { informed_.clear(); }
     /// Leaving and Exiting members that sent Goodbye{stopping} (protocol.md §11.1), sorted: they count on no
     /// side and may be downed.
     void set_departed(std::vector<UniqueAddress> departed) noexcept { departed_ = std::move(departed); }
     bool is_departed(const UniqueAddress& node) const noexcept;
-    /// With fast-failover (protocol.md §15.9): from now on a Down member counts as an unreachable one,
-    /// whoever reaches it, and so does a removed one that did not leave in order, until settle_removals().
+    /// With votes or fast-failover (protocol.md §15.9, §15.10): from now on a Down member counts as an
+    /// unreachable one, whoever reaches it, and so does a removed one that did not leave in order, until
+    /// settle_removals().
     void count_downed() noexcept { downed_count_ = true; }
     /// To be called when the data center has converged: removed members count no longer once the Joining ones
     /// know of their removal, too.

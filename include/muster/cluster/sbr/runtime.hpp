@@ -2,6 +2,7 @@
 #pragma once
 /// When the resolver decides (protocol.md §15.1, §15.5, §15.6), and the life of its lease: a value that takes
 /// events and ticks and answers with effects.
+#include <any>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -59,7 +60,22 @@ inline constexpr std::string_view quarantined = "cluster.sbr.quarantined_by_remo
 inline constexpr std::string_view stash_full = "cluster.sbr.stash_full";
 inline constexpr std::string_view decisions = "cluster.sbr.decisions";
 inline constexpr std::string_view downed = "cluster.sbr.downed";
+inline constexpr std::string_view vote = "cluster.sbr.vote";
+inline constexpr std::string_view votes_started = "cluster.sbr.votes.started";
+inline constexpr std::string_view votes_preempted = "cluster.sbr.votes.preempted";
+inline constexpr std::string_view votes_ignored = "cluster.sbr.votes.ignored";
 } // namespace sbr_code
+
+/// What the node's failure detection currently knows, for SbrRuntime::set_health.
+struct SbrHealth {
+    /// The members that failed a probe begun after this node's last stall, sorted.
+    std::vector<UniqueAddress> failed_probes;
+    double degradation = 0; ///< the LocalHealth score, from 0 (healthy) to 1
+    Duration stalled{};     ///< the total time for which the node has stalled
+};
+
+class Consultation;
+struct SbrResolution;
 
 /// The resolver of one node. Feed it every ClusterEvent in published order (from the empty state on:
 /// subscribe as events, or diff_events(nullptr, state)), tick() every SbrSettings::tick_interval, its timer,
@@ -73,8 +89,7 @@ public:
     /// How long a node listens after it stood still, before it decides: links come back, then heartbeats and
     /// gossip. Shorter if stable-after is.
     static constexpr std::chrono::milliseconds listen_min{3000};
-    /// How long a lone pair (is_lone_pair) is spared, however short stable-after is. On a lossy link TCP's
-    /// retransmissions and a few dials take that long.
+    /// Deprecated and unused: a broken link waits for stable-after like any other failure.
     static constexpr std::chrono::milliseconds lone_pair_min{20'000};
     /// How often it may wait for that while somebody is unreachable: a node that is always late has to
     /// decide, too.
@@ -91,6 +106,17 @@ public:
     /// not seen the gossip that names the others. They may be on the other side: a monitor whose neighbours
     /// are lost gets new ones, and misses those later (protocol.md §15.1).
     void set_detection_max(std::chrono::milliseconds longest) noexcept { detection_max_ = longest; }
+
+    /// Makes every decision wait for fresh evidence and, if the strategy has a quorum, for a vote
+    /// (protocol.md §15.10). Call it before the first event. The caller then carries out effect::Send, passes
+    /// on the vote messages, and calls set_health() before each tick and request. Without it the resolver
+    /// decides alone.
+    void consult_members();
+    void set_health(SbrHealth health, const Now& now);
+    void on_message(const VoteRequest& request, Effects& out);
+    SbrAction on_message(const VoteReply& reply, const Now& now, Effects& out);
+    /// `member` runs a release that does not vote.
+    void note_without_votes(const UniqueAddress& member);
 
     void on_event(const ClusterEvent& event, const Now& now, Effects& out);
     /// The same for events that were published together; costs less, and observers see no intermediate
@@ -144,7 +170,6 @@ private:
         Instant first{};
         Instant latest{};
         std::uint64_t count = 0;
-        Instant spared{}; ///< the last tick at which they were those of a lone pair, and no instability
     };
     /// A decision that waits for the lease.
     struct LeaseWait {
@@ -181,12 +206,9 @@ private:
 
     /// After a split nobody on the other side hears of the rows about it, so informed members are of this
     /// one.
-    void restart_stable(const Now& now) {
-        stable_since_ = now.monotonic;
-        model_.forget_informed();
-    }
+    void restart_stable(const Now& now);
     void count_change(const Now& now);
-    void reset_changes(const Now& now) { changes_ = {now.monotonic, now.monotonic, 0, now.monotonic}; }
+    void reset_changes(const Now& now) { changes_ = {now.monotonic, now.monotonic, 0}; }
     void set_reachability(const Reachability& reachability, const Now& now);
     void reset_changes_if_settled(const Now& now);
     void report_unreachable(std::size_t before, Effects& out);
@@ -196,10 +218,11 @@ private:
     void stop(Effects& out);
     void stash(Stashed item, const Now& now, Effects& out);
     SbrAction unstash(SbrAction action, const Now& now, Effects& out);
-    std::chrono::milliseconds patience() const;
-    bool is_listening(const Now& now) const;
-    bool is_pair_spared(const Now& now) const;
-    bool is_word_awaited(const Now& now) const;
+    Consultation* consultation() noexcept;
+    /// Stable-after, stretched by local health.
+    Duration patience() const;
+    /// Whether a decision that no vote protects has to wait for more gossip.
+    bool is_view_in_doubt(const Now& now) const;
     /// How long changes may go on before down-all-when-unstable begins to count. Once they have ended the
     /// leader is about to decide, and this is the longest it may take.
     Duration unstable_after(const Now& now) const;
@@ -213,8 +236,13 @@ private:
     DowningVerdict verdict_when_unstable(const Now& now) const;
     /// Who is certainly gone although others keep changing.
     std::vector<UniqueAddress> lost_when_unstable(const Now& now) const;
-    SbrAction check_unstable(const Now& now, Effects& out);
-    SbrAction decide(const Now& now, Effects& out);
+    bool is_unstable(const Now& now);
+    /// The trigger of the decision that is due and has its evidence, if there is one.
+    std::optional<SbrTrigger> due_trigger(const Now& now, Effects& out);
+    SbrAction decide(SbrTrigger trigger, const Now& now, Effects& out);
+    void report_unstable(const Now& now, Effects& out) const;
+    SbrAction carry_out(std::optional<SbrResolution> resolution, const Now& now, Effects& out);
+    SbrAction carry_out(SbrDecisionRecord decision, const Now& now, Effects& out);
     SbrAction act(DowningVerdict verdict, SbrTrigger trigger, const Now& now, Effects& out,
                   std::optional<UniqueAddress> quarantined_by = {}, std::string lease = {});
     /// Fields of a log line with the number of the decision that is being prepared or made.
@@ -241,6 +269,8 @@ private:
     bool self_was_up_ = false;
     bool converged_ = false; // as the last SeenChanged said
     bool stopped_ = false;
+    bool is_self_down_ = false;
+    bool votes_ = false; // decisions that keep this side are put to a vote
     bool may_have_settled_ =
         false;                     // an event came after which nobody unreachable may be left to decide about
     bool members_came_up_ = false; // since the strategy was last asked whether it can cope
@@ -257,6 +287,10 @@ private:
     std::optional<Instant> overslept_;        // when it last did
     std::optional<Instant> listens_since_;    // the same, while that is an excuse
     unsigned excuses_ = 0;                    // since everybody was reachable
+
+    double degradation_ = 0;
+    Duration stalled_{};
+    std::any consultation_; // a Consultation, whose header is internal; empty: decides alone
 
     std::uint64_t decision_number_ = 1; // of the next one
     std::uint64_t generation_ = 0;

@@ -110,6 +110,8 @@ struct SbrSettings {
     std::map<std::string, std::string> config_timing() const;
 
     static constexpr std::chrono::milliseconds tick_interval{1000};
+    /// A twentieth of stable-after, between 50 ms and tick_interval.
+    std::chrono::milliseconds scaled_tick_interval() const noexcept;
     /// By cluster size: 5: 7 s, 10: 10 s, 20: 13 s, 50: 17 s, 100: 20 s, more: 30 s (protocol.md §15.7).
     static std::chrono::milliseconds recommended_stable_after(std::size_t members) noexcept;
     static std::string default_lease_name(std::string_view cluster_name);

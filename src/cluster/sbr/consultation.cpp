@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "consultation.hpp"
+
+#include "base/mutants.hpp"
+#include "base/sorted_vector.hpp"
+#include <muster/cluster/sbr/runtime.hpp>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// Whether the message is for this incarnation, from another member of its data center that is not Down.
+template <class Message>
+bool is_from_voter(const Message& message, const SbrModel& model, Effects& out) {
+    const Member* const sender = model.find(message.from);
+    const bool is_valid = message.to == model.self() && message.from != model.self() && sender != nullptr &&
+                          sender->status() != MemberStatus::Down && message.phase <= VotePhase::Accept;
+    if (!is_valid) out.emplace_back(effect::Count{sbr_code::votes_ignored});
+    return is_valid;
+}
+
+/// A decision that names its members itself, whatever the strategy would say now.
+SbrResolution downing(std::vector<UniqueAddress> nodes, DowningDecision decision, SbrTrigger trigger,
+                      std::string_view rule) {
+    return {{.decision = decision, .rule = rule}, trigger, std::move(nodes)};
+}
+
+} // namespace
+
+void Consultation::note_without_votes(const UniqueAddress& member) { sorted_insert(without_votes_, member); }
+
+void Consultation::forget(const UniqueAddress& member) { sorted_erase(without_votes_, member); }
+
+bool Consultation::poll(const SbrModel& model, bool accusers_only, Duration patience, Instant now,
+                        Effects& out) {
+    const bool is_first_tick = !poll_.started();
+    poll_.ask(model, accusers_only, now, out);
+    if (MUSTER_MUTANT(decided_on_waking)) return true;
+    if (is_first_tick) return false;
+    const Poll::Confirmed confirmed = poll_.confirmed(model, failed_probes_, without_votes_);
+    return confirmed == Poll::Confirmed::AllLost ||
+           (confirmed == Poll::Confirmed::Some && polled_for(now) >= patience);
+}
+
+void Consultation::propose(SbrResolution resolution, Instant now) {
+    if (!proposed_) proposed_at_ = now;
+    vote_.want(resolution.nodes);
+    proposed_ = std::move(resolution);
+}
+
+void Consultation::withdraw() noexcept {
+    vote_.want({});
+    proposed_.reset();
+}
+
+std::optional<SbrTrigger> Consultation::proposed() const noexcept {
+    return proposed_ ? std::optional(proposed_->trigger) : std::nullopt;
+}
+
+std::optional<SbrResolution> Consultation::tick(const DowningStrategy& strategy, const SbrModel& model,
+                                                Duration timeout, Instant now, Effects& out) {
+    auto resolution = resolve(vote_.tick({strategy, model, without_votes_}, out));
+    if (resolution || !proposed_ || now - proposed_at_ <= timeout) return resolution;
+    // The members that did not answer may be a quorum, so this node cannot speak for them.
+    withdraw();
+    return downing({model.self()}, DowningDecision::DownSelf, SbrTrigger::NoQuorum,
+                   "no quorum accepted the decision in time, so this node stops");
+}
+
+void Consultation::on_request(const VoteRequest& request, const SbrModel& model, Effects& out) {
+    if (!is_from_voter(request, model, out)) return;
+    if (request.phase != VotePhase::Poll) return vote_.on_request(request, out);
+    VoteReply reply{request.to, request.from, VotePhase::Poll, request.ballot, {}, {}, failed_probes_};
+    out.emplace_back(effect::Send{request.from, std::move(reply)});
+}
+
+std::optional<SbrResolution> Consultation::on_reply(const VoteReply& reply, const DowningStrategy& strategy,
+                                                    SbrModel& model, Effects& out) {
+    if (!is_from_voter(reply, model, out)) return std::nullopt;
+    if (reply.phase != VotePhase::Poll)
+        return resolve(vote_.on_reply(reply, {strategy, model, without_votes_}, out));
+    if (poll_.on_reply(reply))
+        model.note_informed(reply.from);
+    else
+        out.emplace_back(effect::Count{sbr_code::votes_ignored});
+    return std::nullopt;
+}
+
+std::optional<SbrResolution> Consultation::resolve(Vote::Chosen chosen) {
+    if (chosen.empty()) return std::nullopt;
+    std::optional<SbrResolution> own = std::exchange(proposed_, std::nullopt);
+    withdraw();
+    if (own && own->nodes == chosen) return own;
+    return downing(std::move(chosen), DowningDecision::DownUnreachable, SbrTrigger::VoteCompleted,
+                   "a quorum may have accepted this decision earlier, so it is completed");
+}
+
+} // namespace muster

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The path from a resolver's verdict to a decision that may be carried out: poll, then vote
+/// (protocol.md §15.1, §15.10). SbrRuntime says when a verdict is due, and carries out the result.
+#include "poll.hpp"
+#include "vote.hpp"
+#include <muster/cluster/sbr/record.hpp>
+#include <optional>
+#include <vector>
+
+namespace muster {
+
+struct SbrResolution {
+    DowningVerdict verdict;
+    SbrTrigger trigger{};
+    std::vector<UniqueAddress> nodes; ///< to down; sorted
+};
+
+class Consultation {
+public:
+    explicit Consultation(const UniqueAddress& self) : vote_(self) {}
+
+    void set_failed_probes(std::vector<UniqueAddress> nodes) noexcept { failed_probes_ = std::move(nodes); }
+    void note_without_votes(const UniqueAddress& member);
+    void forget(const UniqueAddress& member);
+
+    /// Polls, once per tick. Returns whether the evidence permits a decision; never on the poll's first tick.
+    /// Until `patience` has passed, every lost member must have failed a probe, and afterwards one.
+    bool poll(const SbrModel& model, bool accusers_only, Duration patience, Instant now, Effects& out);
+    void cancel_poll() noexcept { poll_.cancel(); }
+    /// How long the poll has run.
+    Duration polled_for(Instant now) const noexcept { return now - poll_.started().value_or(now); }
+
+    /// Puts `resolution` to the vote, in place of an earlier one.
+    void propose(SbrResolution resolution, Instant now);
+    void withdraw() noexcept;
+    /// The trigger of the resolution that awaits its vote.
+    std::optional<SbrTrigger> proposed() const noexcept;
+
+    /// Each returns what is to be carried out now. That is this node's own Down if its resolution has found
+    /// no quorum within `timeout`.
+    std::optional<SbrResolution> tick(const DowningStrategy& strategy, const SbrModel& model,
+                                      Duration timeout, Instant now, Effects& out);
+    /// A member that answers a poll is noted in `model` as informed.
+    std::optional<SbrResolution> on_reply(const VoteReply& reply, const DowningStrategy& strategy,
+                                          SbrModel& model, Effects& out);
+    void on_request(const VoteRequest& request, const SbrModel& model, Effects& out);
+
+private:
+    std::optional<SbrResolution> resolve(Vote::Chosen chosen);
+
+    Poll poll_;
+    Vote vote_;
+    std::vector<UniqueAddress> failed_probes_; ///< sorted
+    std::vector<UniqueAddress> without_votes_; ///< sorted; members only
+    std::optional<SbrResolution> proposed_;
+    Instant proposed_at_{};
+};
+
+} // namespace muster

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "electorate.hpp"
+
+#include "base/sorted_vector.hpp"
+#include <algorithm>
+#include <muster/cluster/sbr/blame.hpp>
+
+namespace muster {
+namespace {
+
+/// The model of a clean partition between `voters` and all other members.
+SbrModel partition_of(const SbrModel& model, std::span<const UniqueAddress> voters) {
+    std::vector<UniqueAddress> others;
+    for (const Member& member : model.all_members())
+        if (!sorted_contains(voters, member.unique_address())) others.push_back(member.unique_address());
+    SbrModel partition = model.split_from(std::move(others));
+    partition.set_reachability({});
+    return partition;
+}
+
+/// Only the leader knows that no joining member has been moved to Up.
+void assume_absent_joiners_are_up(SbrModel& partition) {
+    const std::vector<Member> counted = partition.members();
+    if (!counted.empty() && counted.front().unique_address() == partition.self()) return;
+    for (const Member& joiner : partition.joining()) {
+        if (!partition.is_unreachable(joiner.unique_address())) continue;
+        if (const auto up = joiner.copy_with_status(MemberStatus::Up)) partition.add(*up);
+    }
+}
+
+/// Whether the absent members could reach a static quorum once their joiners are Up.
+bool could_absent_reach(const FailoverCount& count, const SbrModel& partition) {
+    std::uint64_t weight = 0;
+    for (const Member& member : partition.unreachable_members({.possibly_up = true}))
+        if (count.role.empty() || member.has_role(count.role)) weight += count.weights.weight_of(member);
+    return weight >= count.quorum_size;
+}
+
+} // namespace
+
+bool is_decided_by_vote(const DowningStrategy& strategy) noexcept {
+    const std::string_view name = strategy.name();
+    return name == "keep-majority" || name == "static-quorum" || name == "role-weighted-quorum" ||
+           name == "keep-oldest" || name == "keep-referee";
+}
+
+bool is_quorum(const DowningStrategy& strategy, const SbrModel& model,
+               std::span<const UniqueAddress> voters) {
+    // Convergence does not wait for a joining member, so its view of the electorate may be arbitrarily old.
+    const Member* const self = model.find(model.self());
+    if (self == nullptr || self->status() == MemberStatus::Joining ||
+        self->status() == MemberStatus::WeaklyUp)
+        return false;
+    SbrModel partition = partition_of(model, voters);
+    if (const auto count = strategy.failover_count()) {
+        if (count->quorum_size == 0)
+            assume_absent_joiners_are_up(partition);
+        else if (could_absent_reach(*count, partition))
+            return false;
+    }
+    return strategy.decide(partition).decision == DowningDecision::DownUnreachable;
+}
+
+bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes) {
+    const std::vector<UniqueAddress> informed = model.informed();
+    return std::ranges::any_of(model.downable(), [&](const UniqueAddress& node) {
+        return !sorted_contains(nodes, node) &&
+               (!model.is_unreachable(node) || sorted_contains(informed, node));
+    });
+}
+
+DowningVerdict unvoted_verdict(const DowningStrategy& strategy, const SbrModel& model,
+                               DowningVerdict losing) {
+    static_cast<void>(strategy);
+    static_cast<void>(model);
+    return losing;
+}
+
+} // namespace muster

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Who must accept a resolver's decision, and what may be decided without a vote (protocol.md §15.10).
+/// Every `model` here counts Down members (SbrModel::count_downed).
+#include <muster/cluster/sbr/model.hpp>
+#include <muster/cluster/sbr/strategy.hpp>
+#include <span>
+#include <vector>
+
+namespace muster {
+
+/// Whether the strategy's decisions are put to a vote. The others have a lease, keep nobody, or are the
+/// application's own.
+bool is_decided_by_vote(const DowningStrategy& strategy) noexcept;
+
+/// Whether `voters` (sorted) are a quorum for a proposal of model.self(): the strategy would keep them as one
+/// side of a partition, whatever status changes the other members know of.
+bool is_quorum(const DowningStrategy& strategy, const SbrModel& model, std::span<const UniqueAddress> voters);
+
+/// Whether downing `nodes` (sorted) leaves a member of this side running. Only such a decision needs a vote.
+bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes);
+
+/// The verdict with which this side ends itself without a vote: `losing`, or DownAll if that is unsafe.
+DowningVerdict unvoted_verdict(const DowningStrategy& strategy, const SbrModel& model, DowningVerdict losing);
+
+} // namespace muster

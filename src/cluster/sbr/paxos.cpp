@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "paxos.hpp"
+
+#include "base/sorted_vector.hpp"
+#include <algorithm>
+#include <iterator>
+
+namespace muster {
+
+bool Acceptor::prepare(const Ballot& ballot) noexcept {
+    if (ballot < promised) return false;
+    promised = ballot;
+    return true;
+}
+
+bool Acceptor::accept(const Ballot& ballot, std::span<const UniqueAddress> nodes) {
+    if (!prepare(ballot)) return false;
+    accepted = ballot;
+    value.assign(nodes.begin(), nodes.end());
+    return true;
+}
+
+std::vector<UniqueAddress> not_yet_downed(const SbrModel& model, std::span<const UniqueAddress> value) {
+    std::vector<UniqueAddress> nodes;
+    if (!value.empty()) std::ranges::set_intersection(model.downable(), value, std::back_inserter(nodes));
+    return nodes;
+}
+
+std::vector<UniqueAddress> value_to_propose(const SbrModel& model, std::span<const UniqueAddress> found,
+                                            std::span<const UniqueAddress> wanted) {
+    if (!not_yet_downed(model, found).empty()) return {found.begin(), found.end()};
+    std::vector<UniqueAddress> value(wanted.begin(), wanted.end());
+    for (const Member& member : model.all_members())
+        if (member.status() == MemberStatus::Down) value.push_back(member.unique_address());
+    for (const Member& member : model.removed_members()) value.push_back(member.unique_address());
+    return sorted_unique(std::move(value));
+}
+
+} // namespace muster

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The rules of single-decree Paxos over a set of members to down (protocol.md §15.10).
+///
+/// A decree ends when its members are Down, and the same acceptor state then serves the next one. A new value
+/// repeats the members that are Down but still counted, so it also carries the earlier decrees.
+#include <muster/cluster/protocol/messages.hpp>
+#include <muster/cluster/sbr/model.hpp>
+#include <span>
+#include <vector>
+
+namespace muster {
+
+/// One member's promises. They need no storage: a restarted process is another member.
+struct Acceptor {
+    Ballot promised;
+    Ballot accepted;
+    std::vector<UniqueAddress> value; ///< sorted; accepted in `accepted`
+
+    /// Both return false, and change nothing, after a promise to a higher ballot.
+    bool prepare(const Ballot& ballot) noexcept;
+    bool accept(const Ballot& ballot, std::span<const UniqueAddress> nodes);
+};
+
+/// The members of `value` (sorted) that `model` has yet to down. The decree is complete when there are none.
+std::vector<UniqueAddress> not_yet_downed(const SbrModel& model, std::span<const UniqueAddress> value);
+
+/// The value of phase 2. `found` is the value with the highest ballot among a quorum's promises. It may have
+/// been chosen, so it replaces `wanted` until it is complete. All lists are sorted.
+std::vector<UniqueAddress> value_to_propose(const SbrModel& model, std::span<const UniqueAddress> found,
+                                            std::span<const UniqueAddress> wanted);
+
+} // namespace muster

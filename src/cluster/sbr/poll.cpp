@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "poll.hpp"
+
+#include "base/sorted_vector.hpp"
+#include <algorithm>
+#include <muster/cluster/sbr/blame.hpp>
+
+namespace muster {
+
+void Poll::ask(const SbrModel& model, bool accusers_only, Instant now, Effects& out) {
+    if (!started_) {
+        started_ = now;
+        ++number_;
+    }
+    constexpr std::size_t accusers_asked_max = 8;
+    std::vector<UniqueAddress> asked =
+        accusers_only ? model.reachability().all_observers() : model.downable();
+    if (accusers_only) {
+        std::ranges::stable_partition(asked, [&](const auto& node) { return !model.is_unreachable(node); });
+        if (asked.size() > accusers_asked_max) asked.erase(asked.begin() + accusers_asked_max, asked.end());
+    }
+    for (const UniqueAddress& node : asked)
+        if (node != model.self())
+            out.emplace_back(
+                effect::Send{node, VoteRequest{model.self(), node, VotePhase::Poll, {number_, 0}, {}}});
+}
+
+void Poll::cancel() noexcept {
+    started_.reset();
+    failed_probes_.clear();
+}
+
+bool Poll::on_reply(const VoteReply& reply) {
+    if (!started_ || reply.ballot != Ballot{number_, 0}) return false;
+    failed_probes_.insert_or_assign(reply.from, sorted_unique(reply.nodes));
+    return true;
+}
+
+Poll::Confirmed Poll::confirmed(const SbrModel& model, std::span<const UniqueAddress> own,
+                                std::span<const UniqueAddress> without_votes) const {
+    std::vector<UniqueAddress> failed(own.begin(), own.end());
+    for (const Reachability::Record& record : model.reachability().records()) {
+        const auto reply = failed_probes_.find(record.observer);
+        if (record.status == ReachabilityStatus::Terminated ||
+            sorted_contains(without_votes, record.observer) ||
+            (reply != failed_probes_.end() && sorted_contains(reply->second, record.subject)))
+            failed.push_back(record.subject);
+    }
+    failed = sorted_unique(std::move(failed));
+    const auto has_failed = [&](const UniqueAddress& node) {
+        return sorted_contains(failed, node) && model.is_unreachable(node);
+    };
+    if (std::ranges::none_of(model.downable(), has_failed)) return Confirmed::None;
+    return std::ranges::all_of(unheard(model), has_failed) ? Confirmed::AllLost : Confirmed::Some;
+}
+
+} // namespace muster

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Collects fresh evidence from the accusers before a resolver decides (protocol.md §15.1).
+#include <cstdint>
+#include <map>
+#include <muster/cluster/protocol/effects.hpp>
+#include <muster/cluster/sbr/model.hpp>
+#include <optional>
+#include <span>
+#include <vector>
+
+namespace muster {
+
+class Poll {
+public:
+    /// Which of the unreachable members that can be downed have failed an accuser's probe.
+    enum class Confirmed : std::uint8_t { None, Some, AllLost };
+
+    /// Begins the poll, or repeats it. A node that only needs one confirmation asks the accusers alone.
+    void ask(const SbrModel& model, bool accusers_only, Instant now, Effects& out);
+    void cancel() noexcept;
+    /// False if the reply belongs to no running poll.
+    bool on_reply(const VoteReply& reply);
+
+    std::optional<Instant> started() const noexcept { return started_; }
+    /// `own`: the members whose probe by this node has failed. The records of `without_votes` count as
+    /// confirmed, because these members cannot be asked. Both are sorted.
+    Confirmed confirmed(const SbrModel& model, std::span<const UniqueAddress> own,
+                        std::span<const UniqueAddress> without_votes) const;
+
+private:
+    std::uint64_t number_ = 0;
+    std::optional<Instant> started_;
+    std::map<UniqueAddress, std::vector<UniqueAddress>> failed_probes_; ///< by member; sorted
+};
+
+} // namespace muster
