@@ -9,12 +9,14 @@
 namespace muster {
 namespace {
 
-/// Whether the message is for this incarnation, from another member of its data center that is not Down.
+/// Whether the message is for this incarnation, from another member of its data center. A Down member may
+/// only announce the end of its side.
 template <class Message>
 bool is_from_voter(const Message& message, const SbrModel& model, Effects& out) {
     const Member* const sender = model.find(message.from);
     const bool is_valid = message.to == model.self() && message.from != model.self() && sender != nullptr &&
-                          sender->status() != MemberStatus::Down && message.phase <= VotePhase::Accept;
+                          (sender->status() != MemberStatus::Down || message.phase == VotePhase::Stop) &&
+                          message.phase <= VotePhase::Stop;
     if (!is_valid) out.emplace_back(effect::Count{sbr_code::votes_ignored});
     return is_valid;
 }
@@ -67,11 +69,28 @@ std::optional<SbrResolution> Consultation::tick(const DowningStrategy& strategy,
                    "no quorum accepted the decision in time, so this node stops");
 }
 
-void Consultation::on_request(const VoteRequest& request, const SbrModel& model, Effects& out) {
-    if (!is_from_voter(request, model, out)) return;
-    if (request.phase != VotePhase::Poll) return vote_.on_request(request, out);
-    VoteReply reply{request.to, request.from, VotePhase::Poll, request.ballot, {}, {}, failed_probes_};
-    out.emplace_back(effect::Send{request.from, std::move(reply)});
+bool Consultation::on_request(const VoteRequest& request, const SbrModel& model, Effects& out) {
+    if (!is_from_voter(request, model, out)) return false;
+    if (request.phase == VotePhase::Poll) {
+        VoteReply reply{request.to, request.from, VotePhase::Poll, request.ballot, {}, {}, failed_probes_};
+        out.emplace_back(effect::Send{request.from, std::move(reply)});
+    } else if (request.phase != VotePhase::Stop) {
+        vote_.on_request(request, out);
+    }
+    return request.phase == VotePhase::Stop;
+}
+
+std::vector<UniqueAddress> Consultation::stop(std::span<const UniqueAddress> nodes, const UniqueAddress& self,
+                                              Effects& out) {
+    withdraw();
+    std::vector<UniqueAddress> marked;
+    for (const UniqueAddress& node : nodes) {
+        if (node == self || sorted_contains(without_votes_, node))
+            marked.push_back(node);
+        else
+            out.emplace_back(effect::Send{node, VoteRequest{self, node, VotePhase::Stop, {}, {}}});
+    }
+    return marked;
 }
 
 std::optional<SbrResolution> Consultation::on_reply(const VoteReply& reply, const DowningStrategy& strategy,

@@ -44,7 +44,14 @@ public:
     /// A member that answers a poll is noted in `model` as informed.
     std::optional<SbrResolution> on_reply(const VoteReply& reply, const DowningStrategy& strategy,
                                           SbrModel& model, Effects& out);
-    void on_request(const VoteRequest& request, const SbrModel& model, Effects& out);
+    /// Returns whether this node must down itself.
+    bool on_request(const VoteRequest& request, const SbrModel& model, Effects& out);
+
+    /// Ends `nodes` without a vote, and returns those that the caller marks Down: itself, and members that do
+    /// not understand the request. A member that others see as Down while it still votes would break quorum
+    /// intersection.
+    std::vector<UniqueAddress> stop(std::span<const UniqueAddress> nodes, const UniqueAddress& self,
+                                    Effects& out);
 
 private:
     std::optional<SbrResolution> resolve(Vote::Chosen chosen);

@@ -69,11 +69,4 @@ bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes
     });
 }
 
-DowningVerdict unvoted_verdict(const DowningStrategy& strategy, const SbrModel& model,
-                               DowningVerdict losing) {
-    static_cast<void>(strategy);
-    static_cast<void>(model);
-    return losing;
-}
-
 } // namespace muster

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Who must accept a resolver's decision, and what may be decided without a vote (protocol.md §15.10).
+/// Who must accept a resolver's decision (protocol.md §15.10).
 /// Every `model` here counts Down members (SbrModel::count_downed).
 #include <muster/cluster/sbr/model.hpp>
 #include <muster/cluster/sbr/strategy.hpp>
@@ -19,8 +19,5 @@ bool is_quorum(const DowningStrategy& strategy, const SbrModel& model, std::span
 
 /// Whether downing `nodes` (sorted) leaves a member of this side running. Only such a decision needs a vote.
 bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes);
-
-/// The verdict with which this side ends itself without a vote: `losing`, or DownAll if that is unsafe.
-DowningVerdict unvoted_verdict(const DowningStrategy& strategy, const SbrModel& model, DowningVerdict losing);
 
 } // namespace muster

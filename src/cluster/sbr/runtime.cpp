@@ -85,10 +85,12 @@ void SbrRuntime::note_without_votes(const UniqueAddress& member) {
 
 void SbrRuntime::on_message(const VoteRequest& request, Effects& out) {
     Consultation* const members = consultation();
-    if (members == nullptr || stopped_ || is_self_down_)
+    if (members == nullptr || stopped_ || is_self_down_) {
         out.push_back(effect::Count{sbr_code::votes_ignored});
-    else
-        members->on_request(request, model_, out);
+    } else if (members->on_request(request, model_, out)) {
+        out.push_back(log(LogLevel::Warning, sbr_code::side_lost, request.from.to_string(), {}));
+        out.push_back(effect::Down{{self_}});
+    }
 }
 
 SbrAction SbrRuntime::on_message(const VoteReply& reply, const Now& now, Effects& out) {
@@ -566,13 +568,11 @@ SbrAction SbrRuntime::decide(SbrTrigger trigger, const Now& now, Effects& out) {
         begin_lease_wait(std::move(verdict), now, out);
         return sbr_action::None{};
     }
-    if (!votes_) return act(std::move(verdict), trigger, now, out);
-    if (keeps) {
+    if (votes_ && keeps) {
         members->propose({std::move(verdict), trigger, std::move(nodes)}, now.monotonic);
         return sbr_action::None{};
     }
-    members->withdraw();
-    return act(unvoted_verdict(*strategy_, model_, std::move(verdict)), trigger, now, out);
+    return act(std::move(verdict), trigger, now, out);
 }
 
 SbrAction SbrRuntime::on_evidence(std::span<const FailureEvidence> against, const Now& now, Effects& out) {
@@ -589,17 +589,17 @@ SbrAction SbrRuntime::act(DowningVerdict verdict, SbrTrigger trigger, const Now&
     SbrDecisionRecord record = make_record(verdict, trigger, now);
     record.quarantined_by = std::move(quarantined_by);
     record.lease = std::move(lease);
-    return carry_out(std::move(record), now, out);
+    return carry_out(std::move(record), trigger == SbrTrigger::Evidence, now, out);
 }
 
 SbrAction SbrRuntime::carry_out(std::optional<SbrResolution> resolution, const Now& now, Effects& out) {
     if (!resolution) return sbr_action::None{};
     SbrDecisionRecord record = make_record(resolution->verdict, resolution->trigger, now);
     record.down = with_self_last(std::move(resolution->nodes), self_);
-    return carry_out(std::move(record), now, out);
+    return carry_out(std::move(record), true, now, out);
 }
 
-SbrAction SbrRuntime::carry_out(SbrDecisionRecord decision, const Now& now, Effects& out) {
+SbrAction SbrRuntime::carry_out(SbrDecisionRecord decision, bool is_chosen, const Now& now, Effects& out) {
     const auto record = std::make_shared<SbrDecisionRecord>(std::move(decision));
     const DowningVerdict& verdict = record->verdict;
     record->number = decision_number_;
@@ -619,7 +619,7 @@ SbrAction SbrRuntime::carry_out(SbrDecisionRecord decision, const Now& now, Effe
     reset_changes(now);
     restart_stable(now);
     if (settings_.dry_run) return sbr_action::None{};
-    out.push_back(effect::Down{nodes});
+    out.push_back(effect::Down{votes_ && !is_chosen ? consultation()->stop(nodes, self_, out) : nodes});
     out.push_back(effect::Count{sbr_code::downed, nodes.size()});
     return action_of(verdict.decision, nodes, self_);
 }

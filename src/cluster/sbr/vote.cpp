@@ -7,6 +7,7 @@
 #include <iterator>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <muster/hash.hpp>
+#include <utility>
 
 namespace muster {
 namespace {
@@ -19,13 +20,25 @@ std::vector<UniqueAddress> voting_members(const SbrModel& model) {
     return nodes;
 }
 
+/// A member on its way out could be removed before anybody has seen its Downs.
+bool may_carry_out(const Member& member) noexcept {
+    return member.status() != MemberStatus::Leaving && member.status() != MemberStatus::Exiting;
+}
+
 /// Acceptors take over one after the other, so that a large cluster does not start one proposal per member.
 std::size_t ticks_before_takeover(const SbrModel& model) {
-    const std::vector<Member> reachable = model.reachable_members();
-    const auto rank = std::ranges::count_if(
-        reachable, [&](const Member& member) { return member.unique_address() < model.self(); });
+    const auto rank = std::ranges::count_if(model.reachable_members(), [&](const Member& member) {
+        return member.unique_address() < model.self() && may_carry_out(member);
+    });
     return 2 + static_cast<std::size_t>(rank);
 }
+
+bool is_staying(const SbrModel& model) noexcept {
+    const Member* const self = model.find(model.self());
+    return self != nullptr && may_carry_out(*self);
+}
+
+constexpr unsigned back_off_doublings_max = 3;
 
 } // namespace
 
@@ -59,7 +72,7 @@ bool Vote::must_complete(const SbrModel& model) {
         ticks_incomplete_ = 0;
         return false;
     }
-    return ++ticks_incomplete_ > ticks_before_takeover(model) || proposal_.has_value();
+    return proposal_.has_value() || (is_staying(model) && ++ticks_incomplete_ > ticks_before_takeover(model));
 }
 
 Vote::Chosen Vote::tick(const Electors& electors, Effects& out) {
@@ -71,6 +84,13 @@ Vote::Chosen Vote::tick(const Electors& electors, Effects& out) {
     if (ticks_to_skip_ > 0) {
         --ticks_to_skip_;
         return {};
+    }
+    if (proposal_ && proposal_->is_chosen) return {};
+    // A promiser may be gone. The next round waits longer, in case it is only slow.
+    if (proposal_ && proposal_->phase == VotePhase::Accept &&
+        ++proposal_->ticks_accepting > 2U << std::min(preemptions_, back_off_doublings_max)) {
+        proposal_.reset();
+        ++preemptions_;
     }
     if (!proposal_) begin(electors.model, out);
     send_requests(electors.model, out);
@@ -100,7 +120,7 @@ void Vote::send_requests(const SbrModel& model, Effects& out) const {
 }
 
 Vote::Chosen Vote::on_reply(const VoteReply& reply, const Electors& electors, Effects& out) {
-    const bool is_awaited = proposal_ && reply.ballot == proposal_->ballot &&
+    const bool is_awaited = proposal_ && !proposal_->is_chosen && reply.ballot == proposal_->ballot &&
                             reply.phase == proposal_->phase &&
                             !sorted_contains(proposal_->voters, reply.from) && is_in_range(reply.promised) &&
                             reply.promised >= reply.ballot && reply.accepted <= reply.promised;
@@ -112,6 +132,8 @@ Vote::Chosen Vote::on_reply(const VoteReply& reply, const Electors& electors, Ef
         back_off(reply.promised, out);
         return {};
     }
+    // The two phases could otherwise use electorates that are two leader actions apart.
+    if (reply.phase == VotePhase::Accept && !sorted_contains(proposal_->promisers, reply.from)) return {};
     sorted_insert(proposal_->voters, reply.from);
     if (reply.phase == VotePhase::Prepare && reply.accepted > proposal_->found) {
         proposal_->found = reply.accepted;
@@ -124,7 +146,9 @@ bool Vote::has_quorum(const Electors& electors) {
     // A count costs O(members), so large clusters count at geometric intervals, and at the last expected
     // reply.
     const std::size_t count = proposal_->voters.size();
-    const std::size_t expected = electors.model.reachable_members().size();
+    const std::size_t expected = proposal_->phase == VotePhase::Accept
+                                     ? proposal_->promisers.size()
+                                     : electors.model.reachable_members().size();
     proposal_->next_count = count < expected ? std::min(expected, count + 1 + count / 16) : count + 1;
     std::vector<UniqueAddress> voters = proposal_->voters;
     std::ranges::set_intersection(electors.without_votes, electors.model.informed(),
@@ -142,10 +166,12 @@ Vote::Chosen Vote::advance(const Electors& electors, Effects& out) {
             return {};
         }
         proposal_->phase = VotePhase::Accept;
-        proposal_->voters = {model.self()};
+        proposal_->promisers = std::exchange(proposal_->voters, {model.self()});
         send_requests(model, out);
         if (!has_quorum(electors)) return {};
     }
+    proposal_->is_chosen = true;
+    if (!is_staying(model)) return {};
     Chosen chosen = not_yet_downed(model, proposal_->value);
     proposal_.reset();
     preemptions_ = 0;
@@ -154,10 +180,9 @@ Vote::Chosen Vote::advance(const Electors& electors, Effects& out) {
 
 /// The preempted proposer waits ever longer, so that its rival can finish.
 void Vote::back_off(const Ballot& rival, Effects& out) {
-    constexpr unsigned doublings_max = 3;
     highest_round_ = std::max(highest_round_, rival.round);
     proposal_.reset();
-    ticks_to_skip_ = (1U << std::min(preemptions_++, doublings_max)) - 1;
+    ticks_to_skip_ = (1U << std::min(preemptions_++, back_off_doublings_max)) - 1;
     out.emplace_back(effect::Count{sbr_code::votes_preempted});
 }
 

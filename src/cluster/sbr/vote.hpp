@@ -43,10 +43,13 @@ private:
     struct Proposal {
         Ballot ballot;
         VotePhase phase = VotePhase::Prepare;
-        std::vector<UniqueAddress> voters; ///< of this phase; sorted
-        std::size_t next_count = 0;        ///< the number of voters at which to look for a quorum again
-        Ballot found;                      ///< the highest accepted ballot among the promises
-        std::vector<UniqueAddress> value;  ///< Prepare: accepted in `found`. Accept: proposed
+        std::vector<UniqueAddress> voters;      ///< of this phase; sorted
+        std::size_t next_count = 0;             ///< the number of voters at which to look for a quorum again
+        Ballot found;                           ///< the highest accepted ballot among the promises
+        std::vector<UniqueAddress> value;       ///< Prepare: accepted in `found`. Accept: proposed
+        std::vector<UniqueAddress> promisers{}; ///< Accept: the voters of phase 1, who alone count
+        unsigned ticks_accepting = 0;
+        bool is_chosen = false; ///< and left to the other acceptors to carry out
     };
 
     bool is_in_range(const Ballot& ballot) const noexcept;

@@ -142,7 +142,8 @@ TEST(ResolverVote, LetsTheMajorityDecideAtTheFirstTickAfterStableAfter) {
     v.run_until(2100);
     EXPECT_EQ(v.downed_by('a'), "de");
     EXPECT_EQ(v.last_trigger('a'), SbrTrigger::Stable);
-    EXPECT_EQ(v.downed_by('d'), "ed") << "the minority needs no vote to end itself";
+    EXPECT_EQ(v.downed_by('d'), "d") << "the minority needs no vote, but each member downs itself";
+    EXPECT_EQ(v.downed_by('e'), "e");
     EXPECT_EQ(v.count('d', sbr_code::votes_started), 0U);
 }
 
@@ -213,8 +214,42 @@ TEST(ResolverVote, CountsADownMemberUntilItsRemovalHasConverged) {
         }
         v.lose("ab", "c");
         v.run_until(2100);
-        EXPECT_EQ(v.downed_by('a'), has_converged ? "c" : "ba");
+        EXPECT_EQ(v.downed_by('a'), has_converged ? "c" : "a");
     }
+}
+
+TEST(ResolverVote, LetsAMemberThatStaysCarryOutTheDecisionOfALeavingLeader) {
+    Voters v("abcde");
+    v.split("abcd");
+    for (const char host : {'a', 'b', 'c', 'd'})
+        v[host].tell(0, MemberLeft{member("a", MemberStatus::Leaving)});
+    v.lose("abcd", "e");
+    v.run_until(2500);
+    EXPECT_EQ(v.downed_by('a'), "");
+    EXPECT_EQ(v.downed_by('b'), "e");
+}
+
+TEST(ResolverVote, CountsOnlyTheAcceptorsThatPromisedAndStartsAnewWithoutALostOne) {
+    Voters v("abcde");
+    v.lose("abcd", "e");
+    bool is_b_lost = false;
+    v.passes = [&](char from, char to, const ClusterMessage& message) {
+        is_b_lost = is_b_lost || (from == 'b' && is_acceptance(message));
+        return to != 'e' && !(is_b_lost && from == 'b');
+    };
+    v.run_until(2100);
+    EXPECT_EQ(v.downed_by('a'), "") << "a, c and d have accepted, but d's promise came after the quorum";
+    v.run_until(2400);
+    EXPECT_EQ(v.downed_by('a'), "e");
+}
+
+TEST(ResolverVote, MarksTheOlderMembersOfALosingSideDown) {
+    Voters v("abcde");
+    v.split("d");
+    v.lose("de", "abc");
+    v['d'].runtime.note_without_votes(node("e"));
+    v.run_until(2100);
+    EXPECT_EQ(v.downed_by('d'), "ed");
 }
 
 TEST(ResolverVote, NeedsTheConsentOfTheArbiter) {

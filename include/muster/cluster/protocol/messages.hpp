@@ -164,6 +164,7 @@ enum class VotePhase : std::uint8_t {
     Poll,    ///< collects fresh evidence and binds nobody; the ballot only identifies the poll
     Prepare, ///< Paxos phase 1
     Accept,  ///< Paxos phase 2
+    Stop,    ///< the receiver's side has lost, and it must down itself; there is no reply
 };
 /// From a resolver that is about to decide, to the members of its data center.
 struct VoteRequest {

@@ -61,6 +61,7 @@ inline constexpr std::string_view stash_full = "cluster.sbr.stash_full";
 inline constexpr std::string_view decisions = "cluster.sbr.decisions";
 inline constexpr std::string_view downed = "cluster.sbr.downed";
 inline constexpr std::string_view vote = "cluster.sbr.vote";
+inline constexpr std::string_view side_lost = "cluster.sbr.side_lost";
 inline constexpr std::string_view votes_started = "cluster.sbr.votes.started";
 inline constexpr std::string_view votes_preempted = "cluster.sbr.votes.preempted";
 inline constexpr std::string_view votes_ignored = "cluster.sbr.votes.ignored";
@@ -242,7 +243,8 @@ private:
     SbrAction decide(SbrTrigger trigger, const Now& now, Effects& out);
     void report_unstable(const Now& now, Effects& out) const;
     SbrAction carry_out(std::optional<SbrResolution> resolution, const Now& now, Effects& out);
-    SbrAction carry_out(SbrDecisionRecord decision, const Now& now, Effects& out);
+    /// Without `is_chosen`, a voting resolver may down only itself, and asks the others to do the same.
+    SbrAction carry_out(SbrDecisionRecord decision, bool is_chosen, const Now& now, Effects& out);
     SbrAction act(DowningVerdict verdict, SbrTrigger trigger, const Now& now, Effects& out,
                   std::optional<UniqueAddress> quarantined_by = {}, std::string lease = {});
     /// Fields of a log line with the number of the decision that is being prepared or made.
