@@ -3,6 +3,7 @@
 /// The handlers of the load program.
 #include "stream.hpp"
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
 
@@ -29,10 +30,12 @@ public:
     std::uint64_t retained_bytes() const { return retained_bytes_; }
 
 private:
+    /// Makes up for time in which the process was preempted, so a backlog takes as long on a busy machine.
     void compute(const muster::Delivery& tell) {
+        constexpr std::chrono::milliseconds catch_up_max{50};
         arrivals_.record(tell);
-        const auto end = std::chrono::steady_clock::now() + cost_.load();
-        while (std::chrono::steady_clock::now() < end) {
+        busy_until_ = std::max(busy_until_, std::chrono::steady_clock::now() - catch_up_max) + cost_.load();
+        while (std::chrono::steady_clock::now() < busy_until_) {
         }
     }
 
@@ -53,6 +56,7 @@ private:
 
     Arrivals arrivals_;
     std::atomic<std::chrono::microseconds> cost_{};
+    std::chrono::steady_clock::time_point busy_until_;
     std::atomic<std::uint64_t> retained_bytes_ = 0;
     boost::asio::thread_pool worker_{1};
 };
