@@ -30,7 +30,7 @@ TEST_F(LeaderLinksTest, AreKeptWithTheLeaderAndTheNextInLine) {
 }
 
 TEST_F(LinksOfTheLeader, AreKeptWithEverybody) {
-    for (const UniqueAddress& other : {b, c, d}) EXPECT_TRUE(leaders.keeps(other));
+    for (const UniqueAddress& peer : {b, c, d}) EXPECT_TRUE(leaders.keeps(peer));
     EXPECT_EQ(leaders.missing(), b) << "the others come by themselves";
 }
 
