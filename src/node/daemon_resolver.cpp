@@ -56,11 +56,12 @@ bool Daemon::pass_to_resolver(const ClusterMessage& message) {
     if (request == nullptr && reply == nullptr) return false;
     feed([&](const Now& now, Effects& out) {
         if (!resolver_) return out.push_back(effect::Count{sbr_code::votes_ignored});
-        tell_resolver_health(now);
-        if (request != nullptr)
-            resolver_->on_message(*request, out);
-        else
+        if (reply != nullptr) {
             resolver_->on_message(*reply, now, out);
+            return;
+        }
+        if (request->phase == VotePhase::Poll) tell_resolver_health(now);
+        resolver_->on_message(*request, out);
     });
     return true;
 }

@@ -46,6 +46,7 @@ bool Consultation::poll(const SbrModel& model, bool accusers_only, Duration pati
 
 void Consultation::propose(SbrResolution resolution, Instant now) {
     if (!proposed_) proposed_at_ = now;
+    renewed_at_ = now;
     vote_.want(resolution.nodes);
     proposed_ = std::move(resolution);
 }
@@ -53,6 +54,10 @@ void Consultation::propose(SbrResolution resolution, Instant now) {
 void Consultation::withdraw() noexcept {
     vote_.want({});
     proposed_.reset();
+}
+
+void Consultation::withdraw_if_before(Instant oldest) noexcept {
+    if (renewed_at_ < oldest) withdraw();
 }
 
 std::optional<SbrTrigger> Consultation::proposed() const noexcept {

@@ -34,6 +34,8 @@ public:
     /// Puts `resolution` to the vote, in place of an earlier one.
     void propose(SbrResolution resolution, Instant now);
     void withdraw() noexcept;
+    /// Each tick proposes anew, so an older resolution has outlived a stall, and its evidence is stale.
+    void withdraw_if_before(Instant oldest) noexcept;
     /// The trigger of the resolution that awaits its vote.
     std::optional<SbrTrigger> proposed() const noexcept;
 
@@ -61,7 +63,8 @@ private:
     std::vector<UniqueAddress> failed_probes_; ///< sorted
     std::vector<UniqueAddress> without_votes_; ///< sorted; members only
     std::optional<SbrResolution> proposed_;
-    Instant proposed_at_{};
+    Instant proposed_at_{}; ///< first
+    Instant renewed_at_{};
 };
 
 } // namespace muster

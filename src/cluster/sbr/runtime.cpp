@@ -95,8 +95,10 @@ void SbrRuntime::on_message(const VoteRequest& request, Effects& out) {
 
 SbrAction SbrRuntime::on_message(const VoteReply& reply, const Now& now, Effects& out) {
     Consultation* const members = consultation();
-    if (members != nullptr && !stopped_ && !is_self_down_)
+    if (members != nullptr && !stopped_ && !is_self_down_) {
+        members->withdraw_if_before(now.monotonic - 2 * SbrSettings::tick_interval);
         return carry_out(members->on_reply(reply, *strategy_, model_, out), now, out);
+    }
     out.push_back(effect::Count{sbr_code::votes_ignored});
     return sbr_action::None{};
 }

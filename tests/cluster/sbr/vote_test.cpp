@@ -359,6 +359,23 @@ TEST(ResolverPoll, DiscardsWhatItCollectedBeforeAStall) {
     EXPECT_EQ(v.downed_by('a'), "");
 }
 
+TEST(ResolverPoll, DiscardsAVerdictWhosePromisesAreReadAfterAStall) {
+    for (const std::int64_t read_at : {2200, 60'000}) {
+        Voters v("abc");
+        v.lose("ab", "c");
+        Ballot ballot;
+        v.passes = [&](char, char, const ClusterMessage& message) {
+            if (const auto* request = std::get_if<VoteRequest>(&message)) ballot = request->ballot;
+            return false;
+        };
+        v.run_until(2100);
+        for (const VotePhase phase : {VotePhase::Prepare, VotePhase::Accept})
+            v['a'].runtime.on_message(VoteReply{node("b"), node("a"), phase, ballot, ballot, {}, {}},
+                                      at(read_at), v['a'].effects);
+        EXPECT_EQ(v.count('a', sbr_code::decisions), read_at == 2200 ? 1U : 0U);
+    }
+}
+
 TEST(ResolverPatience, GrowsWithLocalHealthByAQuarterAtMost) {
     Voters v("abc");
     v.split("ab");
