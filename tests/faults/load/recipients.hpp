@@ -30,11 +30,13 @@ public:
     std::uint64_t retained_bytes() const { return retained_bytes_; }
 
 private:
-    /// Makes up for time in which the process was preempted, so a backlog takes as long on a busy machine.
+    /// Makes up for preemption, so that a backlog of expensive tells takes as long on a busy machine.
     void compute(const muster::Delivery& tell) {
-        constexpr std::chrono::milliseconds catch_up_max{50};
+        constexpr int catch_up_tells_max = 32;
+        const std::chrono::microseconds cost = cost_;
         arrivals_.record(tell);
-        busy_until_ = std::max(busy_until_, std::chrono::steady_clock::now() - catch_up_max) + cost_.load();
+        const auto earliest = std::chrono::steady_clock::now() - catch_up_tells_max * cost;
+        busy_until_ = std::max(busy_until_, earliest) + cost;
         while (std::chrono::steady_clock::now() < busy_until_) {
         }
     }
