@@ -65,9 +65,9 @@ std::optional<SbrTrigger> Consultation::proposed() const noexcept {
 }
 
 std::optional<SbrResolution> Consultation::tick(const DowningStrategy& strategy, const SbrModel& model,
-                                                Duration timeout, Instant now, Effects& out) {
-    auto resolution = resolve(vote_.tick({strategy, model, without_votes_}, out));
-    if (resolution || !proposed_ || now - proposed_at_ <= timeout) return resolution;
+                                                Duration timeout, const Now& now, Effects& out) {
+    auto resolution = resolve(vote_.tick({strategy, model, without_votes_}, now.wall, out));
+    if (resolution || !proposed_ || now.monotonic - proposed_at_ <= timeout) return resolution;
     // The members that did not answer may be a quorum, so this node cannot speak for them.
     withdraw();
     return downing({model.self()}, DowningDecision::DownSelf, SbrTrigger::NoQuorum,
@@ -80,7 +80,11 @@ bool Consultation::on_request(const VoteRequest& request, const SbrModel& model,
         VoteReply reply{request.to, request.from, VotePhase::Poll, request.ballot, {}, {}, failed_probes_};
         out.emplace_back(effect::Send{request.from, std::move(reply)});
     } else if (request.phase != VotePhase::Stop) {
-        vote_.on_request(request, out);
+        // Convergence does not wait for an Exiting member, so its view may be arbitrarily old.
+        if (model.find(request.from)->status() == MemberStatus::Exiting)
+            out.emplace_back(effect::Count{sbr_code::votes_ignored});
+        else
+            vote_.on_request(request, out);
     }
     return request.phase == VotePhase::Stop;
 }

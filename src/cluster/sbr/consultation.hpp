@@ -42,7 +42,7 @@ public:
     /// Each returns what is to be carried out now. That is this node's own Down if its resolution has found
     /// no quorum within `timeout`.
     std::optional<SbrResolution> tick(const DowningStrategy& strategy, const SbrModel& model,
-                                      Duration timeout, Instant now, Effects& out);
+                                      Duration timeout, const Now& now, Effects& out);
     /// A member that answers a poll is noted in `model` as informed.
     std::optional<SbrResolution> on_reply(const VoteReply& reply, const DowningStrategy& strategy,
                                           SbrModel& model, Effects& out);

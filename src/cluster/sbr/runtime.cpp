@@ -424,7 +424,7 @@ SbrAction SbrRuntime::tick(const Now& now, Effects& out) {
     if (votes_ && !settings_.dry_run && std::holds_alternative<sbr_action::None>(action)) {
         // Within detection_max_, members that do not answer become unreachable and change the verdict.
         const Duration timeout = std::max<Duration>(detection_max_, settings_.stable_after / 2);
-        action = carry_out(members->tick(*strategy_, model_, timeout, now.monotonic, out), now, out);
+        action = carry_out(members->tick(*strategy_, model_, timeout, now, out), now, out);
     }
     if (!wait_) release_lease_when_due(now, out);
     return action;

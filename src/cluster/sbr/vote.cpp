@@ -7,7 +7,6 @@
 #include <iterator>
 #include <muster/cluster/sbr/runtime.hpp>
 #include <muster/hash.hpp>
-#include <utility>
 
 namespace muster {
 namespace {
@@ -36,6 +35,13 @@ std::size_t ticks_before_takeover(const SbrModel& model) {
 bool is_staying(const SbrModel& model) noexcept {
     const Member* const self = model.find(model.self());
     return self != nullptr && may_carry_out(*self);
+}
+
+Hash128 electorate_of(const SbrModel& model) noexcept {
+    Hash128 sum;
+    for (const Member& member : model.all_members()) sum += member.content_hash();
+    for (const Member& member : model.removed_members()) sum += member.content_hash();
+    return sum;
 }
 
 constexpr unsigned back_off_doublings_max = 3;
@@ -75,7 +81,7 @@ bool Vote::must_complete(const SbrModel& model) {
     return proposal_.has_value() || (is_staying(model) && ++ticks_incomplete_ > ticks_before_takeover(model));
 }
 
-Vote::Chosen Vote::tick(const Electors& electors, Effects& out) {
+Vote::Chosen Vote::tick(const Electors& electors, WallTime now, Effects& out) {
     if (!must_complete(electors.model) && wanted_.empty()) {
         proposal_.reset();
         preemptions_ = ticks_to_skip_ = 0;
@@ -86,19 +92,15 @@ Vote::Chosen Vote::tick(const Electors& electors, Effects& out) {
         return {};
     }
     if (proposal_ && proposal_->is_chosen) return {};
-    // A promiser may be gone. The next round waits longer, in case it is only slow.
-    if (proposal_ && proposal_->phase == VotePhase::Accept &&
-        ++proposal_->ticks_accepting > 2U << std::min(preemptions_, back_off_doublings_max)) {
-        proposal_.reset();
-        ++preemptions_;
-    }
-    if (!proposal_) begin(electors.model, out);
+    if (!proposal_) begin(electors.model, now, out);
     send_requests(electors.model, out);
     return advance(electors, out);
 }
 
-void Vote::begin(const SbrModel& model, Effects& out) {
-    const Ballot ballot{std::max(acceptor_.promised.round, highest_round_) + 1, id_};
+void Vote::begin(const SbrModel& model, WallTime now, Effects& out) {
+    // Members that joined after the last vote have seen no round. The clock keeps theirs above it.
+    const auto seconds = static_cast<std::uint64_t>(std::max<std::int64_t>(now.ms / 1000, 0));
+    const Ballot ballot{std::max({acceptor_.promised.round, highest_round_, seconds}) + 1, id_};
     acceptor_.prepare(ballot);
     proposal_ = Proposal{ballot, VotePhase::Prepare, {model.self()}, 0, acceptor_.accepted, acceptor_.value};
     out.emplace_back(effect::Count{sbr_code::votes_started});
@@ -132,8 +134,6 @@ Vote::Chosen Vote::on_reply(const VoteReply& reply, const Electors& electors, Ef
         back_off(reply.promised, out);
         return {};
     }
-    // The two phases could otherwise use electorates that are two leader actions apart.
-    if (reply.phase == VotePhase::Accept && !sorted_contains(proposal_->promisers, reply.from)) return {};
     sorted_insert(proposal_->voters, reply.from);
     if (reply.phase == VotePhase::Prepare && reply.accepted > proposal_->found) {
         proposal_->found = reply.accepted;
@@ -146,9 +146,7 @@ bool Vote::has_quorum(const Electors& electors) {
     // A count costs O(members), so large clusters count at geometric intervals, and at the last expected
     // reply.
     const std::size_t count = proposal_->voters.size();
-    const std::size_t expected = proposal_->phase == VotePhase::Accept
-                                     ? proposal_->promisers.size()
-                                     : electors.model.reachable_members().size();
+    const std::size_t expected = electors.model.reachable_members().size();
     proposal_->next_count = count < expected ? std::min(expected, count + 1 + count / 16) : count + 1;
     std::vector<UniqueAddress> voters = proposal_->voters;
     std::ranges::set_intersection(electors.without_votes, electors.model.informed(),
@@ -157,8 +155,11 @@ bool Vote::has_quorum(const Electors& electors) {
 }
 
 Vote::Chosen Vote::advance(const Electors& electors, Effects& out) {
-    if (!has_quorum(electors)) return {};
     const SbrModel& model = electors.model;
+    // The acceptances of one electorate are no quorum of another.
+    if (proposal_->phase == VotePhase::Accept && proposal_->electorate != electorate_of(model))
+        proposal_.reset();
+    if (!proposal_ || !has_quorum(electors)) return {};
     if (proposal_->phase == VotePhase::Prepare) {
         proposal_->value = value_to_propose(model, proposal_->value, wanted_);
         if (!acceptor_.accept(proposal_->ballot, proposal_->value)) {
@@ -166,7 +167,8 @@ Vote::Chosen Vote::advance(const Electors& electors, Effects& out) {
             return {};
         }
         proposal_->phase = VotePhase::Accept;
-        proposal_->promisers = std::exchange(proposal_->voters, {model.self()});
+        proposal_->electorate = electorate_of(model);
+        proposal_->voters = {model.self()};
         send_requests(model, out);
         if (!has_quorum(electors)) return {};
     }

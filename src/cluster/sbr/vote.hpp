@@ -27,7 +27,7 @@ public:
     using Chosen = std::vector<UniqueAddress>;
 
     /// No ballot may be further ahead, so that a faulty peer cannot exhaust the rounds.
-    static constexpr std::uint64_t round_step_max = std::uint64_t{1} << 32U;
+    static constexpr std::uint64_t round_step_max = std::uint64_t{1} << 40U;
 
     explicit Vote(const UniqueAddress& self);
 
@@ -35,7 +35,7 @@ public:
     /// been proposed is completed regardless.
     void want(std::vector<UniqueAddress> nodes) noexcept { wanted_ = std::move(nodes); }
     /// Starts, repeats or drops this node's proposal.
-    Chosen tick(const Electors& electors, Effects& out);
+    Chosen tick(const Electors& electors, WallTime now, Effects& out);
     void on_request(const VoteRequest& request, Effects& out);
     Chosen on_reply(const VoteReply& reply, const Electors& electors, Effects& out);
 
@@ -43,18 +43,17 @@ private:
     struct Proposal {
         Ballot ballot;
         VotePhase phase = VotePhase::Prepare;
-        std::vector<UniqueAddress> voters;      ///< of this phase; sorted
-        std::size_t next_count = 0;             ///< the number of voters at which to look for a quorum again
-        Ballot found;                           ///< the highest accepted ballot among the promises
-        std::vector<UniqueAddress> value;       ///< Prepare: accepted in `found`. Accept: proposed
-        std::vector<UniqueAddress> promisers{}; ///< Accept: the voters of phase 1, who alone count
-        unsigned ticks_accepting = 0;
-        bool is_chosen = false; ///< and left to the other acceptors to carry out
+        std::vector<UniqueAddress> voters; ///< of this phase; sorted
+        std::size_t next_count = 0;        ///< the number of voters at which to look for a quorum again
+        Ballot found;                      ///< the highest accepted ballot among the promises
+        std::vector<UniqueAddress> value;  ///< Prepare: accepted in `found`. Accept: proposed
+        Hash128 electorate{};              ///< Accept: the members and their statuses when phase 1 ended
+        bool is_chosen = false;            ///< and left to the other acceptors to carry out
     };
 
     bool is_in_range(const Ballot& ballot) const noexcept;
     bool must_complete(const SbrModel& model);
-    void begin(const SbrModel& model, Effects& out);
+    void begin(const SbrModel& model, WallTime now, Effects& out);
     void send_requests(const SbrModel& model, Effects& out) const;
     bool has_quorum(const Electors& electors);
     Chosen advance(const Electors& electors, Effects& out);

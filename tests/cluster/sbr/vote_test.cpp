@@ -229,18 +229,31 @@ TEST(ResolverVote, LetsAMemberThatStaysCarryOutTheDecisionOfALeavingLeader) {
     EXPECT_EQ(v.downed_by('b'), "e");
 }
 
-TEST(ResolverVote, CountsOnlyTheAcceptorsThatPromisedAndStartsAnewWithoutALostOne) {
+TEST(ResolverVote, StartsAnewWhenTheElectorateChangesInPhaseTwo) {
     Voters v("abcde");
     v.lose("abcd", "e");
-    bool is_b_lost = false;
-    v.passes = [&](char from, char to, const ClusterMessage& message) {
-        is_b_lost = is_b_lost || (from == 'b' && is_acceptance(message));
-        return to != 'e' && !(is_b_lost && from == 'b');
+    v.passes = [](char, char to, const ClusterMessage& m) { return to != 'e' && !is_acceptance(m); };
+    v.run_until(2200);
+    ASSERT_EQ(v.count('a', sbr_code::votes_started), 1U);
+    v['a'].tell(2200, MemberJoined{member("f", MemberStatus::Joining)});
+    v.split("abcd");
+    v.run_until(2300);
+    EXPECT_EQ(v.downed_by('a'), "");
+    v.run_until(2400);
+    EXPECT_EQ(v.count('a', sbr_code::votes_started), 2U);
+    EXPECT_EQ(v.downed_by('a'), "e");
+}
+
+TEST(ResolverVote, StartsAboveTheWallClockSeconds) {
+    Voters v("abc");
+    v.lose("ab", "c");
+    Ballot ballot;
+    v.passes = [&](char, char, const ClusterMessage& message) {
+        if (const auto* request = std::get_if<VoteRequest>(&message)) ballot = request->ballot;
+        return false;
     };
     v.run_until(2100);
-    EXPECT_EQ(v.downed_by('a'), "") << "a, c and d have accepted, but d's promise came after the quorum";
-    v.run_until(2400);
-    EXPECT_EQ(v.downed_by('a'), "e");
+    EXPECT_EQ(ballot.round, static_cast<std::uint64_t>(at(2100).wall.ms / 1000 + 1));
 }
 
 TEST(ResolverVote, MarksTheOlderMembersOfALosingSideDown) {
@@ -306,8 +319,9 @@ TEST(ResolverVote, IgnoresAndCountsRepliesThatAreStaleRepeatedOrFromNonMembers) 
 }
 
 TEST(ResolverVote, IgnoresAndCountsRequestsThatAreStaleOutOfRangeOrFromNonMembers) {
-    Voters v("abcd");
+    Voters v("abcde");
     v['b'].tell(0, MemberDowned{member("d", MemberStatus::Down)});
+    v['b'].tell(0, MemberExited{member("e", MemberStatus::Exiting)});
     const auto request = [&](const char* from, VotePhase phase, std::uint64_t round) {
         v['b'].runtime.on_message(VoteRequest{node(from), node("b"), phase, {round, 1}, nodes("c")},
                                   v['b'].effects);
@@ -317,7 +331,8 @@ TEST(ResolverVote, IgnoresAndCountsRequestsThatAreStaleOutOfRangeOrFromNonMember
     request("a", VotePhase::Accept, UINT64_MAX);
     request("x", VotePhase::Accept, 6);
     request("d", VotePhase::Accept, 6);
-    EXPECT_EQ(v.count('b', sbr_code::votes_ignored), 4U);
+    request("e", VotePhase::Accept, 6);
+    EXPECT_EQ(v.count('b', sbr_code::votes_ignored), 5U);
     v.run_until(5000);
     EXPECT_EQ(v.downed_by('b'), "") << "an accepted value would have been completed";
 }
