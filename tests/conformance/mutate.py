@@ -164,8 +164,8 @@ MUTATIONS = [
     ("15.4", "who is marked unreachable and yet has seen is indirectly connected", "sbr/model.cpp",
      "        if (!is_informed(row.subject)) continue;\n",
      "        if (MUTATED || !is_informed(row.subject)) continue;\n"),
-    ("15.5", "instability ends everybody, on every node", "sbr/runtime.cpp", "    if (now.monotonic - std::max(changes_.first, changes_.spared) <= allowed)",
-     "    if ((MUTATED && !is_responsible()) || now.monotonic - std::max(changes_.first, changes_.spared) <= allowed)"),
+    ("15.5", "instability ends everybody, on every node", "sbr/runtime.cpp", "    if (now.monotonic - changes_.first <= unstable_after(now) + *limit)",
+     "    if ((MUTATED && !is_responsible()) || now.monotonic - changes_.first <= unstable_after(now) + *limit)"),
     ("16", "a removed Down member is quarantined at once", "core/quarantine.cpp", "    if (previous == MemberStatus::Down) {", "    if (!MUTATED && previous == MemberStatus::Down) {"),
 ]
 
