@@ -18,14 +18,26 @@ SbrModel partition_of(const SbrModel& model, std::span<const UniqueAddress> vote
     return partition;
 }
 
+void assume(SbrModel& partition, const Member& member, MemberStatus status) {
+    partition.add(member.with_same_identity(member.unique_address(), status, member.up_number()));
+}
+
+/// Allows for views in which a join or a leave has not begun: an absent leaver may still win a tie, and a
+/// present joiner may be no member at all.
+void assume_changes_are_unknown(SbrModel& partition) {
+    for (const Member& member : partition.unreachable_members())
+        if (member.status() == MemberStatus::Leaving) assume(partition, member, MemberStatus::Up);
+    for (const Member& joiner : partition.joining())
+        if (!partition.is_unreachable(joiner.unique_address()))
+            assume(partition, joiner, MemberStatus::Exiting);
+}
+
 /// Only the leader knows that no joining member has been moved to Up.
 void assume_absent_joiners_are_up(SbrModel& partition) {
     const std::vector<Member> counted = partition.members();
     if (!counted.empty() && counted.front().unique_address() == partition.self()) return;
-    for (const Member& joiner : partition.joining()) {
-        if (!partition.is_unreachable(joiner.unique_address())) continue;
-        if (const auto up = joiner.copy_with_status(MemberStatus::Up)) partition.add(*up);
-    }
+    for (const Member& joiner : partition.joining())
+        if (partition.is_unreachable(joiner.unique_address())) assume(partition, joiner, MemberStatus::Up);
 }
 
 /// Whether the absent members could reach a static quorum once their joiners are Up.
@@ -52,6 +64,7 @@ bool is_quorum(const DowningStrategy& strategy, const SbrModel& model,
         self->status() == MemberStatus::WeaklyUp)
         return false;
     SbrModel partition = partition_of(model, voters);
+    assume_changes_are_unknown(partition);
     if (const auto count = strategy.failover_count()) {
         if (count->quorum_size == 0)
             assume_absent_joiners_are_up(partition);

@@ -30,6 +30,8 @@ std::vector<UniqueAddress> value_to_propose(const SbrModel& model, std::span<con
                                             std::span<const UniqueAddress> wanted) {
     if (!not_yet_downed(model, found).empty()) return {found.begin(), found.end()};
     std::vector<UniqueAddress> value(wanted.begin(), wanted.end());
+    // `found` may name a joiner that this node does not know yet.
+    if (found.size() <= repeated_members_max) value.insert(value.end(), found.begin(), found.end());
     for (const Member& member : model.all_members())
         if (member.status() == MemberStatus::Down) value.push_back(member.unique_address());
     for (const Member& member : model.removed_members()) value.push_back(member.unique_address());

@@ -3,13 +3,17 @@
 /// The rules of single-decree Paxos over a set of members to down (protocol.md §15.10).
 ///
 /// A decree ends when its members are Down, and the same acceptor state then serves the next one. A new value
-/// repeats the members that are Down but still counted, so it also carries the earlier decrees.
+/// repeats the previous one and the members that are Down but still counted, so it carries the earlier
+/// decrees.
 #include <muster/cluster/protocol/messages.hpp>
 #include <muster/cluster/sbr/model.hpp>
 #include <span>
 #include <vector>
 
 namespace muster {
+
+/// A longer value is not repeated, so that values do not grow with every decree.
+inline constexpr std::size_t repeated_members_max = 64;
 
 /// One member's promises. They need no storage: a restarted process is another member.
 struct Acceptor {
