@@ -95,3 +95,9 @@ test('failover-enumeration', failover_enumeration, protocol: 'gtest', suite: 'cl
 core_schedules = executable('muster-core-schedules', files('core/schedules_test.cpp', 'core_world.cpp'),
   cpp_args: test_args, kwargs: exhaustive)
 test('core-schedules', core_schedules, protocol: 'gtest', suite: 'cluster', timeout: 900, priority: 10, env: ['MUSTER_SCHEDULES=40000'])
+
+# The resolver's vote with two to five nodes; MUSTER_ENUMERATION_FULL=1: with larger bounds.
+vote_model = executable('muster-vote-model',
+  files('sbr/vote_model/explorer.cpp', 'sbr/vote_model/rules.cpp', 'sbr/vote_model/vote_model_test.cpp'),
+  cpp_args: test_args, kwargs: exhaustive)
+test('vote-model', vote_model, protocol: 'gtest', suite: 'cluster', timeout: 900)
