@@ -31,6 +31,11 @@ constexpr SilenceOptions silence_options(Duration silence_max) noexcept {
     return {static_cast<int>(ms), seconds(ms / 2), seconds(ms / 4 + 999)};
 }
 
+/// TCP_RTO_MAX_MS of Linux 6.15, which older headers lack, and the least value that it accepts. By default
+/// retransmissions back off to two minutes, so a connection stays silent long after an outage has ended.
+inline constexpr int tcp_rto_max_option = 44;
+inline constexpr int retransmission_max_ms = 1000;
+
 /// Sets the options of a connected socket. Where the system refuses an option, and with 0, its defaults
 /// remain.
 inline void limit_silence(int descriptor, Duration silence_max) noexcept {
@@ -43,6 +48,7 @@ inline void limit_silence(int descriptor, Duration silence_max) noexcept {
     set(IPPROTO_TCP, TCP_KEEPIDLE, options.keepalive_idle_s);
     set(IPPROTO_TCP, TCP_KEEPINTVL, options.keepalive_interval_s);
     set(SOL_SOCKET, SO_KEEPALIVE, 1);
+    set(IPPROTO_TCP, tcp_rto_max_option, retransmission_max_ms);
 }
 
 } // namespace muster::net

@@ -62,6 +62,8 @@ TEST_P(Silence, BothEndsOfAConnectionHaveTheLimit) {
             EXPECT_EQ(option(descriptor, SOL_SOCKET, SO_KEEPALIVE), 1);
             EXPECT_EQ(option(descriptor, IPPROTO_TCP, TCP_KEEPIDLE), 1);
             EXPECT_EQ(option(descriptor, IPPROTO_TCP, TCP_KEEPINTVL), 1);
+            const int rto_max = option(descriptor, IPPROTO_TCP, tcp_rto_max_option);
+            EXPECT_TRUE(rto_max == 1000 || rto_max == -1) << rto_max << " (-1 before Linux 6.15)";
         }
     };
     run(body());

@@ -141,6 +141,8 @@ void Dialling::rested(DiallingActions& out) {
 
 void Dialling::seen_alive(const UniqueAddress& peer, Instant now, DiallingActions& out) {
     met(peer, out);
+    // An attempt that began during an outage may still time out, which must not prolong the back-off.
+    if (state_ == State::Connecting) failures_ = 0;
     // At rest, too: what failed before it rested must not hold up the first answer to a process that has just
     // started.
     if (state_ != State::Backoff && state_ != State::Idle) return;

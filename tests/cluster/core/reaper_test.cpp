@@ -34,6 +34,20 @@ TEST_F(ReaperTest, EverybodyWhomTheDetectorsLostIsAccusedInOneTable) {
     EXPECT_EQ(counted(out, "cluster.reaper.unreachable"), 2U);
 }
 
+TEST_F(ReaperTest, SkipsTheRoundAfterAStallButNotEveryRound) {
+    LocalHealth health{core.settings().failure_detector};
+    ReaperGrace grace;
+    EXPECT_FALSE(grace.skips(health, out));
+    std::vector<bool> skipped;
+    for (int round = 0; round < 5; ++round) {
+        health.on_timer(at(minutes{round}).monotonic, at(minutes{round} + seconds{5}).monotonic, out);
+        skipped.push_back(grace.skips(health, out));
+    }
+    EXPECT_EQ(skipped, (std::vector{true, true, true, false, true}));
+    EXPECT_FALSE(grace.skips(health, out));
+    EXPECT_EQ(counted(out, "node.reaper.skipped_late"), 4U);
+}
+
 TEST_F(ReaperTest, WithMutualMonitoringWhatTwoOthersSayNeedsNoThirdRow) {
     const UniqueAddress e = node("e");
     const Gossip gossip = all_up({a, b, c, d, e});

@@ -415,6 +415,103 @@ TEST(MutualHeartbeats, WithTheWorstHealthAskAboutNobodyBeforeAloneAfter) {
         << "the dead are still found";
 }
 
+/// Node a beside b and c. Local health has `score` at time 0, when both were last heard; c stays audible.
+struct Lossy {
+    explicit Lossy(unsigned score) {
+        const auto gossip = Gossip::from_parts({up("a"), up("b"), up("c")}, {}, {}, VectorClock(), {});
+        const MembershipState state(node("a"), "default", std::make_shared<const Gossip>(*gossip));
+        const MembershipState empty(node("a"), "default", std::make_shared<const Gossip>());
+        heartbeats.on_published(state, diff_events(&empty, &state), at(0).monotonic);
+        for (unsigned i = score; i > 0; --i) health->on_refuted(at(0).monotonic - milliseconds{200} * i, out);
+        for (const char* host : {"b", "c"})
+            heartbeats.on_beat(Beat{node(host), 1, 0, 200, false}, at(0), out);
+    }
+    /// Until b is silent or `end_ms`. `c_hears` is how c votes, if it does.
+    void run_until(std::int64_t end_ms, std::optional<bool> c_hears = std::nullopt) {
+        while (ms < end_ms && heartbeats.is_available(node("b"))) {
+            Effects effects;
+            heartbeats.on_timer(at(ms += 10), effects);
+            for (const Effect& effect : effects)
+                if (const auto* send = std::get_if<effect::Send>(&effect)) react(*send, c_hears);
+        }
+    }
+    void react(const effect::Send& send, std::optional<bool> c_hears) {
+        const auto* const beat = std::get_if<Beat>(&send.message);
+        if (beat != nullptr && send.to.address == node("c").address())
+            heartbeats.on_beat(Beat{node("c"), beat->number, beat->number, 1000, false}, at(ms), out);
+        if (std::holds_alternative<SilenceCheck>(send.message) && c_hears)
+            heartbeats.on_vote(SilenceVote{node("c"), node("b"), *c_hears}, at(ms), out);
+        if (std::holds_alternative<SilenceVote>(send.message)) voted_ms = ms;
+    }
+
+    const ClusterSettings settings;
+    const std::shared_ptr<LocalHealth> health = std::make_shared<LocalHealth>(settings.failure_detector);
+    MutualHeartbeats heartbeats{node("a"), settings, health};
+    std::int64_t ms = 0;
+    std::int64_t voted_ms = 0;
+    Effects out;
+};
+
+TEST(MutualHeartbeats, AsAWitnessWaitLongerThanARetransmissionWhenHealthIsPoor) {
+    const auto vote_takes = [](unsigned score) {
+        Lossy a(score);
+        a.run_until(300);
+        a.heartbeats.on_check(SilenceCheck{node("c"), node("b")}, at(300), a.out);
+        a.run_until(700);
+        return a.voted_ms - 300;
+    };
+    EXPECT_EQ(vote_takes(0), 50);
+    EXPECT_EQ(vote_takes(2), 300);
+}
+
+TEST(MutualHeartbeats, AsAWitnessVouchAtOnceForAMemberJustHeard) {
+    Lossy a(0);
+    a.out.clear();
+    a.heartbeats.on_check(SilenceCheck{node("c"), node("b")}, at(100), a.out);
+    ASSERT_EQ(a.out.size(), 1U);
+    EXPECT_TRUE(std::get<SilenceVote>(std::get<effect::Send>(a.out[0]).message).heard);
+}
+
+TEST(MutualHeartbeats, WithPoorHealthWaitLongOnlyWhileAWitnessHearsTheMember) {
+    const auto silent_after = [](unsigned score, std::optional<bool> c_hears) {
+        Lossy a(score);
+        a.run_until(60'000, c_hears);
+        return a.ms;
+    };
+    EXPECT_LT(silent_after(0, false), 800);
+    EXPECT_GT(silent_after(2, false), 1300) << "a vote does not end the member's time to reply";
+    EXPECT_EQ(silent_after(0, true), 3000);
+    EXPECT_EQ(silent_after(8, true), 12'000);
+    EXPECT_EQ(silent_after(8, std::nullopt), 5000) << "a node that is cut off finds out within detection_max";
+}
+
+TEST(MutualHeartbeats, LearnFromOverdueHeartbeatsUnlessAllAreOfOnePeer) {
+    Lossy a(0);
+    for (const std::int64_t ms : {600, 1200, 1800})
+        a.heartbeats.on_beat(Beat{node("b"), 1, 0, 200, false}, at(ms), a.out);
+    EXPECT_EQ(a.health->score(), 1U);
+    a.heartbeats.on_beat(Beat{node("c"), 1, 0, 200, false}, at(2000), a.out);
+    EXPECT_EQ(a.health->score(), 2U);
+}
+
+/// The neighbour takes the reply to its first heartbeat for the promise of a next one.
+TEST(MutualHeartbeats, EndTheirInitialDelayWhenANeighbourBegins) {
+    Monitored m{ClusterSettings{}};
+    m.publish({up("a"), up("b")});
+    m.monitor.mutual()->on_beat(Beat{node("b"), 1, 0, 200, true}, at(200), m.effects);
+    EXPECT_NE(silence_of_b(m, 250, 450).last_beat, 0);
+}
+
+TEST(MutualHeartbeats, WithoutAWitnessGiveTheMemberTimeToReply) {
+    Monitored m{ClusterSettings{}};
+    m.publish({up("a"), up("b")});
+    m.monitor.mutual()->on_beat(Beat{node("b"), 1, 0, 200, false}, at(0), m.effects);
+    ASSERT_EQ(silence_of_b(m, 0, 850).dialled_ms, std::vector<std::int64_t>{750});
+    EXPECT_TRUE(m.monitor.mutual()->is_available(node("b")));
+    m.monitor.mutual()->on_timer(at(850), m.effects);
+    EXPECT_FALSE(m.monitor.mutual()->is_available(node("b")));
+}
+
 constexpr auto not_linked = [](const UniqueAddress&) { return false; };
 
 TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileMembersJoin) {

@@ -124,6 +124,19 @@ TEST_F(Backoff, EndsWhenThePeerIsSeenAlive) {
     EXPECT_EQ(next(true), Step::Dial);
 }
 
+TEST_F(Backoff, BeginsAnewWhenThePeerIsSeenAliveDuringAnAttemptThatFails) {
+    dialling.begin();
+    for (int i = 0; i < 12; ++i) {
+        next(true);
+        failed(false);
+        now = dialling.next_attempt();
+    }
+    ASSERT_EQ(next(true), Step::Dial);
+    seen_alive(first);
+    failed(false);
+    EXPECT_LE(dialling.next_attempt() - now, 50ms);
+}
+
 TEST_F(Backoff, AtRestIsForgottenWhenThePeerIsSeenAlive) {
     dialling.begin();
     next(true);

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// The local health score and what it stretches (protocol.md §12.9).
+#include <muster/cluster/failure/local_health.hpp>
+
+#include <algorithm>
+#include <gtest/gtest.h>
+#include <muster/cluster/failure/heartbeat_codes.hpp>
+
+namespace muster {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct LocalHealthTest : ::testing::Test {
+    /// A timer that is due in `delay` fires `late`.
+    void timer(Duration delay, Duration late = {}) {
+        const Instant due = now + delay;
+        now = due + late;
+        health.on_timer(due, now, out);
+    }
+    void refute(unsigned times) {
+        for (unsigned i = 0; i < times; ++i) health.on_refuted(now += 200ms, out);
+    }
+    std::ptrdiff_t counts_of(std::string_view id) const {
+        return std::ranges::count_if(out, [id](const Effect& effect) {
+            const auto* const count = std::get_if<effect::Count>(&effect);
+            return count != nullptr && count->id == id;
+        });
+    }
+
+    const FailureDetectorSettings settings = FailureDetectorSettings::lan();
+    LocalHealth health{settings};
+    Instant now{1h};
+    Effects out;
+};
+
+TEST_F(LocalHealthTest, RisesWithLateTimersAndRefutedAlarmsUpToItsBound) {
+    timer(1s, 99ms);
+    EXPECT_EQ(health.score(), 0U);
+    timer(1s, 100ms);
+    EXPECT_EQ(health.score(), 1U);
+    refute(1);
+    EXPECT_EQ(health.score(), 2U);
+    refute(100);
+    EXPECT_EQ(health.score(), LocalHealth::score_max);
+    EXPECT_EQ(counts_of(heartbeat_code::starved), 1);
+    EXPECT_EQ(counts_of(heartbeat_code::strained), 1);
+}
+
+TEST_F(LocalHealthTest, RecoversInQuietTime) {
+    refute(LocalHealth::score_max);
+    timer(4999ms);
+    EXPECT_EQ(health.score(), 8U);
+    timer(1ms);
+    EXPECT_EQ(health.score(), 7U);
+    timer(2s);
+    EXPECT_EQ(health.score(), 6U);
+    timer(12s);
+    EXPECT_EQ(health.score(), 0U);
+}
+
+TEST_F(LocalHealthTest, CountsOneStallOnceHoweverManyTimersItDelayed) {
+    const Instant began = now;
+    now += 45s;
+    for (const Duration due : {100ms, 200ms, 1000ms}) health.on_timer(began + due, now, out);
+    health.on_refuted(now, out);
+    EXPECT_EQ(health.score(), 1U);
+    EXPECT_EQ(health.stalls(), 1U);
+    EXPECT_EQ(health.stalled(), 44'900ms);
+}
+
+TEST_F(LocalHealthTest, SumsOnlyLatenessBeyondTheAcceptablePauseAsStalled) {
+    timer(1s, 349ms);
+    EXPECT_EQ(health.stalled(), 0s);
+    timer(1s, 400ms);
+    timer(1s, 2s);
+    timer(1min);
+    EXPECT_EQ(health.stalled(), 2400ms);
+    EXPECT_EQ(health.late_timers(), 3U);
+}
+
+TEST_F(LocalHealthTest, StretchesNothingAfterASingleEvent) {
+    refute(1);
+    EXPECT_EQ(health.stretch(200ms), 200ms);
+    EXPECT_EQ(health.retransmissions(), 0s);
+    EXPECT_EQ(health.silence_max(), settings.alone_after);
+    EXPECT_EQ(health.vouched_silence_max(), settings.alone_after);
+    EXPECT_EQ(health.probe_timeout(), 1s);
+}
+
+TEST_F(LocalHealthTest, AtItsWorstStaysWithinDetectionMax) {
+    refute(LocalHealth::score_max);
+    EXPECT_GT(health.silence_max(), settings.alone_after);
+    EXPECT_LE(health.silence_max(), settings.detection_max());
+    EXPECT_EQ(health.vouched_silence_max(), 12s);
+    EXPECT_EQ(health.probe_timeout(), 4s);
+}
+
+TEST_F(LocalHealthTest, TakesOnlyAPartOfAShortRemovalMargin) {
+    health.fit_into(2s);
+    refute(LocalHealth::score_max);
+    EXPECT_EQ(health.silence_max(), settings.alone_after + 200ms);
+    EXPECT_EQ(health.vouched_silence_max(), settings.alone_after + 1s);
+    EXPECT_EQ(health.probe_timeout(), 500ms);
+}
+
+} // namespace
+} // namespace muster
