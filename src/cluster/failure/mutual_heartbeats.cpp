@@ -196,7 +196,10 @@ void MutualHeartbeats::on_beat(const Beat& beat, const Now& now, Effects& out) {
 void MutualHeartbeats::learn(const UniqueAddress& node, const Peer& peer, Instant now, Effects& out) {
     if (!peer.heard_at || peer.is_dead) return;
     const Duration silence = now - *peer.heard_at;
-    const bool is_overdue = silence > peer.detector.promised() + settings_.acceptable_heartbeat_pause;
+    // Poor health slows the heartbeats and so hides most losses. It must not recover for that reason.
+    const Duration tolerated =
+        Duration(settings_.acceptable_heartbeat_pause) / (health_->score() == 0 ? 1 : 2);
+    const bool is_overdue = silence > peer.detector.promised() + tolerated;
     // After a longer silence the alarm was right.
     if (!is_overdue || silence > settings_.detection_max()) return;
     // One slow peer among punctual ones says nothing about this node or its network.

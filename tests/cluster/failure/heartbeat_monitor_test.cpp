@@ -494,6 +494,14 @@ TEST(MutualHeartbeats, LearnFromOverdueHeartbeatsUnlessAllAreOfOnePeer) {
     EXPECT_EQ(a.health->score(), 2U);
 }
 
+TEST(MutualHeartbeats, LearnFromASingleRetransmissionOnlyOnceHealthHasSuffered) {
+    for (const unsigned score : {0U, 2U}) {
+        Lossy a(score);
+        a.heartbeats.on_beat(Beat{node("b"), 1, 0, 200, false}, at(410), a.out);
+        EXPECT_EQ(a.health->score(), score == 0 ? 0U : 3U);
+    }
+}
+
 /// The neighbour takes the reply to its first heartbeat for the promise of a next one.
 TEST(MutualHeartbeats, EndTheirInitialDelayWhenANeighbourBegins) {
     Monitored m{ClusterSettings{}};

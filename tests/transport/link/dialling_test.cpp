@@ -134,7 +134,7 @@ TEST_F(Backoff, BeginsAnewWhenThePeerIsSeenAliveDuringAnAttemptThatFails) {
     ASSERT_EQ(next(true), Step::Dial);
     seen_alive(first);
     failed(false);
-    EXPECT_LE(dialling.next_attempt() - now, 50ms);
+    EXPECT_LE(dialling.next_attempt() - now, limits.backoff_min);
 }
 
 TEST_F(Backoff, AtRestIsForgottenWhenThePeerIsSeenAlive) {
