@@ -156,7 +156,7 @@ TEST_F(OnThePath, RefusalsThatEndBeforeTheDecisionCostNobody) {
 
 TEST_F(OnThePath, RefusalsOnOneLinkCostItsEndsAtMost) {
     refuse(4, {0}, 60s);
-    EXPECT_EQ(world_->running(), (std::vector<std::size_t>{1, 2, 3}));
+    EXPECT_EQ(world_->running(), (std::vector<std::size_t>{0, 1, 2, 3}));
     EXPECT_FALSE(is_accused(*world_, {1, 2, 3}));
 }
 
