@@ -56,6 +56,8 @@ cluster_sbr_sources = cluster_sbr_decision_sources + files(
 )
 cluster_core_sources = files(
   'core/admission.cpp',
+  'core/bootstrap_quorum.cpp',
+  'core/cluster_identity.cpp',
   'core/core.cpp',
   'core/core_state.cpp',
   'core/eager_gossip.cpp',
@@ -81,12 +83,14 @@ cluster_core_sources = files(
   'core/reaper.cpp',
   'core/report.cpp',
   'core/settling.cpp',
+  'core/split_watch.cpp',
   'core/tombstone_clock.cpp',
   'core/tombstones.cpp',
   'core/wiring_commands.cpp',
   'core/wiring_eager.cpp',
   'core/wiring_exchange.cpp',
   'core/wiring_failure.cpp',
+  'core/wiring_identity.cpp',
   'core/wiring_joining.cpp',
   'core/wiring_leader.cpp',
   'core/wiring_leaving.cpp',

@@ -127,6 +127,8 @@ void add_cluster(Page& page, const ClusterView& cluster) {
     gauge("muster_converged", "1 when everybody of the data center has seen the same state",
           cluster.converged);
     gauge("muster_is_leader", "1 when this node leads its data center", cluster.leader == state.self);
+    page.add("muster_data_center_info", Kind::Gauge, "always 1; names the data center of this node",
+             label("data_center", state.self_data_center), 1);
     for (const PeerHealth& peer : cluster.peers) {
         const std::string peer_label = label("peer", peer.node.address().host_port());
         page.add("muster_peer_available", Kind::Gauge, "0 for a monitored peer that this node holds for gone",

@@ -25,10 +25,10 @@ Error lookup_error(const std::string& host, int status, int errno_value) {
     if (status == EAI_SYSTEM) return from_errno(errno_value, subject);
     if (status == EAI_MEMORY) return Error{Errc::no_memory, subject, {}, {}};
     return Error{
-        Errc::not_found,
-        subject,
+        Errc::not_found, subject,
         fmt::format("{}; use a name that this machine resolves, or a literal address", gai_strerror(status)),
-        {}};
+        status == EAI_AGAIN ? make_error_code(boost::system::errc::resource_unavailable_try_again)
+                            : boost::system::error_code{}};
 }
 
 Resolver::Addresses system_lookup(const std::string& host) {

@@ -170,6 +170,7 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
         core_.expect_links(transport_->is_encrypted() ? LinkCost::Encrypted : LinkCost::Plain,
                            first_link_time(config_));
     }
+    core_.watch_for_other_clusters();
     if (config_.expect_app_version) core_.expect_app_version();
     if (config_.sbr && config_.sbr->fast_failover) core_.report_failures();
     make_resolver();
@@ -286,6 +287,14 @@ void Daemon::on_handshake_refused(const Address& peer, const Error& why) {
     feed([&](const Now& now, Effects& out) { core_.on_handshake_refused(peer, why, now, out); });
 }
 
+void Daemon::on_other_address(const Address& dialled, const Address& advertised) {
+    feed([&](const Now& now, Effects& out) { core_.on_other_address(dialled, advertised, now, out); });
+}
+
+void Daemon::on_lookup_delayed(const Address& peer) {
+    feed([&](const Now& now, Effects& out) { core_.on_lookup_delayed(peer, now, out); });
+}
+
 bool Daemon::is_acquainted(const Address& address) const {
     const auto& seeds = config_.cluster.seed_nodes;
     return std::find(seeds.begin(), seeds.end(), address) != seeds.end() ||
@@ -338,6 +347,7 @@ void Daemon::carry_out(effect::Publish& e) {
     update_snapshot(e);
     update_monitored();
     measure_tombstones();
+    measure_identity();
     measure_convergence(e.events);
     expect_newcomers(e.events);
     update_departed();

@@ -119,6 +119,8 @@ public:
     void on_link(const UniqueAddress& peer, LinkEvent event) override;
     void on_connect_refused(const Address& peer) override;
     void on_handshake_refused(const Address& peer, const Error& why) override;
+    void on_other_address(const Address& dialled, const Address& advertised) override;
+    void on_lookup_delayed(const Address& peer) override;
     void on_quarantined_by(const UniqueAddress& peer) override;
     void on_features_missing(const UniqueAddress& peer, std::uint64_t features) override;
     bool is_acquainted(const Address& address) const override;
@@ -180,6 +182,7 @@ private:
     /// publish-stats-interval: the size of what this node knows, as gauges.
     void publish_stats();
     void measure_tombstones();
+    void measure_identity();
     void measure_convergence(const std::vector<ClusterEvent>& events);
 
     // --- daemon_questions.cpp: questions to other nodes, and who watches them

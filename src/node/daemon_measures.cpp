@@ -18,6 +18,14 @@ void Daemon::measure_tombstones() {
         .set(static_cast<std::int64_t>(core_.tombstones_bytes()));
 }
 
+void Daemon::measure_identity() {
+    runtime_.metrics().gauge("cluster.split").set(core_.sees_other_cluster() ? 1 : 0);
+    const std::optional<ClusterId> id = core_.cluster_id();
+    if (!id) return;
+    // Prometheus stores a double, which holds 53 bits exactly.
+    runtime_.metrics().gauge("cluster.identity").set(static_cast<std::int64_t>(id->number >> 11U));
+}
+
 void Daemon::measure_convergence(const std::vector<ClusterEvent>& events) {
     for (const ClusterEvent& event : events) {
         const auto* seen = std::get_if<SeenChanged>(&event);

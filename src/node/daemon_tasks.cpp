@@ -112,6 +112,7 @@ net::Task<void> Daemon::join_ticks() {
         if (!slept) co_return;
         note_tick(due);
         if (!core_.is_joined()) feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
+        measure_identity();
     }
 }
 

@@ -201,7 +201,7 @@ TEST(Cluster, ANodeWithAnotherDowningStrategyDoesNotJoinAndStops) {
     EXPECT_EQ(other.stopped, ShutdownReason::IncompatibleConfiguration);
 }
 
-TEST(Cluster, TwoNodesToldToBeFirstSeedMakeTwoClustersAndWarnThatTheyFoundedOne) {
+TEST(Cluster, TwoNodesToldToBeFirstSeedBothBootstrapWithAWarningAndOneYields) {
     World world;
     world.add_host();
     world.add_host();
@@ -211,8 +211,9 @@ TEST(Cluster, TwoNodesToldToBeFirstSeedMakeTwoClustersAndWarnThatTheyFoundedOne)
         world.start(i, std::move(config));
     }
     world.network.run_for(20s);
+    EXPECT_NE(world[0].stopped.has_value(), world[1].stopped.has_value());
     for (const auto& n : world.nodes) {
-        EXPECT_EQ(n->snapshot().members().size(), 1U);
+        EXPECT_EQ(n->snapshot().members().size(), n->stopped == ShutdownReason::Downed ? 0U : 1U);
         std::size_t warned = 0;
         for (const auto& record : n->log->records())
             if (record.code == "cluster.join.self" && record.level == LogLevel::Warning) ++warned;

@@ -32,6 +32,31 @@ tests:
         exp_alerts: [{exp_labels: {severity: warning, job: m}, exp_annotations: {summary: not everybody has seen the same state for five minutes}}]
       - eval_time: 4m
         alertname: MusterSplit
-        exp_alerts: [{exp_labels: {severity: critical, job: m}, exp_annotations: {summary: nodes of one cluster count different numbers of members}}]
+        exp_alerts: [{exp_labels: {severity: critical, job: m}, exp_annotations: {summary: the nodes of one deployment are not in one cluster}}]
       - {eval_time: 6m, alertname: MusterSplit}
       - {eval_time: 10m, alertname: MusterTellsDropped}
+  - name: equal halves are a split, and one leader in each of two data centers is none
+    interval: 1m
+    input_series:
+      - {series: 'muster_cluster_identity{job="identities", instance="a"}', values: '7x5'}
+      - {series: 'muster_cluster_identity{job="identities", instance="b"}', values: '8x5'}
+      - {series: 'muster_cluster_split{job="alarm", instance="a"}', values: '1x5'}
+      - {series: 'muster_cluster_identity{job="leaders", instance="a"}', values: '7x5'}
+      - {series: 'muster_is_leader{job="leaders", instance="a"}', values: '1x5'}
+      - {series: 'muster_data_center_info{job="leaders", instance="a", data_center="x"}', values: '1x5'}
+      - {series: 'muster_cluster_identity{job="leaders", instance="b"}', values: '7x5'}
+      - {series: 'muster_is_leader{job="leaders", instance="b"}', values: '1x5'}
+      - {series: 'muster_data_center_info{job="leaders", instance="b", data_center="x"}', values: '1x5'}
+      - {series: 'muster_cluster_identity{job="healthy", instance="a"}', values: '7x5'}
+      - {series: 'muster_is_leader{job="healthy", instance="a"}', values: '1x5'}
+      - {series: 'muster_data_center_info{job="healthy", instance="a", data_center="x"}', values: '1x5'}
+      - {series: 'muster_cluster_identity{job="healthy", instance="b"}', values: '7x5'}
+      - {series: 'muster_is_leader{job="healthy", instance="b"}', values: '1x5'}
+      - {series: 'muster_data_center_info{job="healthy", instance="b", data_center="y"}', values: '1x5'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MusterSplit
+        exp_alerts:
+          - {exp_labels: {severity: critical, job: alarm}, exp_annotations: {summary: the nodes of one deployment are not in one cluster}}
+          - {exp_labels: {severity: critical, job: identities}, exp_annotations: {summary: the nodes of one deployment are not in one cluster}}
+          - {exp_labels: {severity: critical, job: leaders}, exp_annotations: {summary: the nodes of one deployment are not in one cluster}}

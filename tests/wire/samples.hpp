@@ -79,7 +79,13 @@ inline std::vector<ClusterMessage> messages() {
             SilenceVote{node(1), node(2), true},
             FailureReport{node(1), node(2), node(3), Finding::Refused},
             VoteRequest{node(1), node(2), VotePhase::Accept, {7, 300}, {node(3), node(4)}},
-            VoteReply{node(2), node(1), VotePhase::Prepare, {7, 300}, {7, 300}, {6, 9}, {node(3)}}};
+            VoteReply{node(2), node(1), VotePhase::Prepare, {7, 300}, {7, 300}, {6, 9}, {node(3)}},
+            ClusterProbe{node(1), 77, {{1, 2}, true, ClusterId{1'700'000'000'000, 9}, true}},
+            ClusterInfo{node(1), node(2), 77, {{1, 2}, false, std::nullopt, false}},
+            ClusterYield{node(1), node(2), node(3), {1'700'000'000'000, 9}},
+            BootstrapRequest{node(1), 3},
+            BootstrapCommit{node(1), node(2), 3},
+            BootstrapRelease{node(1), node(1), 3}};
 }
 
 inline Hello hello() {

@@ -173,11 +173,19 @@ public:
     virtual void on_link(const UniqueAddress& peer, LinkEvent event) = 0;
     virtual void on_connect_refused(const Address& peer) = 0;
     /// Somebody who may be a member runs at `peer`, which this node dialled, but the handshake failed: for
-    /// credentials, a proof, versions, or since the peer is overloaded.
+    /// credentials, a proof, versions, or since a peer of this cluster name refuses it.
     virtual void on_handshake_refused(const Address& peer, const Error& why) {
         static_cast<void>(peer);
         static_cast<void>(why);
     }
+    /// A node of this cluster name answered at `dialled`, but advertises `advertised`. It may be this node.
+    virtual void on_other_address(const Address& dialled, const Address& advertised) {
+        static_cast<void>(dialled);
+        static_cast<void>(advertised);
+    }
+    /// The lookup of `peer`'s host name is slow or has failed temporarily. Not called for a name that does
+    /// not exist.
+    virtual void on_lookup_delayed(const Address& peer) { static_cast<void>(peer); }
     /// The peer says that it has quarantined this incarnation (protocol.md §15.6). Reported only for
     /// connections that this node dialled, since a process that connects may claim to be any node.
     virtual void on_quarantined_by(const UniqueAddress& peer) = 0;

@@ -56,7 +56,13 @@
     FRAME(30, FailureReport, FailureReport, 1, feature_fast_failover)                                        \
     FRAME(31, TracedTell, TracedTell, 1, feature_traces)                                                     \
     FRAME(32, VoteRequest, VoteRequest, 1, feature_votes)                                                    \
-    FRAME(33, VoteReply, VoteReply, 1, feature_votes)
+    FRAME(33, VoteReply, VoteReply, 1, feature_votes)                                                        \
+    FRAME(34, ClusterProbe, ClusterProbe, 1, feature_cluster_identity)                                       \
+    FRAME(35, ClusterInfo, ClusterInfo, 1, feature_cluster_identity)                                         \
+    FRAME(36, ClusterYield, ClusterYield, 1, feature_cluster_identity)                                       \
+    FRAME(37, BootstrapRequest, BootstrapRequest, 1, feature_bootstrap)                                      \
+    FRAME(38, BootstrapCommit, BootstrapCommit, 1, feature_bootstrap)                                        \
+    FRAME(39, BootstrapRelease, BootstrapRelease, 1, feature_bootstrap)
 
 namespace muster::wire {
 
@@ -364,9 +370,41 @@ template <class Fields>
 void fields(Fields& f, Like<TellAll> auto& m) {
     f("targets", m.targets)("manifest", m.manifest)("sender", m.sender)("payload", m.payload);
 }
+template <class Fields>
+void fields(Fields& f, Like<ClusterProbe> auto& m) {
+    f("from", m.from)("nonce", m.nonce)("claim", m.claim);
+}
+template <class Fields>
+void fields(Fields& f, Like<ClusterInfo> auto& m) {
+    f("from", m.from)("to", m.to)("nonce", m.nonce)("claim", m.claim);
+}
+template <class Fields>
+void fields(Fields& f, Like<ClusterYield> auto& m) {
+    f("from", m.from)("to", m.to)("witness", m.witness)("older", m.older);
+}
+template <class Fields>
+void fields(Fields& f, Like<BootstrapRequest> auto& m) {
+    f("from", m.from)("attempt", m.attempt);
+}
+template <class Fields>
+void fields(Fields& f, Like<BootstrapCommit> auto& m) {
+    f("from", m.from)("proposer", m.proposer)("attempt", m.attempt);
+}
+template <class Fields>
+void fields(Fields& f, Like<BootstrapRelease> auto& m) {
+    f("from", m.from)("proposer", m.proposer)("attempt", m.attempt);
+}
 
 // --- what frames are made of
 
+template <class Fields>
+void fields(Fields& f, Like<ClusterId> auto& m) {
+    f("formed_at_ms", m.formed_at_ms)("number", m.number);
+}
+template <class Fields>
+void fields(Fields& f, Like<ClusterClaim> auto& m) {
+    f("deployment", m.deployment)("is_member", m.is_member)("cluster", m.cluster)("yields", m.yields);
+}
 template <class Fields>
 void fields(Fields& f, Like<GossipDelta> auto& d) {
     f("delta.base", d.base)("delta.version_id", d.version_id);

@@ -61,6 +61,8 @@ public:
     /// `node` has answered at its address. Its Join need not wait, and one of another incarnation there is
     /// void.
     std::optional<Join> on_answered(const UniqueAddress& node, Effects& out);
+    /// Whether `node` has answered at its address, or needs no proof.
+    bool is_proven(const UniqueAddress& node) const;
     void expire_unproven(const Now& now, Effects& out);
     /// To a sender that is no member, at most once a second.
     void answer_not_member(const UniqueAddress& stranger, const Now& now, Effects& out);
@@ -76,7 +78,6 @@ private:
     bool is_within_limits(const Join& m, Effects& out) const;
     /// Rules 3 and 4 of §5.6.
     Verdict answer_known(const Join& m, Effects& out);
-    bool is_proven(const UniqueAddress& node) const;
     void hold_until_proven(const Join& m, const Now& now, Effects& out);
 
     /// False: each Join is a change of its own.

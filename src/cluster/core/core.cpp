@@ -58,6 +58,7 @@ void ClusterCore::Impl::finish(const Now& now, Effects& out) {
     if (is_initialized()) finish_eager(now, out);
     reports.look(now, out);
     if (is_initialized()) prober.look(now.monotonic, out);
+    split_watch.look(out);
     if (exchange.retires(out)) out.emplace_back(effect::Shutdown{ShutdownReason::IncarnationSpent});
     if (checking) check();
 }
@@ -158,6 +159,10 @@ void ClusterCore::on_new_incarnation(const UniqueAddress& self, const Now& now, 
 void ClusterCore::expect_app_version() { impl_->joining.expect_app_version(); }
 void ClusterCore::report_failures() { impl_->reports.begin(); }
 void ClusterCore::expect_removal_margin(Duration margin) { impl_->health->fit_into(margin); }
+void ClusterCore::watch_for_other_clusters() {
+    impl_->split_watch.begin();
+    impl_->joining.listen_before_bootstrap(2 * SplitWatch::contact_interval);
+}
 void ClusterCore::expect_proofs() { impl_->admission.expect_proofs(); }
 void ClusterCore::expect_links(LinkCost cost, Duration first_link_time) {
     impl_->expect_links(cost, first_link_time);
@@ -195,6 +200,13 @@ void ClusterCore::on_connect_refused(const Address& peer, const Now& now, Effect
 
 void ClusterCore::on_handshake_refused(const Address& peer, const Error& why, const Now& now, Effects& out) {
     MUSTER_CORE_INPUT(joining.on_handshake_refused(peer, why, now));
+}
+void ClusterCore::on_other_address(const Address& dialled, const Address& advertised, const Now& now,
+                                   Effects& out) {
+    MUSTER_CORE_INPUT(on_other_address(dialled, advertised, now, out));
+}
+void ClusterCore::on_lookup_delayed(const Address& peer, const Now& now, Effects& out) {
+    MUSTER_CORE_INPUT(joining.on_lookup_delayed(peer, now));
 }
 
 void ClusterCore::note_tick(Instant due, const Now& now, Effects& out) {
@@ -244,6 +256,10 @@ void ClusterCore::Impl::on_timer(TimerKey key, const Now& now, Effects& out) {
         if (leaving.on_timer(out)) stop(std::nullopt, out);
         break;
     case CoreTimer::Failover: reports.on_timer(); break; // finish() does what is due
+    case CoreTimer::SeedContact:
+        split_watch.on_timer(now.monotonic, out);
+        yield_if_agreed(now, out);
+        break;
     case CoreTimer::LeaveAgain:
         if (self_status() == MemberStatus::ReadyForShutdown) leave(self.address(), now, out);
         break;
@@ -260,6 +276,8 @@ bool ClusterCore::is_joined() const noexcept {
     return impl_->is_initialized() && impl_->is_member(impl_->self);
 }
 bool ClusterCore::is_stopped() const noexcept { return impl_->core.is_stopped(); }
+std::optional<ClusterId> ClusterCore::cluster_id() const noexcept { return impl_->identity.id(); }
+bool ClusterCore::sees_other_cluster() const noexcept { return impl_->split_watch.is_alarmed(); }
 bool ClusterCore::exiting_tasks_in_progress() const noexcept {
     return impl_->core.are_exiting_tasks_running();
 }

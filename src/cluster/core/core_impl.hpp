@@ -19,6 +19,7 @@
 #include "quarantine.hpp"
 #include "reaper.hpp"
 #include "settling.hpp"
+#include "split_watch.hpp"
 #include "tombstones.hpp"
 #include <cstdint>
 #include <memory>
@@ -61,6 +62,9 @@ struct ClusterCore::Impl {
     void on(const JoinDeferred& m, const Now& now, Effects& out);
     void on(const JoinRefused& m, const Now& now, Effects& out);
     void on(const NotMember& m, const Now& now, Effects& out);
+    void on(const BootstrapRequest& m, const Now& now, Effects& out);
+    void on(const BootstrapCommit& m, const Now& now, Effects& out);
+    void on(const BootstrapRelease& m, const Now& now, Effects& out);
     /// True when only room is left to check (§5.6). Otherwise it was answered or held.
     bool may_admit(const Join& m, const Now& now, Effects& out);
     void expect_links(LinkCost cost, Duration first_link_time);
@@ -72,6 +76,14 @@ struct ClusterCore::Impl {
     void admit(const std::vector<Join>& joins, const Now& now, Effects& out);
     /// `node` has answered at its address: a Join of it may be admitted.
     void on_answered(const UniqueAddress& node, const Now& now, Effects& out);
+
+    // --- core/wiring_identity.cpp
+    void on(const ClusterProbe& m, const Now& now, Effects& out);
+    void on(const ClusterInfo& m, const Now& now, Effects& out);
+    void on(const ClusterYield& m, const Now& now, Effects& out);
+    void on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
+    /// Downs every member once they have agreed to yield to an older cluster (§5.7).
+    void yield_if_agreed(const Now& now, Effects& out);
 
     // --- core/wiring_exchange.cpp
     void on_envelope(const GossipEnvelope& m, Instant received, const Now& now, Effects& out);
@@ -173,6 +185,8 @@ struct ClusterCore::Impl {
     Admission admission{core, links, sender, config};
     Leadership leadership{core};
     Leaving leaving{core, links, sender};
+    ClusterIdentity identity{core, joining.seeds()};
+    SplitWatch split_watch{core, joining.seeds(), links, identity};
 };
 
 } // namespace muster

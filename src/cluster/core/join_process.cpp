@@ -11,6 +11,12 @@ namespace {
 /// Whoever runs at the address objects again within seconds, since it is asked on. One that has ended
 /// meanwhile must not hold up a cluster for ever.
 constexpr Duration objection_lasts = std::chrono::minutes{1};
+/// Some resolvers report a name that does not exist as a temporary failure, so this hold has to end.
+constexpr Duration lookup_hold = std::chrono::seconds{30};
+/// Listed seeds and nodes found under their names. Further nodes are ignored.
+constexpr std::size_t seeds_found_max = 256;
+constexpr const char* unanswered =
+    "it accepts a connection but does not answer; can it reach this node's address?";
 
 } // namespace
 
@@ -24,50 +30,63 @@ SeedProcess::SeedProcess(SeedChoice kind, Address self, std::span<const Address>
     : kind_(kind), self_(std::move(self)), options_(options) {
     MUSTER_ENSURE(kind == SeedChoice::FirstSeed || kind == SeedChoice::OtherSeed,
                   "only these two lists need a process");
-    for (const Address& seed : seeds) {
-        if (seed == self_) continue;
-        if (std::ranges::none_of(remaining_, [&](const Seed& s) { return s.address == seed; }))
-            remaining_.push_back({.address = seed});
-    }
+    for (const Address& seed : seeds)
+        if (seed != self_ && find(seed) == nullptr) seeds_.push_back({.address = seed});
+}
+
+SeedProcess::Seed* SeedProcess::find(const Address& address) noexcept {
+    const auto found = std::ranges::find(seeds_, address, &Seed::address);
+    return found == seeds_.end() ? nullptr : &*found;
+}
+
+bool SeedProcess::is_seed(const Address& address) const noexcept {
+    const auto found = std::ranges::find(seeds_, address, &Seed::address);
+    return found != seeds_.end() && found->deployment == Deployment::Same;
+}
+
+std::optional<Address> SeedProcess::name_of(const Address& node) const {
+    const auto found = std::ranges::find(seeds_, node, &Seed::address);
+    return found == seeds_.end() ? std::nullopt : found->name;
 }
 
 SeedProcess::Step SeedProcess::start(Instant now) {
+    started_ = now;
     deadline_ = now + options_.seed_node_timeout;
-    const bool asks_first = kind_ == SeedChoice::OtherSeed && options_.ask_again_after;
+    attempts_ = 1;
+    const bool asks_first = kind_ == SeedChoice::OtherSeed && options_.ask_again_after && !seeds_.empty();
     return asks_first ? ask_first(now) : ask_all(now);
 }
 
 /// At a first boot only the first seed can let anybody in, and a thousand nodes that ask each seed make three
 /// thousand connections.
 SeedProcess::Step SeedProcess::ask_first(Instant now) {
-    ++attempts_;
-    for (Seed& seed : remaining_) {
-        seed.is_asked = false;
-        seed.ask_again_at = now + options_.ask_others_after.value_or(*options_.ask_again_after);
-    }
-    remaining_.front().ask_again_at = now;
+    const Duration others_after = options_.ask_others_after.value_or(*options_.ask_again_after);
+    next_ask_ = now + std::max(options_.retry_interval, others_after);
+    for (Seed& seed : seeds_) seed.ask_again_at = now + others_after;
+    seeds_.front().ask_again_at = now;
     return ask_due(now);
+}
+
+void SeedProcess::ask(Seed& seed, Step& step) {
+    seed.ask_again_at.reset();
+    seed.is_asked = true;
+    (seed.deployment == Deployment::Same ? step.init_join_to : step.probe_to).push_back(seed.address);
 }
 
 SeedProcess::Step SeedProcess::ask_due(Instant now) {
     Step step;
-    for (Seed& seed : remaining_) {
-        if (!seed.ask_again_at || now < *seed.ask_again_at) continue;
-        seed.ask_again_at.reset();
-        seed.is_asked = true;
-        step.init_join_to.push_back(seed.address);
-    }
+    for (Seed& seed : seeds_)
+        if (seed.ask_again_at && now >= *seed.ask_again_at) ask(seed, step);
     return step;
 }
 
 SeedProcess::Step SeedProcess::ask_all(Instant now) {
     next_ask_ = now + options_.retry_interval;
-    ++attempts_;
+    // During a long wait a seed that was absent may become a member.
+    const bool asks_absent = options_.needs_permission || attempts_ > 1;
     Step step;
-    for (Seed& seed : remaining_) {
-        seed.ask_again_at.reset();
-        step.init_join_to.push_back(seed.address);
-    }
+    for (Seed& seed : seeds_)
+        if (!seed.is_absent || asks_absent) ask(seed, step);
     return step;
 }
 
@@ -84,41 +103,58 @@ SeedProcess::Step SeedProcess::on_ack(const Address& from, Instant) {
     return end_with(from);
 }
 
-SeedProcess::Step SeedProcess::drop(const Address& seed) {
-    const auto gone = std::erase_if(remaining_, [&](const Seed& s) { return s.address == seed; });
-    return gone != 0 && remaining_.empty() ? end_with(self_) : Step{};
+bool SeedProcess::may_bootstrap(Instant now) const {
+    if (kind_ != SeedChoice::FirstSeed || (options_.needs_permission && !is_permitted_)) return false;
+    const Duration waited = now - started_;
+    // Where every other seed has answered, this is most likely a first boot, which should not be slow.
+    const auto has_refused = [](const Seed& seed) { return seed.refused_at.has_value(); };
+    const bool listens = options_.needs_permission || std::ranges::any_of(seeds_, has_refused);
+    const bool all_absent =
+        std::ranges::all_of(seeds_, &Seed::is_absent) && (!listens || waited >= options_.listen_min);
+    return (all_absent || waited >= options_.seed_node_timeout) && objections(now).empty();
+}
+
+SeedProcess::Step SeedProcess::mark_absent(Seed& seed, Instant now) {
+    seed.is_absent = kind_ == SeedChoice::FirstSeed;
+    seed.owes_answer = false;
+    seed.objected_at.reset();
+    seed.lookup_delayed_since.reset();
+    return may_bootstrap(now) ? end_with(self_) : Step{};
 }
 
 void SeedProcess::ask_again(const Address& seed, Instant now) {
-    if (!options_.ask_again_after) return;
-    const auto found = std::ranges::find(remaining_, seed, &Seed::address);
-    if (found != remaining_.end()) found->ask_again_at = now + *options_.ask_again_after;
+    Seed* const found = find(seed);
+    if (found != nullptr && options_.ask_again_after) found->ask_again_at = now + *options_.ask_again_after;
 }
 
 SeedProcess::Step SeedProcess::on_nack(const Address& from, Instant now) {
     if (ended_) return {};
-    if (kind_ == SeedChoice::FirstSeed) return drop(from);
+    Seed* const sender = find(from);
+    if (sender != nullptr) sender->refused_at.reset();
+    Step step = sender != nullptr ? mark_absent(*sender, now) : Step{};
+    if (kind_ == SeedChoice::FirstSeed) return step;
     // It runs but is no member yet: at a first boot it will be in a moment.
     ask_again(from, now);
     if (options_.ask_again_after)
-        for (Seed& seed : remaining_)
+        for (Seed& seed : seeds_)
             if (!seed.is_asked && seed.ask_again_at)
                 seed.ask_again_at = std::min(*seed.ask_again_at, now + *options_.ask_again_after);
     return {};
 }
 
 SeedProcess::Step SeedProcess::on_refused(const Address& from, Instant now) {
-    if (ended_) return {};
+    Seed* const seed = find(from);
+    if (ended_ || seed == nullptr) return {};
+    seed->objected_at.reset(); // nobody runs there any more
+    seed->owes_answer = false;
+    seed->lookup_delayed_since.reset();
     if (kind_ == SeedChoice::OtherSeed) {
         ask_again(from, now);
-        for (Seed& seed : remaining_)
-            if (!seed.is_asked && seed.ask_again_at) seed.ask_again_at = now; // the first is not there
+        for (Seed& other : seeds_)
+            if (!other.is_asked && other.ask_again_at) other.ask_again_at = now; // the first is not there
         return ask_due(now);
     }
-    const auto seed = std::ranges::find(remaining_, from, &Seed::address);
-    if (seed == remaining_.end()) return {};
-    seed->objected_at.reset(); // nobody runs there any more
-    if (!options_.refusals_apart) return {};
+    if (!options_.refusals_apart || seed->is_absent) return {};
     // One refusal may come from a process that is about to listen. Two with a pause between them mean that
     // nobody is there.
     if (!seed->refused_at) {
@@ -127,49 +163,100 @@ SeedProcess::Step SeedProcess::on_refused(const Address& from, Instant now) {
         return {};
     }
     if (now - *seed->refused_at < *options_.refusals_apart) return {};
-    return drop(from);
+    return mark_absent(*seed, now);
 }
 
 void SeedProcess::on_handshake_refused(const Address& from, std::string reason, Instant now) {
-    const auto seed = std::ranges::find(remaining_, from, &Seed::address);
-    if (seed == remaining_.end()) return;
+    Seed* const seed = find(from);
+    if (seed == nullptr || seed->deployment == Deployment::Other) return;
+    seed->is_absent = false;
     seed->refused_at.reset();
     seed->objected_at = now;
     seed->reason = std::move(reason);
 }
 
 void SeedProcess::on_connected(const Address& from) {
-    const auto seed = std::ranges::find(remaining_, from, &Seed::address);
-    if (seed == remaining_.end()) return;
+    Seed* const seed = find(from);
+    if (seed == nullptr || seed->deployment == Deployment::Other) return;
     seed->refused_at.reset();
     seed->objected_at.reset();
+    seed->owes_answer = true;
     seed->ask_again_at.reset();
+    if (std::exchange(seed->is_absent, false))
+        seed->ask_again_at = started_; // its last answer is out of date
+}
+
+void SeedProcess::on_disconnected(const Address& from, Instant now) {
+    Seed* const seed = find(from);
+    if (seed != nullptr && std::exchange(seed->owes_answer, false))
+        on_handshake_refused(from, unanswered, now);
+}
+
+void SeedProcess::on_lookup_delayed(const Address& seed, Instant now) {
+    Seed* const found = find(seed);
+    if (found != nullptr && !found->lookup_delayed_since) found->lookup_delayed_since = now;
+}
+
+SeedProcess::Step SeedProcess::on_other_address(const Address& seed, const Address& advertised, Instant now) {
+    Seed* const listed = find(seed);
+    if (ended_ || listed == nullptr || listed->name) return {};
+    listed->is_absent = false; // the name may have further addresses, so only the timeout ends the wait
+    listed->refused_at.reset();
+    listed->lookup_delayed_since.reset();
+    if (advertised == self_) {
+        // Every node behind the name sees this, so without exclusive commitments each would bootstrap.
+        if (options_.needs_permission && listed == &seeds_.front()) kind_ = SeedChoice::FirstSeed;
+        return {};
+    }
+    Step step;
+    if (find(advertised) == nullptr && seeds_.size() < seeds_found_max) {
+        seeds_.push_back({.address = advertised, .name = seed, .deployment = Deployment::Unknown});
+        ask(seeds_.back(), step);
+    }
+    if (const Seed* const found = find(advertised);
+        found != nullptr && !found->is_absent && !is_seed(advertised))
+        on_handshake_refused(advertised, "it answers at " + seed.to_string() + ", but not at its own address",
+                             now);
+    return step;
+}
+
+SeedProcess::Step SeedProcess::on_deployment(const Address& node, bool is_same, Instant now) {
+    Seed* const seed = find(node);
+    if (ended_ || seed == nullptr || seed->deployment == Deployment::Same) return {};
+    seed->deployment = is_same ? Deployment::Same : Deployment::Other;
+    if (!is_same) return mark_absent(*seed, now);
+    Step step;
+    ask(*seed, step);
+    return step;
 }
 
 std::vector<SeedProcess::Objection> SeedProcess::objections(Instant now) const {
     std::vector<Objection> all;
-    for (const Seed& seed : remaining_)
+    for (const Seed& seed : seeds_) {
         if (seed.objected_at && now - *seed.objected_at < objection_lasts)
             all.push_back({seed.address, seed.reason});
+        else if (seed.owes_answer)
+            all.push_back({seed.address, unanswered});
+        else if (seed.lookup_delayed_since && now - *seed.lookup_delayed_since < lookup_hold)
+            all.push_back({seed.address, "the lookup of its name is slow or fails temporarily"});
+    }
     return all;
 }
 
 SeedProcess::Step SeedProcess::tick(Instant now) {
     if (ended_) return {};
-    if (now >= deadline_) {
-        const bool is_first = kind_ == SeedChoice::FirstSeed;
-        std::vector<Objection> held_by = is_first ? objections(now) : std::vector<Objection>{};
-        if (is_first && held_by.empty()) return end_with(self_);
-        Step step = start(now);
-        step.retried = !is_first;
-        step.objections = std::move(held_by);
-        return step;
+    if (may_bootstrap(now)) return end_with(self_);
+    const bool is_first = kind_ == SeedChoice::FirstSeed;
+    const bool timed_out = now >= deadline_;
+    if (timed_out) {
+        deadline_ = now + options_.seed_node_timeout;
+        ++attempts_;
     }
-    if (kind_ == SeedChoice::FirstSeed && now >= next_ask_) {
-        --attempts_; // the same attempt, repeated
-        return ask_all(now);
-    }
-    return ask_due(now);
+    const bool asks_all = is_first || options_.ask_again_after ? now >= next_ask_ : timed_out;
+    Step step = asks_all ? ask_all(now) : ask_due(now);
+    step.retried = timed_out && !is_first;
+    if (timed_out && is_first) step.objections = objections(now);
+    return step;
 }
 
 } // namespace muster

@@ -3,6 +3,7 @@
 
 #include "base/sorted_vector.hpp"
 #include "emit.hpp"
+#include <algorithm>
 #include <boost/algorithm/string/join.hpp>
 #include <muster/cluster/state/member.hpp>
 #include <muster/ensure.hpp>
@@ -14,6 +15,7 @@ namespace {
 
 /// Over slow links: for hundreds that join at once to shake hands with the first seed, one after the other.
 constexpr Duration first_link_time = std::chrono::seconds{2};
+constexpr Duration invitation_interval = std::chrono::milliseconds{50};
 
 } // namespace
 
@@ -31,6 +33,15 @@ Join own_join(const CoreState& core) {
 }
 
 bool Joining::join(const Address& to, const Now& now, Effects& out) {
+    if (to != core_.self().address() || core_.is_initialized()) return join_now(to, now, out);
+    if (core_.settings().bootstrap)
+        return needs_quorum() ? join_seed_nodes({to}, now, out) : join_now(to, now, out);
+    log(out, LogLevel::Error, "cluster.join.bootstrap_disabled", {},
+        {{"reason", "this node was told to join itself, but the setting bootstrap is off"}});
+    return false;
+}
+
+bool Joining::join_now(const Address& to, const Now& now, Effects& out) {
     if (core_.phase() == CorePhase::AwaitingIncarnation)
         return false; // the self-join goes on with the fresh uid
     if (core_.is_initialized()) {
@@ -43,7 +54,7 @@ bool Joining::join(const Address& to, const Now& now, Effects& out) {
             {{"own_cluster", core_.self().address().system}, {"their_cluster", to.system}});
         return false;
     }
-    process_.reset();
+    end_seed_process();
     given_up_ = false;
     if (version_pending_) {
         waiting_target_ = to;
@@ -76,9 +87,11 @@ bool Joining::self_join(Effects& out) {
     }
     core_.enter(CorePhase::Initialized);
     // Where other seeds are listed, this is the moment at which one cluster can become two (§5.3).
-    const bool alone = choose_seed_process(core_.self().address(), seeds_) != SeedChoice::FirstSeed;
+    const bool alone = needs_quorum() ||
+                       choose_seed_process(core_.self().address(), seeds_.addresses) != SeedChoice::FirstSeed;
     log(out, alone ? LogLevel::Info : LogLevel::Warning, "cluster.join.self", {},
-        {{"self", core_.self().to_string()}, {"seeds", std::to_string(seeds_.size())}});
+        {{"self", core_.self().to_string()},
+         {"seeds", std::to_string(has_seeds_ ? seeds_.addresses.size() : 0)}});
     count(out, "cluster.join.self");
     return true;
 }
@@ -118,24 +131,55 @@ bool Joining::join_seed_nodes(std::vector<Address> seeds, const Now& now, Effect
 bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Effects& out) {
     if (seeds.empty()) return false;
     core_.enter(CorePhase::Uninitialized);
-    process_.reset();
-    seeds_ = std::move(seeds);
-    const SeedChoice choice = choose_seed_process(core_.self().address(), seeds_);
-    if (choice == SeedChoice::JoinSelf) return join(core_.self().address(), now, out);
+    end_seed_process();
+    seeds_ = SeedList::configured(std::move(seeds));
+    has_seeds_ = true;
+    SeedChoice choice = choose_seed_process(core_.self().address(), seeds_.addresses);
+    if (!core_.settings().bootstrap) choice = SeedChoice::OtherSeed;
+    if (choice == SeedChoice::JoinSelf && needs_quorum()) choice = SeedChoice::FirstSeed;
+    if (choice == SeedChoice::JoinSelf) return join_now(core_.self().address(), now, out);
+    next_wait_report_ = now.monotonic + core_.settings().seed_node_timeout;
     SeedProcess::Options options;
     options.seed_node_timeout = core_.settings().seed_node_timeout;
     if (!core_.settings().seed_refused_is_nack) options.refusals_apart.reset();
     options.ask_again_after = core_.settings().seed_ask_again_after;
     if (core_.link_cost() == LinkCost::Encrypted) options.ask_others_after = first_link_time;
-    process_.emplace(choice, core_.self().address(), seeds_, options);
-    return carry_out(process_->start(now.monotonic), now, out);
+    options.listen_min = listen_min_;
+    options.needs_permission = needs_quorum();
+    process_.emplace(choice, core_.self().address(), seeds_.addresses, options);
+    return carry_out(process(now).start(now.monotonic), now, out);
+}
+
+void Joining::end_seed_process() noexcept {
+    process_.reset();
+    quorum_.abandon();
+}
+
+SeedProcess& Joining::process(const Now& now) {
+    if (needs_quorum() && process_->kind() == SeedChoice::FirstSeed) {
+        quorum_.propose();
+        process_->set_permitted(quorum_.supporters(now.monotonic) >= core_.settings().bootstrap_expect);
+    }
+    return *process_;
+}
+
+void Joining::report_wait(const Now& now, Effects& out) {
+    if (!needs_quorum() || process_->kind() != SeedChoice::FirstSeed || now.monotonic < next_wait_report_)
+        return;
+    next_wait_report_ = now.monotonic + core_.settings().seed_node_timeout;
+    const std::size_t supporters = quorum_.supporters(now.monotonic);
+    if (supporters >= core_.settings().bootstrap_expect) return;
+    log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {},
+        {{"committed", std::to_string(supporters)},
+         {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect)}});
 }
 
 bool Joining::carry_out(const SeedProcess::Step& step, const Now& now, Effects& out) {
     if (step.retried) {
         count(out, "cluster.join.seeds_silent");
         log(out, LogLevel::Warning, "cluster.join.seeds_silent", {},
-            {{"attempt", std::to_string(process_->attempts())}, {"seeds", std::to_string(seeds_.size())}});
+            {{"attempt", std::to_string(process_->attempts())},
+             {"seeds", std::to_string(seeds_.addresses.size())}});
     }
     for (const SeedProcess::Objection& objection : step.objections) {
         count(out, "cluster.join.founding_held");
@@ -145,11 +189,15 @@ bool Joining::carry_out(const SeedProcess::Step& step, const Now& now, Effects& 
     }
     for (const Address& seed : step.init_join_to)
         send(out, seed, InitJoin{core_.self().address(), config_.required_digests()});
+    for (const Address& node : step.probe_to)
+        send(out, node, ClusterProbe{core_.self(), 0, {.deployment = seeds_.deployment}});
     if (!step.join) return false;
-    if (*step.join == core_.self().address())
+    if (*step.join == core_.self().address() && !needs_quorum())
         log(out, LogLevel::Warning, "cluster.join.founding_cluster", {},
-            {{"reason", "no seed answered as a member"}, {"seeds", std::to_string(seeds_.size())}});
-    return join(Address(*step.join), now, out);
+            {{"reason", "no seed answered as a member"},
+             {"seeds", std::to_string(seeds_.addresses.size())},
+             {"advice", "set bootstrap-expect, or a restart during a partition forms a second cluster"}});
+    return join_now(Address(*step.join), now, out);
 }
 
 bool Joining::tick(const Now& now, Effects& out) {
@@ -168,20 +216,25 @@ bool Joining::tick(const Now& now, Effects& out) {
         send(out, target_, own_join(core_));
         return false;
     }
-    return process_ && carry_out(process_->tick(now.monotonic), now, out);
+    if (process_) report_wait(now, out);
+    return process_ && carry_out(process(now).tick(now.monotonic), now, out);
 }
 
 bool Joining::retry(const Now& now, Effects& out) {
     count(out, "cluster.join.retried");
     log(out, LogLevel::Warning, "cluster.join.no_welcome", target_.to_string(),
-        {{"next", seeds_.empty() ? "asking the same node again" : "asking the seeds again"}});
-    if (seeds_.empty()) return join(Address(target_), now, out);
-    return start_seed_process(std::vector<Address>(seeds_), now, out);
+        {{"next", has_seeds_ ? "asking the seeds again" : "asking the same node again"}});
+    if (!has_seeds_) return join(Address(target_), now, out);
+    const bool bootstraps = start_seed_process(seeds_.addresses, now, out);
+    if (process_ && core_.settings().seed_ask_again_after)
+        process_->on_handshake_refused(target_, "it answered as a member, but sent no Welcome",
+                                       now.monotonic);
+    return bootstraps;
 }
 
 void Joining::give_up(ShutdownReason reason, Effects& out) {
     core_.enter(CorePhase::Uninitialized);
-    process_.reset();
+    end_seed_process();
     given_up_ = true;
     out.emplace_back(effect::Shutdown{reason});
 }
@@ -189,7 +242,8 @@ void Joining::give_up(ShutdownReason reason, Effects& out) {
 // --- what comes
 
 bool Joining::on_connect_refused(const Address& peer, const Now& now, Effects& out) {
-    return process_ && carry_out(process_->on_refused(peer, now.monotonic), now, out);
+    quorum_.on_gone(peer);
+    return process_ && carry_out(process(now).on_refused(peer, now.monotonic), now, out);
 }
 
 void Joining::on_handshake_refused(const Address& peer, const Error& why, const Now& now) {
@@ -200,8 +254,62 @@ void Joining::on_connected(const Address& peer) {
     if (process_) process_->on_connected(peer);
 }
 
+void Joining::on_disconnected(const Address& peer, const Now& now) {
+    if (process_) process_->on_disconnected(peer, now.monotonic);
+}
+
+void Joining::on_lookup_delayed(const Address& peer, const Now& now) {
+    if (process_) process_->on_lookup_delayed(peer, now.monotonic);
+}
+
+bool Joining::on_other_address(const Address& dialled, const Address& advertised, const Now& now,
+                               Effects& out) {
+    return process_ && carry_out(process(now).on_other_address(dialled, advertised, now.monotonic), now, out);
+}
+
+bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
+    const Address& node = m.from.address();
+    const std::optional<Address> name = process_ ? process_->name_of(node) : std::nullopt;
+    if (!name) return false;
+    // The node may list itself by its own address where this node lists it by another name.
+    std::vector<Address> renamed = seeds_.addresses;
+    std::ranges::replace(renamed, *name, node);
+    const bool is_same = m.claim.deployment == seeds_.deployment ||
+                         m.claim.deployment == SeedList::configured(std::move(renamed)).deployment;
+    if (!is_same)
+        log(out, LogLevel::Warning, "cluster.join.other_deployment", node.to_string(),
+            {{"seed", name->to_string()},
+             {"reason", "it answers at this seed's address, but has other seeds"}});
+    return carry_out(process(now).on_deployment(node, is_same, now.monotonic), now, out);
+}
+
+void Joining::on_probe(const ClusterProbe& m, const Now& now, Effects& out) {
+    if (!process_ || !m.claim.is_member || m.claim.deployment != seeds_.deployment) return;
+    if (now.monotonic < next_invitation_) return;
+    next_invitation_ = now.monotonic + invitation_interval;
+    send(out, m.from.address(), InitJoin{core_.self().address(), config_.required_digests()});
+}
+
+void Joining::on_init_join(const InitJoin& m, Effects& out) {
+    if (process_ && needs_quorum() && process_->kind() == SeedChoice::FirstSeed &&
+        m.from != core_.self().address())
+        quorum_.on_candidate(m.from, out);
+}
+
+void Joining::on_request(const BootstrapRequest& m, const Now& now, Effects& out) {
+    const bool may_commit = process_ && core_.settings().bootstrap && process_->is_seed(m.from.address()) &&
+                            process_->objections(now.monotonic).empty();
+    if (!may_commit) return count(out, "cluster.bootstrap.ignored");
+    quorum_.on_request(m, out);
+}
+
+bool Joining::on_commit(const BootstrapCommit& m, const Now& now, Effects& out) {
+    quorum_.on_commit(m, now.monotonic, out);
+    return process_ && carry_out(process(now).tick(now.monotonic), now, out);
+}
+
 bool Joining::on_nack(const InitJoinNack& m, const Now& now, Effects& out) {
-    return process_ && carry_out(process_->on_nack(m.from, now.monotonic), now, out);
+    return process_ && carry_out(process(now).on_nack(m.from, now.monotonic), now, out);
 }
 
 bool Joining::on_ack(const InitJoinAck& m, const Now& now, Effects& out) {
@@ -223,7 +331,7 @@ bool Joining::on_ack(const InitJoinAck& m, const Now& now, Effects& out) {
         log(out, LogLevel::Warning, "cluster.join.configuration_unchecked", m.from.to_string());
     }
     warn_of_settings(own.warnings, m.from, out);
-    return carry_out(process_->on_ack(m.from, now.monotonic), now, out);
+    return carry_out(process(now).on_ack(m.from, now.monotonic), now, out);
 }
 
 bool Joining::is_from_target(const UniqueAddress& from, const UniqueAddress& to) const noexcept {
@@ -236,7 +344,7 @@ bool Joining::is_expected(const Welcome& m) const noexcept {
 
 void Joining::welcomed() noexcept {
     core_.enter(CorePhase::Initialized);
-    process_.reset();
+    end_seed_process();
 }
 
 void Joining::on_deferred(const JoinDeferred& m, const Now& now, Effects& out) {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// How this node gets into a cluster (protocol.md §5.1 to §5.5): seeds, the Join and its retries.
+#include "bootstrap_quorum.hpp"
 #include "core_state.hpp"
+#include "seed_list.hpp"
 #include <cstdint>
 #include <muster/cluster/core/join_process.hpp>
 #include <muster/cluster/protocol/config_compat.hpp>
@@ -30,19 +32,35 @@ public:
     bool app_version(AppVersion version, const Now& now, Effects& out);
     /// The fresh uid is installed: the self-join that waited for it happens now.
     bool on_new_incarnation(Effects& out);
-    void stop() noexcept { process_.reset(); }
+    void stop() noexcept { end_seed_process(); }
+    /// A first seed waits at least this long for members to contact it (§5.7).
+    void listen_before_bootstrap(Duration time) noexcept { listen_min_ = time; }
+    const SeedList& seeds() const noexcept { return seeds_; }
 
     // --- what comes
     bool tick(const Now& now, Effects& out);
     bool on_connect_refused(const Address& peer, const Now& now, Effects& out);
     void on_handshake_refused(const Address& peer, const Error& why, const Now& now);
     void on_connected(const Address& peer);
+    void on_disconnected(const Address& peer, const Now& now);
+    void on_lookup_delayed(const Address& peer, const Now& now);
+    bool on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
+    /// The reply of a node that was found under a seed's name.
+    bool on_info(const ClusterInfo& m, const Now& now, Effects& out);
+    /// A member of this deployment that contacts this node is asked like a seed.
+    void on_probe(const ClusterProbe& m, const Now& now, Effects& out);
+    void on_init_join(const InitJoin& m, Effects& out);
+    void on_request(const BootstrapRequest& m, const Now& now, Effects& out);
+    bool on_commit(const BootstrapCommit& m, const Now& now, Effects& out);
+    void on_release(const BootstrapRelease& m, Effects& out) { quorum_.on_release(m, out); }
     bool on_ack(const InitJoinAck& m, const Now& now, Effects& out);
     bool on_nack(const InitJoinNack& m, const Now& now, Effects& out);
     void on_deferred(const JoinDeferred& m, const Now& now, Effects& out);
     void on_refused(const JoinRefused& m, Effects& out);
     /// Whether it comes from the node that was sent the Join, and has this node in it.
     bool is_expected(const Welcome& m) const noexcept;
+    /// Whether `from` is the node that was sent the Join.
+    bool is_from_target(const UniqueAddress& from, const UniqueAddress& to) const noexcept;
     /// The Welcome was taken: this node is a member.
     void welcomed() noexcept;
     /// Invariants (ENSURE).
@@ -50,16 +68,26 @@ public:
 
 private:
     bool self_join(Effects& out);
+    bool join_now(const Address& to, const Now& now, Effects& out);
     bool start_seed_process(std::vector<Address> seeds, const Now& now, Effects& out);
     bool carry_out(const SeedProcess::Step& step, const Now& now, Effects& out);
     bool retry(const Now& now, Effects& out);
     void give_up(ShutdownReason reason, Effects& out);
-    bool is_from_target(const UniqueAddress& from, const UniqueAddress& to) const noexcept;
+    void end_seed_process() noexcept;
+    bool needs_quorum() const noexcept { return core_.settings().bootstrap_expect > 1; }
+    /// The running seed process, told whether enough nodes have committed.
+    SeedProcess& process(const Now& now);
+    void report_wait(const Now& now, Effects& out);
 
     CoreState& core_;
     const ConfigCompat& config_;
-    std::vector<Address> seeds_; ///< remembered for retries
+    SeedList seeds_ = SeedList::configured({core_.self().address()}); ///< self alone where none are given
+    bool has_seeds_ = false;
     std::optional<SeedProcess> process_;
+    BootstrapQuorum quorum_{core_};
+    Duration listen_min_{};
+    Instant next_invitation_{}; ///< limits the InitJoins that on_probe() sends
+    Instant next_wait_report_{};
     std::optional<Instant> overall_deadline_; ///< shutdown-after-unsuccessful-join-seed-nodes
     Address target_;                          ///< TryingToJoin: whom we asked
     std::optional<Instant> retry_at_;         ///< TryingToJoin: when we ask again

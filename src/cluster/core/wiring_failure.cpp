@@ -87,6 +87,9 @@ void ClusterCore::Impl::on_link(const UniqueAddress& peer, LinkEvent event, cons
     if (peer == self) return;
     evidence.on_link(peer, event, now);
     const bool is_open = event == LinkEvent::Established || event == LinkEvent::Accepted;
+    if (event == LinkEvent::EndedWithoutGoodbye || event == LinkEvent::GoodbyeLink ||
+        event == LinkEvent::GoodbyeStopping)
+        joining.on_disconnected(peer.address(), now);
     if (is_open) {
         joining.on_connected(peer.address());
         if (MutualHeartbeats* const mutual = heartbeats.mutual()) mutual->arm(now, out);

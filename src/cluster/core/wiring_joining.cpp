@@ -6,7 +6,9 @@
 namespace muster {
 
 void ClusterCore::Impl::found_cluster_if(bool founds, const Now& now, Effects& out) {
-    if (founds) admit({own_join(core)}, now, out);
+    if (!founds) return;
+    identity.on_bootstrapped(now);
+    admit({own_join(core)}, now, out);
 }
 
 void ClusterCore::Impl::on_new_incarnation(const UniqueAddress& fresh, const Now& now, Effects& out) {
@@ -21,8 +23,10 @@ void ClusterCore::Impl::on_new_incarnation(const UniqueAddress& fresh, const Now
 
 void ClusterCore::Impl::on(const InitJoin& m, const Now& now, Effects& out) {
     admission.on_init_join(m, now.monotonic, out);
+    joining.on_init_join(m, out);
 }
 void ClusterCore::Impl::on(const InitJoinAck& m, const Now& now, Effects& out) {
+    split_watch.on_ack(m, now.monotonic, out);
     found_cluster_if(joining.on_ack(m, now, out), now, out);
 }
 void ClusterCore::Impl::on(const InitJoinNack& m, const Now& now, Effects& out) {
@@ -40,6 +44,7 @@ void ClusterCore::Impl::on(const Welcome& m, const Now& now, Effects& out) {
     }
     if (!exchange.is_possible(m.from, *m.gossip, out)) return;
     joining.welcomed();
+    identity.on_welcomed(m.from);
     if (settings.eager.eager_gossip) versions.remember(m.gossip);
     core.held().install(m.gossip->seen(self), Origin::Elsewhere);
     if (const auto disowned = exchange.without_words_before_joining(m.from, out))
@@ -63,6 +68,19 @@ void ClusterCore::Impl::on(const NotMember& m, const Now&, Effects& out) {
     log(out, LogLevel::Info, "cluster.join.repeated", m.from.to_string(),
         {{"reason", "a member does not know this node: whoever welcomed it told nobody"}});
     send(out, m.from, own_join(core));
+}
+
+// --- bootstrap-expect
+
+void ClusterCore::Impl::on(const BootstrapRequest& m, const Now& now, Effects& out) {
+    joining.on_request(m, now, out);
+}
+void ClusterCore::Impl::on(const BootstrapCommit& m, const Now& now, Effects& out) {
+    if (!admission.is_proven(m.from)) return count(out, "cluster.bootstrap.ignored");
+    found_cluster_if(joining.on_commit(m, now, out), now, out);
+}
+void ClusterCore::Impl::on(const BootstrapRelease& m, const Now&, Effects& out) {
+    joining.on_release(m, out);
 }
 
 // --- admission
@@ -115,6 +133,7 @@ void ClusterCore::Impl::admit(const std::vector<Join>& joins, const Now& now, Ef
     } else {
         for (const Join& m : joins) {
             if (m.node == self) continue;
+            if (split_watch.is_on()) send(out, m.node, ClusterInfo{self, m.node, 0, identity.claim()});
             if (settings.eager.eager_gossip) {
                 admission.welcome_later(m.node);
             } else {

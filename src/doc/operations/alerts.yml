@@ -14,10 +14,15 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "not everybody has seen the same state for five minutes"}
       - alert: MusterSplit
-        expr: max by (job) (sum by (job, instance) (muster_members)) != min by (job) (sum by (job, instance) (muster_members))
+        expr: >-
+          count by (job) (count_values by (job) ("identity", muster_cluster_identity)) > 1
+          or max by (job) (sum by (job, data_center)
+            (muster_is_leader * on (job, instance) group_left (data_center) muster_data_center_info)) > 1
+          or max by (job) (muster_cluster_split) > 0
+          or max by (job) (sum by (job, instance) (muster_members)) != min by (job) (sum by (job, instance) (muster_members))
         for: 2m
         labels: {severity: critical}
-        annotations: {summary: "nodes of one cluster count different numbers of members"}
+        annotations: {summary: "the nodes of one deployment are not in one cluster"}
       - alert: MusterLoopLate
         expr: histogram_quantile(0.99, rate(muster_node_tick_lateness_seconds_bucket[5m])) > 0.25
         for: 5m

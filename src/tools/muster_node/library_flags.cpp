@@ -73,6 +73,8 @@ constexpr Knob<ClusterSettings, std::optional<milliseconds>> cluster_times_or_of
 constexpr Knob<ClusterSettings, bool> cluster_switches[] = {
     {"--seed-refused-is-nack", &ClusterSettings::seed_refused_is_nack,
      "a seed that refuses connections counts as one that has no cluster"},
+    {"--yield-to-older-cluster", &ClusterSettings::yield_to_older_cluster,
+     "the younger of two clusters with the same name and seeds downs itself"},
     {"--run-coordinated-shutdown-when-down", &ClusterSettings::run_coordinated_shutdown_when_down,
      "a downed node ends in order"},
     {"--patient-leave", &ClusterSettings::patient_leave,

@@ -111,6 +111,12 @@ void add_cluster_flags(CLI::App& app, RawFlags& raw, NodeOptions& options) {
         ->type_name("PHASE=DURATION");
     app.add_option("--sensitive-config-path", cluster.sensitive_config_paths,
                    "front of settings that are not compared when a node joins, repeatable");
+    app.add_option("--bootstrap-expect", cluster.bootstrap_expect,
+                   "nodes, the first seed included, that must agree before it forms a cluster; use more than "
+                   "half of all nodes; 0: off")
+        ->type_name("N")
+        ->capture_default_str();
+    app.add_flag("--no-bootstrap", raw.no_bootstrap, "only join an existing cluster, never form one");
     app.add_flag("--no-join", raw.no_join,
                  "without seeds: wait for the command join instead of beginning a cluster");
 }
@@ -378,6 +384,9 @@ void apply_node_flags(const CLI::App& app, const RawFlags& raw, NodeOptions& opt
     if (raw.no_eager) cluster.eager.eager_gossip = false;
     if (raw.no_evidence) cluster.eager.death_evidence = false;
     if (raw.no_join && !raw.seeds.empty()) throw CLI::ValidationError("--no-join", "does not go with --seed");
+    if (raw.no_bootstrap && raw.seeds.empty() && !raw.no_join)
+        throw CLI::ValidationError("--no-bootstrap", "needs --seed, or --no-join and the command join");
+    cluster.bootstrap = !raw.no_bootstrap;
     options.found_cluster = raw.seeds.empty() && !raw.no_join;
     options.backend = *parse_backend(raw.backend);
     options.runtime.idle.spin_always = raw.idle_spin == "always";

@@ -33,6 +33,7 @@ struct RawFlags {
     bool no_eager = false;
     bool no_evidence = false;
     bool no_join = false;
+    bool no_bootstrap = false;
     bool keep_when_alone = false;
 };
 

@@ -37,6 +37,7 @@ constexpr std::pair<std::string_view, std::string_view> flags_of_settings[] = {
     {"tls.role_uri", "--tls-role-uri"},
     {"tls.data_center_uri", "--tls-dc-uri"},
     {"seed-nodes", "--seed"},
+    {"bootstrap-expect", "--bootstrap-expect"},
     {"seed-node-timeout", "--seed-timeout"},
     {"roles", "--role"},
     {"app-version", "--app-version"},

@@ -51,6 +51,8 @@ public:
     /// The next attempt to connect is for an answer to a stranger: one of a limited number, with less time,
     /// and not repeated.
     void dial_once();
+    /// Call before send().
+    void dial_for(Dialling::Purpose purpose) noexcept { dialler_.dialling().queued(purpose); }
     /// Makes run() look, or starts it.
     void kick() override;
     /// Makes run() look, if it runs.

@@ -13,6 +13,12 @@ constexpr bool is_answer(MessageLane lane) noexcept {
     return lane == MessageLane::Answer || lane == MessageLane::HeartbeatReply;
 }
 
+Dialling::Purpose purpose_of(const ClusterMessage& message) noexcept {
+    if (std::holds_alternative<InitJoin>(message)) return Dialling::Purpose::Join;
+    return std::holds_alternative<ClusterProbe>(message) ? Dialling::Purpose::SeedContact
+                                                         : Dialling::Purpose::Other;
+}
+
 } // namespace
 
 std::shared_ptr<Association> MessageRoutes::way_to(const Destination& to, MessageLane lane,
@@ -108,6 +114,7 @@ void MessageRoutes::send(const Destination& to, const ClusterMessage& message) {
     const MessageLane lane = lane_of(message);
     const auto association = way_to(to, lane, name_of(message), &message);
     if (!association) return;
+    association->dial_for(purpose_of(message));
     if (!wire::has_brief_form(message) && wire::agreed_by_all.meets(wire::needs_of(message))) {
         // The peer is not known yet, and need not be when all peers get the same bytes.
         auto encoded = encode(message, wire::agreed_by_all, to.address);

@@ -37,6 +37,7 @@ struct Counters {
           messages_no_route(m.counter("transport.messages.dropped.no_route")),
           messages_encoding(m.counter("transport.messages.dropped.encoding")),
           messages_unknown_to_peer(m.counter("transport.messages.dropped.unknown_to_peer")),
+          messages_no_identity(m.counter("transport.messages.dropped.no_identity")),
           messages_lost(m.counter("transport.messages.dropped.link_ended")),
           messages_other_incarnation(m.counter("transport.messages.dropped.other_incarnation")),
           messages_quarantined(m.counter("transport.messages.dropped.quarantined")),
@@ -128,6 +129,7 @@ struct Counters {
     Counter& messages_no_route;
     Counter& messages_encoding;
     Counter& messages_unknown_to_peer;
+    Counter& messages_no_identity;
     Counter& messages_lost;
     Counter& messages_other_incarnation;
     Counter& messages_quarantined;

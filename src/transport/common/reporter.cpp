@@ -12,6 +12,12 @@ void Reporter::connect_refused(const Address& peer) {
 void Reporter::handshake_refused(const Address& peer, const Error& why) {
     if (handler_) handler_->on_handshake_refused(peer, why);
 }
+void Reporter::other_address(const Address& dialled, const Address& advertised) {
+    if (handler_) handler_->on_other_address(dialled, advertised);
+}
+void Reporter::lookup_delayed(const Address& peer) {
+    if (handler_) handler_->on_lookup_delayed(peer);
+}
 void Reporter::quarantined_by(const UniqueAddress& peer) {
     if (handler_) handler_->on_quarantined_by(peer);
 }

@@ -18,6 +18,8 @@ public:
     void link(const UniqueAddress& peer, LinkEvent event);
     void connect_refused(const Address& peer);
     void handshake_refused(const Address& peer, const Error& why);
+    void other_address(const Address& dialled, const Address& advertised);
+    void lookup_delayed(const Address& peer);
     void quarantined_by(const UniqueAddress& peer);
     /// Keeps `end` for report_sessions(), where the handler may use the transport.
     void note(SessionEnd end) { ended_.push_back(std::move(end)); }

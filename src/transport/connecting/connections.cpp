@@ -1,12 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "connections.hpp"
 
+#include <algorithm>
+#include <utility>
+
 namespace muster::transport {
 namespace {
 
 /// A process that ends closes its sockets first. How long it may still take, and how often this node looks.
 constexpr std::chrono::milliseconds process_end_max{100};
 constexpr std::chrono::milliseconds process_end_step{1};
+/// Well below the seed timeout, which a lookup that hangs would outlast.
+constexpr std::chrono::milliseconds lookup_slow_after{500};
+
+bool is_temporary(const Error& lookup) noexcept {
+    if (lookup == Errc::not_found) return lookup.cause == boost::system::errc::resource_unavailable_try_again;
+    return lookup != Errc::cancelled;
+}
 
 net::Task<void> watch_end(std::shared_ptr<Context> context, UniqueAddress peer,
                           std::unique_ptr<net::PeerProcess> process) {
@@ -36,26 +46,37 @@ net::Task<void> leave_and_linger(std::shared_ptr<Context> context,
 } // namespace
 
 net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::ConnectOptions options,
-                                     net::NamedBy by) {
+                                     net::NamedBy by, std::vector<net::Endpoint> tried) {
     const Instant deadline = options.deadline;
     ConnectOutcome outcome;
+    DeadlineTimer slow{context.runtime, [&context, &address] { context.reporter.lookup_delayed(address); }};
+    if (!net::Endpoint::parse(*address.host, *address.port)) slow.set(context.now() + lookup_slow_after);
     auto resolved = co_await context.runtime.resolve(*address.host, *address.port, deadline, by);
+    slow.set(std::nullopt);
     if (!resolved) {
         outcome.error = resolved.error();
+        if (is_temporary(resolved.error())) context.reporter.lookup_delayed(address);
         co_return outcome;
     }
-    const std::vector<net::Endpoint> endpoints = std::move(*resolved);
+    std::vector<net::Endpoint> endpoints = std::move(*resolved);
+    const auto was_tried = [&tried](const net::Endpoint& at) {
+        return std::ranges::find(tried, at) != tried.end();
+    };
+    if (std::ranges::all_of(endpoints, was_tried)) tried.clear();
+    std::erase_if(endpoints, was_tried);
     outcome.is_resolved = true;
-    outcome.is_refused = !endpoints.empty();
+    outcome.is_refused = !endpoints.empty() && tried.empty();
     if (endpoints.empty())
         outcome.error = Error{Errc::not_found, address.to_string(), "the name has no address", {}};
     for (std::size_t i = 0; i < endpoints.size(); ++i) {
         const Instant now = context.now();
         options.deadline = now + (deadline - now) / static_cast<std::int64_t>(endpoints.size() - i);
         auto connection = co_await context.runtime.connect(endpoints[i], options);
+        tried.push_back(endpoints[i]);
         if (connection) {
+            if (i + 1 == endpoints.size()) tried.clear();
             outcome = {context.decorated(std::move(*connection), net::ConnectionRole::Dialled), std::nullopt,
-                       true, false};
+                       true, false, std::move(tried)};
             break;
         }
         outcome.error = connection.error();

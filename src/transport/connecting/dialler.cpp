@@ -56,6 +56,13 @@ void Dialler::failed() {
     drive([this](Dialling& dialling, DiallingActions& out) { dialling.failed(false, context_.now(), out); });
 }
 
+void Dialler::handshake_failed(bool for_good, DiallingActions& out) {
+    if (tried_.empty() || dialling_.dials_once() || context_.stopping)
+        dialling_.failed(for_good, context_.now(), out);
+    else
+        dialling_.try_next_address(context_.now());
+}
+
 /// Null when it failed, which the Dialling then knows.
 net::Task<std::shared_ptr<net::Connection>> Dialler::connect() {
     const net::ConnectOptions options{
@@ -64,8 +71,10 @@ net::Task<std::shared_ptr<net::Connection>> Dialler::connect() {
         .silence_max = context_.options.half_open_timeout,
         .congestion_control = context_.options.congestion_control};
     auto attempt = connect_to(context_, address_, options,
-                              dialling_.dials_once() ? net::NamedBy::Stranger : net::NamedBy::Member);
+                              dialling_.dials_once() ? net::NamedBy::Stranger : net::NamedBy::Member,
+                              std::exchange(tried_, {}));
     const ConnectOutcome outcome = co_await std::move(attempt);
+    tried_ = outcome.tried;
     if (outcome.connection || (outcome.error && *outcome.error == Errc::cancelled))
         co_return outcome.connection;
     drive([&](Dialling& dialling, DiallingActions& out) {
@@ -82,6 +91,7 @@ net::Task<std::shared_ptr<net::Connection>> Dialler::connect() {
 void Dialler::use(const std::shared_ptr<LiveLink>& link) {
     link_ = link;
     asked_on_ = {};
+    tried_.clear();
     if (!link->dials()) return;
     if (link->link().goes_both_ways()) pair_.leads_to(link->peer());
     link->follow(former_of(*link));
@@ -102,7 +112,7 @@ net::Task<std::shared_ptr<LiveLink>> Dialler::open_link(net::Notifier& wake) {
     std::shared_ptr<LiveLink> link;
     if (!elsewhere_) {
         link = std::make_shared<LiveLink>(services_.links, std::move(connection), Link::Role::Dialler);
-        co_await link->greet(address_, deadline, dialling_.resident().level_of_failure(), *this);
+        co_await link->greet(address_, deadline, dialling_.level_of_failure(), *this);
     }
     if (elsewhere_) link = co_await wait_for_theirs(wake);
     if (!link || !link->link().about().was_open) co_return nullptr;
@@ -140,8 +150,8 @@ net::Task<bool> Dialler::secure(std::shared_ptr<net::Connection> connection, Ins
     Error why = secured.error();
     if (enough.expired()) why = Error{Errc::timed_out, "TLS", "the handshake was not done in time", {}};
     pair_.is_over();
-    context_.refused_by_tls(why, address_.to_string(), dialling_.resident().level_of_failure());
-    failed();
+    context_.refused_by_tls(why, address_.to_string(), dialling_.level_of_failure());
+    drive([this](Dialling&, DiallingActions& out) { handshake_failed(false, out); });
     if (is_refusal_over_tls(why)) context_.reporter.handshake_refused(address_, why);
     co_return false;
 }
@@ -200,8 +210,8 @@ void Dialler::shaken(const action::Shaken& shaken) {
         dialling_.established(shaken.peer, now, actions);
         break;
     case action::Shaken::Outcome::Failed:
-    case action::Shaken::Outcome::RefusedForNow: dialling_.failed(false, now, actions); break;
-    case action::Shaken::Outcome::RefusedForGood: dialling_.failed(true, now, actions); break;
+    case action::Shaken::Outcome::RefusedForNow: handshake_failed(false, actions); break;
+    case action::Shaken::Outcome::RefusedForGood: handshake_failed(true, actions); break;
     case action::Shaken::Outcome::Renewed: break;
     case action::Shaken::Outcome::Elsewhere: elsewhere_ = true; break;
     case action::Shaken::Outcome::Quarantined:
@@ -211,6 +221,7 @@ void Dialler::shaken(const action::Shaken& shaken) {
     }
     observer_.carry_out(std::move(actions));
     if (shaken.refusal) context_.reporter.handshake_refused(address_, *shaken.refusal);
+    if (shaken.has_other_address) context_.reporter.other_address(address_, shaken.peer.address());
 }
 
 void Dialler::link_ended(LiveLink& link) {

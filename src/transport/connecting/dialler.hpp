@@ -76,6 +76,7 @@ private:
     net::Task<void> leave_the_network(std::shared_ptr<LiveLink> link);
     void shaken(const action::Shaken& shaken) override;
     void failed();
+    void handshake_failed(bool for_good, DiallingActions& out);
 
     const DialServices& services_;
     Context& context_;
@@ -83,6 +84,7 @@ private:
     DiallingObserver& observer_;
     Dialling dialling_;
     Pair pair_;
+    std::vector<net::Endpoint> tried_; ///< not empty: the name has further addresses than these
     std::shared_ptr<LiveLink> link_;
     std::weak_ptr<LiveLink> opened_; ///< the last one that this node dialled
     std::weak_ptr<LiveLink> theirs_;

@@ -137,7 +137,8 @@ struct Shaken {
         Elsewhere,      ///< the connection that `peer` opened stays, and is about to be proven
     } outcome{};
     UniqueAddress peer;
-    std::optional<Error> refusal; ///< somebody runs there who may be a member, but no link came about
+    std::optional<Error> refusal;   ///< somebody runs there who may be a member, but no link came about
+    bool has_other_address = false; ///< `peer` has this cluster name, but not the dialled address
 };
 /// Sent as the last frame of a connection that nobody needs any more: whoever does it lingers.
 struct Leave {

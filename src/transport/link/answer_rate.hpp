@@ -59,6 +59,9 @@ public:
         case wire::FrameKind::InitJoin:
         case wire::FrameKind::Join:
         case wire::FrameKind::NotMember:
+        case wire::FrameKind::ClusterProbe:
+        case wire::FrameKind::BootstrapRequest:
+        case wire::FrameKind::BootstrapCommit:
         case wire::FrameKind::ExitingConfirmed: return Kind::Request;
         case wire::FrameKind::GossipEnvelope:
         case wire::FrameKind::DeltaEnvelope:

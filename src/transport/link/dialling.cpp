@@ -35,15 +35,16 @@ Dialling::Step Dialling::next(bool queued, Instant now, DiallingActions& out) {
 
 void Dialling::resolve_failed(const Error& error, Instant now, DiallingActions& out) {
     out.emplace_back(action::Count{Counted::resolves_failed});
-    out.emplace_back(
-        action::Log{LogLevel::Warning, "transport.resolve.failed", {{"error", error.message()}}});
+    out.emplace_back(action::Log{is_routine() ? LogLevel::Debug : LogLevel::Warning,
+                                 "transport.resolve.failed",
+                                 {{"error", error.message()}}});
     failed(false, now, out);
 }
 
 void Dialling::connect_failed(const Error& error, bool refused, Instant now, DiallingActions& out) {
     out.emplace_back(action::Count{Counted::connects_failed});
     if (refused) out.emplace_back(action::Count{Counted::connects_refused});
-    out.emplace_back(action::Log{resident_.level_of_failure(),
+    out.emplace_back(action::Log{level_of_failure(),
                                  "transport.connect.failed",
                                  {{"error", error.message()}, {"attempt", fmt::to_string(failures_ + 1)}}});
     if (refused) {
@@ -53,10 +54,13 @@ void Dialling::connect_failed(const Error& error, bool refused, Instant now, Dia
         persists_ = false;
     }
     failed(false, now, out);
+    if (refused) last_failure_ = Failure::Refused;
 }
 
 void Dialling::failed(bool for_good, Instant now, DiallingActions& out) {
     state_ = State::Backoff;
+    last_failure_ = for_good ? Failure::ForGood : Failure::Other;
+    failed_at_ = now;
     if (dial_once_until_) {
         end_dial_once(out);
         out.emplace_back(action::DropMessages{Counted::messages_stranger});
@@ -88,6 +92,11 @@ void Dialling::failed(bool for_good, Instant now, DiallingActions& out) {
         return;
     }
     next_attempt_ = now + backoff(failures_);
+}
+
+void Dialling::try_next_address(Instant now) noexcept {
+    state_ = State::Backoff;
+    next_attempt_ = now;
 }
 
 void Dialling::established(const UniqueAddress& peer, Instant now, DiallingActions& out) {
@@ -176,6 +185,18 @@ void Dialling::quarantined_answered(const UniqueAddress& node, DiallingActions& 
 
 void Dialling::expect(const UniqueAddress& node, DiallingActions& out) {
     if (resident_.is_blocked() && resident_.known() != node) met(node, out);
+}
+
+void Dialling::queued(Purpose purpose) noexcept {
+    purpose_ = purpose;
+    if (purpose == Purpose::Other || failures_ == 0) return;
+    const bool is_contact = purpose == Purpose::SeedContact;
+    if (is_contact && last_failure_ == Failure::ForGood) return;
+    // A refused connection costs little, and a restarted first seed listens only briefly before it
+    // bootstraps.
+    const Instant due =
+        failed_at_ + (is_contact && last_failure_ == Failure::Refused ? Duration{} : seed_backoff_max);
+    next_attempt_ = std::min(next_attempt_, due);
 }
 
 void Dialling::dial_once(Instant until, DiallingActions& out) {

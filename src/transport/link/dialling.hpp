@@ -38,6 +38,13 @@ public:
         Backoff,     ///< between attempts
     };
     enum class Step : std::uint8_t { Rest, Wait, Dial, Again };
+    enum class Purpose : std::uint8_t {
+        Other,
+        Join,        ///< InitJoin
+        SeedContact, ///< a member's routine probe of a seed that may be down for long
+    };
+    /// The longest backoff while a seed is asked.
+    static constexpr Duration seed_backoff_max = std::chrono::seconds{1};
 
     /// After a loss: attempts made even with nothing to send, and their distance (§12.7 wants two refusals at
     /// least 20 ms apart).
@@ -62,6 +69,8 @@ public:
     /// The attempt came to nothing. `for_good`: it would fail again in the same way, so nothing is kept for
     /// it.
     void failed(bool for_good, Instant now, DiallingActions& out);
+    /// A handshake failed, but the name has further addresses: the next one is tried at once.
+    void try_next_address(Instant now) noexcept;
     /// `peer` shook hands at the address.
     void established(const UniqueAddress& peer, Instant now, DiallingActions& out);
     /// `peer` has proven that it opened a connection, which is used from now on.
@@ -84,6 +93,8 @@ public:
     void quarantined_answered(const UniqueAddress& node, DiallingActions& out);
     /// Another incarnation than a quarantined one is a member.
     void expect(const UniqueAddress& node, DiallingActions& out);
+    /// A message was queued. For a seed this shortens the backoff.
+    void queued(Purpose purpose) noexcept;
     /// The next attempt is for an answer to a stranger: it ends at `until`, and is not repeated.
     void dial_once(Instant until, DiallingActions& out);
     /// This node stops: what failed until now will not succeed in time, what is being tried may.
@@ -95,6 +106,10 @@ public:
     Resident& resident() noexcept { return resident_; }
     const Resident& resident() const noexcept { return resident_; }
     Instant next_attempt() const noexcept { return next_attempt_; }
+    /// Debug for repeated failures of a routine contact.
+    LogLevel level_of_failure() const noexcept {
+        return is_routine() ? LogLevel::Debug : resident_.level_of_failure();
+    }
     /// Whether the attempt is for an answer to a stranger.
     bool dials_once() const noexcept { return dial_once_until_.has_value(); }
     /// The deadline of an attempt, or of a part of it, that may take `timeout`.
@@ -105,6 +120,8 @@ public:
     }
 
 private:
+    enum class Failure : std::uint8_t { Other, Refused, ForGood };
+    bool is_routine() const noexcept { return purpose_ == Purpose::SeedContact && failures_ > 0; }
     void ended(Duration life_min, Instant now) noexcept;
     void opened(const UniqueAddress& peer, LinkEvent as, Instant now, DiallingActions& out);
     void end_dial_once(DiallingActions& out);
@@ -117,6 +134,9 @@ private:
     State state_ = State::Idle;
     bool stopped_ = false;
     bool persists_ = false;
+    Purpose purpose_ = Purpose::Other; // of the last message
+    Failure last_failure_ = Failure::Other;
+    Instant failed_at_{};
     Resident resident_;
     std::uint8_t probes_left_ = 0;
     std::uint32_t failures_ = 0;             // attempts in a row

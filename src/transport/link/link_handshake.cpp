@@ -290,11 +290,12 @@ void Link::refused(const wire::HelloReply& reply, const wire::HelloRefused& refu
                                   {"side", "dialler"}}});
     action::Shaken shaken{is_for_good(refused.reason) ? Outcome::RefusedForGood : Outcome::RefusedForNow,
                           reply.from, std::nullopt};
-    if (reason == RefusalReason::WrongVersion || reason == RefusalReason::Overloaded)
+    const bool has_same_name = reply.cluster_name == node_.identity().cluster_name;
+    shaken.has_other_address = has_same_name && !speaks_for_itself && can_be_dialled(reply.from.address());
+    if (has_same_name && !shaken.has_other_address)
         shaken.refusal = Error{Errc::mismatch, wire::to_string(refused.reason), refused.detail, {}};
     out.emplace_back(std::move(shaken));
-    if (reason == RefusalReason::Quarantined && speaks_for_itself &&
-        reply.cluster_name == node_.identity().cluster_name)
+    if (reason == RefusalReason::Quarantined && speaks_for_itself && has_same_name)
         out.emplace_back(action::ReportQuarantinedBy{reply.from});
 }
 

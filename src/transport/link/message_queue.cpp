@@ -18,7 +18,8 @@ MessageLane lane_of(const ClusterMessage& message) noexcept {
                 return MessageLane::Heartbeat;
             if constexpr (std::is_same_v<M, InitJoinAck> || std::is_same_v<M, InitJoinNack> ||
                           std::is_same_v<M, NotMember> || std::is_same_v<M, JoinDeferred> ||
-                          std::is_same_v<M, JoinRefused>)
+                          std::is_same_v<M, JoinRefused> || std::is_same_v<M, ClusterInfo> ||
+                          std::is_same_v<M, BootstrapRequest> || std::is_same_v<M, BootstrapRelease>)
                 return MessageLane::Answer;
             if constexpr (std::is_same_v<M, GossipEnvelope> || std::is_same_v<M, DeltaEnvelope> ||
                           std::is_same_v<M, GossipStatus> || std::is_same_v<M, SeenAck> ||

@@ -101,7 +101,7 @@ TEST(FirstSeedProcess, FoundsNoClusterBesideASeedThatRunsAndRefusesTheHandshake)
     process.on_handshake_refused(b, "its certificate has expired", start + seconds{1});
     const SeedProcess::Step held = process.tick(start + seconds{5});
     EXPECT_FALSE(held.join);
-    EXPECT_EQ(held.init_join_to, std::vector{b}) << "it may say Nack yet";
+    EXPECT_EQ(held.init_join_to, (std::vector{b, c})) << "b may say Nack yet, and c may be a member by now";
     ASSERT_EQ(held.objections.size(), 1U);
     EXPECT_EQ(held.objections[0].seed, b);
     EXPECT_EQ(held.objections[0].reason, "its certificate has expired");
@@ -121,6 +121,37 @@ TEST(FirstSeedProcess, FoundsTheClusterOnceWhoeverRefusedTheHandshakeHasGone) {
     silent.on_handshake_refused(b, {}, start);
     EXPECT_FALSE(silent.tick(start + seconds{59}).join);
     EXPECT_EQ(silent.tick(start + seconds{64}).join, a);
+}
+
+TEST(FirstSeedProcess, ATemporaryLookupFailureHoldsItBackForThirtySeconds) {
+    SeedProcess process = first_seed({a, b});
+    process.start(start);
+    for (int second = 1; second <= 30; ++second) {
+        process.on_lookup_delayed(b, start + seconds{second});
+        EXPECT_FALSE(process.tick(start + seconds{second}).join);
+    }
+    EXPECT_EQ(process.tick(start + seconds{31}).join, a);
+}
+
+TEST(FirstSeedProcess, ASeedThatConnectsWithoutAnsweringHoldsItBack) {
+    SeedProcess process = first_seed({a, b});
+    process.start(start);
+    process.on_connected(b);
+    EXPECT_FALSE(process.tick(start + seconds{100}).join);
+    process.on_disconnected(b, start + seconds{100});
+    EXPECT_FALSE(process.tick(start + seconds{159}).join);
+    EXPECT_EQ(process.tick(start + seconds{160}).join, a);
+}
+
+TEST(OtherSeedProcess, AsksSilentSeedsEverySecondWhateverTheTimeout) {
+    for (const Duration timeout : {Duration{milliseconds{100}}, Duration{seconds{600}}}) {
+        SeedProcess process{SeedChoice::OtherSeed, c, std::vector{a}, {.seed_node_timeout = timeout}};
+        process.start(start);
+        std::size_t asked = 0;
+        for (int tick = 1; tick <= 100; ++tick)
+            asked += process.tick(start + milliseconds{100 * tick}).init_join_to.size();
+        EXPECT_EQ(asked, 10U);
+    }
 }
 
 TEST(OtherSeedProcess, NeverFoundsACluster) {
@@ -155,7 +186,7 @@ TEST(OtherSeedProcess, GivesTheFirstSeedLongerWhereConnectionsTakeLong) {
     SeedProcess silent{SeedChoice::OtherSeed, c, std::vector{a, b}, slow};
     EXPECT_EQ(silent.start(start).init_join_to, std::vector{a});
     EXPECT_TRUE(silent.tick(start + milliseconds{1990}).init_join_to.empty());
-    EXPECT_EQ(silent.tick(start + seconds{2}).init_join_to, std::vector{b});
+    EXPECT_EQ(silent.tick(start + seconds{2}).init_join_to, (std::vector{a, b}));
     SeedProcess no_member{SeedChoice::OtherSeed, c, std::vector{a, b}, slow};
     no_member.start(start);
     no_member.on_nack(a, start + milliseconds{10});
@@ -176,13 +207,14 @@ TEST(OtherSeedProcess, AsksASeedThatIsNotReadyAgainSoon) {
     EXPECT_EQ(process.attempts(), 1U);
 }
 
-TEST(OtherSeedProcess, RepeatsAfterEachTimeoutForEver) {
+TEST(OtherSeedProcess, WarnsAfterEachTimeoutAndAsksOn) {
     SeedProcess process = other_seed({a, b});
     process.start(start);
-    EXPECT_EQ(process.tick(start + milliseconds{4900}).init_join_to, std::vector{b});
+    EXPECT_EQ(process.tick(start + milliseconds{4000}).init_join_to, (std::vector{a, b}));
+    EXPECT_FALSE(process.tick(start + milliseconds{4900}).retried);
     const SeedProcess::Step again = process.tick(start + milliseconds{5000});
     EXPECT_TRUE(again.retried);
-    EXPECT_EQ(again.init_join_to, std::vector{a});
+    EXPECT_EQ(again.init_join_to, (std::vector{a, b}));
     EXPECT_EQ(process.on_ack(a, start + seconds{6}).join, a);
     EXPECT_FALSE(process.on_ack(b, start + seconds{6}).join) << "the first Ack wins";
 }

@@ -35,7 +35,7 @@ TEST_F(JoiningTest, WhoSentAJoinTakesAnotherIncarnationBeforeItFounds) {
 TEST_F(JoiningTest, TheFirstSeedThatAnswersIsAsked) {
     EXPECT_FALSE(joining.join_seed_nodes({b.address(), c.address()}, at(), out));
     EXPECT_EQ(targets<InitJoin>(out), std::vector{b.address()});
-    joining.tick(at(seconds{1}), out);
+    joining.tick(at(milliseconds{250}), out);
     EXPECT_EQ(targets<InitJoin>(out), (std::vector{b.address(), c.address()}));
     EXPECT_FALSE(joining.on_ack({c.address(), ConfigCheck::Unchecked, {}}, at(), out));
     EXPECT_EQ(targets<Join>(out), std::vector{c.address()});

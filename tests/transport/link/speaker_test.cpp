@@ -37,7 +37,13 @@ std::vector<ClusterMessage> all_made_by(const UniqueAddress& node) {
             SilenceVote{node, other, true},
             FailureReport{node, other, other, Finding::Refused},
             VoteRequest{node, other, {}, {}, {}},
-            VoteReply{node, other, {}, {}, {}, {}, {}}};
+            VoteReply{node, other, {}, {}, {}, {}, {}},
+            ClusterProbe{node, 1, {}},
+            ClusterInfo{node, other, 1, {}},
+            ClusterYield{node, other, other, {}},
+            BootstrapRequest{node, 1},
+            BootstrapCommit{node, other, 1},
+            BootstrapRelease{node, other, 1}};
 }
 
 TEST(Speaker, IsWhoMadeEveryKindOfMessage) {

@@ -14,6 +14,7 @@
 #include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <muster/time.hpp>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -124,6 +125,9 @@ public:
     /// §12.9: a cut-off node has to stop at most `margin` after the survivors have removed it. Local health
     /// then stretches timeouts only by a part of it.
     void expect_removal_margin(Duration margin);
+    /// §5.7: from now on keeps the cluster's identity, contacts seeds that are not members, and yields to an
+    /// older cluster of the same deployment. Call before the first join.
+    void watch_for_other_clusters();
 
     // --- messages
     /// Any message. Bad or misaddressed ones are counted, logged no-ops. `received` is when the bytes arrived
@@ -135,6 +139,10 @@ public:
     void on_connect_refused(const Address& peer, const Now& now, Effects& out);
     /// Somebody who may be a member runs at `peer`, which was dialled, but the handshake failed (§5.3).
     void on_handshake_refused(const Address& peer, const Error& why, const Now& now, Effects& out);
+    /// A node of this cluster name answered at `dialled`, but advertises `advertised` (§5.3).
+    void on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
+    /// The lookup of `peer`'s host name is slow or has failed temporarily (§5.3).
+    void on_lookup_delayed(const Address& peer, const Now& now, Effects& out);
 
     // --- time
     /// Reports to the local health that a tick which was due at `due` runs now. Call it before the tick.
@@ -156,6 +164,10 @@ public:
     const std::shared_ptr<const MembershipState>& state() const noexcept;
     bool is_joined() const noexcept;
     bool is_stopped() const noexcept;
+    /// Absent until this node has joined and learned it (§5.7).
+    std::optional<ClusterId> cluster_id() const noexcept;
+    /// Whether another cluster of this deployment has answered recently.
+    bool sees_other_cluster() const noexcept;
     bool exiting_tasks_in_progress() const noexcept;
     bool is_preparing_for_shutdown() const noexcept;
     /// A leave waits because a member is unreachable.

@@ -27,7 +27,7 @@ class SeedProcess {
 public:
     struct Options {
         Duration seed_node_timeout = std::chrono::seconds{5};
-        Duration retry_interval = std::chrono::seconds{1}; ///< first seed: between two InitJoins
+        Duration retry_interval = std::chrono::seconds{1}; ///< between two InitJoins to a silent seed
         /// A refused connection counts as a Nack when it was refused again at least this much later; nullopt:
         /// never.
         std::optional<Duration> refusals_apart = std::chrono::milliseconds{100};
@@ -38,8 +38,13 @@ public:
         /// Other seed: the others are asked so late while the first has not answered; nullopt: after
         /// ask_again_after.
         std::optional<Duration> ask_others_after;
+        /// First seed: bootstraps no sooner, so that members of an existing cluster can contact it. Does not
+        /// apply when all other seeds answer Nack, unless needs_permission is set.
+        Duration listen_min{};
+        /// First seed: bootstraps only while set_permitted() allows it.
+        bool needs_permission = false;
     };
-    /// Somebody runs at a seed's address, but a handshake with it fails.
+    /// A seed that may be a member, although it has sent no Ack.
     struct Objection {
         Address seed;
         std::string reason; ///< for the log
@@ -51,6 +56,8 @@ public:
         /// First seed: the timeout passed, and because of these it founds no cluster but asks on; worth an
         /// error.
         std::vector<Objection> objections;
+        /// Send ClusterProbe to these nodes found under a seed's name; on_deployment() takes the result.
+        std::vector<Address> probe_to;
     };
 
     /// `kind` must be FirstSeed or OtherSeed (ENSURE). Nothing happens before start().
@@ -66,8 +73,18 @@ public:
     /// Somebody who may be a member runs at this seed's address, but the handshake failed. A first seed
     /// founds no cluster for a minute after it.
     void on_handshake_refused(const Address& from, std::string reason, Instant now);
-    /// Somebody answers at this address after all: earlier refusals are void.
+    /// A handshake with this seed completed. It holds back bootstrapping until it answers.
     void on_connected(const Address& from);
+    /// The connection ended. A seed that has not answered holds back bootstrapping for another minute.
+    void on_disconnected(const Address& from, Instant now);
+    /// Holds back bootstrapping for 30 s from the first such report about this seed.
+    void on_lookup_delayed(const Address& seed, Instant now);
+    /// A node answered at `seed` under its own address. It counts as a seed once its deployment is known.
+    Step on_other_address(const Address& seed, const Address& advertised, Instant now);
+    /// Whether a node of Step::probe_to belongs to this deployment.
+    Step on_deployment(const Address& node, bool is_same, Instant now);
+    /// See Options::needs_permission. Takes effect with the next call that returns a Step.
+    void set_permitted(bool is_permitted) noexcept { is_permitted_ = is_permitted; }
     /// Any time; deadlines are exact to the interval of the calls.
     Step tick(Instant now);
 
@@ -75,31 +92,47 @@ public:
     bool has_ended() const noexcept { return ended_; }
     /// How often the other-seed process has asked all seeds, or 1.
     unsigned attempts() const noexcept { return attempts_; }
+    /// Whether this is a listed seed, or a node of this deployment found under a seed's name.
+    bool is_seed(const Address& address) const noexcept;
+    /// The listed seed under whose name `node` answered.
+    std::optional<Address> name_of(const Address& node) const;
+    /// The seeds that hold back bootstrapping.
+    std::vector<Objection> objections(Instant now) const;
 
 private:
+    enum class Deployment : std::uint8_t { Same, Unknown, Other };
     struct Seed {
         Address address;
+        std::optional<Address> name; ///< the listed seed under which it was found
+        Deployment deployment = Deployment::Same;
         std::optional<Instant> refused_at;  ///< the first refusal of a pair
-        std::optional<Instant> objected_at; ///< the last handshake that failed
+        std::optional<Instant> objected_at; ///< the last sign that it may be a member
         std::string reason;                 ///< of that
+        std::optional<Instant> lookup_delayed_since;
         std::optional<Instant> ask_again_at;
-        bool is_asked = false; ///< in this attempt
+        bool is_asked = false;    ///< in this attempt
+        bool is_absent = false;   ///< known to be no member
+        bool owes_answer = false; ///< connected, and no answer since
     };
+    Seed* find(const Address& address) noexcept;
     Step ask_all(Instant now);
     Step ask_first(Instant now);
     Step ask_due(Instant now);
+    static void ask(Seed& seed, Step& step);
     Step end_with(const Address& join);
-    Step drop(const Address& seed);
+    Step mark_absent(Seed& seed, Instant now);
+    bool may_bootstrap(Instant now) const;
     void ask_again(const Address& seed, Instant now);
-    std::vector<Objection> objections(Instant now) const;
 
     SeedChoice kind_;
     Address self_;
-    std::vector<Seed> remaining_; ///< first seed: without those that answered Nack
+    std::vector<Seed> seeds_; ///< without self
     Options options_;
+    Instant started_{};
     Instant deadline_{};
     Instant next_ask_{};
     unsigned attempts_ = 0;
+    bool is_permitted_ = false;
     bool ended_ = false;
 };
 

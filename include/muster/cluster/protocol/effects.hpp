@@ -32,6 +32,7 @@ enum class CoreTimer : std::uint8_t {
     Failover,     ///< §15.9
     LeaveAgain,   ///< §11.1: a merge undid the own leave
     LeaseRelease, ///< deprecated: never set
+    SeedContact,  ///< §5.7
 };
 struct TimerKey {
     CoreTimer timer{};

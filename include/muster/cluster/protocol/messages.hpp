@@ -185,10 +185,64 @@ struct VoteReply {
     std::vector<UniqueAddress> nodes;
 };
 
-using ClusterMessage = std::variant<InitJoin, InitJoinAck, InitJoinNack, Join, Welcome, JoinDeferred,
-                                    JoinRefused, NotMember, GossipEnvelope, GossipStatus, SeenAck, Converged,
-                                    Heartbeat, HeartbeatReply, ExitingConfirmed, DeltaEnvelope, Beat,
-                                    SilenceCheck, SilenceVote, FailureReport, VoteRequest, VoteReply>;
+/// A cluster's identity, fixed when it forms (protocol.md §5.7). The smaller one is older. All zero: formed
+/// by a release without identities.
+struct ClusterId {
+    std::int64_t formed_at_ms{}; ///< the bootstrap node's wall clock, since 1970
+    std::uint64_t number{};      ///< the bootstrap node's uid
+    auto operator<=>(const ClusterId&) const = default;
+};
+/// What a node reports about its cluster.
+struct ClusterClaim {
+    Hash128 deployment;               ///< digest of its configured seeds
+    bool is_member = false;           ///< has joined, and is neither Exiting nor Down
+    std::optional<ClusterId> cluster; ///< absent until it has learned the identity
+    bool yields = false;              ///< ClusterSettings::yield_to_older_cluster
+};
+/// Asks for a ClusterInfo.
+struct ClusterProbe {
+    UniqueAddress from;
+    std::uint64_t nonce{};
+    ClusterClaim claim;
+};
+/// The reply to a ClusterProbe. It also precedes a Welcome, with nonce 0.
+struct ClusterInfo {
+    UniqueAddress from;
+    UniqueAddress to;
+    std::uint64_t nonce{};
+    ClusterClaim claim;
+};
+/// Tells a member why the gossip that follows downs it.
+struct ClusterYield {
+    UniqueAddress from;
+    UniqueAddress to;
+    UniqueAddress witness; ///< a member of the older cluster
+    ClusterId older;
+};
+/// Asks a non-member to commit to the sender's attempt to bootstrap (protocol.md §5.3).
+struct BootstrapRequest {
+    UniqueAddress from;
+    std::uint64_t attempt{};
+};
+/// The sender supports no other node's attempt until `proposer` releases it or is gone.
+struct BootstrapCommit {
+    UniqueAddress from;
+    UniqueAddress proposer;
+    std::uint64_t attempt{};
+};
+/// The reply to a BootstrapCommit for an abandoned attempt.
+struct BootstrapRelease {
+    UniqueAddress from;
+    UniqueAddress proposer;
+    std::uint64_t attempt{};
+};
+
+using ClusterMessage =
+    std::variant<InitJoin, InitJoinAck, InitJoinNack, Join, Welcome, JoinDeferred, JoinRefused, NotMember,
+                 GossipEnvelope, GossipStatus, SeenAck, Converged, Heartbeat, HeartbeatReply,
+                 ExitingConfirmed, DeltaEnvelope, Beat, SilenceCheck, SilenceVote, FailureReport, VoteRequest,
+                 VoteReply, ClusterProbe, ClusterInfo, ClusterYield, BootstrapRequest, BootstrapCommit,
+                 BootstrapRelease>;
 
 /// The message's name: "GossipEnvelope". For logs and counters.
 std::string_view name_of(const ClusterMessage& message) noexcept;

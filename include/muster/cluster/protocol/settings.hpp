@@ -97,6 +97,15 @@ struct ClusterSettings {
     std::vector<Address> seed_nodes;
     std::chrono::milliseconds seed_node_timeout{5000};
     bool seed_refused_is_nack = true;
+    /// The first seed bootstraps only when this many nodes, itself included, have committed to its attempt.
+    /// Use more than half of the deployment, so that a restarted minority cannot form a second cluster. 0:
+    /// off. At most 1000.
+    std::size_t bootstrap_expect = 0;
+    /// False: this node only joins. It never bootstraps and does not count for another's bootstrap_expect.
+    bool bootstrap = true;
+    /// When two clusters of one deployment meet, the younger one downs itself if all its members have this
+    /// on. Otherwise both only raise an alarm (protocol.md §5.7).
+    bool yield_to_older_cluster = true;
     /// The delay before asking again after a seed's Nack, a refused connection or JoinDeferred (muster's own;
     /// absent in the classic preset, where only seed_node_timeout and retry_unsuccessful_join_after repeat).
     /// > 0.

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "cluster_identity.hpp"
+
+#include "emit.hpp"
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace muster {
+namespace {
+
+constexpr Duration identity_round_interval = std::chrono::seconds{1};
+constexpr unsigned identity_rounds_max = 5;
+constexpr std::size_t identity_sources_per_round = 8;
+
+} // namespace
+
+std::string to_string(const ClusterId& id) {
+    return std::to_string(id.formed_at_ms) + '/' + std::to_string(id.number);
+}
+
+ClusterClaim ClusterIdentity::claim() const {
+    const MemberStatus status = core_.membership()->self_status();
+    const bool is_member = core_.is_initialized() && core_.gossip().has_member(core_.self()) &&
+                           status != MemberStatus::Exiting && status != MemberStatus::Down;
+    return {seeds_.deployment, is_member, id_, core_.settings().yield_to_older_cluster};
+}
+
+void ClusterIdentity::on_bootstrapped(const Now& now) {
+    // Above 0 whatever the clock says, so that a cluster of an older release stays the oldest.
+    id_ = ClusterId{std::max<std::int64_t>(now.wall.ms, 1),
+                    static_cast<std::uint64_t>(core_.self().uid().value)};
+}
+
+void ClusterIdentity::on_welcomed(const UniqueAddress& by) {
+    if (const auto offer = std::exchange(offer_, std::nullopt); offer && offer->from == by)
+        id_ = offer->claim.cluster;
+}
+
+void ClusterIdentity::learn(const UniqueAddress& from, const ClusterClaim& claim) {
+    if (claim.cluster && id_.value_or(ClusterId{}) == ClusterId{} && core_.gossip().has_member(from))
+        id_ = claim.cluster;
+}
+
+void ClusterIdentity::ask(Instant now, Effects& out) {
+    if (id_ || now < next_round_) return;
+    next_round_ = now + identity_round_interval;
+    if (rounds_ == identity_rounds_max) {
+        id_ = ClusterId{};
+        return;
+    }
+    std::vector<const Member*> others;
+    for (const Member& member : core_.gossip().members())
+        if (member.unique_address() != core_.self()) others.push_back(&member);
+    // Oldest first: the bootstrap node knows the identity if anybody does.
+    std::ranges::stable_sort(others, {}, [](const Member* member) { return member->up_number(); });
+    for (std::size_t i = 0; i < std::min(identity_sources_per_round, others.size()); ++i) {
+        const Member& source = *others[(rounds_ * identity_sources_per_round + i) % others.size()];
+        send(out, source.unique_address(), ClusterProbe{core_.self(), 0, claim()});
+    }
+    ++rounds_;
+}
+
+} // namespace muster

@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "split_watch.hpp"
+
+#include "emit.hpp"
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// How long a probe waits for its reply, and how long a verified reply justifies yielding.
+constexpr Duration reply_counts_for = std::chrono::seconds{5};
+/// Between two verifications of one address, and between two polls of the members.
+constexpr Duration recheck_interval = std::chrono::seconds{1};
+/// A node that has just joined through another member looks foreign until gossip arrives.
+constexpr Duration undecided_alarm_after = std::chrono::seconds{10};
+constexpr Duration alarm_lasts = std::chrono::seconds{15};
+constexpr Duration alarm_log_interval = std::chrono::minutes{1};
+
+bool is_staying(const Member& member) noexcept {
+    return member.status() != MemberStatus::Exiting && member.status() != MemberStatus::Down;
+}
+
+} // namespace
+
+// --- contacting seeds
+
+std::vector<Address> SplitWatch::seeds_to_contact() const {
+    const Gossip& gossip = core_.gossip();
+    const auto is_present = [&](const Member& member) {
+        return member.status() != MemberStatus::Down &&
+               gossip.reachability().is_reachable(member.unique_address());
+    };
+    std::vector<Address> absent;
+    for (const Address& seed : seeds_.addresses)
+        if (seed != core_.self().address() && std::ranges::none_of(gossip.find_all(seed), is_present))
+            absent.push_back(seed);
+    if (absent.empty()) return absent;
+    std::size_t rank = 0;
+    for (const Member& member : gossip.members()) {
+        if (member.unique_address() == core_.self()) break;
+        const bool watches = member.data_center() == core_.settings().multi_dc.self_data_center &&
+                             is_staying(member) && is_present(member);
+        if (watches && ++rank == watchers) return {};
+    }
+    return absent;
+}
+
+bool SplitWatch::has_work() const {
+    return !identity_.id() || !contacts_.empty() || poll_ || is_alarmed() || !seeds_to_contact().empty();
+}
+
+void SplitWatch::look(Effects& out) {
+    if (!is_on_ || is_timer_set_ || !core_.is_initialized()) return;
+    const Hash128 version = core_.gossip().version_id() + seeds_.deployment;
+    if (contacts_.empty() && idle_at_ == version) return;
+    is_timer_set_ = identity_.claim().is_member && has_work();
+    idle_at_ = is_timer_set_ ? std::nullopt : std::optional{version};
+    if (is_timer_set_) set_timer(out, CoreTimer::SeedContact, 0, contact_interval);
+}
+
+void SplitWatch::on_timer(Instant now, Effects& out) {
+    is_timer_set_ = false;
+    if (!identity_.claim().is_member) return;
+    expire(now, out);
+    identity_.ask(now, out);
+    for (const Address& seed : seeds_to_contact()) contact_seed(seed, now, out);
+    poll_members(now, out);
+}
+
+SplitWatch::Contact& SplitWatch::probe(const Address& node, Instant now, Effects& out) {
+    const auto [at, is_new] = contacts_.try_emplace(node);
+    Contact& contact = at->second;
+    if (is_new) contact = {.nonce = core_.random()() | 1U, .heard_at = now};
+    contact.asked_at = now;
+    send(out, node, ClusterProbe{core_.self(), contact.nonce, identity_.claim()});
+    return contact;
+}
+
+void SplitWatch::contact_seed(const Address& seed, Instant now, Effects& out) {
+    // An unreachable member with an open connection has not restarted, and probes would pile up in it.
+    const auto is_linked = [&](const Member& member) { return links_.is_linked(member.unique_address()); };
+    if (std::ranges::any_of(core_.gossip().find_all(seed), is_linked)) return;
+    Contact& contact = probe(seed, now, out);
+    if (now - contact.heard_at < reply_counts_for) return;
+    contact.heard_at = now;
+    if (std::exchange(contact.claimant, std::nullopt)) count(out, "cluster.split.claims_unverified");
+    // A connected seed that ignores probes runs an older release, which only answers InitJoin.
+    const auto is_there = [&](const UniqueAddress& node) {
+        return node.address() == seed && !core_.gossip().has_member(node) && links_.is_linked(node);
+    };
+    if (std::ranges::any_of(links_.all(), [&](const auto& link) { return is_there(link.first); }))
+        send(out, seed, InitJoin{core_.self().address(), {}});
+}
+
+void SplitWatch::on_other_address(const Address& dialled, const Address& advertised, Instant now,
+                                  Effects& out) {
+    if (identity_.claim().is_member &&
+        std::ranges::find(seeds_.addresses, dialled) != seeds_.addresses.end() &&
+        core_.gossip().find_all(advertised).empty() && has_place_for(advertised))
+        probe(advertised, now, out);
+}
+
+void SplitWatch::expire(Instant now, Effects& out) {
+    for (auto at = contacts_.begin(); at != contacts_.end();) {
+        if (now - at->second.asked_at < reply_counts_for) {
+            ++at;
+            continue;
+        }
+        if (at->second.claimant) count(out, "cluster.split.claims_unverified");
+        undecided_.erase(at->first);
+        at = contacts_.erase(at);
+    }
+    if (poll_ && now - poll_->seen_at >= reply_counts_for) poll_.reset();
+    if (now >= alarm_until_) alarm_logged_at_.reset();
+}
+
+// --- claims
+
+bool SplitWatch::has_place_for(const Address& node) const {
+    return contacts_.contains(node) || contacts_.size() < claims_max + seeds_.addresses.size();
+}
+
+bool SplitWatch::is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const {
+    return claim.is_member && claim.deployment == seeds_.deployment && !core_.gossip().has_member(node);
+}
+
+void SplitWatch::on_probe(const ClusterProbe& m, Instant now, Effects& out) {
+    if (!is_on_ || !identity_.claim().is_member || !is_foreign(m.from, m.claim)) return;
+    const Address& claimed = m.from.address();
+    if (!has_place_for(claimed)) return count(out, "cluster.split.claims_unverified");
+    // The probe that verifies a claim is a claim too: without the pause two clusters would never stop.
+    const auto known = contacts_.find(claimed);
+    if (known != contacts_.end() &&
+        (known->second.claimant || now - known->second.asked_at < recheck_interval))
+        return;
+    probe(claimed, now, out).claimant = m.from;
+}
+
+void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
+    if (!is_on_ || !identity_.claim().is_member) return;
+    const bool is_member = core_.gossip().has_member(m.from);
+    if (poll_ && is_member && m.claim.yields && m.claim.cluster == identity_.id())
+        poll_->agreed.insert(m.from);
+    const bool foreign = is_foreign(m.from, m.claim);
+    const auto asked = contacts_.find(m.from.address());
+    if (asked == contacts_.end() || asked->second.nonce != m.nonce) {
+        if (foreign) count(out, "cluster.split.claims_unverified");
+        return;
+    }
+    asked->second.heard_at = now;
+    const auto claimant = std::exchange(asked->second.claimant, std::nullopt);
+    if (claimant && (claimant != m.from || !(foreign || is_member)))
+        count(out, "cluster.split.claims_unverified");
+    if (foreign) return on_foreign(m.from, m.claim, now, out);
+    undecided_.erase(m.from.address());
+}
+
+void SplitWatch::on_ack(const InitJoinAck& m, Instant now, Effects& out) {
+    if (contacts_.contains(m.from) && core_.gossip().find_all(m.from).empty()) on_undecided(m.from, now, out);
+}
+
+void SplitWatch::on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out) {
+    const std::optional<ClusterId>& own = identity_.id();
+    if (!own || !claim.cluster || *own == *claim.cluster) return on_undecided(node.address(), now, out);
+    if (*own < *claim.cluster)
+        return raise_alarm(node.address(), claim.cluster,
+                           "the other cluster is younger; stop it if it does not yield", now, out);
+    if (!core_.settings().yield_to_older_cluster)
+        return raise_alarm(node.address(), claim.cluster,
+                           "this cluster is younger, but yield-to-older-cluster is off; stop one of them",
+                           now, out);
+    raise_alarm(node.address(), claim.cluster,
+                "this cluster is younger and yields, unless a member runs an older release or has "
+                "yield-to-older-cluster off",
+                now, out);
+    if (!poll_) poll_ = Poll{};
+    poll_->winner = {node, *claim.cluster};
+    poll_->seen_at = now;
+    poll_members(now, out);
+}
+
+void SplitWatch::on_undecided(const Address& node, Instant now, Effects& out) {
+    Sighting& sighting = undecided_.try_emplace(node, Sighting{now, now}).first->second;
+    if (now - std::exchange(sighting.last, now) >= alarm_lasts) sighting.first = now;
+    if (now - sighting.first >= undecided_alarm_after)
+        raise_alarm(node, std::nullopt, "neither cluster is known to be older; stop one of them", now, out);
+}
+
+void SplitWatch::raise_alarm(const Address& node, const std::optional<ClusterId>& theirs, const char* next,
+                             Instant now, Effects& out) {
+    alarm_until_ = now + alarm_lasts;
+    if (alarm_logged_at_ && now - *alarm_logged_at_ < alarm_log_interval) return;
+    if (!alarm_logged_at_) count(out, "cluster.split.detected");
+    alarm_logged_at_ = now;
+    const auto text = [](const std::optional<ClusterId>& id) { return id ? to_string(*id) : "unknown"; };
+    log(out, LogLevel::Error, "cluster.split.detected", node.to_string(),
+        {{"own_cluster", text(identity_.id())}, {"their_cluster", text(theirs)}, {"next", next}});
+}
+
+// --- yielding
+
+bool SplitWatch::must_agree(const Member& member) const {
+    const UniqueAddress& node = member.unique_address();
+    return node != core_.self() && is_staying(member) && core_.gossip().reachability().is_reachable(node) &&
+           !poll_->agreed.contains(node);
+}
+
+void SplitWatch::poll_members(Instant now, Effects& out) {
+    if (!poll_ || now < poll_->next_round) return;
+    poll_->next_round = now + recheck_interval;
+    std::erase_if(poll_->agreed, [&](const UniqueAddress& node) { return !core_.gossip().has_member(node); });
+    for (const Member& member : core_.gossip().members())
+        if (must_agree(member))
+            send(out, member.unique_address(), ClusterProbe{core_.self(), 0, identity_.claim()});
+}
+
+std::optional<SplitWatch::Winner> SplitWatch::winner() const {
+    if (!poll_ || !identity_.claim().is_member) return std::nullopt;
+    const auto is_missing = [this](const Member& member) { return must_agree(member); };
+    if (std::ranges::any_of(core_.gossip().members(), is_missing)) return std::nullopt;
+    return poll_->winner;
+}
+
+} // namespace muster

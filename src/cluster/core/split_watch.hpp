@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Finds other clusters of this deployment, and decides whether this one yields (protocol.md §5.7).
+#include "cluster_identity.hpp"
+#include "core_state.hpp"
+#include "peer_links.hpp"
+#include "seed_list.hpp"
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <muster/cluster/protocol/effects.hpp>
+#include <optional>
+#include <set>
+#include <vector>
+
+namespace muster {
+
+/// A claim counts only in a reply with the nonce that this node sent to the claimant's address.
+class SplitWatch {
+public:
+    /// Between two probes of a seed that is not a member.
+    static constexpr Duration contact_interval = std::chrono::milliseconds{200};
+    /// Members per data center that probe seeds.
+    static constexpr std::size_t watchers = 3;
+    /// Non-seed addresses being verified at a time. Further claims are dropped and counted.
+    static constexpr std::size_t claims_max = 16;
+
+    /// The older cluster that this one yields to.
+    struct Winner {
+        UniqueAddress witness;
+        ClusterId id;
+    };
+
+    /// All arguments must live as long as this.
+    SplitWatch(const CoreState& core, const SeedList& seeds, const PeerLinks& links,
+               ClusterIdentity& identity) noexcept
+        : core_(core), seeds_(seeds), links_(links), identity_(identity) {}
+
+    void begin() noexcept { is_on_ = true; }
+    bool is_on() const noexcept { return is_on_; }
+    /// At the end of every input: sets the SeedContact timer if there is work.
+    void look(Effects& out);
+    void on_timer(Instant now, Effects& out);
+
+    void on_probe(const ClusterProbe& m, Instant now, Effects& out);
+    void on_info(const ClusterInfo& m, Instant now, Effects& out);
+    /// A seed of an older release answers as a member.
+    void on_ack(const InitJoinAck& m, Instant now, Effects& out);
+    void on_other_address(const Address& dialled, const Address& advertised, Instant now, Effects& out);
+
+    bool is_alarmed() const noexcept { return alarm_logged_at_.has_value(); }
+    /// Set when an older cluster is verified and every reachable member has agreed to yield.
+    std::optional<Winner> winner() const;
+
+private:
+    struct Contact {
+        std::uint64_t nonce = 0;
+        Instant asked_at{};
+        Instant heard_at{};                    ///< the last reply, or the first probe
+        std::optional<UniqueAddress> claimant; ///< whose claim waits for the reply
+    };
+    struct Sighting {
+        Instant first{};
+        Instant last{};
+    };
+    struct Poll {
+        Winner winner;
+        Instant seen_at{};
+        Instant next_round{};
+        std::set<UniqueAddress> agreed;
+    };
+
+    std::vector<Address> seeds_to_contact() const;
+    bool has_work() const;
+    bool has_place_for(const Address& node) const;
+    Contact& probe(const Address& node, Instant now, Effects& out);
+    void contact_seed(const Address& seed, Instant now, Effects& out);
+    void expire(Instant now, Effects& out);
+    bool is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const;
+    void on_foreign(const UniqueAddress& node, const ClusterClaim& claim, Instant now, Effects& out);
+    void on_undecided(const Address& node, Instant now, Effects& out);
+    void raise_alarm(const Address& node, const std::optional<ClusterId>& theirs, const char* next,
+                     Instant now, Effects& out);
+    bool must_agree(const Member& member) const;
+    void poll_members(Instant now, Effects& out);
+
+    const CoreState& core_;
+    const SeedList& seeds_;
+    const PeerLinks& links_;
+    ClusterIdentity& identity_;
+    bool is_on_ = false;
+    bool is_timer_set_ = false;
+    std::optional<Hash128> idle_at_; ///< the gossip version that gave no work
+    std::map<Address, Contact> contacts_;
+    std::map<Address, Sighting> undecided_; ///< of addresses in contacts_
+    std::optional<Poll> poll_;
+    std::optional<Instant> alarm_logged_at_;
+    Instant alarm_until_{};
+};
+
+} // namespace muster

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// Probes, cluster identities and yielding to an older cluster (protocol.md §5.7).
+#include "core_impl.hpp"
+#include <vector>
+
+namespace muster {
+namespace {
+
+void log_yield(const UniqueAddress& witness, const ClusterId& older, Effects& out) {
+    count(out, "cluster.split.yielded");
+    log(out, LogLevel::Error, "cluster.split.yielded", witness.to_string(),
+        {{"reason", "an older cluster with the same name and seeds exists, so this one downs itself"},
+         {"their_cluster", to_string(older)},
+         {"advice",
+          "restart this node to join it; bootstrap-expect or no-bootstrap prevents a second cluster"}});
+}
+
+} // namespace
+
+void ClusterCore::Impl::on(const ClusterProbe& m, const Now& now, Effects& out) {
+    if (m.from.address() == self.address()) return;
+    identity.learn(m.from, m.claim);
+    send(out, m.from, ClusterInfo{self, m.from, m.nonce, identity.claim()});
+    joining.on_probe(m, now, out);
+    split_watch.on_probe(m, now.monotonic, out);
+}
+
+void ClusterCore::Impl::on(const ClusterInfo& m, const Now& now, Effects& out) {
+    if (m.to != self) return;
+    if (joining.is_from_target(m.from, m.to)) identity.on_offer(m);
+    identity.learn(m.from, m.claim);
+    split_watch.on_info(m, now.monotonic, out);
+    yield_if_agreed(now, out);
+    found_cluster_if(joining.on_info(m, now, out), now, out);
+}
+
+void ClusterCore::Impl::on(const ClusterYield& m, const Now&, Effects& out) {
+    if (m.to != self || !is_member(m.from)) return count(out, "cluster.split.claims_unverified");
+    log_yield(m.witness, m.older, out);
+}
+
+void ClusterCore::Impl::on_other_address(const Address& dialled, const Address& advertised, const Now& now,
+                                         Effects& out) {
+    if (split_watch.is_on()) split_watch.on_other_address(dialled, advertised, now.monotonic, out);
+    found_cluster_if(joining.on_other_address(dialled, advertised, now, out), now, out);
+}
+
+void ClusterCore::Impl::yield_if_agreed(const Now& now, Effects& out) {
+    const auto winner = split_watch.winner();
+    if (!winner) return;
+    log_yield(winner->witness, winner->id, out);
+    const std::vector<Member> everybody(gossip().members().begin(), gossip().members().end());
+    for (const Member& member : everybody)
+        if (const UniqueAddress& node = member.unique_address(); node != self)
+            send(out, node, ClusterYield{self, node, winner->witness, winner->id});
+    down(everybody, now, out);
+}
+
+} // namespace muster

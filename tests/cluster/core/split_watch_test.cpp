@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+// Cluster identities, and claims about other clusters (protocol.md §5.7).
+#include "cluster/core/split_watch.hpp"
+
+#include "subject_support.hpp"
+#include <gtest/gtest.h>
+
+namespace muster::testing {
+namespace {
+
+/// Node a of the cluster {a, b}, whose seeds are a and c.
+struct SplitWatchTest : ::testing::Test {
+    SplitWatchTest() { watch.begin(); }
+    ClusterClaim claim_of(std::optional<ClusterId> id) const { return {seeds.deployment, true, id, true}; }
+    /// The seed c answers the probe of one round.
+    void seed_answers(const ClusterClaim& claim, Duration elapsed = {}) {
+        Effects round;
+        watch.on_timer(at(elapsed).monotonic, round);
+        const std::uint64_t nonce = sent<ClusterProbe>(round).front().nonce;
+        watch.on_info({c, a, nonce, claim}, at(elapsed).monotonic, out);
+    }
+    void member_agrees() { watch.on_info({b, a, 0, claim_of(identity.id())}, at().monotonic, out); }
+
+    CoreState core = core_of(a, all_up({a, b}));
+    SeedList seeds = SeedList::configured({a.address(), c.address()});
+    PeerLinks links{core};
+    ClusterIdentity identity{core, seeds};
+    SplitWatch watch{core, seeds, links, identity};
+    Effects out;
+    const ClusterId older{5, 9};
+};
+
+TEST_F(SplitWatchTest, YieldsToAnOlderClusterOnlyWhenEveryMemberHasAgreed) {
+    identity.on_bootstrapped(at());
+    seed_answers(claim_of(older));
+    EXPECT_TRUE(watch.is_alarmed());
+    EXPECT_FALSE(watch.winner()) << "b may run an older release";
+    member_agrees();
+    ASSERT_TRUE(watch.winner());
+    EXPECT_EQ(watch.winner()->id, older);
+}
+
+TEST_F(SplitWatchTest, AClusterWhoseMembersKnowNoIdentityCountsAsOldest) {
+    for (int second = 0; second <= 5; ++second) identity.ask(at(seconds{second}).monotonic, out);
+    ASSERT_EQ(identity.id(), ClusterId{});
+    seed_answers(claim_of(older));
+    member_agrees();
+    EXPECT_TRUE(watch.is_alarmed());
+    EXPECT_FALSE(watch.winner());
+}
+
+TEST_F(SplitWatchTest, TheIdentityComesOnlyFromMembersAndDoesNotChange) {
+    identity.learn(d, claim_of(older));
+    EXPECT_FALSE(identity.id());
+    identity.learn(b, claim_of(older));
+    identity.learn(b, claim_of(ClusterId{1, 1}));
+    EXPECT_EQ(identity.id(), older);
+}
+
+TEST_F(SplitWatchTest, AnEqualIdentityRaisesTheAlarmOnlyWhenItLasts) {
+    identity.on_bootstrapped(at());
+    for (int second = 0; second <= 10; ++second) {
+        EXPECT_FALSE(watch.is_alarmed());
+        seed_answers(claim_of(identity.id()), seconds{second});
+    }
+    member_agrees();
+    EXPECT_TRUE(watch.is_alarmed());
+    EXPECT_FALSE(watch.winner());
+}
+
+TEST_F(SplitWatchTest, AClaimThatDiallingDoesNotConfirmChangesNothingAndIsCounted) {
+    identity.on_bootstrapped(at());
+    watch.on_probe({d, 1, claim_of(older)}, at().monotonic, out);
+    ASSERT_EQ(targets<ClusterProbe>(out), std::vector{d.address()});
+    watch.on_info({d, a, sent<ClusterProbe>(out).front().nonce + 1, claim_of(older)}, at().monotonic, out);
+    EXPECT_EQ(counted(out, "cluster.split.claims_unverified"), 1U) << "the wrong nonce";
+    watch.on_timer(at(seconds{5}).monotonic, out);
+    EXPECT_EQ(counted(out, "cluster.split.claims_unverified"), 2U) << "no reply";
+    member_agrees();
+    EXPECT_FALSE(watch.is_alarmed());
+    EXPECT_FALSE(watch.winner());
+}
+
+TEST_F(SplitWatchTest, VerifiesABoundedNumberOfClaimsAtATime) {
+    for (int i = 0; i < 100; ++i)
+        watch.on_probe({node("x" + std::to_string(i)), 1, claim_of(older)}, at().monotonic, out);
+    const std::size_t dialled = sent<ClusterProbe>(out).size();
+    EXPECT_EQ(dialled, SplitWatch::claims_max + seeds.addresses.size());
+    EXPECT_EQ(counted(out, "cluster.split.claims_unverified"), 100 - dialled);
+}
+
+TEST_F(SplitWatchTest, SetsNoTimerWhileAllSeedsAreMembersAndFollowsANewSeedList) {
+    identity.on_bootstrapped(at());
+    seeds = SeedList::configured({a.address(), b.address()});
+    watch.look(out);
+    EXPECT_TRUE(out.empty());
+    seeds = SeedList::configured({a.address(), d.address()});
+    watch.look(out);
+    EXPECT_EQ(of_type<effect::SetTimer>(out).size(), 1U);
+    watch.on_timer(at().monotonic, out);
+    EXPECT_EQ(targets<ClusterProbe>(out), std::vector{d.address()});
+}
+
+} // namespace
+} // namespace muster::testing
