@@ -51,6 +51,8 @@ cluster_test_sources = files(
   'compat/membership_test.cpp',
   'compat/reference_names_test.cpp',
   'core/gossip_targets_test.cpp',
+  'core/bootstrap_quorum_test.cpp',
+  'core/split_watch_test.cpp',
   'state/events_test.cpp',
   'state/gossip_delta_test.cpp',
   'state/gossip_test.cpp',
@@ -60,8 +62,6 @@ cluster_test_sources = files(
   'state/questions_test.cpp',
   'state/reachability_test.cpp',
   'state/vector_clock_test.cpp',
-  'core/bootstrap_quorum_test.cpp',
-  'core/split_watch_test.cpp',
 )
 rapidcheck = cpp.find_library('rapidcheck', has_headers: 'rapidcheck.h')
 cluster_tests = executable('muster-cluster-tests', cluster_test_sources,

@@ -140,9 +140,8 @@ TEST_F(DialledHandshake, ThatIsRefusedIsTriedAgainOnlyWhereThatMayHelp) {
         EXPECT_EQ(made.outcome(), later ? Outcome::RefusedForNow : Outcome::RefusedForGood) << row.name;
         EXPECT_EQ(made.has<action::PeerStops>(), row.reason == RefusalReason::Stopping);
         EXPECT_EQ(made.has<action::ReportQuarantinedBy>(), row.reason == RefusalReason::Quarantined);
-        const bool may_be_member =
-            row.reason == RefusalReason::WrongVersion || row.reason == RefusalReason::Overloaded;
-        EXPECT_EQ(made.every<action::Shaken>().front().refusal.has_value(), may_be_member) << row.name;
+        EXPECT_TRUE(made.every<action::Shaken>().front().refusal.has_value())
+            << row.name << ": a node of this cluster name may be a member";
     }
 }
 
