@@ -17,14 +17,17 @@ WAITING_MIB = 64
 # tells), the receive window, and an allowance for I/O buffers, the allocator and the load program.
 FLOOD_MIB = 3 * ASSOCIATION_MIB + WINDOW_MIB + 32
 
-Scenario = collections.namedtuple("Scenario", "name run short")
+Scenario = collections.namedtuple("Scenario", "name run short idle")
 SCENARIOS = []
 
 
-def scenario(*short):
-    """Registers a function of a Cluster. `short` names its variants in the short set: "plain", "tls", or none."""
+def scenario(*short, idle=False):
+    """Registers a function of a Cluster. `short` names its variants in the short set: "plain", "tls", or none.
+
+    An `idle` scenario mostly waits, in namespaces of its own, and so runs side by side with other such scenarios.
+    """
     def register(function):
-        SCENARIOS.append(Scenario(function.__name__, function, short))
+        SCENARIOS.append(Scenario(function.__name__, function, short, idle))
         return function
 
     return register

@@ -10,6 +10,9 @@ The scenarios with release 5f064bc build it from git history, unless MUSTER_RELE
 import argparse
 import collections
 import contextlib
+import functools
+import io
+import multiprocessing
 import pathlib
 import shutil
 import signal
@@ -24,7 +27,10 @@ sys.dont_write_bytecode = True
 from catalog import SCENARIOS  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from machine import NotRun, uring_unavailable  # noqa: E402
-from scenarios import departures, links, overload, resets, upgrade  # noqa: E402, F401
+from scenarios import bootstrap, departures, links, outages, overload, partitions  # noqa: E402, F401
+from scenarios import resets, upgrade  # noqa: E402, F401
+
+SIDE_BY_SIDE_MAX = 12
 
 
 def parse_options():
@@ -89,6 +95,23 @@ def run_case(options, name, scenario, tls):
     return outcome
 
 
+def run_captured(options, name):
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        return run_case(options, name, *options.cases[name]), output.getvalue()
+
+
+def run_side_by_side(options, names):
+    """Yields the outcomes. Leaving the pool early sends SIGTERM to its workers, which then clean up."""
+    if not names:
+        return
+    with multiprocessing.get_context("fork").Pool(min(len(names), SIDE_BY_SIDE_MAX)) as pool:
+        for outcome, output in pool.imap_unordered(functools.partial(run_captured, options), names):
+            print(output, end="")
+            yield outcome
+        pool.close()
+        pool.join()
+
+
 def summary(cluster, began):
     return "; ".join([f"{time.monotonic() - began:.1f} s", *(f"{key}={value}" for key, value in cluster.facts.items())])
 
@@ -106,8 +129,11 @@ def main():
     if options.backend == "uring" and (cause := uring_unavailable(options.node)):
         print(f"not run: faults/uring (uring: {' '.join(cause.split())})")
     else:
+        idle = [name for name, (scenario, _) in options.cases.items() if scenario.idle]
         for name, case in options.cases.items():
-            outcomes.update(run_case(options, name, *case) for _ in range(options.repeat))
+            if name not in idle:
+                outcomes.update(run_case(options, name, *case) for _ in range(options.repeat))
+        outcomes.update(run_side_by_side(options, idle * options.repeat))
     print(f"{outcomes['passed']} passed, {outcomes['failed']} failed")
     return 1 if outcomes["failed"] else 0
 

@@ -72,6 +72,26 @@ class Network:
             for j in right if i in left else left:
                 self.ip(self.hosts[i], "iptables", "-w", "-A", "INPUT", "-s", self.address(j), "-j", "DROP")
 
+    def prepare_cuts(self, *cuts):
+        """Returns a function that replaces all packet filters by these (left, right) cuts, within milliseconds."""
+        links = {link for left, right in cuts for i in left for j in right for link in ((i, j), (j, i))}
+        loaders = [subprocess.Popen([*self.prefix(i), "iptables-restore", "-w"], stdin=subprocess.PIPE, text=True)
+                   for i in range(len(self.hosts))]
+
+        def apply():
+            for i, loader in enumerate(loaders):
+                rules = [f"-A INPUT -s {self.address(j)} -j DROP" for to, j in sorted(links) if to == i]
+                loader.stdin.write("\n".join(["*filter", *rules, "COMMIT", ""]))
+                loader.stdin.close()
+            assert not any([loader.wait() for loader in loaders]), "iptables-restore failed"
+
+        return apply
+
+    def lose_packets(self, i, percent):
+        """Drops this share of the packets to host i, at random."""
+        self.ip(self.hosts[i], "iptables", "-w", "-A", "INPUT", "-i", "eth0", "-m", "statistic", "--mode", "random",
+                "--probability", str(percent / 100), "-j", "DROP")
+
     def drop_large_packets(self, i, bytes_max):
         """An MTU black hole: larger packets to host i vanish, and no ICMP message tells the sender."""
         self.ip(self.hosts[i], "iptables", "-w", "-A", "INPUT", "-m", "length", "--length", f"{bytes_max + 1}:",
@@ -89,7 +109,7 @@ class Network:
         self.throttled.add(i)
 
     def heal(self):
-        """Removes every cut, black hole and bandwidth limit."""
+        """Removes every cut, packet loss, black hole and bandwidth limit."""
         for host in self.hosts:
             self.ip(host, "iptables", "-w", "-F", "INPUT")
         while self.throttled:
