@@ -6,6 +6,7 @@ muster_sim = declare_dependency(link_with: muster_sim_lib, include_directories: 
 
 # The layer over node: worlds of whole nodes.
 sim_world_sources = files(
+  'world/aim.cpp',
   'world/checker/accusations.cpp',
   'world/checker/agreement.cpp',
   'world/checker/checker.cpp',
@@ -17,10 +18,13 @@ sim_world_sources = files(
   'world/checker/protection.cpp',
   'world/checker/resolver.cpp',
   'world/checker/sessions.cpp',
+  'world/checker/split_brain.cpp',
   'world/checker/tells.cpp',
   'world/checker/versions.cpp',
+  'world/host_faults.cpp',
   'world/load.cpp',
   'world/load_scenario.cpp',
+  'world/promises.cpp',
   'world/random_scenario.cpp',
   'world/recorder.cpp',
   'world/run.cpp',
@@ -28,6 +32,7 @@ sim_world_sources = files(
   'world/scenario_json.cpp',
   'world/scenario_names.cpp',
   'world/shrink.cpp',
+  'world/split_brain_scenario.cpp',
   'world/strangers.cpp',
   'world/timeline.cpp',
   'world/world.cpp',

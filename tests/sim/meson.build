@@ -20,6 +20,7 @@ sim_world_test_sources = files(
   'scenario_test.cpp',
   'session_checker_test.cpp',
   'sick_nodes_test.cpp',
+  'split_brain_test.cpp',
   'stopped_nodes_test.cpp',
   'timeline_test.cpp',
   'tls_test.cpp',

@@ -63,7 +63,7 @@ TEST(DrawnScenario, HasEveryKindOfFaultAndEveryStrategy) {
         ++strategies[s.strategy];
         decided += s.protected_nodes().empty() ? 0 : 1;
     }
-    EXPECT_EQ(kinds.size(), static_cast<std::size_t>(Kind::Busy) + 1);
+    EXPECT_EQ(kinds.size(), static_cast<std::size_t>(Kind::Heal) + 1);
     EXPECT_EQ(strategies.size(), 7U);
     EXPECT_GT(decided, 700) << "a world that promises nobody anything shows little";
 }
@@ -277,16 +277,13 @@ TEST(Expectation, HeartbeatsAreRegularWhenAllSilencesAreLong) {
         << "not everybody monitors it";
 }
 
-TEST(Expectation, OnlyCleanFaultsPromiseOneSide) {
+TEST(Expectation, WithoutAVoteOnlyCleanFaultsPromiseOneSide) {
     EXPECT_FALSE(with({{.at = 30s, .kind = Kind::Partition, .nodes = {3, 4}, .others = {}, .length = 60s}})
                      .may_split());
-    EXPECT_TRUE(with({{.at = 30s,
-                       .kind = Kind::FlipFlop,
-                       .nodes = {4},
-                       .others = {},
-                       .length = 60s,
-                       .amount = 20'000'000'000}})
-                    .may_split());
+    auto flapping = with({of(Kind::FlipFlop, {4}, 20'000'000'000, 60s)});
+    EXPECT_FALSE(flapping.may_split());
+    flapping.strategy = "lease-majority";
+    EXPECT_TRUE(flapping.may_split());
     EXPECT_TRUE(
         with({{.at = 30s, .kind = Kind::Corrupt, .nodes = {4}, .others = {}, .length = 60s, .amount = 100}})
             .may_split());

@@ -58,6 +58,8 @@ struct WorldOptions {
     /// Check the invariants after every step. Off for measurements.
     bool check = true;
     NetworkOptions network{}; ///< seed and links are overwritten
+    /// Nodes advertise the names of their machines ("node-0"), which peers resolve for each connection.
+    bool host_names = false;
 
     static RemoteAdapterConfig default_config();
 };

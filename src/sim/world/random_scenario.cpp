@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios from a seed alone.
 #include "load_scenario.hpp"
+#include "split_brain_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <muster/sim/random.hpp>
@@ -745,6 +746,8 @@ private:
 
 } // namespace
 
-Scenario Scenario::draw(std::uint64_t seed) { return with_drawn_load(Drawing(seed).draw()); }
+Scenario Scenario::draw(std::uint64_t seed) {
+    return with_drawn_split_brain(with_drawn_load(Drawing(seed).draw()));
+}
 
 } // namespace muster::sim

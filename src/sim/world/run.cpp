@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs a Scenario: the faults, the application's tells, and an operator who restarts downed nodes.
+#include "aim.hpp"
+#include "host_faults.hpp"
 #include "load.hpp"
+#include "promises.hpp"
 #include "strangers.hpp"
 #include "text.hpp"
 #include "tls/authority.hpp"
@@ -110,6 +113,7 @@ public:
           leases_(std::make_shared<InMemoryLeaseStore>([this] { return world_->now(); })) {
         world_.emplace(options());
         strangers_.emplace(*world_);
+        hosts_.emplace(*world_);
         load_.emplace(*world_, s_.fault_time);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
@@ -118,14 +122,19 @@ public:
         world_->checker().regular_heartbeats(s_.has_regular_heartbeats());
         world_->checker().expect_sessions();
         world_->checker().expect_reachable(s_.has_only_load());
+        expect_split_brain_promises(s_, world_->checker());
         if (s_.corrupts()) world_->checker().corrupted(true);
     }
 
-    void run() {
+    void schedule() {
         boot();
         for (const Fault& m : s_.faults) world_->after(m.at, [this, &m] { begin(m); });
         every(operator_interval, [this] { operate(); });
         if (s_.tells_per_second > 0) every(1s, [this] { tell_some(); });
+    }
+
+    void run() {
+        schedule();
         world_->run_for(s_.fault_time);
         calm();
         world_->run_for(s_.quiet);
@@ -157,6 +166,7 @@ private:
         o.links = links_at(s_.distance);
         o.network.hash_payloads = !s_.tls;
         if (s_.socket_buffer_bytes != 0) o.network.window_bytes = s_.socket_buffer_bytes;
+        o.host_names = std::ranges::count(s_.faults, Kind::StaleDns, &Fault::kind) != 0;
         o.keep_events = false;
         o.log_level = LogLevel::Info; // the checker reads who was asked for membership
         o.log_lines_max = 200;
@@ -176,6 +186,7 @@ private:
             if (s_.seed % 2 == 0) cluster.gossip_open_link_probability = classic.gossip_open_link_probability;
         }
         cluster.failure_detector = FailureDetectorSettings::preset(s_.detection).value();
+        cluster.bootstrap_expect = s_.bootstrap_expect;
         if (s_.data_centers > 1)
             cluster.multi_dc.self_data_center = fmt::format("dc{}", node % s_.data_centers);
         if (!s_.role.empty() && node % 2 == 0) cluster.roles.push_back(s_.role);
@@ -251,6 +262,8 @@ private:
             if (!later[n]) world_->after(boot_step * static_cast<std::int64_t>(n), [this, n] { start(n); });
     }
 
+    bool is_supervised() const { return s_.supervisor > 0s; }
+
     bool has_joined(std::size_t node) {
         return (*world_)[node].running() && (*world_)[node].snapshot().joined;
     }
@@ -276,12 +289,13 @@ private:
         const auto members = settled();
         const bool seeds_are_gone =
             std::ranges::none_of(members, [&](std::size_t n) { return n < s_.seed_nodes; });
-        if (node == 0 || seeds_are_gone) {
+        if (!is_supervised() && (node == 0 || seeds_are_gone)) {
             for (const std::size_t other : members) seeds_instead_.push_back((*world_)[other].address);
             if (seeds_instead_.size() > 5) seeds_instead_.resize(5);
         }
         planned_.erase(node);
         set_wall_clock(node, 0ms); // or its certificate would not let it start
+        hosts_->starting(node);
         world_->start(node);
         seeds_instead_.clear();
     }
@@ -314,6 +328,9 @@ private:
             for (const std::size_t n : m.nodes)
                 world_->set_clock(n, {.drift_ppb = m.amount, .wall_offset = {}});
             break;
+        case Kind::Freeze:
+        case Kind::StaleDns: hosts_->begin(m); break;
+        case Kind::Heal: heal(m.nodes); break;
         case Kind::Overload: overload(m); break;
         case Kind::Down: down(m.nodes[0], m.nodes[1]); break;
         case Kind::Stuck:
@@ -340,6 +357,8 @@ private:
     void note(const Fault& m) {
         switch (m.kind) {
         case Kind::Pause:
+        case Kind::Freeze:
+        case Kind::StaleDns:
         case Kind::ClockDrift: return;
         // The lanes show which processes begin and end.
         case Kind::Start:
@@ -604,6 +623,14 @@ private:
         });
     }
 
+    void heal(const std::vector<std::size_t>& nodes) {
+        std::erase_if(active_, [&](const Fault* m) {
+            return std::ranges::find_first_of(m->nodes, nodes) != m->nodes.end();
+        });
+        world_->checker().united();
+        apply_links();
+    }
+
     void flip(const Fault& m, Instant until, bool on) {
         if (world_->now() >= until || is_calm_) return;
         flipped_on_[&m] = on;
@@ -635,6 +662,7 @@ private:
         };
         for (const Fault* m : active_) {
             if (m->kind == Kind::Partition) links.cut(hosts(m->nodes), others_of(*m));
+            if (m->kind == Kind::Blackout) hosts_->isolate(m->nodes);
             if (m->kind == Kind::Reject) links.reject(hosts(m->nodes), others_of(*m));
             if (m->kind == Kind::OneWay) links.cut_one_way(hosts(m->nodes), others_of(*m));
             if (m->kind == Kind::FlipFlop && flipped_on_[m])
@@ -672,6 +700,7 @@ private:
         is_calm_ = true;
         active_.clear();
         strangers_->end_all();
+        hosts_->calm();
         for (std::size_t n = 0; n < s_.nodes; ++n) {
             set_wall_clock(n, 0ms);
             end_foreign(n);
@@ -716,6 +745,7 @@ private:
         if (!is_calm_) return;
         down_the_dead();
         stop_who_cannot_leave();
+        if (is_supervised()) return;
         merge_clusters();
         help_joiners();
     }
@@ -732,7 +762,7 @@ private:
                 gone_.erase(n);
             } else if (!gone_.contains(n)) {
                 ++restarts_;
-                start_after(n, restart_after);
+                start_after(n, is_supervised() ? s_.supervisor : restart_after);
             }
         }
     }
@@ -742,7 +772,7 @@ private:
         for (std::size_t n = 0; n < s_.nodes; ++n) {
             const auto due = planned_.find(n);
             if (due == planned_.end() || due->second > world_->now()) continue;
-            if (n == 0 && !world_->links().is_healthy()) continue;
+            if (n == 0 && !is_supervised() && !world_->links().is_healthy()) continue;
             gone_.erase(n);
             start(n);
         }
@@ -873,6 +903,7 @@ private:
     std::optional<Load> load_;
     std::optional<World> world_;
     std::optional<Strangers> strangers_;
+    std::optional<HostFaults> hosts_;
     std::size_t strangers_made_ = 0;
     const std::shared_ptr<const tls::Credentials> secret_ = s_.tls ? secret_of('a') : nullptr;
     const std::shared_ptr<const tls::Credentials> foreign_secret_ = s_.tls ? secret_of('f') : nullptr;
@@ -899,11 +930,20 @@ private:
 
 } // namespace
 
+Scenario with_aims_resolved(Scenario scenario) {
+    return resolve_aims(std::move(scenario), [](const Scenario& rehearsal, Duration from) {
+        Runner runner(rehearsal, nullptr);
+        runner.schedule();
+        return run_to_decision(runner.world(), from, rehearsal.fault_time);
+    });
+}
+
 Outcome run(const Scenario& scenario, std::shared_ptr<Recorder> recorder) {
+    const Scenario timed = with_aims_resolved(scenario);
     Outcome outcome;
     outcome.seed = scenario.seed;
     {
-        Runner runner(scenario, std::move(recorder));
+        Runner runner(timed, std::move(recorder));
         try {
             runner.run();
         } catch (const Violation& violation) {

@@ -2,11 +2,13 @@
 #include <muster/sim/world/scenario.hpp>
 
 #include "load_scenario.hpp"
+#include "promises.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
 #include <muster/cluster/protocol/settings.hpp>
 #include <muster/cluster/sbr/settings.hpp>
+#include <numeric>
 #include <utility>
 
 namespace muster::sim {
@@ -49,6 +51,10 @@ constexpr std::array kind_names = {
     std::pair{Kind::ForgedReset, std::string_view("forged-reset")},
     std::pair{Kind::Saturate, std::string_view("saturate")},
     std::pair{Kind::Busy, std::string_view("busy")},
+    std::pair{Kind::Blackout, std::string_view("blackout")},
+    std::pair{Kind::Freeze, std::string_view("freeze")},
+    std::pair{Kind::StaleDns, std::string_view("stale-dns")},
+    std::pair{Kind::Heal, std::string_view("heal")},
 };
 
 /// No silence shorter than this leads to a decision. The classic detectors accept three seconds. The others
@@ -119,6 +125,7 @@ bool is_clean(const Scenario& s, const Fault& m) {
     case Kind::Crash:
     case Kind::PowerOff:
     case Kind::Leave:
+    case Kind::StaleDns:
     case Kind::RollingRestart: return true;
     case Kind::Pause:
     case Kind::Foreign:
@@ -261,7 +268,12 @@ bool Scenario::corrupts() const {
 }
 
 std::vector<std::size_t> Scenario::protected_nodes() const {
-    if (corrupts()) return {};
+    if (corrupts() || is_aimed(*this)) return {};
+    if (is_one_survivable_outage(*this)) {
+        std::vector<std::size_t> all(nodes);
+        std::iota(all.begin(), all.end(), std::size_t{0});
+        return all;
+    }
     std::vector<bool> touched(nodes, false);
     bool harmless = true;
     bool clean = true;
@@ -299,7 +311,7 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
 bool Scenario::may_split() const {
     if (corrupts()) return true;
     const bool downs = std::ranges::any_of(faults, [](const Fault& m) { return m.kind == Kind::Down; });
-    if (strategy == "none" && !downs) return false;
+    if ((strategy == "none" || votes(*this)) && !downs) return false;
     return std::ranges::any_of(faults,
                                [&](const Fault& m) { return !is_clean(*this, m) && m.kind != Kind::Down; }) ||
            (downs && !std::ranges::all_of(faults, [&](const Fault& m) {
@@ -348,11 +360,14 @@ result<void> Scenario::validate() const {
         return wrong("detection", "there are: local, lan, wan, classic");
     if (socket_buffer_bytes != 0 && socket_buffer_bytes < 4096)
         return wrong("socket_buffer_bytes", "use at least 4096, or 0 for the default");
+    if (bootstrap_expect > nodes) return wrong("bootstrap_expect", "use 0 to the number of nodes");
+    if (supervisor > Duration::zero() && seed_nodes < 2)
+        return wrong("supervisor", "use at least two seed_nodes: a lone seed bootstraps at every start");
     if (certificates && !tls) return wrong("certificates", "they need tls");
     if (fast_failover && (classic || (strategy != "keep-majority" && strategy != "static-quorum")))
         return wrong("fast_failover", "use keep-majority or static-quorum, and not the classic preset");
     if (stable_after < Duration::zero() || fault_time < Duration::zero() || quiet < Duration::zero() ||
-        idle_timeout < Duration::zero() || exiting_tasks < Duration::zero())
+        idle_timeout < Duration::zero() || exiting_tasks < Duration::zero() || supervisor < Duration::zero())
         return wrong("durations", "use 0 or more milliseconds");
     if (fault_time + quiet > std::chrono::hours(1000))
         return wrong("fault_time and quiet", "use 1000 virtual hours at most");
@@ -386,6 +401,13 @@ result<void> Scenario::validate() const {
             return wrong(subject, "use an amount of a microsecond to 100 ms (in ns)");
         if (m.kind == Kind::ClockOff && std::abs(m.amount) > clock_off_max)
             return wrong(subject, fmt::format("use {} hours at most", clock_off_max));
+        if (m.kind == Kind::StaleDns && m.amount > 2) return wrong(subject, "use an amount of 0, 1 or 2");
+        if (m.kind == Kind::Freeze && Duration(m.amount) > m.length / std::ssize(m.nodes))
+            return wrong(subject, "use an amount (in ns) that lets all nodes pause within the length");
+        if (m.lead && (m.kind == Kind::Start || m.kind == Kind::Expiry || m.kind == Kind::StaleDns))
+            return wrong(subject, "remove the lead: this kind cannot be aimed");
+        if (m.lead && (*m.lead < seconds(-60) || *m.lead > seconds(60)))
+            return wrong(subject, "use a lead of at most a minute");
         if (m.kind == Kind::Expiry && !certificates) return wrong(subject, "it needs certificates");
         if (m.kind == Kind::Foreign && !tls) return wrong(subject, "it needs tls");
         if (m.kind == Kind::ClockDrift && std::abs(m.amount) > 100'000'000)

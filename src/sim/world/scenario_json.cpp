@@ -32,6 +32,7 @@ json::object to_object(const Fault& m) {
     if (!m.others.empty()) o["others"] = to_array(m.others);
     if (m.length != Duration{}) o["length_ms"] = to_ms(m.length);
     if (m.amount != 0) o["amount"] = m.amount;
+    if (m.lead) o["lead_us"] = *m.lead / std::chrono::microseconds(1);
     return o;
 }
 
@@ -59,6 +60,8 @@ json::object to_object(const Scenario& s) {
     if (s.socket_buffer_bytes != 0) o["socket_buffer_bytes"] = s.socket_buffer_bytes;
     if (s.idle_timeout != Duration{}) o["idle_timeout_ms"] = to_ms(s.idle_timeout);
     if (s.exiting_tasks != Duration{}) o["exiting_tasks_ms"] = to_ms(s.exiting_tasks);
+    if (s.supervisor != Duration{}) o["supervisor_ms"] = to_ms(s.supervisor);
+    if (s.bootstrap_expect != 0) o["bootstrap_expect"] = s.bootstrap_expect;
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -169,6 +172,9 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.numbers("others", m.others);
     fields.duration("length_ms", m.length);
     fields.integer("amount", m.amount);
+    std::int32_t lead_us = 0;
+    fields.integer("lead_us", lead_us);
+    if (value.get_object().contains("lead_us")) m.lead = std::chrono::microseconds(lead_us);
     fields.done();
     const auto parsed = parse_fault_kind(kind);
     if (!parsed) bad(where + ".kind", fmt::format("there is no '{}'", kind));
@@ -204,6 +210,8 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("socket_buffer_bytes", s.socket_buffer_bytes);
     fields.duration("idle_timeout_ms", s.idle_timeout);
     fields.duration("exiting_tasks_ms", s.exiting_tasks);
+    fields.duration("supervisor_ms", s.supervisor);
+    fields.integer("bootstrap_expect", s.bootstrap_expect);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios by name, and faults in words.
 #include "load_scenario.hpp"
+#include "split_brain_scenario.hpp"
 #include "text.hpp"
 #include <algorithm>
 #include <array>
@@ -116,6 +117,12 @@ constexpr std::array named_scenarios = {
     Named{"busy-handlers", make_busy_handlers},
     Named{"saturated-links", make_saturated_links},
     Named{"reset-under-load", make_reset_under_load},
+    Named{"swap", make_swap},
+    Named{"link-split", make_link_split},
+    Named{"blackout", make_blackout},
+    Named{"staggered-freeze", make_staggered_freeze},
+    Named{"supervised-restart", make_supervised_restart},
+    Named{"stale-dns", make_stale_dns},
 };
 
 // --- faults in words
@@ -180,6 +187,10 @@ std::string describe(const Fault& m) {
     case Kind::Saturate:
         return fmt::format("saturate: {} to {}; tells of {} B", who, name_others(m, "each other"), m.amount);
     case Kind::Busy: return fmt::format("busy handlers: {}; {} per tell", who, short_time(amount));
+    case Kind::Blackout: return fmt::format("blackout: {}", who);
+    case Kind::Freeze: return fmt::format("freeze: {}; {} apart", who, short_time(amount));
+    case Kind::StaleDns: return fmt::format("stale DNS after the next start: {}", who);
+    case Kind::Heal: return fmt::format("heal: link faults of {}", who);
     case Kind::ProxyRestart: return fmt::format("proxy restarts: {}", who);
     case Kind::Overload: return fmt::format("overload: {}; {} a message", who, short_time(amount));
     case Kind::Stuck:
@@ -205,7 +216,11 @@ std::string describe_with_times(const Fault& m) {
     const bool says_length =
         m.kind == Crash || m.kind == PowerOff || m.kind == Leave || m.kind == RollingRestart;
     const bool lasts = m.length > Duration::zero() && !says_length;
-    return fmt::format("at {}{}, {}", short_time(m.at), lasts ? " for " + short_time(m.length) : "",
+    const std::string aim =
+        m.lead ? fmt::format("{} {} the first Down from ", short_time(std::chrono::abs(*m.lead)),
+                             *m.lead < Duration::zero() ? "after" : "before")
+               : "at ";
+    return fmt::format("{}{}{}, {}", aim, short_time(m.at), lasts ? " for " + short_time(m.length) : "",
                        describe(m));
 }
 

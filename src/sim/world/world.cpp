@@ -47,6 +47,11 @@ std::string partition_of(const std::vector<std::size_t>& from, const std::vector
     return fmt::format("one-way: nothing from {} to {}", name_nodes(from), name_nodes(to));
 }
 
+std::string ip_of(const Network& network, HostId host) {
+    const std::string endpoint = network.address(host, 0).to_string();
+    return endpoint.substr(0, endpoint.rfind(':'));
+}
+
 std::int64_t messages_of(const World::Node& node) {
     return node.runtime->metrics().value("transport.messages.sent");
 }
@@ -93,12 +98,11 @@ std::size_t World::add_node() {
     const std::size_t index = nodes_.size();
     auto node = std::make_unique<Node>();
     node->index = index;
-    node->host = network_.add_host(fmt::format("node-{}", index));
+    const std::string name = fmt::format("node-{}", index);
+    node->host = network_.add_host(name);
     const auto host = static_cast<std::size_t>(node->host);
-    auto endpoint = network_.address(node->host, options_.port).to_string();
-    endpoint.resize(endpoint.rfind(':'));
-    node->address =
-        Address::remote(options_.config.transport.protocol, options_.cluster_name, endpoint, options_.port);
+    node->address = Address::remote(options_.config.transport.protocol, options_.cluster_name,
+                                    options_.host_names ? name : ip_of(network_, node->host), options_.port);
     node_of_host_.resize(std::max(node_of_host_.size(), host + 1), nobody);
     node_of_host_[host] = index;
     node_of_address_.emplace(node->address, index);
@@ -109,7 +113,8 @@ std::size_t World::add_node() {
 RemoteAdapterConfig World::config_of(const Node& node) const {
     RemoteAdapterConfig config = options_.config;
     config.transport.cluster_name = options_.cluster_name;
-    config.transport.listen_host = *node.address.host;
+    config.transport.listen_host = ip_of(network_, node.host);
+    if (options_.host_names) config.transport.advertised_host = *node.address.host;
     config.transport.listen_port = options_.port;
     config.transport.tls.insecure = true; // there is nobody else in this world
     config.daemon.cluster.seed_nodes.clear();

@@ -34,6 +34,10 @@ namespace muster::sim {
 /// - exiting-cut-short: an Exiting node was removed before its exiting tasks ended, though reachable [14]
 /// - healthy-downed: a protected node was downed, removed, or stopped
 /// - both-sides-live: after a clean partition the resolvers acted, and both sides run [7]
+/// - two-survivors: two running nodes have removed each other, and neither is Down [7]
+/// - loser-outlives-margin: a removed node still runs after the survivors' removal margin
+/// - second-cluster: a node bootstrapped although a cluster was running
+/// - clusters-not-merged: two clusters still run after 15 s without a fault
 /// - tell-order, tell-twice: tells of one incarnation to one recipient out of order, or again
 /// - tell-lost: a Queued tell is missing, and its sender neither crashed nor reported it as dropped
 /// - session-ended: a session ended, or dropped tells, between two incarnations that stayed members and
@@ -112,6 +116,14 @@ public:
     void condemned(std::size_t node);
     /// While set, no node may be marked unreachable.
     void expect_reachable(bool is_so);
+    /// Enables two-survivors. It holds for resolvers that vote, unless an operator downs a running node.
+    void expect_one_survivor();
+    /// Enables loser-outlives-margin.
+    void expect_removal_margin();
+    /// Enables second-cluster.
+    void expect_one_bootstrap();
+    /// Enables clusters-not-merged. It holds if all nodes have the same seeds.
+    void expect_merge();
     /// Enables tell-lost and session-ended. Call it before the first tell(). Every node must deliver to the
     /// sink of make_sink().
     void expect_sessions();

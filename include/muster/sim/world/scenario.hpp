@@ -58,6 +58,12 @@ struct Fault {
         Saturate, ///< nodes keep their queues to `others` (none: to each other) full of tells of `amount`
                   ///< bytes, for `length`
         Busy,     ///< each tell delivered to nodes occupies their loop for `amount` ns, for `length`
+        Blackout, ///< nodes are cut off from all others and from each other, for `length`
+        Freeze,   ///< nodes pause in the listed order, `amount` ns apart, and resume together after `length`;
+                  ///< those in `others` resume later, `amount` ns apart
+        StaleDns, ///< nodes get a new IP address at their next start. For `length` from then, their names
+                  ///< resolve to an address that refuses (`amount` 0) or is silent (1), or do not resolve (2)
+        Heal,     ///< ends the link faults in force whose `nodes` include one of nodes
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};
@@ -65,6 +71,9 @@ struct Fault {
     std::vector<std::size_t> others; ///< Partition, OneWay, Reject, ForgedReset: none is all the rest
     Duration length{};
     std::int64_t amount = 0;
+    /// Aims the fault: it begins this long before the first member is marked Down after `at`, or not at all
+    /// if none is. A negative lead begins it afterwards. Whole microseconds, up to a minute.
+    std::optional<Duration> lead{};
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;
@@ -109,6 +118,10 @@ struct Scenario {
     Duration quiet = std::chrono::seconds(60);       ///< at the end, when everything has healed
     std::vector<Fault> faults;                       ///< by `at`
     std::size_t socket_buffer_bytes = 0;             ///< NetworkOptions::window_bytes; 0: the default
+    /// If set, a supervisor replaces the operator who restarts nodes and merges clusters. It restarts a node
+    /// this long after it stopped, with the configured seeds, whatever the state of the network.
+    Duration supervisor{};
+    std::size_t bootstrap_expect = 0; ///< ClusterSettings::bootstrap_expect; 0: the first seed bootstraps
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -131,8 +144,8 @@ struct Scenario {
     /// Machines that no fault touches and that are always on the winning side: they must be neither downed
     /// nor removed, nor stop. In index order; empty when the faults or the strategy promise nothing.
     std::vector<std::size_t> protected_nodes() const;
-    /// Whether the survivors may end as separate clusters: their faults are no clean partition, for which
-    /// alone the strategies promise one side (protocol.md §19, 7).
+    /// Whether the survivors may end as separate clusters. A resolver that votes rules this out under any
+    /// topology; the others do so only for a clean partition (protocol.md §19, 7).
     bool may_split() const;
     /// Whether heartbeats come every second, or stop for so long that no detector learns from the gap: then a
     /// death is noticed as fast as protocol.md §12.5 says. Only for small single clusters, in which all nodes
@@ -160,6 +173,9 @@ struct Outcome {
     bool ok() const noexcept { return !broken; }
 };
 
+/// Gives each aimed fault (Fault::lead) its time. Runs are deterministic, so a run without the fault shows
+/// when the decision falls. run() does this itself.
+Scenario with_aims_resolved(Scenario scenario);
 /// Runs the scenario to its end, or to the first broken invariant.
 Outcome run(const Scenario& scenario, std::shared_ptr<Recorder> recorder = nullptr);
 /// Shrinks a scenario: leaves out faults and nodes and shortens times as long as `fails` holds; at most

@@ -126,6 +126,8 @@ void Checker::second() {
     if (s.sessions) s.sessions->second();
     s.settle_numbers();
     s.check_split();
+    s.check_losers();
+    s.check_merged();
     s.throw_found();
 }
 
@@ -191,6 +193,7 @@ void CheckerState::published(std::size_t node, const std::shared_ptr<const Membe
         check_changes(node, *before, *state);
     else
         check_entry(node, *state);
+    if (!before) note_cluster(node, *state);
     check_strangers(node, before.get(), *state);
     check_numbers(node, *state);
     check_reachable(state->latest());

@@ -57,6 +57,7 @@ struct Incarnation {
     Instant started;
     std::optional<Instant> ended;
     bool crashed = false;
+    std::optional<UniqueAddress> bootstrapped_by{}; ///< identifies its cluster; empty until it is a member
 };
 
 struct Version {
@@ -105,6 +106,12 @@ struct CheckerState {
     void happened(std::size_t node);
     void check_split();
     void check_protected(std::size_t node, const MembershipState& state);
+
+    // split_brain.cpp
+    bool is_active(std::size_t node);
+    void note_cluster(std::size_t node, const MembershipState& state);
+    void check_losers();
+    void check_merged();
 
     // versions.cpp
     void check_version(std::size_t node, const MembershipState& state);
@@ -164,6 +171,11 @@ struct CheckerState {
     std::map<UniqueAddress, Incarnation> incarnations;
     std::optional<SessionChecker> sessions;
     bool must_be_reachable = false;
+    bool must_have_one_survivor = false;
+    bool must_keep_margin = false;
+    bool must_bootstrap_once = false;
+    bool must_merge = false;
+    Instant bootstrapped{}; ///< when the latest cluster formed
     bool is_corrupted = false;
     bool is_regular = false; ///< heartbeats
     Duration exiting_tasks{};

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Faults of whole machines: freezes, blackouts and stale DNS entries.
+#include <map>
+#include <muster/sim/world.hpp>
+#include <muster/sim/world/scenario.hpp>
+
+namespace muster::sim {
+
+class HostFaults {
+public:
+    explicit HostFaults(World& world) : world_(world) {}
+
+    /// Begins a Freeze or a StaleDns. `fault` must outlive the run.
+    void begin(const Fault& fault);
+    /// Cuts every link of these nodes.
+    void isolate(const std::vector<std::size_t>& nodes);
+    /// Call it before each start of a process.
+    void starting(std::size_t node);
+    /// Corrects all DNS entries for good.
+    void calm();
+
+private:
+    void freeze(const Fault& fault);
+    std::vector<net::Endpoint> stale_addresses(std::int64_t amount);
+    void correct_name(std::size_t node);
+
+    World& world_;
+    std::map<std::size_t, const Fault*> moving_; ///< nodes whose next start changes their IP address
+    std::map<std::size_t, const Fault*> stale_;
+    std::map<std::int64_t, HostId> old_hosts_; ///< by Fault::amount
+};
+
+} // namespace muster::sim
