@@ -7,14 +7,12 @@ from catalog import scenario
 from deployment import Deployment
 from load_node import wait_until
 
-LONE_LINK_WAIT_MIN = 20
 LEAD = 0.2
 
 
 def decision_time(d, since):
-    """The earliest time at which the leader decides about one broken link. Its resolver ticks once a second."""
-    alarms = [line["received_at"] for line in d.nodes[0].events("UnreachableMember", since)]
-    return max(alarms[-1] + 2 * d.stable_after, alarms[0] + LONE_LINK_WAIT_MIN)
+    """The earliest time at which the leader decides. Its resolver ticks once a second."""
+    return d.nodes[0].events("UnreachableMember", since)[-1]["received_at"] + d.stable_after
 
 
 def break_link(d, a, b):
