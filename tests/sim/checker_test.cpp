@@ -444,6 +444,20 @@ TEST_F(CheckedDecisions, OneOnWakingIsTooEarlyUntilTheExcusesAreUsedUp) {
     EXPECT_EQ(broken_by_deciding(SbrTrigger::Stable), "") << "or not";
 }
 
+TEST_F(CheckedDecisions, AVoteMayEndOnWakingButNotStartThen) {
+    LogRecord vote;
+    vote.code = "cluster.sbr.vote";
+    world.run_for(2800ms);
+    world.checker().stood_still(0, 10s);
+    world.checker().logged(0, vote);
+    EXPECT_EQ(broken_by_deciding(SbrTrigger::Stable), "decided-too-early");
+    world.run_for(1ms);
+    EXPECT_EQ(broken_by_deciding(SbrTrigger::Stable), "") << "a probe may have failed meanwhile";
+    world.checker().logged(0, vote);
+    world.checker().stood_still(0, 10s);
+    EXPECT_EQ(broken_by_deciding(SbrTrigger::Stable), "");
+}
+
 TEST_F(CheckedDecisions, EveryFurtherChangeBeginsTheTimeAnew) {
     world.run_for(2s);
     world.crash(2); // its port refuses connections, so the others notice at once

@@ -134,6 +134,7 @@ void Checker::second() {
 void Checker::expect_sessions() { state_->sessions.emplace(*state_); }
 
 void Checker::logged(std::size_t node, const LogRecord& record) {
+    if (record.code == "cluster.sbr.vote") state_->note_vote(node);
     if (state_->sessions) state_->sessions->logged(node, record);
 }
 

@@ -65,6 +65,9 @@ bool reach_changed(const std::vector<UniqueAddress>& were, const std::vector<Uni
     });
 }
 
+/// A clock may run a tenth too fast.
+Duration stable_time_min(const SbrSettings& resolver) { return Duration(resolver.stable_after) * 9 / 10; }
+
 } // namespace
 
 void CheckerState::note_counted(std::size_t node, const Gossip* before, const Gossip& after) {
@@ -81,6 +84,14 @@ void CheckerState::note_counted(std::size_t node, const Gossip* before, const Go
     if (!changed) return;
     if (world.now() > v.counted_changed)
         v.counted_changed_before = std::exchange(v.counted_changed, world.now());
+}
+
+/// A vote is judged when it starts, since it may be completed whatever happens later.
+void CheckerState::note_vote(std::size_t node) {
+    Viewer& v = viewer(node);
+    const auto& resolver = settings[node].daemon.sbr;
+    if (resolver && world.now() > v.woke && world.now() - v.counted_changed >= stable_time_min(*resolver))
+        v.voted_in_time = true;
 }
 
 /// What the resolver decided in this step.
@@ -100,12 +111,15 @@ void Checker::decided(std::size_t node, const SbrDecisionRecord& decision) {
 /// before. With a lease the decision is older than its record, and events wait while the lease is asked for.
 void CheckerState::check_decision(std::size_t node, const SbrDecisionRecord& decision) {
     const auto& resolver = settings[node].daemon.sbr;
+    if (std::exchange(viewer(node).voted_in_time, false)) return;
     if (!resolver || decision.trigger != SbrTrigger::Stable || resolver->strategy == "lease-majority") return;
     const Viewer& v = viewer(node);
     const Instant changed = v.counted_changed < world.now() ? v.counted_changed : v.counted_changed_before;
-    // A clock may run a tenth too fast.
-    const Duration least = Duration(resolver->stable_after) * 9 / 10;
-    const Duration listens = std::min(Duration(SbrRuntime::listen_min) * 9 / 10, least);
+    const Duration least = stable_time_min(*resolver);
+    // Fresh evidence takes time, but no fixed amount. Only down-all has no vote, and listens instead.
+    const Duration listen_min =
+        resolver->strategy == "down-all" ? SbrRuntime::listen_min * 9 / 10 : Duration(1);
+    const Duration listens = std::min(listen_min, least);
     if (v.woke != Instant{} && v.pauses <= SbrRuntime::oversleeps_excused && world.now() - v.woke < listens)
         note("decided-too-early", fmt::format("node {} decided {} ms after its process had stood still", node,
                                               (world.now() - v.woke) / 1ms));

@@ -39,6 +39,7 @@ struct Viewer {
     std::map<UniqueAddress, Instant> accuses_living;  ///< since when
     std::vector<UniqueAddress> unreachable;           ///< of its own data center, by its own view; sorted
     bool may_have_decided = false;
+    bool voted_in_time = false;                               ///< since its last decision
     std::shared_ptr<const SbrDecisionRecord> latest_decision; ///< that was looked at
     Instant counted_changed{};                                ///< when what its resolver counts changed last
     Instant counted_changed_before{};                         ///< at an earlier instant than that
@@ -151,6 +152,7 @@ struct CheckerState {
 
     // resolver.cpp
     void note_counted(std::size_t node, const Gossip* before, const Gossip& after);
+    void note_vote(std::size_t node);
     void look_at_decisions(std::size_t node);
     void check_decision(std::size_t node, const SbrDecisionRecord& decision);
 
