@@ -89,5 +89,34 @@ TEST(Found, ASplitBesideABrokenLinkLeavesOneSide) {
                  R"("partition", "nodes": [2], "others": [3], "length_ms": 70000}]})");
 }
 
+TEST(Found, NodesThatResumeInTurnAfterAFreezeAllStay) {
+    expect_holds(
+        R"({"seed": 6100149, "nodes": 3, "seed_nodes": 2, "data_centers": 1, "strategy": "keep-oldest",)"
+        R"( "stable_after_ms": 7000, "unstable_guard": false, "classic": false, "detection": "lan", )"
+        R"("distance": "lan", "tells_per_second": 0, "fault_time_ms": 45790, "quiet_ms": 30000, )"
+        R"("faults": [{"at_ms": 34319, "kind": "freeze", "nodes": [1, 2, 0], "others": [0, 1, 2], )"
+        R"("length_ms": 11471, "amount": 804000000}]})");
+}
+
+TEST(Found, ABootstrapRequestWaitsForTheOtherSeedsNacks) {
+    expect_holds(
+        R"({"seed": 6101155, "nodes": 9, "seed_nodes": 9, "data_centers": 1, "strategy": "keep-)"
+        R"(majority", "stable_after_ms": 10000, "unstable_guard": false, "classic": true, "detection": )"
+        R"("lan", "distance": "heavy-tail", "tells_per_second": 1, "idle_timeout_ms": 500, )"
+        R"("supervisor_ms": 3245, "bootstrap_expect": 5, "fault_time_ms": 43906, "quiet_ms": 60000, )"
+        R"("faults": [{"at_ms": 6550, "kind": "start", "nodes": [2]}, {"at_ms": 6575, "kind": "start", )"
+        R"("nodes": [6]}, {"at_ms": 17614, "kind": "start", "nodes": [5]}, {"at_ms": 17654, "kind": )"
+        R"("start", "nodes": [1]}, {"at_ms": 17680, "kind": "start", "nodes": [3]}, {"at_ms": 21230, )"
+        R"("kind": "start", "nodes": [0]}]})");
+}
+
+TEST(Found, ACorruptHelloEndsNoSession) {
+    expect_holds(
+        R"({"seed": 7000141, "nodes": 2, "seed_nodes": 2, "data_centers": 2, "strategy": "keep-)"
+        R"(majority", "stable_after_ms": 3000, "unstable_guard": false, "classic": false, "detection": )"
+        R"("lan", "distance": "metro", "tells_per_second": 3, "idle_timeout_ms": 646, "fault_time_ms": )"
+        R"(120000, "quiet_ms": 30000, "faults": [{"at_ms": 35002, "kind": "stuck", "nodes": [1, 0]}]})");
+}
+
 } // namespace
 } // namespace muster::sim::test

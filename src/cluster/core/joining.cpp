@@ -152,6 +152,7 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
 
 void Joining::end_seed_process() noexcept {
     process_.reset();
+    held_request_.reset();
     quorum_.abandon();
 }
 
@@ -297,10 +298,17 @@ void Joining::on_init_join(const InitJoin& m, Effects& out) {
 }
 
 void Joining::on_request(const BootstrapRequest& m, const Now& now, Effects& out) {
-    const bool may_commit = process_ && core_.settings().bootstrap && process_->is_seed(m.from.address()) &&
-                            process_->objections(now.monotonic).empty();
-    if (!may_commit) return count(out, "cluster.bootstrap.ignored");
-    quorum_.on_request(m, out);
+    if (!process_ || !core_.settings().bootstrap || !process_->is_seed(m.from.address()))
+        return count(out, "cluster.bootstrap.ignored");
+    if (std::exchange(held_request_, m)) count(out, "cluster.bootstrap.ignored");
+    commit_unless_held(now, out);
+}
+
+/// A request may overtake the other seeds' Nacks in every round, so it waits for them.
+void Joining::commit_unless_held(const Now& now, Effects& out) {
+    if (!held_request_ || !process_ || !process_->objections(now.monotonic).empty()) return;
+    const BootstrapRequest request = *std::exchange(held_request_, std::nullopt);
+    quorum_.on_request(request, out);
 }
 
 bool Joining::on_commit(const BootstrapCommit& m, const Now& now, Effects& out) {
@@ -309,7 +317,9 @@ bool Joining::on_commit(const BootstrapCommit& m, const Now& now, Effects& out) 
 }
 
 bool Joining::on_nack(const InitJoinNack& m, const Now& now, Effects& out) {
-    return process_ && carry_out(process(now).on_nack(m.from, now.monotonic), now, out);
+    const bool founds = process_ && carry_out(process(now).on_nack(m.from, now.monotonic), now, out);
+    commit_unless_held(now, out);
+    return founds;
 }
 
 bool Joining::on_ack(const InitJoinAck& m, const Now& now, Effects& out) {

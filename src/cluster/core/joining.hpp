@@ -67,6 +67,7 @@ public:
     void check() const;
 
 private:
+    void commit_unless_held(const Now& now, Effects& out);
     bool self_join(Effects& out);
     bool join_now(const Address& to, const Now& now, Effects& out);
     bool start_seed_process(std::vector<Address> seeds, const Now& now, Effects& out);
@@ -85,6 +86,7 @@ private:
     bool has_seeds_ = false;
     std::optional<SeedProcess> process_;
     BootstrapQuorum quorum_{core_};
+    std::optional<BootstrapRequest> held_request_; ///< the latest; until no seed may be a member
     Duration listen_min_{};
     Instant next_invitation_{}; ///< limits the InitJoins that on_probe() sends
     Instant next_wait_report_{};

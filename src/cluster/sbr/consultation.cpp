@@ -35,6 +35,7 @@ void Consultation::forget(const UniqueAddress& member) { sorted_erase(without_vo
 
 bool Consultation::poll(const SbrModel& model, bool accusers_only, Duration patience, Instant now,
                         Effects& out) {
+    if (now < listens_until_ && !MUSTER_MUTANT(decided_on_waking)) return false;
     const bool is_first_tick = !poll_.started();
     poll_.ask(model, accusers_only, now, out);
     if (MUSTER_MUTANT(decided_on_waking)) return true;

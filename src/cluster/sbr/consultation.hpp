@@ -4,6 +4,7 @@
 /// (protocol.md §15.1, §15.10). SbrRuntime says when a verdict is due, and carries out the result.
 #include "poll.hpp"
 #include "vote.hpp"
+#include <algorithm>
 #include <muster/cluster/sbr/record.hpp>
 #include <optional>
 #include <vector>
@@ -27,6 +28,8 @@ public:
     /// Polls, once per tick. Returns whether the evidence permits a decision; never on the poll's first tick.
     /// Until `patience` has passed, every lost member must have failed a probe, and afterwards one.
     bool poll(const SbrModel& model, bool accusers_only, Duration patience, Instant now, Effects& out);
+    /// No poll starts before `time`, and so no decision.
+    void listen_until(Instant time) noexcept { listens_until_ = std::max(listens_until_, time); }
     void cancel_poll() noexcept { poll_.cancel(); }
     /// How long the poll has run.
     Duration polled_for(Instant now) const noexcept { return now - poll_.started().value_or(now); }
@@ -58,6 +61,7 @@ public:
 private:
     std::optional<SbrResolution> resolve(Vote::Chosen chosen);
 
+    Instant listens_until_ = Instant::min();
     Poll poll_;
     Vote vote_;
     std::vector<UniqueAddress> failed_probes_; ///< sorted

@@ -73,9 +73,15 @@ Consultation* SbrRuntime::consultation() noexcept { return std::any_cast<Consult
 
 void SbrRuntime::set_health(SbrHealth health, const Now& now) {
     degradation_ = std::clamp(health.degradation, 0.0, 1.0);
-    if (std::exchange(stalled_, health.stalled) < health.stalled) overslept(now);
-    if (Consultation* const members = consultation())
+    const Duration stall = health.stalled - std::exchange(stalled_, health.stalled);
+    if (Consultation* const members = consultation()) {
         members->set_failed_probes(std::move(health.failed_probes));
+        // The members may have stalled too, and resume a little later. The limit keeps a loser within the
+        // margin.
+        if (stall > Duration::zero() && excuses_ < oversleeps_excused)
+            members->listen_until(now.monotonic + std::min<Duration>(stall, settings_.stable_after / 2));
+    }
+    if (stall > Duration::zero()) overslept(now);
 }
 
 void SbrRuntime::note_without_votes(const UniqueAddress& member) {

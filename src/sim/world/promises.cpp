@@ -76,7 +76,10 @@ bool is_one_survivable_outage(const Scenario& s) {
             if (std::ranges::count(fault.nodes, node) == 0) return false;
         // For the nodes that run, the staggered ends are an outage of the others.
         const auto steps = std::ssize(fault.nodes) - 1 + std::ssize(fault.others);
-        return steps * Duration(fault.amount) + outage_headroom <= s.stable_after;
+        // A node that resumes waits half of stable-after for the others, and a probe takes up to a second.
+        const Duration resuming = std::ssize(fault.others) * Duration(fault.amount);
+        return steps * Duration(fault.amount) + outage_headroom <= s.stable_after &&
+               resuming + 1s <= s.stable_after / 2;
     }
     default: return false;
     }

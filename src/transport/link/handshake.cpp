@@ -140,13 +140,13 @@ bool is_refusal_over_tls(const Error& why) noexcept {
 bool is_for_good(RefusalReason reason) noexcept {
     switch (wire::meaning_of(reason)) {
     case RefusalReason::Overloaded:
+    case RefusalReason::Protocol: // the Hello may have been corrupted on its way
     case RefusalReason::Stopping: return false;
     case RefusalReason::WrongCluster:
     case RefusalReason::WrongVersion:
     case RefusalReason::WrongAddress:
     case RefusalReason::WrongIncarnation:
-    case RefusalReason::Quarantined:
-    case RefusalReason::Protocol: break;
+    case RefusalReason::Quarantined: break;
     }
     return true;
 }

@@ -374,6 +374,20 @@ TEST(ResolverPoll, DiscardsWhatItCollectedBeforeAStall) {
     EXPECT_EQ(v.downed_by('a'), "");
 }
 
+TEST(ResolverPoll, WaitsAsLongAsAStallLastedButAtMostHalfOfStableAfter) {
+    for (const auto& [stall_ms, wait_ms] : {std::pair{500, 500}, {45'000, 1000}}) {
+        Voters v("abc");
+        v.split("ab");
+        v.lose("ab", "c");
+        v.run_until(2000);
+        v['a'].runtime.set_health({.failed_probes = nodes("c"), .stalled = milliseconds{stall_ms}}, at(2000));
+        v.run_until(2000 + wait_ms);
+        EXPECT_EQ(v.downed_by('a'), "");
+        v.run_until(2100 + wait_ms);
+        EXPECT_EQ(v.downed_by('a'), "c");
+    }
+}
+
 TEST(ResolverPoll, DiscardsAVerdictWhosePromisesAreReadAfterAStall) {
     for (const std::int64_t read_at : {2200, 60'000}) {
         Voters v("abc");

@@ -116,10 +116,8 @@ void CheckerState::check_decision(std::size_t node, const SbrDecisionRecord& dec
     const Viewer& v = viewer(node);
     const Instant changed = v.counted_changed < world.now() ? v.counted_changed : v.counted_changed_before;
     const Duration least = stable_time_min(*resolver);
-    // Fresh evidence takes time, but no fixed amount. Only down-all has no vote, and listens instead.
-    const Duration listen_min =
-        resolver->strategy == "down-all" ? SbrRuntime::listen_min * 9 / 10 : Duration(1);
-    const Duration listens = std::min(listen_min, least);
+    // Fresh evidence takes time, but no fixed amount.
+    const Duration listens = std::min(Duration(1), least);
     if (v.woke != Instant{} && v.pauses <= SbrRuntime::oversleeps_excused && world.now() - v.woke < listens)
         note("decided-too-early", fmt::format("node {} decided {} ms after its process had stood still", node,
                                               (world.now() - v.woke) / 1ms));
