@@ -268,7 +268,7 @@ void for_each_cluster(std::size_t n, const RoleChoices& role_choices, bool both_
 const RoleChoices no_roles = {{}};
 const RoleChoices role_or_not = {{}, {"r"}};
 const RoleChoices weights_0_1_3 = {{"w0"}, {"w1"}, {"w3"}};
-const RoleWeights weights{{{"w0", 0}, {"w1", 1}, {"w3", 3}}, 1};
+const RoleWeights role_weights{{{"w0", 0}, {"w1", 1}, {"w3", 3}}, 1};
 
 void expect_at_most_one_side(const DowningStrategy& strategy, std::size_t parts, std::size_t n_max,
                              const RoleChoices& roles, bool both_ages = false, bool uses_lease = false) {
@@ -415,15 +415,15 @@ TEST(TwoWaySplit, LeaseMajorityLeavesOnlyTheOwnerOfTheLease) {
     expect_at_most_one_side(LeaseMajorityStrategy(), 2, 5, no_roles, false, true);
 }
 TEST(TwoWaySplit, WeightsLeaveAtMostOneSide) {
-    expect_at_most_one_side(KeepMajorityStrategy("", weights), 2, 4, weights_0_1_3);
-    expect_at_most_one_side(RoleWeightedQuorum(weights), 2, 4, weights_0_1_3);
-    expect_static_quorum_safe(2, 4, weights_0_1_3, weights, "");
+    expect_at_most_one_side(KeepMajorityStrategy("", role_weights), 2, 4, weights_0_1_3);
+    expect_at_most_one_side(RoleWeightedQuorum(role_weights), 2, 4, weights_0_1_3);
+    expect_static_quorum_safe(2, 4, weights_0_1_3, role_weights, "");
 }
 
 TEST(SplitBesideDeparted, LeavesAtMostOneSideWhoeverKnowsOfThem) {
     expect_at_most_one_side_beside_departed(KeepMajorityStrategy(), 2, 5, no_roles);
     expect_at_most_one_side_beside_departed(KeepMajorityStrategy("r"), 2, 4, role_or_not);
-    expect_at_most_one_side_beside_departed(KeepMajorityStrategy("", weights), 2, 4, weights_0_1_3);
+    expect_at_most_one_side_beside_departed(KeepMajorityStrategy("", role_weights), 2, 4, weights_0_1_3);
     expect_at_most_one_side_beside_departed(KeepOldestStrategy(true), 2, 5, no_roles, true);
     expect_at_most_one_side_beside_departed(KeepOldestStrategy(false), 2, 5, no_roles, true);
     expect_at_most_one_side_beside_departed(StaticQuorumStrategy(3), 2, 5, no_roles);
@@ -431,7 +431,7 @@ TEST(SplitBesideDeparted, LeavesAtMostOneSideWhoeverKnowsOfThem) {
 }
 TEST(SplitBesideDeparted, InThreePartsLeavesAtMostOneSide) {
     expect_at_most_one_side_beside_departed(KeepMajorityStrategy(), 3, 5, no_roles);
-    expect_at_most_one_side_beside_departed(KeepMajorityStrategy("", weights), 3, 4, weights_0_1_3);
+    expect_at_most_one_side_beside_departed(KeepMajorityStrategy("", role_weights), 3, 4, weights_0_1_3);
     expect_at_most_one_side_beside_departed(KeepOldestStrategy(false), 3, 5, no_roles, true);
 }
 
@@ -449,12 +449,12 @@ TEST(ThreeWaySplit, EveryStrategyLeavesAtMostOneSide) {
     expect_at_most_one_side(KeepReferee(nth(0).address()), 3, 4, no_roles);
     expect_at_most_one_side(DownAllStrategy(), 3, 4, no_roles);
     expect_at_most_one_side(LeaseMajorityStrategy(), 3, 4, no_roles, false, true);
-    expect_static_quorum_safe(3, 4, weights_0_1_3, weights, "");
+    expect_static_quorum_safe(3, 4, weights_0_1_3, role_weights, "");
 }
 
 TEST(ThreeWaySplit, MajorityByRoleAndWeightLeavesAtMostOneSide) {
     expect_at_most_one_side(KeepMajorityStrategy("r"), 3, 4, role_or_not);
-    expect_at_most_one_side(KeepMajorityStrategy("", weights), 3, 4, weights_0_1_3);
+    expect_at_most_one_side(KeepMajorityStrategy("", role_weights), 3, 4, weights_0_1_3);
 }
 
 /// Weights and the role filter are two ways to count only one role, and give the same verdict.
