@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "asks.hpp"
 
+#include "via_path.hpp"
 #include <algorithm>
 #include <string>
 
@@ -95,7 +96,7 @@ std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> 
     }
     const auto place = static_cast<std::uint64_t>(slot - slots_.data());
     std::uint64_t number = 0;
-    while (number == 0) number = sequence_++ << slot_bits | place;
+    while (number == 0) number = (sequence_++ << slot_bits | place) % forwarded_ask_bit;
     before = std::move(slot->question);
     slot->question.emplace(to, uid, std::move(asker));
     slot->number = number;
@@ -130,12 +131,12 @@ void Asks::fail(std::uint64_t number, Error why) {
     if (ended) ended->asker->complete(std::move(why));
 }
 
-void Asks::answer(std::uint64_t number, const ReceivedTell& tell) {
+void Asks::answer(std::uint64_t number, const ReceivedTell& tell, From from) {
     std::optional<Question> ended;
     {
         const std::scoped_lock lock{mutex_};
         Slot* const slot = find(number);
-        if (slot && slot->question->is_for(tell)) ended = release(*slot);
+        if (slot && (from == From::AnyNode || slot->question->is_for(tell))) ended = release(*slot);
     }
     if (!ended || ended->asker->is_over()) return unexpected_.add();
     ended->asker->complete_at_once(read(ended->to, tell));

@@ -45,6 +45,8 @@ public:
     Asks(const Asks&) = delete;
     Asks& operator=(const Asks&) = delete;
 
+    /// Who may answer: after a forward, the caller has checked the peer.
+    enum class From : std::uint8_t { AskedNode, AnyNode };
     struct Added {
         std::uint64_t number = 0;
         bool is_next = false; ///< no earlier deadline is known: call expire() at this one
@@ -55,7 +57,7 @@ public:
     void fail(std::uint64_t number, Error why);
     /// An answer has come. It is counted and dropped when nobody waits for it, or another node was asked.
     /// Runtime's thread: who asked may be called back inside this call.
-    void answer(std::uint64_t number, const ReceivedTell& tell);
+    void answer(std::uint64_t number, const ReceivedTell& tell, From from = From::AskedNode);
     /// Nobody will answer there any more. `has_successor`: another incarnation lives at the address, so a
     /// question to whoever lives there goes on.
     void end_of(const UniqueAddress& node, bool has_successor);

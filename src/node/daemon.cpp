@@ -422,6 +422,10 @@ void Daemon::carry_out(effect::Quarantine& e) {
     transport_->quarantine(e.node, e.harmless);
     // Not at the removal, which overtakes the last replies of a node that leaves gracefully.
     if (!core_.is_stopped()) end_asks_to(e.node);
+    if (!core_.is_stopped() && actor_watches_.knows(e.node)) {
+        actor_watches_.on_removed(e.node);
+        tend_actor_watches();
+    }
     // A node that left in order is quarantined some time after its removal; by then its successor may be a
     // member, for which an earlier expect() had no effect.
     for (const Member& successor : core_.state()->latest().find_all(e.node.address()))

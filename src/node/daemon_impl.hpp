@@ -3,6 +3,7 @@
 /// The running node: waits, feeds the pure values of cluster/, and carries out their effects
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
+#include "actor_watches.hpp"
 #include "asks.hpp"
 #include "delivery_port.hpp"
 #include "later_calls.hpp"
@@ -99,6 +100,8 @@ public:
     void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task);
     void remove_shutdown_task(ShutdownPhase phase, const std::string& name);
     void watch(std::shared_ptr<Watch> watch);
+    void watch_actor(const std::shared_ptr<ActorWatch>& watch);
+    void unwatch_actor(const ActorWatch& watch);
     void call_after(Duration delay, std::shared_ptr<LaterCall> call);
     using UpWaiter = detail::Completer<result<void>>;
     void when_up(UpWaiter waiter);
@@ -186,12 +189,20 @@ private:
     void measure_convergence(const std::vector<ClusterEvent>& events);
 
     // --- daemon_questions.cpp: questions to other nodes, and who watches them
+    void on_answer(std::uint64_t number, const ReceivedTell& tell);
     void expire_asks();
     void on_published(const effect::Publish& published);
     void end_asks_to(const UniqueAddress& node);
     void tell_watchers(std::vector<Watches::Told> told);
     void end_questions();
     void make_later_calls();
+
+    // --- daemon_actor_watches.cpp: watches of actors
+    /// False if the tell is malformed or not from a member.
+    bool on_watch_tell(const ReceivedTell& tell);
+    std::optional<std::uint64_t> watched_handler(std::string_view path);
+    bool send_watch_message(const UniqueAddress& to, const WatchMessage& message);
+    void tend_actor_watches();
 
     // --- daemon_tasks.cpp: the coroutines that wait
     net::Task<void> run(std::unique_ptr<Stake> stake);
@@ -284,6 +295,10 @@ private:
     SessionObservers session_observers_;
     Watches watches_;
     net::TimerId watch_timer_ = net::TimerId::None;
+    ActorWatches actor_watches_;
+    std::uint64_t watched_handlers_ = 0; ///< the last HandlerLife::id
+    bool actor_watch_retries_ = false;   ///< its timer is set
+    bool actor_watch_repeats_ = false;   ///< its timer is set
     LaterCalls later_calls_;
     net::TimerId later_timer_ = net::TimerId::None; ///< of the next one
 

@@ -2,6 +2,7 @@
 /// Questions to other nodes (async_ask), and who wants to know of a node's end (watch_node).
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
+#include "via_path.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
 #include <array>
@@ -24,7 +25,14 @@ bool Daemon::bind_dispatcher() {
     const NodeAccess access{gate_, transport_.get(), later};
     auto sender = std::make_shared<Replies>(access, runtime_.metrics(), config_.reply_timeout,
                                             config_.waiting_reply_bytes_max);
-    auto port = std::make_shared<Delivery::Port>(access, std::move(sender), asks_, runtime_.metrics());
+    auto port = std::make_shared<Delivery::Port>(access, std::move(sender), runtime_.metrics());
+    port->membership = [gate = gate_, daemon = this] {
+        std::shared_ptr<const MembershipState> state;
+        gate->pass([&](net::Runtime&) { state = daemon->snapshot().state; });
+        return state;
+    };
+    port->on_answer = [this](std::uint64_t number, const ReceivedTell& tell) { on_answer(number, tell); };
+    port->on_watch_tell = [this](const ReceivedTell& tell) { return on_watch_tell(tell); };
     if (!dispatcher_->bind(port.get())) return false;
     port_ = std::move(port);
     return true;
@@ -80,6 +88,13 @@ void Daemon::ask(const ActorAddress& to, const Tell& question, std::chrono::mill
         if (told != TellResult::Queued) asks_.fail(added->number, tell_error(told, to.to_string()));
     });
     if (!runs) asker->complete(this_node_stopped(to));
+}
+
+void Daemon::on_answer(std::uint64_t number, const ReceivedTell& tell) {
+    if (number == 0 && tell.manifest == ask_failed_manifest && on_watch_tell(tell)) return;
+    if ((number & forwarded_ask_bit) != 0 && tell.from && port_->may_forward(*tell.from))
+        return asks_.answer(number & ~forwarded_ask_bit, tell, Asks::From::AnyNode);
+    asks_.answer(number, tell);
 }
 
 void Daemon::expire_asks() {

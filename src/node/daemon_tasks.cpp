@@ -56,6 +56,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     lease_asked_.reset(); // a late answer begins nothing
     settle_waiters_.clear();
     later_calls_.clear();
+    actor_watches_ = ActorWatches{};
     ended_ = true;
     asks_.close();
     std::vector<Watches::Told> own;

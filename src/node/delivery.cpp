@@ -4,6 +4,7 @@
 
 #include "base/setting_limits.hpp"
 #include "delivery_port.hpp"
+#include "forwarding.hpp"
 #include "mailbox.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
@@ -24,14 +25,14 @@ Replies::Holds pause_requests(const Address& peer, DeliveryGate* gate, Mailbox* 
 
 ActorAddress Delivery::sender() const {
     if (!tell_.sender_path) return {};
-    const std::string_view path = wire::path_of(*tell_.sender_path);
+    const ReplyTarget target{tell_, port_};
     auto sender =
-        tell_.from ? ActorAddress::of(tell_.from->address(), path) : ActorAddress::parse(*tell_.sender_path);
+        tell_.from ? ActorAddress::of(target.node(), target.path()) : ActorAddress::parse(*tell_.sender_path);
     return sender ? *std::move(sender) : ActorAddress{};
 }
 
 bool Delivery::is_question() const noexcept {
-    return tell_.sender_path && wire::ask_number(wire::path_of(*tell_.sender_path));
+    return tell_.sender_path && awaits_answer(wire::path_of(*tell_.sender_path));
 }
 
 TellResult Delivery::reply(std::string_view manifest, std::span<const std::byte> payload) const {
@@ -39,15 +40,15 @@ TellResult Delivery::reply(std::string_view manifest, std::span<const std::byte>
 }
 
 TellResult Delivery::reply(Tell answer) const {
-    if (!port_ || !tell_.sender_path || !tell_.from) return TellResult::NoRoute;
+    const ReplyTarget target{tell_, port_};
+    if (!port_ || !target) return TellResult::NoRoute;
     answer.sender_path = path_;
-    answer.target_path = wire::path_of(*tell_.sender_path);
-    if (answer.target_path.empty()) return TellResult::NoRoute;
+    answer.target_path = target.path();
     const auto pause = [this] {
         return pause_requests(tell_.from->address(), tell_.gate ? tell_.gate->get() : nullptr,
                               call_ ? call_->mailbox : nullptr);
     };
-    return port_->replies->send(tell_.from->address(), answer, {.pause = pause});
+    return port_->replies->send(target.node(), answer, {.pause = pause});
 }
 
 void Delivery::fail(std::string_view why) const {
@@ -65,9 +66,10 @@ detail::StartReply Delivery::start_reply() const {
             [&](net::Runtime& runtime, ClusterTransport&) { start.fallback = runtime.executor(); });
     if (!start.fallback) start.fallback = boost::asio::system_executor{}; // a Dispatcher without a node
 
-    const std::string_view target = wire::path_of(tell_.sender_path.value_or(""));
-    if (!port_ || !tell_.from || target.empty()) return start;
-    detail::ReplyRoute route{port_->replies, tell_.from->address(), std::string{target}, std::string{path_}};
+    const ReplyTarget target{tell_, port_};
+    if (!port_ || !target) return start;
+    detail::ReplyRoute route{port_->replies, target.node(), std::string{target.path()}, std::string{path_},
+                             tell_.from->address()};
     if (tell_.gate) route.gate = *tell_.gate;
     if (call_) route.mailbox = call_->mailbox->weak_from_this();
     start.route = std::make_shared<detail::ReplyRoute>(std::move(route));
@@ -78,7 +80,7 @@ void detail::StartReply::start(const Tell& answer, std::chrono::milliseconds tim
                                const Error& encoding_error, const Replies::Caller& caller) const {
     if (!route) return caller->complete(Error{Errc::not_found, "reply", "the tell has no sender", {}});
     if (encoding_error.code != Errc{}) {
-        if (wire::ask_number(route->target_path))
+        if (awaits_answer(route->target_path))
             route->replies->reject(route->to, route->target_path, AskFailure::Failed,
                                    encoding_error.message());
         return caller->complete(encoding_error);
@@ -87,7 +89,7 @@ void detail::StartReply::start(const Tell& answer, std::chrono::milliseconds tim
     reply.target_path = route->target_path;
     reply.sender_path = route->sender_path;
     const auto pause = [this] {
-        return pause_requests(route->to, route->gate.get(), route->mailbox.lock().get());
+        return pause_requests(route->peer, route->gate.get(), route->mailbox.lock().get());
     };
     const Duration wait = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
     route->replies->send(route->to, reply, {.timeout = wait, .pause = pause, .caller = caller});

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/dispatcher.hpp>
 
+#include "actor_watches.hpp"
 #include "delivery_port.hpp"
+#include "forwarding.hpp"
+#include "handler_table.hpp"
 #include "mailbox.hpp"
 #include "wire/ask_path.hpp"
-#include <atomic>
+#include <algorithm>
+#include <array>
+#include <cstring>
 #include <exception>
 #include <mutex>
-#include <unordered_map>
 #include <utility>
-#include <vector>
 
 namespace muster {
 
@@ -46,104 +49,141 @@ private:
     std::string first_error_;
 };
 
-struct TextHash : std::hash<std::string_view> {
-    using is_transparent = void;
+/// The node whose Dispatcher is delivering on this thread, for Delivery::of().
+thread_local Delivery::Port* delivering_port = nullptr;
+
+class DeliveringNode {
+public:
+    /// A Dispatcher without a node may be the sink of one that has a node.
+    explicit DeliveringNode(Delivery::Port* port) noexcept : before_(delivering_port) {
+        if (port) delivering_port = port;
+    }
+    DeliveringNode(const DeliveringNode&) = delete;
+    DeliveringNode& operator=(const DeliveringNode&) = delete;
+    ~DeliveringNode() { delivering_port = before_; }
+
+private:
+    Delivery::Port* before_;
 };
+
+/// A std::function begins with a pointer to its closure, or with the closure's first capture, which usually
+/// points to the actor. Prefetching any other value is harmless.
+void prefetch_closure(const Dispatcher::Handler& handler) noexcept {
+    const void* first = nullptr;
+    std::memcpy(&first, static_cast<const void*>(&handler), sizeof first);
+    if (first) __builtin_prefetch(first);
+}
 
 } // namespace
 
-struct Dispatcher::Impl : std::enable_shared_from_this<Impl> {
+struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl> {
+    using Found = HandlerTable::Found;
+    using Match = HandlerTable::Match;
+
     struct Entry final : Registration::Entry {
-        Entry(std::weak_ptr<Impl> o, std::string p, Handler h, std::shared_ptr<Mailbox> m)
-            : owner(std::move(o)), path(std::move(p)), handler(std::move(h)), mailbox(std::move(m)) {}
         void end() noexcept override {
-            over = true;
-            if (const auto impl = owner.lock()) impl->remove(*this);
-            if (mailbox) mailbox->end();
+            const auto impl = owner.lock();
+            auto life = impl ? impl->table.remove(number) : nullptr;
+            if (mailbox) mailbox->end(std::move(life));
         }
-        const std::weak_ptr<Impl> owner;
-        const std::string path;
-        const Handler handler;
-        const std::shared_ptr<Mailbox> mailbox; ///< instead of the handler
-        std::atomic<bool> over{false};
-        // Runtime's thread: the place in `known`.
-        std::uint32_t epoch = 0;
-        std::uint32_t place = 0;
+        std::weak_ptr<Impl> owner;
+        std::shared_ptr<Mailbox> mailbox;
+        std::uint32_t number = 0;
     };
 
-    result<Registration> add(std::string path, Handler handler, std::shared_ptr<Mailbox> mailbox) {
-        if (auto ok = ActorAddress::check_path(path); !ok) return std::move(ok).error();
+    explicit Impl(std::shared_ptr<RemoteMessageSink> r) : rest(std::move(r)) {}
+
+    result<Registration> add(const std::string& path, Match match, Handler handler,
+                             std::optional<MailboxOptions> mailbox) {
+        if (auto ok = mailbox ? Mailbox::validate(path, *mailbox) : result<void>{}; !ok)
+            return std::move(ok).error();
+        const bool is_root = match == Match::Prefix && path == "/";
+        if (auto ok = is_root ? result<void>{} : ActorAddress::check_path(path); !ok)
+            return std::move(ok).error();
         const auto bad = [&](const char* advice) {
             return Error{Errc::invalid_argument, "handler of " + path, advice, {}};
         };
-        if (!handler && !mailbox) return bad("give one that can be called");
-        if (path.starts_with(wire::ask_path_front)) return bad("use another path: answers come to these");
-        auto entry = std::make_shared<Entry>(weak_from_this(), path, std::move(handler), std::move(mailbox));
-        const std::scoped_lock lock{mutex};
-        if (!entries.emplace(path, entry).second) return bad("end the one that the path has, first");
-        changes.fetch_add(1, std::memory_order_release);
+        if (!handler) return bad("give one that can be called");
+        if (is_reserved(path)) return bad("use another path: answers come to these");
+        if (match == Match::Prefix && !path.ends_with('/'))
+            return bad(R"(end a prefix with '/', as in "/user/account/")");
+        auto entry = std::make_shared<Entry>();
+        if (mailbox) {
+            entry->mailbox = std::make_shared<Mailbox>(path, std::move(handler), *std::move(mailbox));
+            handler = [this, queue = entry->mailbox](const Delivery& next) { queue->put(next.raw(), port); };
+        }
+        auto number = table.add(path, match, std::move(handler));
+        if (!number) return std::move(number).error();
+        entry->owner = weak_from_this();
+        entry->number = *number;
         return Registration{std::move(entry)};
     }
 
-    void remove(const Entry& entry) noexcept {
-        std::shared_ptr<Entry> last; // destroyed without the lock
-        const std::scoped_lock lock{mutex};
-        const auto found = entries.find(entry.path);
-        if (found == entries.end() || found->second.get() != &entry) return;
-        last = std::move(found->second);
-        entries.erase(found);
-        changes.fetch_add(1, std::memory_order_release);
+    std::shared_ptr<HandlerLife> life_of(std::string_view path) override {
+        return is_reserved(path) ? nullptr : table.life_of(path);
+    }
+    void show_dead_letter(const Delivery& lost) override {
+        std::unique_lock lock{hook_mutex};
+        const std::shared_ptr<const Handler> hook = dead_letters;
+        lock.unlock();
+        if (hook) (*hook)(lost);
     }
 
-    /// Runtime's thread, before each batch and after each handler.
-    void look_for_changes() {
-        const std::uint64_t now = changes.load(std::memory_order_acquire);
-        if (now == changes_seen) return;
-        changes_seen = now;
-        known.clear();
-        if (++epoch == 0) ++epoch;
-        const std::scoped_lock lock{mutex};
-        has_handlers = !entries.empty();
-    }
-
-    /// The handler of a path, null if there is none. A text that the link has interned is looked up once: its
-    /// tag says where. A tag belongs to `rest`, if there is one.
-    std::shared_ptr<Entry> find(std::string_view path, std::uint64_t* tag) {
-        if (!has_handlers) return nullptr;
-        if (rest) tag = nullptr;
-        if (tag && *tag >> 32 == epoch) {
-            const auto place = static_cast<std::uint32_t>(*tag);
-            if (place < known.size() && known[place]->path == path) return known[place];
-        }
-        std::shared_ptr<Entry> entry;
-        {
-            const std::scoped_lock lock{mutex};
-            const auto found = entries.find(path);
-            if (found == entries.end()) return nullptr;
-            entry = found->second;
-        }
-        if (!tag) return entry;
-        if (entry->epoch != epoch) {
-            entry->epoch = epoch;
-            entry->place = static_cast<std::uint32_t>(known.size());
-            known.push_back(entry);
-        }
-        *tag = std::uint64_t{epoch} << 32 | entry->place;
-        return entry;
-    }
-
+    /// The paths of answers, forwards and watches.
+    static bool is_reserved(std::string_view path) noexcept { return path.starts_with(wire::ask_path_front); }
     std::string_view own_path(std::string_view target) const noexcept {
-        if (port && target.starts_with(port->self)) target.remove_prefix(port->self.size());
-        return target;
+        return port ? port->own_path(target) : target;
     }
-    bool has_answers(std::span<const ReceivedTell> tells) const noexcept {
+    bool has_reserved(std::span<const ReceivedTell> tells) const noexcept {
         const char* before = nullptr; // many tells have one interned target
         for (const ReceivedTell& tell : tells) {
             if (tell.target_path.data() == before) continue;
             before = tell.target_path.data();
-            if (own_path(tell.target_path).starts_with(wire::ask_path_front)) return true;
+            if (is_reserved(own_path(tell.target_path))) return true;
         }
         return false;
+    }
+
+    /// Fills the empty `found`. Each pass starts the cache misses of all tells before the next one waits for
+    /// them. The tags belong to `rest`, if there is one.
+    void look_up(std::span<const ReceivedTell> tells, std::span<Found> found) const {
+        if (table.size() == 0) return;
+        const bool has_tags = !rest;
+        for (std::size_t i = 0; has_tags && i < tells.size(); ++i)
+            if (tells[i].target_tag) found[i] = table.candidate(*tells[i].target_tag);
+        bool is_complete = true;
+        for (Found& one : found) {
+            if (one.slot && one.is_current()) [[likely]] {
+                prefetch_closure(one.slot->handler);
+            } else {
+                one = {};
+                is_complete = false;
+            }
+        }
+        if (!is_complete) look_up_paths(tells, found);
+    }
+    void look_up_paths(std::span<const ReceivedTell> tells, std::span<Found> found) const {
+        std::array<HandlerTable::Query, HandlerTable::queries_max> queries;
+        std::size_t count = 0;
+        for (std::size_t i = 0; i < tells.size(); ++i) {
+            if (found[i].slot) continue;
+            const std::string_view path = own_path(tells[i].target_path);
+            if (!is_reserved(path)) queries[count++] = {path, &found[i]};
+        }
+        if (count == 0) return;
+        table.find(std::span{queries}.first(count));
+        for (std::size_t i = 0; i < tells.size(); ++i) {
+            if (!found[i].slot) continue;
+            prefetch_closure(found[i].slot->handler);
+            if (!rest && tells[i].target_tag) *tells[i].target_tag = table.tag_of(found[i]);
+        }
+    }
+    /// Repeats a look-up that was made at `additions`, if handlers have changed so that it may be wrong.
+    void refresh(const ReceivedTell& tell, Found& found, std::uint64_t additions) const {
+        if (found.slot ? found.is_current() : table.additions() == additions) [[likely]]
+            return;
+        found = {};
+        look_up({&tell, 1}, {&found, 1});
     }
 
     void hand_on(std::span<const ReceivedTell> tells, Failures& failures) const {
@@ -154,74 +194,87 @@ struct Dispatcher::Impl : std::enable_shared_from_this<Impl> {
             failures.note(tells.front().target_path);
         }
     }
-    void handle(const Entry& entry, const ReceivedTell& tell, Failures& failures) {
-        if (entry.over && !entry.mailbox) return; // by a handler before it, or another thread
-        const Delivery delivery{tell, entry.path, port};
+    void handle(const HandlerTable::Slot& slot, const ReceivedTell& tell, Failures& failures) const {
+        const bool is_exact = slot.path.match() == Match::Exact;
+        const Delivery delivery{tell, is_exact ? slot.path.text() : own_path(tell.target_path), port};
         try {
-            if (entry.mailbox) return entry.mailbox->put(tell, port);
-            entry.handler(delivery);
+            slot.handler(delivery);
         } catch (...) {
-            const std::string what = failures.note(entry.path);
-            Delivery{tell, entry.path, port}.fail(what);
+            delivery.fail(failures.note(delivery.path()));
         }
+    }
+    /// Whether the node itself is the recipient.
+    bool is_for_node(std::string_view path) const noexcept {
+        return port != nullptr && is_reserved(path) &&
+               (path == watch_path || path.starts_with(via_path_front) || wire::ask_number(path));
+    }
+    /// False if the node refuses the tell.
+    bool give_to_node(std::string_view path, const ReceivedTell& tell) const {
+        if (const auto number = wire::ask_number(path)) {
+            port->on_answer(*number, tell);
+            return true;
+        }
+        if (const auto via = parse_via_path(path)) return relay_to_origin(*via, tell, *port);
+        return path == watch_path && port->on_watch_tell(tell);
     }
     void bury(std::string_view path, const ReceivedTell& tell, Failures& failures) {
         const Delivery delivery{tell, path, port};
         if (port) port->unhandled.add();
-        if (delivery.is_question()) {
+        // The watch of a node that is not yet known as a member is repeated, so it must not fail.
+        if (delivery.is_question() && path != watch_path) {
             constexpr char nobody = static_cast<char>(AskFailure::NoRecipient);
             static_cast<void>(delivery.reply(ask_failed_manifest, payload_of({&nobody, 1})));
         }
-        std::shared_ptr<const Handler> hook;
-        {
-            const std::scoped_lock lock{mutex};
-            hook = dead_letters;
-        }
-        if (!hook) return;
         try {
-            (*hook)(delivery);
+            show_dead_letter(delivery);
         } catch (...) {
             failures.note(path);
         }
     }
     void deliver(std::span<const ReceivedTell> tells) {
+        const HandlerTable::Reading reading{table};
         Failures failures;
-        std::size_t begin = 0; // of those that go on together
-        for (std::size_t i = 0; i < tells.size(); ++i) {
-            look_for_changes();
-            const ReceivedTell& tell = tells[i];
-            const std::string_view path = own_path(tell.target_path);
-            const auto answer = port ? wire::ask_number(path) : std::nullopt;
-            const auto entry = answer ? nullptr : find(path, tell.target_tag);
-            if (!answer && !entry && rest) continue;
-            if (rest) hand_on(tells.subspan(begin, i - begin), failures);
-            begin = i + 1;
-            if (answer)
-                port->asks.answer(*answer, tell);
-            else if (entry)
-                handle(*entry, tell, failures);
-            else
-                bury(path, tell, failures);
+        std::size_t begin = 0; // of those that go on to `rest` together
+        for (std::size_t first = 0; first < tells.size(); first += HandlerTable::queries_max) {
+            const std::size_t count = std::min(tells.size() - first, HandlerTable::queries_max);
+            const std::uint64_t additions = table.additions();
+            std::array<Found, HandlerTable::queries_max> all;
+            look_up(tells.subspan(first, count), std::span{all}.first(count));
+            for (std::size_t i = first; i < first + count; ++i) {
+                const ReceivedTell& tell = tells[i];
+                Found& found = all[i - first];
+                refresh(tell, found, additions);
+                if (rest) {
+                    if (!found.slot && !is_for_node(own_path(tell.target_path))) continue;
+                    hand_on(tells.subspan(begin, i - begin), failures);
+                    begin = i;
+                    if (found.slot) refresh(tell, found, additions); // `rest` may have ended the handler
+                    if (!found.slot && !is_for_node(own_path(tell.target_path))) continue;
+                    ++begin;
+                }
+                if (found.slot) [[likely]] {
+                    handle(*found.slot, tell, failures);
+                    continue;
+                }
+                const std::string_view path = own_path(tell.target_path);
+                if (!port || !give_to_node(path, tell)) bury(path, tell, failures);
+            }
         }
         if (rest) hand_on(tells.subspan(begin), failures);
         failures.report();
     }
 
     const std::shared_ptr<RemoteMessageSink> rest;
-    std::atomic<std::uint64_t> changes{0};
-    std::mutex mutex;
-    std::unordered_map<std::string, std::shared_ptr<Entry>, TextHash, std::equal_to<>> entries;
+    HandlerTable table;
+    std::mutex hook_mutex;
     std::shared_ptr<const Handler> dead_letters;
-
-    // Runtime's thread:
-    Delivery::Port* port = nullptr;
-    std::uint64_t changes_seen = 0;
-    bool has_handlers = false;
-    std::uint32_t epoch = 1;
-    std::vector<std::shared_ptr<Entry>> known; ///< those that tags refer to
-
-    explicit Impl(std::shared_ptr<RemoteMessageSink> r) : rest(std::move(r)) {}
+    Delivery::Port* port = nullptr; ///< Runtime's thread
 };
+
+Delivery Delivery::of(const ReceivedTell& tell) noexcept {
+    Port* const port = delivering_port;
+    return {tell, port ? port->own_path(tell.target_path) : tell.target_path, port};
+}
 
 Dispatcher::Dispatcher(std::shared_ptr<RemoteMessageSink> rest)
     : impl_(std::make_shared<Impl>(std::move(rest))) {}
@@ -229,25 +282,25 @@ Dispatcher::Dispatcher(std::shared_ptr<RemoteMessageSink> rest)
 Dispatcher::~Dispatcher() = default;
 
 result<Registration> Dispatcher::receive(std::string path, Handler handler) {
-    return impl_->add(std::move(path), std::move(handler), nullptr);
+    return impl_->add(path, Impl::Match::Exact, std::move(handler), std::nullopt);
 }
 
 result<Registration> Dispatcher::receive(std::string path, Handler handler, MailboxOptions mailbox) {
-    if (auto ok = Mailbox::validate(path, mailbox); !ok) return std::move(ok).error();
-    auto queue = handler ? std::make_shared<Mailbox>(path, std::move(handler), std::move(mailbox)) : nullptr;
-    return impl_->add(std::move(path), nullptr, std::move(queue));
+    return impl_->add(path, Impl::Match::Exact, std::move(handler), std::move(mailbox));
+}
+
+result<Registration> Dispatcher::receive_prefix(const std::string& prefix, Handler handler,
+                                                std::optional<MailboxOptions> mailbox) {
+    return impl_->add(prefix, Impl::Match::Prefix, std::move(handler), std::move(mailbox));
 }
 
 void Dispatcher::on_dead_letter(Handler hook) {
     std::shared_ptr<const Handler> next = hook ? std::make_shared<const Handler>(std::move(hook)) : nullptr;
-    const std::scoped_lock lock{impl_->mutex};
+    const std::scoped_lock lock{impl_->hook_mutex};
     impl_->dead_letters.swap(next);
 }
 
-std::size_t Dispatcher::handlers() const {
-    const std::scoped_lock lock{impl_->mutex};
-    return impl_->entries.size();
-}
+std::size_t Dispatcher::handlers() const { return impl_->table.size(); }
 
 void Dispatcher::deliver(std::string_view target_path, std::string_view manifest, const Slice& payload,
                          std::optional<std::string_view> sender_path) {
@@ -261,8 +314,8 @@ void Dispatcher::deliver(std::string_view target_path, std::string_view manifest
 
 void Dispatcher::deliver_batch(std::span<const ReceivedTell> tells) {
     const std::shared_ptr<Impl> impl = impl_; // a handler may destroy this object
-    impl->look_for_changes();
-    if (impl->rest && !impl->has_handlers && !impl->has_answers(tells)) [[likely]]
+    const DeliveringNode delivering{impl->port};
+    if (impl->rest && impl->table.size() == 0 && !impl->has_reserved(tells))
         return impl->rest->deliver_batch(tells);
     impl->deliver(tells);
 }
@@ -270,6 +323,7 @@ void Dispatcher::deliver_batch(std::span<const ReceivedTell> tells) {
 bool Dispatcher::bind(Delivery::Port* port) noexcept {
     if (port && impl_->port) return false;
     impl_->port = port;
+    if (port) port->handlers = impl_;
     return true;
 }
 

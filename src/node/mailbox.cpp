@@ -3,6 +3,7 @@
 
 #include "base/setting_limits.hpp"
 #include "base/what_of.hpp"
+#include "forwarding.hpp"
 #include "tell_bytes.hpp"
 #include <algorithm>
 #include <boost/asio/post.hpp>
@@ -180,7 +181,9 @@ void Mailbox::run(const boost::asio::any_io_executor& executor) {
         if (next.empty()) break;
         handle(next.front(), executor);
     }
+    std::shared_ptr<HandlerLife> ended; // destroyed without the lock
     std::unique_lock lock{mutex_};
+    ended.swap(ending_);
     job_ = JobState::None;
     post_if_needed(std::move(lock));
 }
@@ -207,7 +210,8 @@ Mailbox::Items Mailbox::take() {
 void Mailbox::handle(const Item& item, const boost::asio::any_io_executor& executor) {
     const ReceivedTell tell = item.view();
     const detail::MailboxCall call{this, &executor};
-    const Delivery delivery{tell, path_, item.port.get(), &call};
+    const std::string_view path = item.port ? item.port->own_path(tell.target_path) : tell.target_path;
+    const Delivery delivery{tell, path, item.port.get(), &call};
     try {
         handler_(delivery);
     } catch (...) {
@@ -215,7 +219,7 @@ void Mailbox::handle(const Item& item, const boost::asio::any_io_executor& execu
         const std::string what = what_of(std::current_exception());
         item.port->node.pass([&](net::Runtime& runtime, ClusterTransport&) {
             item.port->mailboxes.failed->add();
-            runtime.log().error("node.mailbox.threw", {}, {{"target", path_}, {"error", what}});
+            runtime.log().error("node.mailbox.threw", {}, {{"target", std::string{path}}, {"error", what}});
         });
         delivery.fail(what);
     }
@@ -246,6 +250,12 @@ void Mailbox::check_executor(const std::shared_ptr<Delivery::Port>& port, std::u
     });
 }
 
+void Mailbox::end(std::shared_ptr<HandlerLife> life) noexcept {
+    close(Drop::Ended);
+    const std::scoped_lock lock{mutex_};
+    if (job_ == JobState::Running) ending_ = std::move(life);
+}
+
 void Mailbox::close(Drop reason) noexcept {
     Items left;
     {
@@ -273,9 +283,9 @@ void Mailbox::drop(const ReceivedTell& tell, const Delivery::Port* port, Drop re
     if (!port) return;
     const auto report = [&](Counter* counter, AskFailure failure, std::string_view cause) {
         port->node.pass([&](net::Runtime&, ClusterTransport&) { counter->add(); });
-        const std::string_view sender = wire::path_of(tell.sender_path.value_or(""));
-        if (tell.from && wire::ask_number(sender))
-            port->replies->reject(tell.from->address(), sender, failure, cause);
+        const ReplyTarget asker{tell, port};
+        if (asker && awaits_answer(asker.path()))
+            port->replies->reject(asker.node(), asker.path(), failure, cause);
     };
     switch (reason) {
     case Drop::Full: return report(port->mailboxes.full, AskFailure::LimitReached, "the mailbox is full");

@@ -29,8 +29,9 @@ public:
     void put(const ReceivedTell& tell, Delivery::Port* port);
     /// Skips the tells from `peer` until the result is destroyed. Those of other peers are still handled.
     [[nodiscard]] std::shared_ptr<void> pause(const Address& peer);
-    /// Drops all tells from now on. Only a job that was posted before still uses the executor.
-    void end() noexcept { close(Drop::Ended); }
+    /// Drops all tells from now on. Only a job that was posted before still uses the executor. `life` is kept
+    /// until a running call of the handler has returned.
+    void end(std::shared_ptr<HandlerLife> life) noexcept;
 
 private:
     enum class Drop : std::uint8_t { Full, Ended, ExecutorStopped };
@@ -73,7 +74,7 @@ private:
     void close(Drop reason) noexcept;
     static void drop(const ReceivedTell& tell, const Delivery::Port* port, Drop reason);
 
-    const std::string path_;
+    const std::string path_; ///< or prefix
     const Dispatcher::Handler handler_;
 
     /// Held while posting, so that end() waits for that. A stopped executor may call close() from post().
@@ -91,6 +92,7 @@ private:
     std::uint64_t jobs_ = 0; ///< posted so far
     bool is_watching_ = false;
     std::optional<Drop> closed_;
+    std::shared_ptr<HandlerLife> ending_; ///< while the last job runs
 };
 
 } // namespace muster

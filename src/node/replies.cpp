@@ -2,7 +2,7 @@
 #include "replies.hpp"
 
 #include "tell_bytes.hpp"
-#include "wire/ask_path.hpp"
+#include "via_path.hpp"
 #include <string>
 #include <vector>
 
@@ -60,7 +60,7 @@ Replies::Replies(NodeAccess node, Metrics& metrics, Duration timeout, std::size_
 
 Replies::Lane Replies::lane_of(const Tell& reply) noexcept {
     if (reply.priority) return Lane::Priority;
-    return wire::ask_number(reply.target_path) ? Lane::Reply : Lane::Ordinary;
+    return awaits_answer(reply.target_path) ? Lane::Reply : Lane::Ordinary;
 }
 
 Replies::Drop Replies::drop_of(TellResult result) noexcept {
@@ -77,7 +77,7 @@ TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait)
             if (wait.caller) wait.caller->complete({});
             return;
         }
-        const bool may_wait = wait.caller || wire::ask_number(reply.target_path);
+        const bool may_wait = wait.caller || awaits_answer(reply.target_path);
         if (told == TellResult::Full && may_wait && enqueue(to, reply, wait))
             told = TellResult::Queued;
         else
@@ -188,7 +188,7 @@ void Replies::finish(const WaitingPtr& waiting, std::optional<Drop> drop) {
 void Replies::report(const Address& to, const Tell& reply, Drop drop, const Caller& caller) {
     const ReplyDropCause& cause = reply_drop_causes.at(static_cast<std::size_t>(drop));
     dropped_.at(static_cast<std::size_t>(drop))->add();
-    if (drop != Drop::NoRoute && wire::ask_number(reply.target_path)) {
+    if (drop != Drop::NoRoute && awaits_answer(reply.target_path)) {
         const std::string notice = ask_failure_payload(cause.failure, cause.text);
         send_notice(to, {.target_path = reply.target_path,
                          .manifest = ask_failed_manifest,

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of node: whole nodes over the real transport in the simulated world.
 node_tests = executable('muster-node-tests',
-  files('asks_test.cpp', 'bootstrap_test.cpp',
+  files('actor_watches_test.cpp', 'forwarding_test.cpp', 'handlers_test.cpp', 'typed_test.cpp',
+        'asks_test.cpp', 'bootstrap_test.cpp',
         'cluster_test.cpp', 'coordinated_shutdown_test.cpp', 'daemon_config_test.cpp', 'daemon_test.cpp',
         'dispatcher_test.cpp', 'downing_test.cpp', 'event_bus_test.cpp', 'file_lease_test.cpp',
         'lease_backends_test.cpp', 'lease_test.cpp', 'mailbox_test.cpp', 'questions_test.cpp', 'reference_names_test.cpp', 'replay.cpp',
@@ -10,7 +11,7 @@ node_tests = executable('muster-node-tests',
   override_options: test_units, dependencies: [muster_node, muster_sim, boost_json, gtest, gmock, threads])
 # Counts what operator new gives, for the whole program.
 ask_allocation_tests = executable('muster-ask-allocation-tests',
-  files('../../bench/allocations.cpp', 'ask_allocations_test.cpp'),
+  files('../../bench/allocations.cpp', 'ask_allocations_test.cpp', 'typed_allocations_test.cpp'),
   cpp_args: test_args, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)

@@ -185,6 +185,14 @@ enum class NodeFate : std::uint8_t {
     Unreachable, ///< it has been unreachable for as long as was asked; it may come back
 };
 
+/// Why the watch of an actor is over.
+enum class ActorFate : std::uint8_t {
+    Ended,       ///< its handler has ended
+    NoHandler,   ///< no handler served its path when the watch arrived
+    NodeRemoved, ///< its node is not a member (any more)
+    Refused,     ///< the actor may live, but a node has too many watches, or its release has none
+};
+
 /// The application's handle on a daemon. Every function may be called from any thread and returns at once.
 /// Movable. Callbacks run on the Runtime's thread, or, once the node has ended, inside the call that gives
 /// them. What a callback throws is counted and logged (node.subscriber.threw), and reaches nobody; the
@@ -283,6 +291,11 @@ public:
     /// it stops, or has stopped; all other watches end then.
     Registration watch_node(const UniqueAddress& node, std::function<void(NodeFate)> callback,
                             std::optional<std::chrono::milliseconds> unreachable_for = {});
+    /// Calls back once, when the handler that serves `actor` has ended or its node is removed. That is after
+    /// the ordinary tells that the actor has sent to this node were delivered. Both nodes must be members,
+    /// and may be the same. A node has at most 262 144 watches, and accepts as many. Watches end without a
+    /// call when this node stops.
+    Registration watch(const ActorAddress& actor, std::function<void(ActorFate)> callback);
 
     /// Calls back once, on the Runtime's thread, after this time, unless the Registration or the node ends
     /// before. In a simulated world that is the world's time.
@@ -296,6 +309,11 @@ public:
     /// The same on an executor, behind a bounded mailbox.
     result<Registration> receive(std::string path, Dispatcher::Handler handler, MailboxOptions mailbox) {
         return dispatcher().receive(std::move(path), std::move(handler), std::move(mailbox));
+    }
+    /// The same for all paths below a prefix: see Dispatcher::receive_prefix.
+    result<Registration> receive_prefix(const std::string& prefix, Dispatcher::Handler handler,
+                                        std::optional<MailboxOptions> mailbox = {}) {
+        return dispatcher().receive_prefix(prefix, std::move(handler), std::move(mailbox));
     }
     /// Calls back, on the Runtime's thread, whenever a session ends with unconfirmed tells of this node.
     /// That includes this node's own shutdown, before on_stopped().
@@ -351,6 +369,13 @@ public:
     auto async_tell(const Address& to, const Tell& message, Token&& token) {
         return boost::asio::async_initiate<Token, void(result<void>)>(StartTell{executor(), daemon_}, token,
                                                                       to, KeptTell{message});
+    }
+    /// `message.target_path` does not matter.
+    template <boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_tell(const ActorAddress& to, const Tell& message, Token&& token) {
+        Tell addressed = message;
+        addressed.target_path = to.path();
+        return async_tell(to.node(), addressed, std::forward<Token>(token));
     }
 
     /// Delivery::async_reply for use after the handler has returned: `to` is Delivery::sender(). It does not

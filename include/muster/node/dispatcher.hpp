@@ -20,6 +20,7 @@
 #include <muster/node/completion.hpp>
 #include <muster/node/mailbox_options.hpp>
 #include <muster/transport/transport.hpp>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -97,13 +98,17 @@ public:
              const detail::MailboxCall* call = nullptr) noexcept
         : tell_(tell), path_(path), port_(port), call_(call) {}
 
+    /// Lets a node's own sink reply and forward. Call it inside RemoteMessageSink::deliver_batch, with a tell
+    /// of that batch; elsewhere the result has no node, and replies answer NoRoute.
+    static Delivery of(const ReceivedTell& tell) noexcept;
+
     std::string_view path() const noexcept { return path_; } ///< without this node's address
     std::string_view manifest() const noexcept { return tell_.manifest; }
     std::span<const std::byte> payload() const noexcept { return tell_.payload; }
     std::string_view text() const noexcept { return Slice{tell_.payload}.text(); } ///< the payload as text
     /// Keeps the payload beyond the call, without copying it where that is possible.
     Slice retain() const { return tell_.retain(); }
-    /// The incarnation that told; null if the transport does not know.
+    /// The incarnation that told, or that forwarded last; null if the transport does not know.
     const UniqueAddress* from() const noexcept { return tell_.from; }
     /// Where an answer goes, now or later: ClusterDaemonHandle::tell. Nobody if the tell names no sender.
     ActorAddress sender() const;
@@ -134,6 +139,16 @@ public:
     }
     /// Answers a question with an error instead (Errc::closed, with `why` as advice). Nothing for a tell.
     void fail(std::string_view why) const;
+    /// Passes the tell and its trace context on to an actor of a member. There sender() is the original
+    /// sender, and a reply answers the ask. It does not wait for room. A tell that cannot be forwarded is
+    /// counted (node.forwards.dropped.*), and its ask fails.
+    ///
+    /// Errors: limit_reached (the queue is full; or the tell has made 16 hops, and is now a dead letter),
+    /// not_found (no member has that address), permission_denied (this node is not a member), too_large,
+    /// closed (this node has stopped).
+    result<void> forward(const ActorAddress& to) const;
+    /// The same with another content. Target and sender of `message` do not matter.
+    result<void> forward(const ActorAddress& to, const Tell& message) const;
 
     const ReceivedTell& raw() const noexcept { return tell_; }
 
@@ -177,8 +192,13 @@ public:
     /// or its Runtime is gone; replies then answer NoRoute. Ending the Registration drops and counts them,
     /// and fails the asks among them. Further error: invalid_argument for an option outside its range.
     result<Registration> receive(std::string path, Handler handler, MailboxOptions mailbox);
+    /// As receive(), for every path that begins with `prefix`, which must end in '/'. A handler of the exact
+    /// path comes first, then the longest prefix. With `mailbox`, all these paths share one.
+    result<Registration> receive_prefix(const std::string& prefix, Handler handler,
+                                        std::optional<MailboxOptions> mailbox = {});
     /// Sees every tell that neither a handler nor `rest` takes. These are counted
-    /// (node.tells.dropped.no_sink), and questions among them answered with Errc::not_found. Any thread.
+    /// (node.tells.dropped.no_sink), and questions among them answered with Errc::not_found. It also sees
+    /// tells that Delivery::forward drops at the hop limit. Any thread.
     void on_dead_letter(Handler hook);
     std::size_t handlers() const;
 

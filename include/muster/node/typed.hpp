@@ -2,14 +2,161 @@
 #pragma once
 /// TypedNode: tells, questions and handlers with values instead of bytes. A header of its own, because
 /// Boost.Serialization slows the compilation of every file that includes it.
+#include <algorithm>
+#include <array>
+#include <boost/asio/associator.hpp>
 #include <chrono>
 #include <concepts>
 #include <memory>
 #include <muster/node/daemon.hpp>
 #include <muster/wire/codec.hpp>
+#include <optional>
+#include <span>
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
+
+namespace muster::detail {
+
+/// A thread keeps the memory of values up to this encoded size for its next tell.
+inline constexpr std::size_t reused_bytes_max = std::size_t{64} << 10;
+
+/// Borrows the calling thread's T. Empty in a nested call, and once the thread has destroyed its T.
+template <class T>
+class ThreadSpare {
+public:
+    ThreadSpare() {
+        if (is_taken()) return;
+        static thread_local Holder holder;
+        value_ = &holder.value;
+        is_taken() = true;
+    }
+    ThreadSpare(const ThreadSpare&) = delete;
+    ThreadSpare& operator=(const ThreadSpare&) = delete;
+    ~ThreadSpare() {
+        if (value_) is_taken() = false;
+    }
+    T* get() const noexcept { return value_; }
+
+private:
+    struct Holder {
+        ~Holder() { is_taken() = true; }
+        T value;
+    };
+    static bool& is_taken() noexcept {
+        static thread_local bool taken = false;
+        return taken;
+    }
+    T* value_ = nullptr;
+};
+
+/// A value as a Tell, encoded into the thread's buffer.
+class TypedTell {
+public:
+    template <class T>
+    TypedTell(const wire::Codec& codec, const T& value, const Tell& options) : tell_(options) {
+        wire::BufferSink& sink = spare_.get() ? *spare_.get() : own_.emplace();
+        sink.clear();
+        auto manifest = codec.encode(value, sink);
+        tell_.payload = sink.bytes();
+        if (!manifest || sink.size() > reused_bytes_max) large_ = sink.take();
+        tell_.payload_owner = large_.owner();
+        if (manifest)
+            tell_.manifest = *manifest;
+        else
+            error_ = std::move(manifest).error();
+    }
+    explicit operator bool() const noexcept { return !error_; }
+    /// Its code is Errc{} if the value was encoded.
+    Error error() const { return error_ ? *error_ : Error{}; }
+    Tell& tell() noexcept { return tell_; }
+
+private:
+    ThreadSpare<wire::BufferSink> spare_;
+    std::optional<wire::BufferSink> own_;
+    Slice large_;
+    Tell tell_;
+    std::optional<Error> error_;
+};
+
+// A plain value consists of numbers, enums, strings, vectors, arrays and aggregates of these. Assigning a
+// default one to it makes it as good as new, and keeps its capacity. std::is_copy_assignable cannot decide
+// that: it holds for a struct with a vector of unique_ptr, or with a shared_ptr.
+template <class T, int depth = 4>
+struct PlainValue;
+
+/// Initializes any field of an aggregate that is plain. The deleted overload prevents brace elision.
+template <int depth>
+struct PlainField {
+    template <class Field>
+        requires(PlainValue<Field, depth>::value)
+    operator Field() &&;
+    template <class Field>
+        requires(!PlainValue<Field, depth>::value)
+    operator Field() && = delete;
+};
+struct AnyField {
+    template <class Field>
+    operator Field() &&;
+};
+
+template <class T, int depth, class... Fields>
+constexpr bool has_plain_fields() {
+    if constexpr (sizeof...(Fields) > 32)
+        return false;
+    else if constexpr (requires { T{Fields{}..., PlainField<depth>{}}; })
+        return has_plain_fields<T, depth, Fields..., PlainField<depth>>();
+    else // no field may be left
+        return !(requires { T{Fields{}..., {}}; }) && !(requires { T{Fields{}..., AnyField{}}; });
+}
+
+template <class T, int depth>
+struct PlainValue {
+    static constexpr bool value = [] {
+        if constexpr (depth > 0 && std::is_class_v<T> && std::is_aggregate_v<T>) {
+            if constexpr (std::is_default_constructible_v<T> && std::is_copy_assignable_v<T>)
+                return has_plain_fields<T, depth - 1>();
+        }
+        return std::is_arithmetic_v<T> || std::is_enum_v<T> || std::is_same_v<T, std::string>;
+    }();
+};
+template <class T, int depth>
+struct PlainValue<std::vector<T>, depth> : PlainValue<T, depth> {};
+template <class T, std::size_t size, int depth>
+struct PlainValue<std::array<T, size>, depth> : PlainValue<T, depth> {};
+
+template <class T>
+struct ReusedValue {
+    const T initial{};
+    T value{};
+};
+
+/// Takes an Answer and hands the Reply in it to `handler`.
+template <class Reply, class Handler>
+struct DecodingHandler {
+    Handler handler;
+    std::shared_ptr<const wire::Codec> codec;
+    void operator()(result<Answer> answer) {
+        result<Reply> reply = answer
+                                  ? codec->template decode<Reply>(answer->manifest, answer->payload.bytes())
+                                  : result<Reply>{std::move(answer).error()};
+        std::move(handler)(std::move(reply));
+    }
+};
+
+} // namespace muster::detail
+
+/// Executor, cancellation slot and allocator are the wrapped handler's.
+template <template <class, class> class Associator, class Reply, class Handler, class Default>
+struct boost::asio::associator<Associator, muster::detail::DecodingHandler<Reply, Handler>, Default>
+    : Associator<Handler, Default> {
+    using Wrapper = muster::detail::DecodingHandler<Reply, Handler>;
+    static auto get(const Wrapper& h) noexcept { return Associator<Handler, Default>::get(h.handler); }
+    static auto get(const Wrapper& h, const Default& fallback) noexcept {
+        return Associator<Handler, Default>::get(h.handler, fallback);
+    }
+};
 
 namespace muster {
 
@@ -30,29 +177,63 @@ public:
         return copy;
     }
 
-    /// `handler` takes a `const T&`, and also the `const Delivery&` if it wants to. What it returns, if
-    /// anything, goes to the sender. What is no T throws: it is counted, and fails a question. Errors: those
-    /// of Dispatcher::receive, and not_found if T is not registered.
+    /// A copy whose tells, asks and async_reply() carry `context` (Tell::trace_context). It borrows the
+    /// bytes.
+    [[nodiscard]] TypedNode with_trace_context(std::span<const std::byte> context) const noexcept {
+        TypedNode copy = *this;
+        copy.trace_context_ = context;
+        return copy;
+    }
+
+    /// `handler` takes a `const T&`, which is valid during the call, and also the `const Delivery&` if it
+    /// wants to. What it returns, if anything, goes to the sender. What is no T throws: it is counted, and
+    /// fails a question. Errors: those of Dispatcher::receive, and not_found if T is not registered.
     template <class T, class Handler>
     result<Registration> receive(std::string path, Handler handler) {
-        if (auto known = codec_->manifest_of<T>(); !known) return std::move(known).error();
-        return node_->receive(std::move(path), untyped<T>(std::move(handler)));
+        auto untyped = handler_for<T>(std::move(handler));
+        if (!untyped) return std::move(untyped).error();
+        return node_->receive(std::move(path), *std::move(untyped));
     }
     /// The same behind a mailbox. Values are decoded and replies encoded on its executor.
     template <class T, class Handler>
     result<Registration> receive(std::string path, Handler handler, MailboxOptions mailbox) {
-        if (auto known = codec_->manifest_of<T>(); !known) return std::move(known).error();
-        return node_->receive(std::move(path), untyped<T>(std::move(handler)), std::move(mailbox));
+        auto untyped = handler_for<T>(std::move(handler));
+        if (!untyped) return std::move(untyped).error();
+        return node_->receive(std::move(path), *std::move(untyped), std::move(mailbox));
+    }
+    /// A handler of several types, for the node's receive() or receive_prefix(). `handlers` are as for
+    /// receive(), one for each of `Types` and in their order. Errors: not_found for an unregistered type,
+    /// invalid_argument for one that is listed twice.
+    template <class... Types, class... Handlers>
+    result<Dispatcher::Handler> handler_for(Handlers... handlers) const {
+        static_assert(sizeof...(Types) > 0 && sizeof...(Types) == sizeof...(Handlers),
+                      "muster::TypedNode: give one handler for each type");
+        std::array<std::string_view, sizeof...(Types)> manifests;
+        std::size_t count = 0;
+        for (const result<std::string_view>& manifest : {codec_->manifest_of<Types>()...}) {
+            if (!manifest) return manifest.error();
+            if (std::find(manifests.begin(), manifests.end(), *manifest) != manifests.end())
+                return Error{Errc::invalid_argument, "handler of " + std::string{*manifest},
+                             "list each type once"};
+            manifests[count++] = *manifest;
+        }
+        return Dispatcher::Handler{[codec = codec_, priority = priority_, manifests,
+                                    ... run = std::move(handlers)](const Delivery& delivery) {
+            std::size_t next = 0;
+            const bool is_handled = ((delivery.manifest() == manifests[next++] &&
+                                      handle<Types>(*codec, delivery, run, priority)) ||
+                                     ...);
+            if (!is_handled) throw ErrorException{unhandled(*codec, delivery.manifest())};
+        }};
     }
 
     /// Errors: those of Codec::encode.
     template <class T>
     result<TellResult> tell(const ActorAddress& to, const T& value, const ActorAddress& sender = {}) const {
-        auto encoded = codec_->encode(value);
-        if (!encoded) return std::move(encoded).error();
-        Tell tell = tell_of(*encoded, priority_);
-        if (!sender.is_nobody()) tell.sender_path = sender.text();
-        return node_->tell(to, tell);
+        detail::TypedTell encoded{*codec_, value, options()};
+        if (!encoded) return encoded.error();
+        if (!sender.is_nobody()) encoded.tell().sender_path = sender.text();
+        return node_->tell(to, encoded.tell());
     }
 
     /// As ClusterDaemonHandle::async_ask, with those errors and the Codec's: mismatch if the answer is no
@@ -60,11 +241,10 @@ public:
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
     auto async_ask(const ActorAddress& to, const T& question, std::chrono::milliseconds timeout,
                    Token&& token) {
-        auto encoded = codec_->encode(question);
-        const Tell tell = encoded ? tell_of(*encoded, priority_) : Tell{};
+        detail::TypedTell encoded{*codec_, question, options()};
         return boost::asio::async_initiate<Token, void(result<Reply>)>(
-            Start<Reply>{node_->executor(), node_->daemon_, codec_}, token, to, KeptTell{tell}, timeout,
-            encoded ? Error{} : encoded.error());
+            Start<Reply>{node_->executor(), node_->daemon_, codec_}, token, to, KeptTell{encoded.tell()},
+            timeout, encoded.error());
     }
 
     /// As Delivery::async_reply, with those errors and the Codec's, which also fail the ask.
@@ -82,28 +262,6 @@ public:
 
 private:
     template <class Reply>
-    using Waits = std::shared_ptr<detail::Completable<result<Reply>>>;
-
-    /// Turns the Answer into a Reply.
-    template <class Reply>
-    class Decoding final : public detail::Completable<result<Answer>> {
-    public:
-        Decoding(Waits<Reply> asker, std::shared_ptr<const wire::Codec> codec) noexcept
-            : asker_(std::move(asker)), codec_(std::move(codec)) {}
-        void complete(result<Answer> answer) override { asker_->complete(decoded(answer)); }
-        void complete_at_once(result<Answer> answer) override { asker_->complete_at_once(decoded(answer)); }
-        bool is_over() const noexcept override { return asker_->is_over(); }
-
-    private:
-        result<Reply> decoded(const result<Answer>& answer) const {
-            if (!answer) return answer.error();
-            return codec_->template decode<Reply>(answer->manifest, answer->payload.bytes());
-        }
-        const Waits<Reply> asker_;
-        const std::shared_ptr<const wire::Codec> codec_;
-    };
-
-    template <class Reply>
     struct Start {
         boost::asio::any_io_executor fallback;
         std::shared_ptr<ClusterDaemonHandle::Daemon> daemon;
@@ -111,33 +269,43 @@ private:
         template <class Handler>
         void operator()(Handler handler, const ActorAddress& to, const KeptTell& question,
                         std::chrono::milliseconds timeout, const Error& error) const {
-            auto asker = detail::pending_completion<result<Reply>>(std::move(handler), fallback);
+            auto asker = detail::pending_completion<result<Answer>>(
+                detail::DecodingHandler<Reply, Handler>{std::move(handler), codec}, fallback);
             if (error.code != Errc{}) return asker->complete(error);
-            ClusterDaemonHandle::start_ask(daemon, to, question.view(), timeout,
-                                           std::make_shared<Decoding<Reply>>(std::move(asker), codec));
+            ClusterDaemonHandle::start_ask(daemon, to, question.view(), timeout, std::move(asker));
         }
     };
 
     template <class T, class Token>
     auto initiate_reply(detail::StartReply start, const T& value, std::chrono::milliseconds timeout,
                         Token&& token) const {
-        auto encoded = codec_->encode(value);
-        const Tell tell = encoded ? tell_of(*encoded, priority_) : Tell{};
+        detail::TypedTell encoded{*codec_, value, options()};
         return boost::asio::async_initiate<Token, void(result<void>)>(
-            std::move(start), token, KeptTell{tell}, timeout, encoded ? Error{} : encoded.error());
+            std::move(start), token, KeptTell{encoded.tell()}, timeout, encoded.error());
     }
+    Tell options() const noexcept { return {.trace_context = trace_context_, .priority = priority_}; }
+    static Error unhandled(const wire::Codec& codec, std::string_view manifest) {
+        if (!codec.knows(manifest)) return codec.decode(manifest, {}).error();
+        return {Errc::mismatch, "manifest \"" + std::string{manifest} + '"',
+                "it names another type than the one asked for"};
+    }
+    /// The manifest names T. Always true, for use in a fold.
     template <class T, class Handler>
-    Dispatcher::Handler untyped(Handler handler) const {
-        return [codec = codec_, priority = priority_, run = std::move(handler)](const Delivery& delivery) {
-            const T value = codec->decode<T>(delivery.manifest(), delivery.payload()).value();
-            answer(*codec, delivery, run, value, priority);
-        };
-    }
-    static Tell tell_of(const wire::EncodedValue& value, bool priority) noexcept {
-        return {.manifest = value.manifest,
-                .payload = value.payload.bytes(),
-                .payload_owner = value.payload.owner(),
-                .priority = priority};
+    static bool handle(const wire::Codec& codec, const Delivery& delivery, const Handler& handler,
+                       bool priority) {
+        if constexpr (detail::PlainValue<T>::value && !std::is_trivially_copyable_v<T>) {
+            const detail::ThreadSpare<detail::ReusedValue<T>> spare;
+            if (spare.get() && delivery.payload().size() <= detail::reused_bytes_max) {
+                T& value = spare.get()->value;
+                value = spare.get()->initial; // serialize() may skip fields, or append to them
+                codec.decode_into(value, delivery.manifest(), delivery.payload()).value();
+                answer(codec, delivery, handler, value, priority);
+                return true;
+            }
+        }
+        const T value = codec.decode<T>(delivery.manifest(), delivery.payload()).value();
+        answer(codec, delivery, handler, value, priority);
+        return true;
     }
     template <class Handler, class T>
     static void answer(const wire::Codec& codec, const Delivery& delivery, const Handler& handler,
@@ -151,15 +319,16 @@ private:
         if constexpr (std::is_void_v<decltype(call())>) {
             call();
         } else {
-            const wire::EncodedValue reply = codec.encode(call()).value();
+            detail::TypedTell reply{codec, call(), {.priority = priority}};
+            if (!reply) throw ErrorException{reply.error()};
             // reply() counts a failure, and reports it to an asker.
-            static_cast<void>(delivery.reply(
-                {.manifest = reply.manifest, .payload = reply.payload.bytes(), .priority = priority}));
+            static_cast<void>(delivery.reply(reply.tell()));
         }
     }
 
     ClusterDaemonHandle* node_;
     std::shared_ptr<const wire::Codec> codec_;
+    std::span<const std::byte> trace_context_;
     bool priority_ = false;
 };
 

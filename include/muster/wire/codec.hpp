@@ -84,6 +84,16 @@ public:
         return EncodedValue{*manifest, *std::move(payload)};
     }
 
+    /// The same into `sink`. Returns the manifest.
+    template <class T>
+    result<std::string_view> encode(const T& value, Sink& sink) const {
+        auto manifest = manifest_of(typeid(T));
+        if (!manifest) return manifest;
+        if (auto done = wire::encode(value, sink, limits_); !done)
+            return about(*manifest, std::move(done).error());
+        return manifest;
+    }
+
     /// Errors: Errc::not_found for an unknown manifest, Errc::mismatch when it names another type than T, and
     /// those of wire::decode with the manifest in the subject.
     template <class T>
@@ -95,6 +105,21 @@ public:
     }
     /// The same for whatever type the manifest names.
     result<AnyValue> decode(std::string_view manifest, std::span<const std::byte> payload) const;
+
+    /// Loads `payload` into `value`, whose containers keep their capacity. The caller has checked that
+    /// `manifest` names T. Errors: those of wire::decode.
+    template <class T>
+    result<void> decode_into(T& value, std::string_view manifest, std::span<const std::byte> payload) const {
+        try {
+            IArchive archive{payload, limits_};
+            archive >> value;
+            archive.finish();
+            return {};
+        } catch (...) {
+            return about(manifest,
+                         detail::error_of_current_exception(Errc::malformed, "a value to be decoded"));
+        }
+    }
 
     template <class T>
     result<std::string_view> manifest_of() const {

@@ -220,7 +220,8 @@ PeerTraffic Association::traffic() {
             .received_bytes = *received_bytes_,
             .waiting_messages = outgoing_.messages.size(),
             .waiting_bytes =
-                tells().sum([](LaneQueue& queue) { return queue.outbox().bytes() + queue.large().bytes(); })};
+                tells().sum([](LaneQueue& queue) { return queue.outbox().bytes() + queue.large().bytes(); }),
+            .has_large_tells = tells().sum([](LaneQueue& queue) { return queue.large().any(); }) != 0};
 }
 
 // --- what the Dialling decides

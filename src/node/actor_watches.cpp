@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "actor_watches.hpp"
+
+#include "wire/ask_path.hpp"
+#include <iterator>
+
+namespace muster {
+namespace {
+
+constexpr std::size_t watch_head_bytes = 1 + sizeof(std::uint64_t);
+/// Per peer and flush(), so that a mass of watches does not hold the loop.
+constexpr int watch_messages_per_flush = 1024;
+
+} // namespace
+
+std::string WatchMessage::encode() const {
+    std::string bytes(watch_head_bytes, static_cast<char>(kind));
+    wire::put_question(std::as_writable_bytes(std::span{bytes}).data() + 1, id);
+    return bytes + path;
+}
+
+std::optional<WatchMessage> WatchMessage::decode(std::span<const std::byte> bytes) {
+    if (bytes.size() < watch_head_bytes || bytes.size() > watch_head_bytes + ActorAddress::path_bytes_max)
+        return std::nullopt;
+    const auto kind = static_cast<Kind>(bytes.front());
+    if (kind > Kind::Ended) return std::nullopt;
+    const Slice path{bytes.subspan(watch_head_bytes)};
+    return WatchMessage{kind, wire::get_question(bytes.data() + 1), std::string{path.text()}};
+}
+
+/// What a full queue drops is repeated later, except an Unwatch, which the peer's Ended prompts again.
+void ActorWatches::queue(const UniqueAddress& to, WatchMessage message) {
+    std::list<WatchMessage>& unsent = unsent_[to];
+    if (unsent.size() > 2 * max_)
+        ++dropped_;
+    else
+        unsent.push_back(std::move(message));
+}
+
+// --- watching
+
+void ActorWatches::add(const std::shared_ptr<ActorWatch>& watch, const UniqueAddress& node) {
+    if (watching_ >= max_) {
+        notices_.emplace_back(watch, ActorFate::Refused);
+        return;
+    }
+    watch->node = node;
+    watch->id = next_id_++;
+    Peer& peer = peers_[node];
+    peer.watches.emplace(watch->id, watch);
+    peer.unconfirmed.insert(watch->id);
+    ++watching_;
+    ++unanswered_;
+    queue(node, {Kind::Watch, watch->id, std::string{watch->actor.path()}});
+}
+
+std::shared_ptr<ActorWatch> ActorWatches::take_watch(Peer& peer, std::uint64_t id) {
+    auto found = peer.watches.extract(id);
+    if (!found) return nullptr;
+    --watching_;
+    unanswered_ -= peer.unconfirmed.erase(id);
+    return std::move(found.mapped());
+}
+
+void ActorWatches::cancel(const ActorWatch& watch) {
+    const auto peer = peers_.find(watch.node);
+    if (peer != peers_.end() && take_watch(peer->second, watch.id))
+        queue(watch.node, {Kind::Unwatch, watch.id});
+}
+
+void ActorWatches::finish(Peer& peer, std::uint64_t id, ActorFate fate) {
+    if (auto watch = take_watch(peer, id)) notices_.emplace_back(std::move(watch), fate);
+}
+
+void ActorWatches::finish_all(Peer& peer, ActorFate fate) {
+    while (!peer.watches.empty()) finish(peer, peer.watches.begin()->first, fate);
+    peer.silent_rounds = 0;
+}
+
+bool ActorWatches::on_unsupported(const UniqueAddress& node) {
+    const auto peer = peers_.find(node);
+    if (peer == peers_.end() || peer->second.has_answered) return false;
+    finish_all(peer->second, ActorFate::Refused);
+    return true;
+}
+
+// --- being watched
+
+WatchMessage::Kind ActorWatches::accept(const UniqueAddress& from, const WatchMessage& watch,
+                                        const HandlerOf& handler_of) {
+    Peer& peer = peers_[from];
+    if (peer.ended.contains(watch.id)) return Kind::Ended;
+    if (peer.handlers.contains(watch.id)) return Kind::Watching;
+    if (watched_ >= max_) return Kind::Full;
+    const std::optional<std::uint64_t> handler = handler_of(watch.path);
+    if (!handler) return Kind::NoHandler;
+    peer.handlers.emplace(watch.id, *handler);
+    by_handler_.emplace(*handler, from, watch.id);
+    ++watched_;
+    return Kind::Watching;
+}
+
+void ActorWatches::release(const UniqueAddress& from, Peer& peer, std::uint64_t id) {
+    const auto found = peer.handlers.extract(id);
+    if (!found) return;
+    by_handler_.erase({found.mapped(), from, id});
+    unanswered_ -= peer.ended.erase(id);
+    --watched_;
+}
+
+void ActorWatches::on_handler_ended(std::uint64_t handler) {
+    // The unknown node sorts before all members.
+    auto at = by_handler_.lower_bound({handler, UniqueAddress{}, 0});
+    for (; at != by_handler_.end() && std::get<0>(*at) == handler; at = by_handler_.erase(at)) {
+        const auto& [ignored, node, id] = *at;
+        peers_.at(node).ended.insert(id);
+        ++unanswered_;
+        queue(node, {Kind::Ended, id});
+    }
+}
+
+// --- both sides
+
+void ActorWatches::receive(const UniqueAddress& from, const WatchMessage& message,
+                           const HandlerOf& handler_of) {
+    Peer& peer = peers_[from];
+    peer.has_answered = true;
+    ActorFate fate = ActorFate::Ended;
+    switch (message.kind) {
+    case Kind::Watch: return queue(from, {accept(from, message, handler_of), message.id});
+    case Kind::Unwatch: return release(from, peer, message.id);
+    case Kind::Watching: unanswered_ -= peer.unconfirmed.erase(message.id); return;
+    case Kind::NoHandler: fate = ActorFate::NoHandler; break;
+    case Kind::Full: fate = ActorFate::Refused; break;
+    case Kind::Ended: break;
+    }
+    finish(peer, message.id, fate);
+    // Also after a refusal: the peer may have accepted a repeated Watch since.
+    queue(from, {Kind::Unwatch, message.id});
+}
+
+void ActorWatches::on_removed(const UniqueAddress& node) {
+    const auto found = peers_.find(node);
+    if (found == peers_.end()) return;
+    Peer& peer = found->second;
+    finish_all(peer, ActorFate::NodeRemoved);
+    while (!peer.handlers.empty()) release(node, peer, peer.handlers.begin()->first);
+    unsent_.erase(node);
+    peers_.erase(found);
+}
+
+void ActorWatches::repeat(const std::function<bool(const UniqueAddress&)>& is_reachable) {
+    for (auto& [node, peer] : peers_) {
+        if (peer.unconfirmed.empty() && peer.ended.empty()) continue;
+        if (unsent_.contains(node) || !is_reachable(node)) continue;
+        if (!peer.has_answered && ++peer.silent_rounds > silent_rounds_max)
+            finish_all(peer, ActorFate::Refused);
+        for (const std::uint64_t id : peer.unconfirmed)
+            queue(node, {Kind::Watch, id, std::string{peer.watches.at(id)->actor.path()}});
+        for (const std::uint64_t id : peer.ended) queue(node, {Kind::Ended, id});
+    }
+}
+
+void ActorWatches::flush(const Send& send) {
+    for (auto at = unsent_.begin(); at != unsent_.end();) {
+        auto& [node, messages] = *at;
+        for (int i = 0; i < watch_messages_per_flush && !messages.empty() && send(node, messages.front());
+             ++i)
+            messages.pop_front();
+        at = messages.empty() ? unsent_.erase(at) : std::next(at);
+    }
+}
+
+} // namespace muster

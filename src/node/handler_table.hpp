@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The handlers of a Dispatcher, found by path or by the tag of an interned text.
+#include "path_index.hpp"
+#include <array>
+#include <atomic>
+#include <bit>
+#include <cstdint>
+#include <cstring>
+#include <functional>
+#include <map>
+#include <memory>
+#include <muster/node/dispatcher.hpp>
+#include <mutex>
+#include <span>
+#include <string_view>
+#include <vector>
+
+namespace muster {
+
+/// Destroyed once a watched handler has ended and its last call has returned, on whichever thread that is.
+struct HandlerLife {
+    HandlerLife() = default;
+    HandlerLife(const HandlerLife&) = delete;
+    HandlerLife& operator=(const HandlerLife&) = delete;
+    ~HandlerLife() {
+        if (on_end) on_end();
+    }
+    std::uint64_t id = 0;
+    std::function<void()> on_end;
+};
+
+/// Thread-safe. Slots never move, and each has a stamp: its number and a generation. A tag is a copy of the
+/// stamp, so checking it takes one comparison and no lock. Slots may be used only during a Reading; a handler
+/// that ends meanwhile is destroyed after it.
+class HandlerTable {
+public:
+    enum class Match : std::uint8_t { Exact, Prefix };
+
+    /// A short path is stored in place.
+    class StoredPath {
+    public:
+        StoredPath() = default;
+        StoredPath(const StoredPath&) = delete;
+        StoredPath& operator=(const StoredPath&) = delete;
+        ~StoredPath() { clear(); }
+        void assign(std::string_view path, Match match);
+        void clear() noexcept;
+        std::string_view text() const noexcept {
+            return {size_ <= bytes_.size() ? bytes_.data() : on_heap(), size_};
+        }
+        Match match() const noexcept { return match_; }
+
+    private:
+        char* on_heap() const noexcept {
+            char* text = nullptr;
+            std::memcpy(&text, bytes_.data(), sizeof text);
+            return text;
+        }
+        std::uint16_t size_ = 0;
+        Match match_ = Match::Exact;
+        std::array<char, 21> bytes_{}; ///< the text, or a pointer to it; fills the Slot's cache line
+    };
+    struct alignas(64) Slot {
+        Dispatcher::Handler handler;
+        std::atomic<std::uint64_t> stamp{0};
+        StoredPath path;
+    };
+    struct Found {
+        const Slot* slot = nullptr;
+        std::uint64_t stamp = 0;
+        /// False once the handler has ended, or a more specific one may have taken over the path.
+        bool is_current() const noexcept { return slot->stamp.load() == stamp; }
+    };
+    struct Query {
+        std::string_view path;
+        Found* answer = nullptr;
+    };
+    static constexpr std::size_t queries_max = 16;
+
+    class Reading {
+    public:
+        explicit Reading(HandlerTable& table) noexcept : table_(table) { ++table_.readings_; }
+        Reading(const Reading&) = delete;
+        Reading& operator=(const Reading&) = delete;
+        ~Reading() {
+            if (--table_.readings_ == 0 && table_.has_ended_) table_.collect();
+        }
+
+    private:
+        HandlerTable& table_;
+    };
+
+    HandlerTable();
+    ~HandlerTable();
+    HandlerTable(const HandlerTable&) = delete;
+    HandlerTable& operator=(const HandlerTable&) = delete;
+
+    /// Returns the slot's number. `path` has at most ActorAddress::path_bytes_max bytes.
+    result<std::uint32_t> add(std::string_view path, Match match, Dispatcher::Handler&& handler);
+    /// Once per add(). Returns the handler's life if it is watched.
+    std::shared_ptr<HandlerLife> remove(std::uint32_t number) noexcept;
+    /// Of the handler that serves `path`; null if there is none.
+    std::shared_ptr<HandlerLife> life_of(std::string_view path);
+    std::size_t size() const noexcept { return size_.load(std::memory_order_acquire); }
+    /// While this count stays the same, a path without a handler still has none.
+    std::uint64_t additions() const noexcept { return additions_.load(std::memory_order_acquire); }
+
+    /// Looks up at most queries_max paths under one lock, and overlaps their cache misses.
+    void find(std::span<const Query> queries) const;
+    std::uint64_t tag_of(Found found) const noexcept { return found.stamp ^ salt_; }
+    /// Prefetches the slot that a tag names. Any value is safe; the result counts only if it is_current().
+    Found candidate(std::uint64_t tag) const noexcept {
+        const std::uint64_t stamp = tag ^ salt_;
+        const auto number = static_cast<std::uint32_t>(stamp % slots_max);
+        if (number >= slots_.load(std::memory_order_acquire)) return {};
+        const Slot* const slot = &at(number);
+        __builtin_prefetch(slot);
+        return {slot, stamp};
+    }
+
+private:
+    static constexpr unsigned number_bits = 28;
+    /// Also the step from one generation of a stamp to the next.
+    static constexpr std::uint64_t slots_max = std::uint64_t{1} << number_bits;
+    /// Each further chunk has twice the slots of the one before.
+    static constexpr unsigned first_chunk_bits = 4;
+    static constexpr std::uint32_t first_chunk_slots = 1U << first_chunk_bits;
+
+    static unsigned chunk_of(std::uint32_t number) noexcept {
+        return static_cast<unsigned>(31 - std::countl_zero(number + first_chunk_slots)) - first_chunk_bits;
+    }
+    Slot& at(std::uint32_t number) const noexcept {
+        const unsigned chunk = chunk_of(number);
+        return chunks_[chunk][number + first_chunk_slots - (first_chunk_slots << chunk)];
+    }
+    void collect() noexcept;
+    // Under mutex_:
+    void add_free_slot();
+    std::uint32_t number_of(std::string_view path, Match match, std::uint64_t hash) const;
+    std::uint32_t longest_prefix_of(std::string_view path) const;
+    std::uint32_t serving(std::string_view path, std::uint64_t hash) const;
+
+    /// Differs between tables, so that the tags of other sinks match no stamp.
+    const std::uint64_t salt_;
+    std::array<Slot*, number_bits - first_chunk_bits + 1> chunks_{}; ///< published by slots_
+    std::atomic<std::uint32_t> slots_{0};                            ///< constructed so far
+    std::atomic<std::size_t> size_{0};
+    std::atomic<std::uint64_t> additions_{0};
+    // Sequentially consistent, like the stamps: either a Reading sees the new stamp of an ended handler, or
+    // remove() sees the Reading and leaves the destruction to it.
+    std::atomic<std::uint32_t> readings_{0};
+    std::atomic<bool> has_ended_{false};
+
+    mutable std::mutex mutex_;
+    PathIndex index_;
+    std::map<std::size_t, std::size_t, std::greater<>> prefix_sizes_; ///< how many prefixes have each size
+    // Both have room for all slots, so that remove() allocates nothing.
+    std::vector<std::uint32_t> free_;
+    std::vector<std::uint32_t> ended_; ///< not destroyed yet
+    std::map<std::uint32_t, std::shared_ptr<HandlerLife>> lives_;
+};
+
+} // namespace muster

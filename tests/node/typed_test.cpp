@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/// TypedNode: several types on a path, trace contexts and reused memory. Also async_tell to an ActorAddress.
+#include "node_pair.hpp"
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/deferred.hpp>
+#include <gmock/gmock.h>
+
+namespace muster::test {
+namespace {
+
+struct MaybeNoted {
+    bool has_note = false;
+    std::string note = "none";
+    template <class Archive>
+    void serialize(Archive& archive, unsigned /*version*/) {
+        archive& has_note;
+        if (has_note) archive& note;
+    }
+};
+template <class Field>
+struct WithField {
+    int before = 0;
+    Field field;
+    std::string after;
+};
+struct TreeValue {
+    std::vector<TreeValue> children;
+};
+
+static_assert(detail::PlainValue<MaybeNoted>::value);
+static_assert(detail::PlainValue<WithField<std::vector<MaybeNoted>>>::value);
+static_assert(detail::PlainValue<WithField<std::array<double, 100>>>::value);
+static_assert(!detail::PlainValue<WithField<std::vector<std::unique_ptr<int>>>>::value);
+static_assert(!detail::PlainValue<WithField<WithField<std::shared_ptr<int>>>>::value);
+static_assert(!detail::PlainValue<WithField<std::optional<std::vector<std::unique_ptr<int>>>>>::value);
+static_assert(!detail::PlainValue<WithField<std::chrono::system_clock::time_point>>::value);
+static_assert(!detail::PlainValue<TreeValue>::value);
+
+class TypedTells : public NodePair {
+public:
+    TypedNode values(std::size_t at) {
+        auto codec = std::make_shared<wire::Codec>();
+        codec->add<TextValue>("text-value").value();
+        codec->add<MaybeNoted>("maybe-noted").value();
+        codec->add<int>("number").value();
+        return {node(at), codec};
+    }
+    using Texts = std::vector<std::string>;
+    bool received(std::size_t count) {
+        return world.run_until([&] { return got.size() == count; });
+    }
+    Texts got;
+};
+
+TEST_F(TypedTells, OnePathTakesSeveralTypesAndFailsAsksOfOthers) {
+    start();
+    auto handler =
+        values(1).handler_for<TextValue, int>([&](const TextValue& value) { got.push_back(value.text); },
+                                              [](int number, const Delivery&) { return number + 1; });
+    const auto actor = node(1).receive(path, std::move(handler).value()).value();
+    TypedNode client = values(0);
+    client.tell(worker(1), TextValue{"text"}).value();
+    client.async_ask<int>(worker(1), 41, 1s,
+                          [&](const result<int>& n) { got.push_back(std::to_string(n.value())); });
+    client.async_ask<int>(worker(1), MaybeNoted{}, 1s, asks.token());
+    ASSERT_TRUE(wait_for(asks, 1));
+    EXPECT_EQ(got, (Texts{"text", "42"}));
+    EXPECT_THAT(asks.last_error, testing::HasSubstr("maybe-noted"));
+}
+
+TEST_F(TypedTells, AHandlerNeedsRegisteredAndDistinctTypes) {
+    start({}, 1);
+    const auto ignore = [](const auto&) {};
+    EXPECT_EQ((values(0).handler_for<int, double>(ignore, ignore).error().code), Errc::not_found);
+    EXPECT_EQ((values(0).handler_for<int, int>(ignore, ignore).error().code), Errc::invalid_argument);
+}
+
+TEST_F(TypedTells, CarryATraceContext) {
+    start();
+    const auto note = [&](int, const Delivery& delivery) {
+        got.emplace_back(Slice{delivery.trace_context()}.text());
+        return 0;
+    };
+    const auto actor = values(1).receive<int>(path, note).value();
+    const TypedNode client = values(0);
+    client.with_trace_context(payload_of("tell")).tell(worker(1), 1).value();
+    client.with_trace_context(payload_of("ask")).async_ask<int>(worker(1), 2, 1s, asks.token());
+    client.tell(worker(1), 3).value();
+    ASSERT_TRUE(received(3));
+    EXPECT_EQ(got, (Texts{"tell", "ask", ""}));
+}
+
+TEST_F(TypedTells, AValueHoldsNothingOfTheOneBefore) {
+    start();
+    const auto actor =
+        values(1).receive<MaybeNoted>(path, [&](const MaybeNoted& v) { got.push_back(v.note); }).value();
+    const std::string large(100 * kib, 'x');
+    for (const MaybeNoted& value : {MaybeNoted{true, "secret"}, MaybeNoted{}, MaybeNoted{true, large}})
+        values(0).tell(worker(1), value).value();
+    ASSERT_TRUE(received(3));
+    EXPECT_EQ(got, (Texts{"secret", "none", large}));
+}
+
+TEST_F(TypedTells, ADeferredAskKeepsItsValueAndCompletesOnTheTokensExecutor) {
+    start();
+    const auto actor =
+        values(1).receive<TextValue>(path, [](const TextValue& value) { return value; }).value();
+    TypedNode client = values(0);
+    auto later = client.async_ask<TextValue>(worker(1), TextValue{"first"}, 5s, boost::asio::deferred);
+    client.tell(worker(1), TextValue{"other"}).value();
+    const auto note = [&](const result<TextValue>& echo) { got.push_back(echo.value().text); };
+    std::move(later)(boost::asio::bind_executor(context->get_executor(), note));
+    world.network.run_for(1s);
+    EXPECT_EQ(got, Texts{});
+    poll();
+    EXPECT_EQ(got, Texts{"first"});
+}
+
+TEST_F(TypedTells, AsyncTellTakesAnActorAddressAndWaitsForRoom) {
+    start(small_queues);
+    const auto actor =
+        node(1).receive(path, [&](const Delivery& got_one) { got.emplace_back(got_one.path()); }).value();
+    const std::string body(32 * kib, 'x');
+    for (int i = 0; i < 20; ++i) node(0).async_tell(worker(1), text(body), replies.token());
+    ASSERT_TRUE(received(20));
+    EXPECT_EQ(replies.succeeded, 20U);
+    node(0).async_tell(ActorAddress{}, text(body), replies.token());
+    ASSERT_TRUE(wait_for(replies, 21));
+    EXPECT_EQ(replies.errors[Errc::invalid_argument], 1U);
+}
+
+} // namespace
+} // namespace muster::test
