@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Runs a receiving and a sending process, and measures a window of their steady state from outside.
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <sys/prctl.h>
+#include <thread>
+
+#include "actor_traffic.hpp"
+
+namespace muster::bench {
+
+/// Memory that the three processes share.
+struct Meter {
+    /// Any thread. Samples beyond the capacity are dropped, and measure() then fails.
+    void sample_latency(std::span<const std::byte> payload) {
+        const double due = due_time_of(payload);
+        if (due == 0) return;
+        const std::size_t index = samples.fetch_add(1, std::memory_order_relaxed);
+        if (index < latencies.size()) latencies[index] = static_cast<float>(seconds_now() - due);
+    }
+
+    alignas(64) std::atomic<std::uint64_t> handled; ///< tells in their handler, or replies at the asker
+    alignas(64) std::atomic<std::uint16_t> port;    ///< the receiver sets it when its actors are ready
+    std::atomic<double> receive_seconds_max;        ///< the slowest registration of a handler; 0: not timed
+    std::atomic<pid_t> sender_pid, receiver_pid;
+    std::atomic<std::size_t> samples;
+    std::array<std::atomic<float>, 1 << 21> latencies; ///< seconds
+};
+
+struct Reading {
+    Reading(std::string_view program, const Meter& meter)
+        : handled(meter.handled), samples(meter.samples), seconds(seconds_now()),
+          sender_cpu(cpu_seconds_of(program, meter.sender_pid)),
+          receiver_cpu(cpu_seconds_of(program, meter.receiver_pid)) {}
+
+    /// User and system time of all threads.
+    static double cpu_seconds_of(std::string_view program, pid_t process) {
+        clockid_t clock{};
+        timespec time{};
+        if (clock_getcpuclockid(process, &clock) != 0 || clock_gettime(clock, &time) != 0)
+            fail(program, fmt::format("cannot read the CPU time of process {}", process));
+        return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec) * 1e-9;
+    }
+
+    std::uint64_t handled;
+    std::size_t samples;
+    double seconds, sender_cpu, receiver_cpu;
+};
+
+inline void print_window(const Meter& meter, const Reading& from, const Reading& to) {
+    const auto count = static_cast<double>(to.handled - from.handled);
+    const double sender_ns = (to.sender_cpu - from.sender_cpu) * 1e9 / count;
+    const double receiver_ns = (to.receiver_cpu - from.receiver_cpu) * 1e9 / count;
+    fmt::print(R"({{"n":{:.0f},"msgs_per_s":{:.1f},"cpu_ns_per_msg":{:.1f},"sender_cpu_ns":{:.1f},)"
+               R"("receiver_cpu_ns":{:.1f})",
+               count, count / (to.seconds - from.seconds), sender_ns + receiver_ns, sender_ns, receiver_ns);
+    if (to.samples != from.samples) {
+        std::vector<double> sorted(meter.latencies.begin() + from.samples,
+                                   meter.latencies.begin() + to.samples);
+        std::sort(sorted.begin(), sorted.end());
+        fmt::print(R"(,"p50_us":{:.1f},"p99_us":{:.1f})", percentile(sorted, 0.5) * 1e6,
+                   percentile(sorted, 0.99) * 1e6);
+    }
+    if (meter.receive_seconds_max > 0)
+        fmt::print(R"(,"receive_ms_max":{:.3f})", meter.receive_seconds_max * 1e3);
+    fmt::print("}}\n");
+}
+
+/// Prints one line of JSON. `receive` and `send` take the Meter and run until their process is killed.
+template <class Receive, class Send>
+void measure(std::string_view program, const Workload& workload, Receive receive, Send send) {
+    auto& meter = shared_by_all<Meter>(program);
+    Processes processes{program};
+    const auto start = [&](std::atomic<pid_t>& pid, auto& body) {
+        processes.fork_one([&] {
+            prctl(PR_SET_PDEATHSIG, SIGKILL);
+            pid = getpid();
+            body(meter);
+            fail(program, "a process ended before the measurement did");
+        });
+    };
+    start(meter.receiver_pid, receive);
+    processes.wait_for([&] { return meter.port != 0; });
+    start(meter.sender_pid, send);
+    processes.wait_for([&] { return meter.handled >= workload.actors * workload.threads; });
+    std::this_thread::sleep_for(std::chrono::milliseconds(workload.warmup_ms));
+
+    const Reading from{program, meter};
+    std::this_thread::sleep_for(std::chrono::milliseconds(workload.window_ms));
+    processes.wait_for([&] {
+        return meter.handled != from.handled && (workload.rate == 0 || meter.samples != from.samples);
+    });
+    const Reading to{program, meter};
+    if (waitpid(-1, nullptr, WNOHANG) != 0) fail(program, "one of the processes failed");
+    if (to.samples > meter.latencies.size()) fail(program, "too many latency samples; lower window_ms");
+    print_window(meter, from, to);
+}
+
+} // namespace muster::bench

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns actors.json into Markdown, for the terminal, performance.md and the README."""
+
+from typing import Any, Callable
+
+from .actors import ACTOR_PEERS, BASELINE, MUSTER, ZEROMQ, failures
+from .markdown import figure, table
+
+Result = dict[str, Any]
+
+HEADLINE = {"actor-1k": "1 000 actors", "actor-100k": "100 000 actors"}
+BACK_ENDS = [library.name for library in MUSTER]
+PEERS = [library.name for library in ACTOR_PEERS]
+FORMATS: dict[str, Callable[[float], str]] = {
+    "msgs_per_s": lambda value: f"{figure(value / 1e6)} M/s",
+    "share": lambda value: figure(value, 2),
+    "cpu_ns_per_msg": lambda value: f"{figure(value)} ns",
+    "p50_us": lambda value: f"{figure(value / 1e3, 2)} ms",
+    "p99_us": lambda value: f"{figure(value / 1e3, 2)} ms",
+    "receive_ms_max": lambda value: f"{figure(value, 2)} ms",
+}
+
+
+def _cell(workload: Result, library: str, key: str) -> str:
+    if library in workload["failed"]:
+        return "failed"
+    figures = workload["libraries"].get(library, {})
+    return FORMATS[key](figures[key]) if key in figures else ""
+
+
+def _has(workload: Result, key: str) -> bool:
+    return any(key in figures for name, figures in workload["libraries"].items() if name in (*BACK_ENDS, *PEERS))
+
+
+def _table(workloads: Result, columns: list[tuple[str, str, str]]) -> str:
+    """A column is (heading, library, key)."""
+    return table(["Workload", *(heading for heading, _, _ in columns)],
+                 ([f"`{name}`", *(_cell(workload, library, key) for _, library, key in columns)]
+                  for name, workload in workloads.items()))
+
+
+def _method(result: Result) -> str:
+    method, build, machine = result["method"], result["build"], result["machine"]
+    return (f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, after {method['warmup_ms']} ms of "
+            f"warm-up. Commit {build['commit']}, {build['compiler']}, -O{build['optimization']}.\n"
+            f"{machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}.")
+
+
+def _latency(workload: Result) -> str:
+    return table(["At half load", "Rate", "Median", "p99"],
+                 ([name, *(_cell(workload, name, key) for key in ("msgs_per_s", "p50_us", "p99_us"))]
+                  for name in (*BACK_ENDS, *PEERS) if name in workload["libraries"]))
+
+
+def _slowest_registration(workloads: Result) -> list[str]:
+    """The worst call of any round, because a median would hide the stall that this figure looks for."""
+    calls = [(run["receive_ms_max"], name) for name, workload in workloads.items()
+             for figures in workload["libraries"].values() for run in figures["runs"] if "receive_ms_max" in run]
+    if not calls:
+        return []
+    ms, name = max(calls)
+    return [f"The slowest `receive` call of all rounds took {FORMATS['receive_ms_max'](ms)}, in `{name}`."]
+
+
+def details(result: Result) -> str:
+    paced = {name: workload for name, workload in result["workloads"].items() if _has(workload, "p99_us")}
+    saturated = {name: workload for name, workload in result["workloads"].items() if name not in paced}
+    rates = [(name, name, "msgs_per_s") for name in (*BACK_ENDS, *PEERS, ZEROMQ.name, BASELINE.name)]
+    costs = [*((f"Share, {name}", name, "share") for name in BACK_ENDS),
+             *((f"CPU, {name}", name, "cpu_ns_per_msg") for name in (*BACK_ENDS, *PEERS))]
+    return "\n\n".join([
+        _method(result), _table(saturated, rates), _table(saturated, costs), *map(_latency, paced.values()),
+        *_slowest_registration(result["workloads"]),
+        *(f"Not run: {name} is not installed." for name in result["not_installed"]),
+        *(f"Failed: {line}" for line in failures(result))])
+
+
+def headline(result: Result) -> str:
+    """Raises ValueError if the run lacks a headline workload or an actor peer."""
+    rows = []
+    for name, description in HEADLINE.items():
+        libraries = result["workloads"].get(name, {}).get("libraries", {})
+        missing = [library for library in (BACK_ENDS[0], *PEERS) if library not in libraries]
+        if missing:
+            raise ValueError(f"the headline needs {name} with {' and '.join(missing)}")
+        rate = libraries[BACK_ENDS[0]]["msgs_per_s"]
+        peer_rate, peer = max((libraries[peer]["msgs_per_s"], peer) for peer in PEERS)
+        rows.append([f"`{name}`: {description}", FORMATS["msgs_per_s"](rate), peer, FORMATS["msgs_per_s"](peer_rate),
+                     figure(rate / peer_rate, 2)])
+    return table(["Workload", f"muster, {BACK_ENDS[0]}", "Fastest actor peer", "Its rate", "Ratio"], rows)

@@ -1,0 +1,204 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The benchmark `actors`: the traffic of an actor system through muster's public API, and through other libraries."""
+
+import functools
+import json
+import os
+import statistics
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Callable, Optional, Sequence
+
+from . import erlang, rounds
+from .programs import RUN_SECONDS_MAX, machine, told_by
+
+NAME = "actors"
+TITLE = "Actor traffic through the public API, beside raw sockets, ZeroMQ, CAF and Erlang"
+WINDOW_MS = 1000
+QUICK_ACTORS_MAX = 1000
+
+Run = dict[str, float]  # the line that a program prints
+
+
+@dataclass(frozen=True)
+class Library:
+    name: str
+    file: str  # in the build directory
+    words: tuple[str, ...] = ()
+    # If not 0, the program has no actors and no timed window, and sends this many messages for each ms of the window.
+    messages_per_ms: int = 0
+    # Settings that the library's users would try. A pilot run chooses the fastest on this machine.
+    tunings: tuple[str, ...] = ("",)
+
+
+_HALF_THE_CORES = max(1, len(os.sched_getaffinity(0)) // 2)
+_NO_SPINNING = "+sbwt none +sbwtdcpu none +sbwtdio none"
+_NAGLE = "-kernel dist_nodelay false"
+
+BASELINE = Library("raw sockets", "bench/peers/peer_limit", messages_per_ms=20_000)
+ZEROMQ = Library("ZeroMQ", "bench/peers/peer_zeromq", messages_per_ms=2_000)
+CAF = Library("CAF", "bench/peers/peer_caf_actors", tunings=(
+    "", f"schedulers={_HALF_THE_CORES} workers=0", f"schedulers={_HALF_THE_CORES} workers=0 sharing=1",
+    f"schedulers={2 * _HALF_THE_CORES} workers=1 sharing=1"))
+ERLANG = Library("Erlang", "bench/peers/erlang_actors.beam", tunings=(
+    "", f"+S {_HALF_THE_CORES}", f"+S {_HALF_THE_CORES} {_NAGLE}", f"{_NO_SPINNING} {_NAGLE}"))
+MUSTER = (Library("io_uring", "bench/actor_workloads", ("backend=uring",)),
+          Library("epoll", "bench/actor_workloads", ("backend=epoll",)))
+ACTOR_PEERS = (CAF, ERLANG)
+LIBRARIES = (BASELINE, *MUSTER, *ACTOR_PEERS, ZEROMQ)
+
+
+@dataclass(frozen=True)
+class Workload:
+    name: str
+    actors: int
+    words: tuple[str, ...] = ()  # see actor_traffic.hpp and actor_workloads.cpp
+    peers: tuple[Library, ...] = ACTOR_PEERS
+    payload_bytes: int = 64  # the mean, for the libraries without actors
+    half_load_of: str = ""  # each library is paced at half of its own rate in that workload
+    pilot: str = "actor-1k"  # the workload on which the peers are tuned for this one
+
+
+WORKLOADS = (
+    Workload("route-1", 1, ("api=route",), (ZEROMQ,)),
+    Workload("route-1k", 1000, ("api=route",), ()),
+    Workload("actor-1", 1, (), (*ACTOR_PEERS, ZEROMQ)),
+    Workload("actor-1k", 1000),
+    Workload("actor-100k", 100_000),
+    Workload("actor-1m", 1_000_000, (), ()),
+    Workload("zipf-100k", 100_000, ("zipf=1",)),
+    Workload("threads-1k", 1000, ("threads=4",)),
+    Workload("mixed-1k", 1000, ("mixed=1",), payload_bytes=174),
+    Workload("typed-1k", 1000, ("api=typed",), ()),
+    Workload("traced-1k", 1000, ("trace=1",), ()),
+    Workload("ask-1k", 1000, ("asks=1000",), pilot="ask-1k"),
+    Workload("latency-1k", 1000, half_load_of="actor-1k"),
+)
+
+
+@dataclass(frozen=True)
+class Method:
+    rounds: int
+    window_ms: int
+    quick: bool = False  # few actors, so the figures mean nothing
+
+    @property
+    def warmup_ms(self) -> int:
+        return self.window_ms // 3
+
+
+def selected(names: Sequence[str]) -> list[Workload]:
+    """The named workloads and those whose rate they need; all if no name is given."""
+    needed = {*names, *(workload.half_load_of for workload in WORKLOADS if workload.name in names)}
+    return [workload for workload in WORKLOADS if not names or workload.name in needed]
+
+
+def targets(build: Path) -> list[str]:
+    """The files that this benchmark needs, of those that a configured build directory can make."""
+    known = json.loads((build / "meson-info/intro-targets.json").read_text(encoding="utf-8"))
+    files = {Path(file).resolve() for target in known for file in target["filename"]}
+    return sorted({library.file for library in LIBRARIES if (build / library.file).resolve() in files})
+
+
+def describe_build(build: Path) -> dict[str, str]:
+    """The compiler, optimisation level and commit of a build directory; "unknown" where that cannot be read."""
+    described = dict.fromkeys(("compiler", "optimization", "commit"), "unknown")
+
+    def read(name: str) -> Any:
+        return json.loads((build / "meson-info" / f"{name}.json").read_text(encoding="utf-8"))
+
+    try:
+        compiler = read("intro-compilers")["host"]["cpp"]
+        described["compiler"] = f"{compiler['id']} {compiler['version']}"
+        described["optimization"] = {one["name"]: one["value"] for one in read("intro-buildoptions")}["optimization"]
+        described["commit"] = subprocess.check_output(
+            ["git", "describe", "--always", "--dirty", "--exclude=*"], cwd=read("meson-info")["directories"]["source"],
+            text=True, stderr=subprocess.DEVNULL).strip()
+    except (OSError, subprocess.CalledProcessError):
+        pass
+    return described
+
+
+class Benchmark:
+    """One run. A library that is missing or fails is recorded as such, and the others go on."""
+
+    def __init__(self, build: Path, method: Method) -> None:
+        self._build = build
+        self._method = method
+        self._results: dict[str, dict[str, Any]] = {}
+        self._pilots: dict[str, dict[str, dict[str, float]]] = {}  # the rate by library, workload and tuning
+
+    def measure(self, workloads: Sequence[Workload], say: Callable[[str], None]) -> dict[str, Any]:
+        """Returns the content of actors.json. Raises rounds.Failed if the baseline fails."""
+        hardware = machine()
+        for workload in workloads:
+            say(workload.name)
+            self._results[workload.name] = self._measure(workload)
+        return {"question": NAME, "title": TITLE, "machine": hardware, "build": describe_build(self._build),
+                "method": {**vars(self._method), "warmup_ms": self._method.warmup_ms},
+                "not_installed": [library.name for library in LIBRARIES if not self._is_built(library)],
+                "pilots": self._pilots, "workloads": self._results}
+
+    def _is_built(self, library: Library) -> bool:
+        return (self._build / library.file).is_file()
+
+    def _measure(self, workload: Workload) -> dict[str, Any]:
+        failed: dict[str, str] = {}
+
+        def attempt(library: Library) -> Run:
+            try:
+                if library.name not in failed:
+                    return self._run(library, workload, self._fastest_tuning(library, workload.pilot))
+            except (rounds.Failed, OSError) as error:
+                failed[library.name] = str(error)
+            return {"msgs_per_s": 0}
+
+        sides = [rounds.Side(library.name, functools.partial(attempt, library))
+                 for library in (*MUSTER, *workload.peers) if library in MUSTER or self._is_built(library)]
+        baseline = rounds.Side(BASELINE.name, lambda: self._run(BASELINE, workload))
+        measured, repeated = rounds.measure(baseline, sides, lambda run: run["msgs_per_s"], self._method.rounds)
+        return {"libraries": {side.name: _summary(side) for side in measured if side.name not in failed},
+                "failed": failed, "rounds_repeated": repeated}
+
+    def _fastest_tuning(self, library: Library, pilot: str) -> str:
+        if len(library.tunings) == 1:
+            return library.tunings[0]
+        rates = self._pilots.setdefault(library.name, {})
+        if pilot not in rates:
+            workload = next(workload for workload in WORKLOADS if workload.name == pilot)
+            rates[pilot] = {tuning: self._run(library, workload, tuning)["msgs_per_s"] for tuning in library.tunings}
+        return max(library.tunings, key=rates[pilot].__getitem__)
+
+    def _run(self, library: Library, workload: Workload, tuning: str = "") -> Run:
+        path = self._build / library.file
+        words = [*library.words, *self._words(library, workload)]
+        if library is ERLANG:
+            return erlang.run(path.parent, tuning.split(), words)
+        return told_by([str(path), *tuning.split(), *words], RUN_SECONDS_MAX)
+
+    def _words(self, library: Library, workload: Workload) -> list[str]:
+        method = self._method
+        if library.messages_per_ms:
+            return [f"payload={workload.payload_bytes}", f"n={library.messages_per_ms * method.window_ms}"]
+        actors = min(workload.actors, QUICK_ACTORS_MAX) if method.quick else workload.actors
+        words = [f"actors={actors}", *workload.words, f"warmup_ms={method.warmup_ms}", f"window_ms={method.window_ms}"]
+        if workload.half_load_of:
+            full_load: Optional[Run] = self._results[workload.half_load_of]["libraries"].get(library.name)
+            if full_load is None:
+                raise rounds.Failed(f"{workload.half_load_of} has no rate to halve")
+            words.append(f"rate={max(1, int(full_load['msgs_per_s'] / 2))}")
+        return words
+
+
+def _summary(side: rounds.Measured) -> dict[str, Any]:
+    """The median of every figure, the share of the baseline, and the rounds themselves."""
+    figures = ("msgs_per_s", "cpu_ns_per_msg", "sender_cpu_ns", "receiver_cpu_ns", "p50_us", "p99_us", "receive_ms_max")
+    medians = {key: statistics.median(run[key] for run in side.runs) for key in figures if key in side.runs[0]}
+    return {**medians, "share": side.ratio, "share_min": side.ratio_min, "share_max": side.ratio_max, "runs": side.runs}
+
+
+def failures(result: dict[str, Any]) -> list[str]:
+    """One line for each library that failed in a workload."""
+    return [f"{name}, {library}: {why}" for name, workload in result["workloads"].items()
+            for library, why in workload["failed"].items()]

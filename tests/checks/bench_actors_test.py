@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests `bench/run --only actors` and bench/publish, with scripts in place of the measured programs."""
+import json
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / 'bench'))
+sys.dont_write_bytecode = True
+
+from suite import actors, markdown  # noqa: E402
+
+PAGES = ('README.md', 'src/doc/performance.md')
+
+
+class Suite(unittest.TestCase):
+    def setUp(self):
+        self.root = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.root)
+        for page in PAGES:
+            (self.root / page).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / page, self.root / page)
+        self.json = self.root / 'actors.json'
+        self.reports(actors.BASELINE, 20e6)
+        self.reports(actors.MUSTER[0], 6e6)
+        self.reports(actors.CAF, 3e5)
+
+    def program(self, library, script):
+        path = self.root / library.file
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f'#!/bin/sh\n{script}\n')
+        path.chmod(0o755)
+
+    def reports(self, library, rate):
+        self.program(library, f'printf \'{{"msgs_per_s":{rate},"cpu_ns_per_msg":250,"words":"%s"}}\' "$*"')
+
+    def tool(self, name, *arguments):
+        # Without site packages it finds no matplotlib, which is slow to load.
+        return subprocess.run([sys.executable, '-S', ROOT / 'bench' / name, *arguments], capture_output=True, text=True)
+
+    def measure(self, *arguments, status=0):
+        done = self.tool('run', '--only', 'actors', '--rounds=1', '--build', self.root, '--out', self.root, *arguments)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return json.loads(self.json.read_text()), done.stdout
+
+    def with_erlang(self, *arguments):
+        """Erlang is faster than CAF with 1 000 actors, and slower with 100 000."""
+        result, _ = self.measure('--workload=actor-1k', '--workload=actor-100k', *arguments)
+        for name, rate in (('actor-1k', 1.2e6), ('actor-100k', 1e5)):
+            libraries = result['workloads'][name]['libraries']
+            libraries['Erlang'] = {**libraries['CAF'], 'msgs_per_s': rate}
+        self.json.write_text(json.dumps(result))
+        return result
+
+    def pages(self, root):
+        return [(root / page).read_text('utf-8') for page in PAGES]
+
+    def publish(self):
+        return self.tool('publish', '--root', self.root, self.json)
+
+    def assert_refused(self, cause):
+        done = self.publish()
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(cause, done.stderr)
+        self.assertEqual(self.pages(self.root), self.pages(ROOT))
+
+    def test_an_actor_peer_gets_the_traffic_that_muster_gets(self):
+        result, _ = self.measure('--workload=zipf-100k', '--window-ms=300')
+        libraries = result['workloads']['zipf-100k']['libraries']
+        traffic = 'actors=100000 zipf=1 warmup_ms=100 window_ms=300'
+        self.assertEqual(libraries['CAF']['runs'][0]['words'], traffic)
+        self.assertEqual(libraries['epoll']['runs'][0]['words'], f'backend=epoll {traffic}')
+        self.assertEqual(libraries['epoll']['share'], 0.3)
+
+    def test_a_peer_runs_with_the_tuning_that_was_fastest_in_the_pilot(self):
+        self.program(actors.CAF, 'case "$*" in *"workers=0 sharing=1"*) rate=9;; *) rate=2;; esac\n'
+                                 'echo "{\\"msgs_per_s\\":$rate}"')
+        result, _ = self.measure('--workload=actor-100k')
+        self.assertEqual(list(result['pilots']['CAF']['actor-1k'].values()), [2, 2, 9, 2])
+        self.assertEqual(result['workloads']['actor-100k']['libraries']['CAF']['msgs_per_s'], 9)
+
+    def test_half_load_is_half_of_each_librarys_own_rate(self):
+        libraries = self.measure('--workload=latency-1k')[0]['workloads']['latency-1k']['libraries']
+        self.assertTrue(libraries['io_uring']['runs'][0]['words'].endswith(' rate=3000000'))
+        self.assertTrue(libraries['CAF']['runs'][0]['words'].endswith(' rate=150000'))
+
+    def test_a_missing_peer_is_reported_as_not_run(self):
+        result, output = self.measure('--workload=actor-1')
+        self.assertEqual(result['not_installed'], ['Erlang', 'ZeroMQ'])
+        self.assertIn('Not run: Erlang is not installed.', output)
+
+    def test_a_failing_program_fails_the_run_but_keeps_the_other_figures(self):
+        self.program(actors.CAF, 'echo no route >&2; exit 3')
+        result, output = self.measure('--workload=latency-1k', status=1)
+        self.assertEqual(list(result['workloads']['latency-1k']['libraries']), ['raw sockets', 'io_uring', 'epoll'])
+        self.assertRegex(output, 'Failed: actor-1k, CAF: .*status 3: no route')
+        self.assert_refused('no route')
+
+    def test_the_headline_names_the_fastest_actor_peer_of_each_workload(self):
+        self.with_erlang()
+        self.assertEqual(self.publish().returncode, 0)
+        readme, performance = self.pages(self.root)
+        self.assertIn('| `actor-1k`: 1 000 actors | 6.00 M/s | Erlang | 1.20 M/s | 5.0 |', readme)
+        self.assertIn('| `actor-100k`: 100 000 actors | 6.00 M/s | CAF | 0.300 M/s | 20 |', readme)
+        self.assertIn('| `actor-1k` | 6.00 M/s | 6.00 M/s | 0.300 M/s | 1.20 M/s | | 20.0 M/s |', performance)
+
+    def test_the_slowest_receive_call_is_the_worst_of_all_rounds(self):
+        result = self.with_erlang('--rounds=3')
+        for run, ms in zip(result['workloads']['actor-100k']['libraries']['epoll']['runs'], (0.1, 47, 0.2)):
+            run['receive_ms_max'] = ms
+        self.json.write_text(json.dumps(result))
+        self.publish()
+        self.assertIn('took 47 ms, in `actor-100k`', self.pages(self.root)[1])
+
+    def test_a_run_without_an_actor_peer_is_not_published(self):
+        self.measure('--workload=actor-1k', '--workload=actor-100k')
+        self.assert_refused('the headline needs actor-1k with Erlang')
+
+    def test_a_quick_run_is_not_published(self):
+        self.with_erlang('--quick')
+        self.assert_refused('--quick')
+
+    def test_another_json_file_is_not_published(self):
+        self.json.write_text('{}')
+        self.assert_refused('not a result of bench/run')
+
+
+class Markdown(unittest.TestCase):
+    def test_only_the_named_block_is_replaced(self):
+        page = 'a\n<!-- bench: x -->\n{}<!-- bench: end -->\nb\n<!-- bench: y -->\nkept\n<!-- bench: end -->\n'
+        self.assertEqual(markdown.replace_block(page.format('old\n'), 'x', r'new \1'), page.format('\nnew \\1\n\n'))
+
+    def test_a_block_that_is_missing_unclosed_or_repeated_is_an_error(self):
+        block = '<!-- bench: x -->\n<!-- bench: end -->\n'
+        for page in ('', '<!-- bench: x -->\ntext\n<!-- bench: y -->\n<!-- bench: end -->\n', 2 * block):
+            with self.assertRaises(ValueError):
+                markdown.replace_block(page, 'x', 'new')
+
+    def test_figures_have_three_significant_digits(self):
+        self.assertEqual([markdown.figure(value) for value in (0, 0.04213, 9.996, 2105.1)],
+                         ['0', '0.0421', '10.0', '2 110'])
+
+
+if __name__ == '__main__':
+    outcome = unittest.main(exit=False).result
+    bad = len(outcome.failures) + len(outcome.errors)
+    print(f'{outcome.testsRun - bad} passed, {bad} failed')
+    sys.exit(1 if bad else 0)
