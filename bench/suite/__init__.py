@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The modules of bench/run and bench/publish."""
+"""The modules of bench/run and bench/publish.py."""

@@ -3,6 +3,7 @@
 
 import functools
 import json
+import operator
 import os
 import statistics
 import subprocess
@@ -109,13 +110,14 @@ def describe_build(build: Path) -> dict[str, str]:
         return json.loads((build / "meson-info" / f"{name}.json").read_text(encoding="utf-8"))
 
     try:
-        compiler = read("intro-compilers")["host"]["cpp"]
-        described["compiler"] = f"{compiler['id']} {compiler['version']}"
+        program = next(target for target in read("intro-targets") if target["name"] == "actor_workloads")
+        compiler = program["target_sources"][0]["compiler"]
+        described["compiler"] = subprocess.check_output([*compiler, "--version"], text=True).splitlines()[0]
         described["optimization"] = {one["name"]: one["value"] for one in read("intro-buildoptions")}["optimization"]
         described["commit"] = subprocess.check_output(
             ["git", "describe", "--always", "--dirty", "--exclude=*"], cwd=read("meson-info")["directories"]["source"],
             text=True, stderr=subprocess.DEVNULL).strip()
-    except (OSError, subprocess.CalledProcessError):
+    except (OSError, StopIteration, subprocess.CalledProcessError):
         pass
     return described
 
@@ -157,7 +159,7 @@ class Benchmark:
         sides = [rounds.Side(library.name, functools.partial(attempt, library))
                  for library in (*MUSTER, *workload.peers) if library in MUSTER or self._is_built(library)]
         baseline = rounds.Side(BASELINE.name, lambda: self._run(BASELINE, workload))
-        measured, repeated = rounds.measure(baseline, sides, lambda run: run["msgs_per_s"], self._method.rounds)
+        measured, repeated = rounds.measure(baseline, sides, operator.itemgetter("msgs_per_s"), self._method.rounds)
         return {"libraries": {side.name: _summary(side) for side in measured if side.name not in failed},
                 "failed": failed, "rounds_repeated": repeated}
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests `bench/run --only actors` and bench/publish, with scripts in place of the measured programs."""
+"""Tests `bench/run --only actors` and bench/publish.py, with scripts in place of the measured programs."""
 import json
 import pathlib
 import shutil
@@ -61,7 +61,7 @@ class Suite(unittest.TestCase):
         return [(root / page).read_text('utf-8') for page in PAGES]
 
     def publish(self):
-        return self.tool('publish', '--root', self.root, self.json)
+        return self.tool('publish.py', '--root', self.root, self.json)
 
     def assert_refused(self, cause):
         done = self.publish()

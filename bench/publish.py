@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes results of bench/run into the documentation, between <!-- bench: NAME --> and <!-- bench: end -->.
 
-    bench/publish bench-results/actors.json
+    bench/publish.py bench-results/actors.json
 
 Nothing is written if a result is incomplete or comes from a --quick run."""
 
