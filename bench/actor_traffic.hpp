@@ -56,8 +56,8 @@ public:
     Traffic(const Workload& workload, std::uint64_t seed)
         : workload_(workload), state_(seed), memory_(8'016) {}
 
-    /// The payload is valid until the next call.
-    Message next() {
+    /// The payload is valid until the next call. Inlined, because its time counts as the library's.
+    [[gnu::always_inline]] Message next() {
         const std::size_t bytes = workload_.mixed ? 16 + below(below(100) == 0 ? 8'000 : 240) : 64;
         const std::span payload{memory_.data(), bytes};
         if (addressed_ == workload_.actors) return {actor(), actor(), payload};

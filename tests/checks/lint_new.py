@@ -62,6 +62,14 @@ def cpp_units(root, build, files):
             yield group[first:first + UNIT_FILES_MAX], flags
 
 
+def unbuilt_peers(root, build, files):
+    """The benchmark peers that the build leaves out because their library is not installed."""
+    entries = json.loads((build / 'compile_commands.json').read_text('utf-8'))
+    built = {pathlib.Path(entry['directory'], entry['file']).resolve() for entry in entries}
+    return [file for file in files if file.parent == root / 'bench/peers' and file.suffix == '.cpp'
+            and file not in built]
+
+
 def clang_tidy(root, build, unit, flags, files):
     """Returns the findings in `files`, and compile errors wherever they are."""
     return '\n'.join(line for line in sorted(lint.lint(root, build, unit, flags))
@@ -102,6 +110,9 @@ def main():
         print(f'not run: lint (the git history lacks {options.baseline}; use a full clone)')
         return 0
     files = files or added_files(root, options.baseline)
+    for peer in unbuilt_peers(root, options.build.resolve(), files):
+        print(f'not run: clang-tidy {peer.relative_to(root)} (its library is missing; run src/tools/setup peers)')
+        files.remove(peer)
     failed = 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         work = list(start_linters(pool, root, options.build.resolve(), files))

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests lint_new.py with the real linters in a scratch repository."""
+import json
 import pathlib
 import re
 import subprocess
@@ -24,7 +25,7 @@ class Lint(unittest.TestCase):
 
     def write(self, files):
         for name, text in files.items():
-            (self.root / name).parent.mkdir(exist_ok=True)
+            (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(text)
 
     def failures(self, *files):
@@ -44,6 +45,14 @@ class Lint(unittest.TestCase):
         self.write({'src/a.cpp': '#include "old.hpp"\n', 'tests/b.py': UNTYPED})
         (self.root / 'tests/old.py').rename(self.root / 'tests/moved.py')
         self.assertEqual(self.failures(), set())
+
+    def test_a_benchmark_peer_is_linted_only_if_the_build_has_it(self):
+        peer = 'bench/peers/peer.cpp'
+        self.write({peer: '#include <not/installed.hpp>\n'})
+        self.assertEqual(self.failures(), set())
+        entry = {'directory': str(self.root), 'file': peer, 'command': f'c++ -std=c++20 -o peer.o -c {peer}'}
+        self.write({'build/compile_commands.json': json.dumps([entry])})
+        self.assertEqual(self.failures(), {f'clang-tidy {peer}'})
 
     def test_only_named_files_are_linted(self):
         self.write({'tests/c.py': 'import os\n'})

@@ -39,6 +39,7 @@ ALLOWED_CAUSES = {
     'debootstrap': r'debootstrap',
     'micromamba': r'micromamba',
     'history': r'git history',
+    'peer': r'src/tools/setup peers',
 }
 
 NOT_RUN = re.compile(r'^\s*not run: (?P<name>.+?) \((?P<why>.*)\)\s*$')
