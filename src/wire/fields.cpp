@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fields.hpp"
 
+#include "cluster/state/seen_positions.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/cluster/state/gossip_limits.hpp>
@@ -186,11 +187,10 @@ FieldWriter& FieldWriter::brief(const char* name, const SeenSet& seen) {
     out_.put_varint(seen.size());
     out_.put_varint(listed);
     std::size_t next = 0;
-    for (std::size_t i = 0; i < seen.size(); ++i) {
-        if (seen.test(i) != few) continue;
+    for_each_position(seen, few, [&](std::size_t i) {
         out_.put_varint(i - next);
         next = i + 1;
-    }
+    });
     return *this;
 }
 

@@ -62,6 +62,7 @@ cluster_test_sources = files(
   'state/questions_test.cpp',
   'state/reachability_test.cpp',
   'state/vector_clock_test.cpp',
+  'state/incremental_test.cpp',
 )
 rapidcheck = cpp.find_library('rapidcheck', has_headers: 'rapidcheck.h')
 cluster_tests = executable('muster-cluster-tests', cluster_test_sources,

@@ -4,6 +4,7 @@
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
 #include "emit.hpp"
+#include "unseen_targets.hpp"
 #include <algorithm>
 #include <muster/cluster/core/gossip_targets.hpp>
 #include <muster/ensure.hpp>
@@ -247,9 +248,8 @@ void EagerGossip::reply(const UniqueAddress& to, GossipOutcome outcome, const Go
 // --- repair
 
 bool EagerGossip::is_repair_needed() const {
-    if (is_leader()) return !unseen_gossip_targets(state()).empty();
-    return leader() && gossip().seen_by(core_.self()) && !is_leader_told() &&
-           !unseen_gossip_targets(state()).empty();
+    if (is_leader()) return has_unseen_target(state());
+    return leader() && gossip().seen_by(core_.self()) && !is_leader_told() && has_unseen_target(state());
 }
 
 /// Or is about to be. Hundreds that join at once would bury a leader who has yet to hear of them.
@@ -274,8 +274,8 @@ Duration EagerGossip::repair_patience(Instant now) const {
 bool EagerGossip::is_link_missing() const {
     if (links_ == nullptr) return false;
     if (!is_leader()) return leader() && !links_->is_linked(*leader());
-    return std::ranges::any_of(unseen_gossip_targets(state()),
-                               [this](const UniqueAddress& node) { return !links_->is_linked(node); });
+    return !all_unseen_targets(state(),
+                               [this](const UniqueAddress& node) { return links_->is_linked(node); });
 }
 
 EagerGossip::Due EagerGossip::on_repair_timer(std::uint64_t number) noexcept {

@@ -2,6 +2,7 @@
 #include "gossip_exchange.hpp"
 
 #include "base/mutants.hpp"
+#include "cluster/state/differences.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <muster/cluster/core/gossip_targets.hpp>
@@ -71,16 +72,13 @@ bool is_own_word_forged(const Gossip& remote, const Gossip& local, const UniqueA
 
 /// Whether a gossip whose clock has seen all of `local` says that a status, or a row of `self`, went back.
 bool goes_back(const Gossip& remote, const Gossip& local, const UniqueAddress& self) {
-    auto theirs = remote.members().begin();
-    const auto end = remote.members().end();
-    const bool same_members = remote.members().data() == local.members().data();
-    for (const Member& mine : same_members ? std::span<const Member>{} : local.members()) {
-        while (theirs != end && *theirs < mine) ++theirs;
-        if (theirs == end || *theirs != mine || theirs->same_content(mine)) continue;
+    const auto goes_on = [](const Member* mine, const Member* theirs) {
+        if (mine == nullptr || theirs == nullptr || theirs->same_content(*mine)) return true;
         // The one legal step down in merge priority (§1.5).
-        if (mine.status() == MemberStatus::ReadyForShutdown) continue;
-        if (highest_priority(mine, *theirs).status() != theirs->status()) return true;
-    }
+        if (mine->status() == MemberStatus::ReadyForShutdown) return true;
+        return highest_priority(*mine, *theirs).status() == theirs->status();
+    };
+    if (!all_differences(local.members(), remote.members(), &Member::unique_address, goes_on)) return true;
     return remote.reachability().version_of(self) < local.reachability().version_of(self);
 }
 

@@ -2,6 +2,8 @@
 #include <muster/cluster/core/gossip_targets.hpp>
 
 #include "base/sorted_vector.hpp"
+#include "cluster/state/seen_positions.hpp"
+#include "unseen_targets.hpp"
 #include <algorithm>
 #include <muster/cluster/state/member.hpp>
 #include <utility>
@@ -231,19 +233,31 @@ std::vector<UniqueAddress> random_full_targets(const MembershipState& state, std
     return nodes;
 }
 
-std::vector<UniqueAddress> unseen_gossip_targets(const MembershipState& state) {
-    std::vector<UniqueAddress> unseen;
+bool all_unseen_targets(const MembershipState& state,
+                        const std::function<bool(const UniqueAddress&)>& holds) {
     const Gossip& gossip = *state.gossip;
     const auto members = gossip.members();
     const bool all_reachable = gossip.reachability().is_all_reachable();
     const bool all_own = state.is_all_own_dc();
-    for (std::size_t i = 0; i < members.size(); ++i) {
-        if (gossip.overview().seen.test(i)) continue;
+    return all_positions(gossip.overview().seen, false, [&](std::size_t i) {
         const UniqueAddress& node = members[i].unique_address();
-        if (node == state.self || !(all_own || state.is_own_dc(members[i]))) continue;
+        if (node == state.self || !(all_own || state.is_own_dc(members[i]))) return true;
         // A member that an observer cannot reach is left to the periodic round.
-        if (all_reachable || gossip.reachability().is_reachable(node)) unseen.push_back(node);
-    }
+        const bool is_target = all_reachable || gossip.reachability().is_reachable(node);
+        return !is_target || holds(node);
+    });
+}
+
+bool has_unseen_target(const MembershipState& state) {
+    return !all_unseen_targets(state, [](const UniqueAddress&) { return false; });
+}
+
+std::vector<UniqueAddress> unseen_gossip_targets(const MembershipState& state) {
+    std::vector<UniqueAddress> unseen;
+    all_unseen_targets(state, [&](const UniqueAddress& node) {
+        unseen.push_back(node);
+        return true;
+    });
     return unseen;
 }
 

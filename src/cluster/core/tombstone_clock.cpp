@@ -23,7 +23,10 @@ void DataCenterWatch::observe(const Gossip& gossip) {
     };
     std::map<std::string, Seen, std::less<>> seen;
     std::vector<Member> others;
-    for (const Member& m : gossip.members()) {
+    const auto members = gossip.members();
+    const bool all_own = !gossip.is_multi_dc() && !members.empty() &&
+                         members.front().data_center() == settings_.self_data_center;
+    for (const Member& m : all_own ? std::span<const Member>{} : members) {
         if (m.data_center() == settings_.self_data_center) continue;
         others.push_back(m);
         Seen& dc = seen[std::string(m.data_center())];
@@ -78,6 +81,9 @@ void TombstoneClock::follow(const Gossip& gossip) {
         while (known != entries_.end() && known->node < t.node) keep_gone(std::move(*known++));
         if (known != entries_.end() && known->node == t.node) {
             next.push_back(std::move(*known++));
+            // follow() runs only when the tombstones change, so this entry may have outlived its echo.
+            if (next.back().gone_at != present && counted_ - next.back().gone_at >= echo)
+                next.back().since = counted_;
             next.back().gone_at = present;
         } else {
             next.push_back({t.node, counted_});

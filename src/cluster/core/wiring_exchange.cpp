@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the exchange of gossip needs of the others (protocol.md §6).
+#include "cluster/state/differences.hpp"
 #include "core_impl.hpp"
 
 namespace muster {
@@ -93,18 +94,10 @@ void ClusterCore::Impl::take(const UniqueAddress& from, const GossipPtr& remote,
 }
 
 void ClusterCore::Impl::forget_newcomers(const Gossip& before) {
-    if (before.members().data() == gossip().members().data()) return;
-    // Both are sorted; where they agree, which is almost everywhere, no names are compared.
-    auto known = before.members().begin();
-    const auto end = before.members().end();
-    for (const Member& m : gossip().members()) {
-        while (known != end && *known != m && *known < m) ++known;
-        if (known != end && *known == m) {
-            ++known;
-        } else {
-            heartbeats.forget(m.address());
-        }
-    }
+    for_each_difference(before.members(), gossip().members(), &Member::unique_address,
+                        [&](const Member* old, const Member* now) {
+                            if (old == nullptr) heartbeats.forget(now->address());
+                        });
 }
 
 void ClusterCore::Impl::on(const GossipStatus& m, const Now& now, Effects& out) {

@@ -48,7 +48,7 @@ void HeartbeatMonitor::on_published(const MembershipState& state, std::span<cons
     }
     apply(change, nodes, now.monotonic);
     if (!members_changed) return;
-    cross_.update(state.members());
+    if (!state.is_all_own_dc() || !cross_.receivers().empty()) cross_.update(state.members());
     follow_active(now.monotonic);
 }
 

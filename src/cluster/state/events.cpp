@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/state/events.hpp>
 
+#include "base/sorted_vector.hpp"
+#include "differences.hpp"
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <muster/cluster/state/membership.hpp>
 #include <muster/ensure.hpp>
+#include <optional>
 #include <utility>
 
 namespace muster {
@@ -31,6 +35,10 @@ constexpr std::array<std::string_view, std::variant_size_v<ClusterEvent>> names{
                                                                                 "MemberTombstonesChanged",
                                                                                 "SeenChanged",
                                                                                 "ReachabilityChanged"};
+
+/// Up to this many roles are looked up one by one; each look-up ends at the role's leader. Beyond it one pass
+/// over all members finds all leaders.
+constexpr std::size_t roles_looked_up_max = 8;
 
 ClusterEvent event_of_status(const Member& m) {
     switch (m.status()) {
@@ -84,22 +92,17 @@ private:
 
     void members() {
         std::vector<ClusterEvent> changes; // published after all removals
-        auto left = before_.members().begin();
-        auto right = after_.members().begin();
-        while (left != before_.members().end() || right != after_.members().end()) {
-            if (right == after_.members().end() || (left != before_.members().end() && *left < *right)) {
-                auto removed = left->copy_with_status(MemberStatus::Removed);
-                MUSTER_ENSURE(removed.has_value(), "every status may become Removed");
-                events_.emplace_back(MemberRemoved{*std::move(removed), left->status()});
-                ++left;
-                continue;
-            }
-            const bool known = left != before_.members().end() && *left == *right;
-            if (!known || left->status() != right->status() || left->up_number() != right->up_number())
-                changes.push_back(event_of_status(*right));
-            if (known) ++left;
-            ++right;
-        }
+        for_each_difference(old().members(), now().members(), &Member::unique_address,
+                            [&](const Member* was, const Member* is) {
+                                if (is == nullptr) {
+                                    auto removed = was->copy_with_status(MemberStatus::Removed);
+                                    MUSTER_ENSURE(removed.has_value(), "every status may become Removed");
+                                    events_.emplace_back(MemberRemoved{*std::move(removed), was->status()});
+                                } else if (was == nullptr || was->status() != is->status() ||
+                                           was->up_number() != is->up_number()) {
+                                    changes.push_back(event_of_status(*is));
+                                }
+                            });
         std::ranges::move(changes, std::back_inserter(events_));
     }
 
@@ -136,7 +139,43 @@ private:
         if (from != to) events_.emplace_back(LeaderChanged{std::move(from), std::move(to)});
     }
 
+    /// A role's leader depends only on the members that have the role and on whether they are reachable.
+    /// Returns the sorted roles for which either has changed, or nullopt when any role may be affected.
+    std::optional<std::vector<std::string_view>> affected_roles() const {
+        if (before_.self != after_.self || before_.self_data_center != after_.self_data_center)
+            return std::nullopt;
+        std::vector<std::string_view> roles;
+        const auto add_roles_of = [&](const Member* m) {
+            if (m == nullptr || !after_.is_own_dc(*m)) return true;
+            for (const std::string& role : m->borrowed_roles()) sorted_insert(roles, std::string_view{role});
+            return roles.size() <= roles_looked_up_max;
+        };
+        const auto add_changed = [&](const Member* was, const Member* is) {
+            return (was != nullptr && is != nullptr && was->same_content(*is)) ||
+                   (add_roles_of(was) && add_roles_of(is));
+        };
+        if (!all_differences(old().members(), now().members(), &Member::unique_address, add_changed))
+            return std::nullopt;
+        std::vector<UniqueAddress> flipped;
+        std::ranges::set_symmetric_difference(before_.dc_reach().all_unreachable_or_terminated(),
+                                              after_.dc_reach().all_unreachable_or_terminated(),
+                                              std::back_inserter(flipped));
+        for (const UniqueAddress& node : flipped)
+            if (!add_roles_of(now().find(node))) return std::nullopt;
+        return roles;
+    }
+
     void role_leaders() {
+        const auto roles = affected_roles();
+        if (!roles) return all_role_leaders();
+        for (const std::string_view role : *roles) {
+            auto leader = after_.role_leader(role);
+            if (leader != before_.role_leader(role))
+                events_.emplace_back(RoleLeaderChanged{std::string{role}, std::move(leader)});
+        }
+    }
+
+    void all_role_leaders() {
         const auto old_leaders = before_.role_leaders();
         const auto new_leaders = after_.role_leaders();
         auto left = old_leaders.begin();
@@ -160,7 +199,8 @@ private:
         const bool converged = after_.convergence();
         const bool same_members = before_.members().data() == after_.members().data();
         const bool same_seen = same_members ? old().overview().seen == now().overview().seen
-                                            : old().seen_nodes() == now().seen_nodes();
+                                            : old().seen_digest() == now().seen_digest() &&
+                                                  old().seen_nodes() == now().seen_nodes();
         if (!same_seen || was_converged != converged)
             events_.emplace_back(SeenChanged{converged, now().seen_nodes()});
         if (was_converged != converged) events_.emplace_back(Convergence{converged});

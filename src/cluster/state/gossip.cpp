@@ -3,6 +3,8 @@
 
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
+#include "differences.hpp"
+#include "seen_positions.hpp"
 #include <algorithm>
 #include <bit>
 #include <functional>
@@ -53,6 +55,42 @@ TombstoneList merge_tombstones(std::span<const Tombstone> a, std::span<const Tom
         }
     }
     return merged;
+}
+
+/// Of duplicate tombstones the later time sorts first and is kept.
+void sort_tombstones(TombstoneList& tombstones) {
+    const auto before = [](const Tombstone& a, const Tombstone& b) {
+        if (const auto order = a.node <=> b.node; order != 0) return order < 0;
+        return a.removed_at > b.removed_at;
+    };
+    // A delta appends its few new tombstones to the sorted old ones.
+    const auto appended = std::ranges::is_sorted_until(tombstones, before);
+    std::sort(appended, tombstones.end(), before);
+    std::inplace_merge(tombstones.begin(), appended, tombstones.end(), before);
+    const auto twice = std::ranges::unique(tombstones, {}, &Tombstone::node);
+    tombstones.erase(twice.begin(), twice.end());
+}
+
+/// The bits of `seen` after a member was inserted before each of these positions, which ascend.
+SeenSet with_insertions(const SeenSet& seen, std::span<const std::size_t> positions) {
+    SeenSet moved{seen.size() + positions.size()};
+    std::size_t before = 0;
+    for_each_position(seen, true, [&](std::size_t i) {
+        while (before < positions.size() && positions[before] <= i) ++before;
+        moved.set(i + before);
+    });
+    return moved;
+}
+
+/// The bits of `seen` without those at these positions, which ascend and are clear.
+SeenSet without_positions(const SeenSet& seen, std::span<const std::size_t> positions) {
+    SeenSet moved{seen.size() - positions.size()};
+    std::size_t before = 0;
+    for_each_position(seen, true, [&](std::size_t i) {
+        while (before < positions.size() && positions[before] < i) ++before;
+        moved.set(i - before);
+    });
+    return moved;
 }
 
 std::vector<UniqueAddress> addresses_of(std::span<const Member> members) {
@@ -170,6 +208,8 @@ result<Gossip> Gossip::with_members_of(const Gossip& like, SeenSet seen, Reachab
     gossip.members_ = like.members_;
     gossip.multi_dc_ = like.multi_dc_;
     gossip.members_hash_ = like.members_hash_;
+    gossip.tombstones_ = like.tombstones_; // with_parts() hashes only what differs from these
+    gossip.tombstones_hash_ = like.tombstones_hash_;
     return std::move(gossip).with_parts(std::move(seen), std::move(reachability), std::move(version),
                                         std::move(tombstones), like.reachability());
 }
@@ -181,21 +221,20 @@ result<Gossip> Gossip::with_parts(SeenSet seen, Reachability reachability, Vecto
         if (entry.counter > static_cast<std::uint64_t>(counter_max))
             return malformed("gossip clock counter " + std::to_string(entry.counter), "use at most 2^62");
     }
-    // Of duplicate tombstones the later time sorts first and is kept.
-    std::ranges::sort(tombstones, [](const Tombstone& a, const Tombstone& b) {
-        if (const auto order = a.node <=> b.node; order != 0) return order < 0;
-        return a.removed_at > b.removed_at;
-    });
-    const auto twice = std::ranges::unique(tombstones, {}, &Tombstone::node);
-    tombstones.erase(twice.begin(), twice.end());
-
-    for (const Tombstone& t : tombstones) tombstones_hash_ += hash_of(t);
-    for (std::size_t i = 0; i < members_->size(); ++i)
-        if (seen.test(i)) seen_digest_ += (*members_)[i].unique_address().key();
+    if (tombstones != *tombstones_) {
+        sort_tombstones(tombstones);
+        for_each_difference<Tombstone>(*tombstones_, tombstones, &Tombstone::node,
+                                       [&](const Tombstone* old, const Tombstone* now) {
+                                           if (now == nullptr) tombstones_hash_ -= hash_of(*old);
+                                           if (old == nullptr) tombstones_hash_ += hash_of(*now);
+                                       });
+        tombstones_ = std::make_shared<const TombstoneList>(std::move(tombstones));
+    }
+    for_each_position(seen, true,
+                      [&](std::size_t i) { seen_digest_ += (*members_)[i].unique_address().key(); });
     overview_.seen = std::move(seen);
     overview_.reachability = std::move(reachability);
     version_ = std::move(version);
-    if (!tombstones.empty()) tombstones_ = std::make_shared<const TombstoneList>(std::move(tombstones));
     return std::move(*this);
 }
 
@@ -229,18 +268,26 @@ bool Gossip::seen_by(const UniqueAddress& node) const noexcept {
 
 std::vector<UniqueAddress> Gossip::seen_nodes() const {
     std::vector<UniqueAddress> nodes;
-    for (std::size_t i = 0; i < members_->size(); ++i) {
-        if (overview_.seen.test(i)) nodes.push_back((*members_)[i].unique_address());
-    }
+    nodes.reserve(overview_.seen.count());
+    for_each_position(overview_.seen, true,
+                      [&](std::size_t i) { nodes.push_back((*members_)[i].unique_address()); });
     return nodes;
 }
 
 void Gossip::set_members(std::vector<Member> sorted) {
-    multi_dc_ = std::ranges::any_of(sorted, [&](const Member& m) {
+    const auto is_with = [](const Member& m, const Member& other) {
         // Members that came together share their identity's memory.
-        const bool shared = m.borrowed_roles().data() == sorted.front().borrowed_roles().data();
-        return !shared && m.data_center() != sorted.front().data_center();
-    });
+        return m.borrowed_roles().data() == other.borrowed_roles().data() ||
+               m.data_center() == other.data_center();
+    };
+    const auto is_with_the_old = [&](const Member*, const Member* now) {
+        return now == nullptr || is_with(*now, members_->front());
+    };
+    const bool stays_single =
+        !multi_dc_ && !members_->empty() &&
+        all_differences<Member>(*members_, sorted, &Member::unique_address, is_with_the_old);
+    multi_dc_ = !stays_single &&
+                !std::ranges::all_of(sorted, [&](const Member& m) { return is_with(m, sorted.front()); });
     members_ = std::make_shared<const Members>(std::move(sorted));
 }
 
@@ -272,27 +319,23 @@ Gossip Gossip::update(std::span<const Member> changed) const {
     Gossip next = *this;
     Members members;
     members.reserve(members_->size() + sorted.size());
-    SeenSet seen{members_->size() + sorted.size()};
-    auto change = sorted.begin();
-    const auto add = [&](const Member& m) {
-        members.push_back(m);
+    std::vector<std::size_t> inserted;
+    const std::span<const Member> old = *members_;
+    auto from = old.begin();
+    for (Member& m : sorted) {
+        const auto at = std::lower_bound(from, old.end(), m);
+        members.insert(members.end(), from, at);
+        from = at;
+        if (at != old.end() && *at == m)
+            next.members_hash_ -= (from++)->content_hash();
+        else
+            inserted.push_back(static_cast<std::size_t>(at - old.begin()));
         next.members_hash_ += m.content_hash();
-    };
-    for (std::size_t i = 0; i < members_->size(); ++i) {
-        const Member& old = (*members_)[i];
-        while (change != sorted.end() && *change < old) add(*change++);
-        if (overview_.seen.test(i)) seen.set(members.size());
-        if (change != sorted.end() && *change == old) {
-            next.members_hash_ -= old.content_hash();
-            add(*change++);
-        } else {
-            members.push_back(old);
-        }
+        members.push_back(std::move(m));
     }
-    while (change != sorted.end()) add(*change++);
-    seen.resize(members.size());
+    members.insert(members.end(), from, old.end());
     next.set_members(std::move(members));
-    next.overview_.seen = std::move(seen);
+    if (!inserted.empty()) next.overview_.seen = with_insertions(overview_.seen, inserted);
     return next;
 }
 
@@ -364,23 +407,23 @@ Gossip Gossip::mark_down(std::span<const UniqueAddress> nodes) const {
 Gossip Gossip::remove(std::span<const UniqueAddress> nodes, WallTime now) const {
     if (nodes.empty()) return *this;
     const auto gone = sorted_unique(std::vector(nodes.begin(), nodes.end()));
-    const auto is_gone = [&](const UniqueAddress& node) { return std::ranges::binary_search(gone, node); };
 
     Gossip next = *this;
     Members members;
     members.reserve(members_->size());
-    SeenSet seen{members_->size()};
-    for (std::size_t i = 0; i < members_->size(); ++i) {
-        const Member& m = (*members_)[i];
-        if (is_gone(m.unique_address())) {
-            next.members_hash_ -= m.content_hash();
-            next.mark_unseen(i);
-            continue;
-        }
-        if (overview_.seen.test(i)) seen.set(members.size());
-        members.push_back(m);
+    std::vector<std::size_t> positions;
+    auto from = members_->begin();
+    for (const UniqueAddress& node : gone) {
+        const auto i = index_of(node);
+        if (!i) continue;
+        const auto at = members_->begin() + static_cast<std::ptrdiff_t>(*i);
+        members.insert(members.end(), from, at);
+        from = at + 1;
+        next.members_hash_ -= at->content_hash();
+        next.mark_unseen(*i);
+        positions.push_back(*i);
     }
-    seen.resize(members.size());
+    members.insert(members.end(), from, members_->end());
 
     std::vector<Hash128> keys;
     TombstoneList graves;
@@ -393,7 +436,7 @@ Gossip Gossip::remove(std::span<const UniqueAddress> nodes, WallTime now) const 
     next.tombstones_ =
         std::make_shared<const TombstoneList>(merge_tombstones(*tombstones_, graves, next.tombstones_hash_));
     next.overview_.reachability = overview_.reachability.remove(gone);
-    next.overview_.seen = std::move(seen);
+    next.overview_.seen = without_positions(next.overview_.seen, positions);
     next.set_members(std::move(members));
     return next;
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/state/gossip_check.hpp>
 
+#include "differences.hpp"
 #include <algorithm>
-#include <iterator>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <string>
 #include <utility>
@@ -15,11 +15,19 @@ Error impossible(std::string subject, std::string advice) {
     return {Errc::malformed, std::move(subject), std::move(advice)};
 }
 
+bool is_possible_up_number(std::int32_t number) noexcept {
+    return number == Member::never_up || (number >= 1 && number <= up_number_max);
+}
+
+bool is_same_cluster(const Address& a, const Address& b) noexcept {
+    return a.system == b.system && a.protocol == b.protocol;
+}
+
 result<void> check_nodes(const Gossip& gossip) {
     const Address* first = nullptr;
     const auto is_other_cluster = [&first](const Address& address) {
         if (first == nullptr) first = &address;
-        return address.system != first->system || address.protocol != first->protocol;
+        return !is_same_cluster(address, *first);
     };
     const auto other_cluster = [](const UniqueAddress& node) {
         return impossible("gossip node " + node.to_string(),
@@ -31,7 +39,7 @@ result<void> check_nodes(const Gossip& gossip) {
         const UniqueAddress& node = m.unique_address();
         if (is_other_cluster(node.address())) return other_cluster(node);
         const std::int32_t number = m.up_number();
-        if (number != Member::never_up && (number < 1 || number > up_number_max))
+        if (!is_possible_up_number(number))
             return impossible("gossip up number " + std::to_string(number) + " of " + node.to_string(),
                               "it is between 1 and 2^30");
         while (grave != graves_end && grave->node < node) ++grave;
@@ -63,11 +71,36 @@ result<void> check_limits(const Gossip& gossip) {
     return {};
 }
 
-/// The entries of `known` are of members.
+/// Whether `gossip` is within the limits, has only possible members and tombstones, and has no clock entry of
+/// a member that is gone, given that `known` is possible. Looks only at what differs.
+bool has_possible_changes(const Gossip& gossip, const Gossip& known) {
+    if (known.members().empty() || gossip.members().size() > gossip_members_max ||
+        gossip.tombstones().size() > gossip_tombstones_max)
+        return false;
+    const Address& cluster = known.members().front().address();
+    const auto is_possible_member = [&](const Member* old, const Member* now) {
+        if (now == nullptr) return gossip.version().get(old->unique_address().key()) == 0;
+        if (old != nullptr && old->same_content(*now)) return true;
+        return is_same_cluster(now->address(), cluster) && is_possible_up_number(now->up_number()) &&
+               (old != nullptr || !gossip.is_tombstoned(now->unique_address())) &&
+               check_member_limits(now->borrowed_roles(), now->app_version()).has_value();
+    };
+    const auto is_possible_tombstone = [&](const Tombstone* old, const Tombstone* now) {
+        return old != nullptr ||
+               (is_same_cluster(now->node.address(), cluster) && !gossip.has_member(now->node));
+    };
+    return all_differences(known.members(), gossip.members(), &Member::unique_address, is_possible_member) &&
+           all_differences(known.tombstones(), gossip.tombstones(), &Tombstone::node, is_possible_tombstone);
+}
+
+/// The entries that `known` has too are of members.
 result<void> check_clock(const Gossip& gossip, const VectorClock& known = {}) {
-    std::vector<VectorClock::Entry> entries;
-    std::ranges::set_difference(gossip.version().entries(), known.entries(), std::back_inserter(entries), {},
-                                &VectorClock::Entry::key, &VectorClock::Entry::key);
+    using Entry = VectorClock::Entry;
+    std::vector<Entry> entries;
+    for_each_difference(known.entries(), gossip.version().entries(), &Entry::key,
+                        [&](const Entry* old, const Entry* now) {
+                            if (old == nullptr) entries.push_back(*now);
+                        });
     std::size_t of_members = 0;
     for (const Member& m : gossip.members()) {
         if (of_members == entries.size()) break;
@@ -90,9 +123,9 @@ result<void> check_possible(const Gossip& gossip) {
 }
 
 result<void> check_possible(const Gossip& gossip, const Gossip& known) {
-    const bool same_nodes = gossip.members().data() == known.members().data() &&
-                            std::ranges::equal(gossip.tombstones(), known.tombstones());
-    return same_nodes ? check_clock(gossip, known.version()) : check_possible(gossip);
+    // The full check names the fault, so both overloads report the same one.
+    return has_possible_changes(gossip, known) ? check_clock(gossip, known.version())
+                                               : check_possible(gossip);
 }
 
 result<void> check_jump(const Gossip& received, const Gossip& held) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/state/gossip_delta.hpp>
 
+#include "differences.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 #include <utility>
@@ -18,7 +19,7 @@ bool same_identity(const Member& a, const Member& b) {
             a.app_version().text() == b.app_version().text());
 }
 
-/// The base without the members that are gone: what both sides begin from.
+/// The clock and table of the base without the members that are gone, as with_members_after() leaves them.
 struct Remainder {
     VectorClock clock;
     Reachability reachability;
@@ -40,9 +41,6 @@ struct Remainder {
 // --- the difference
 
 void add_members(const Gossip& base, const Gossip& to, GossipDelta& delta) {
-    if (base.members().data() == to.members().data()) return;
-    const auto old = base.members();
-    std::size_t i = 0;
     const auto join = [&](const Member& m) {
         delta.joined.push_back({m.unique_address(),
                                 {m.borrowed_roles().begin(), m.borrowed_roles().end()},
@@ -50,60 +48,54 @@ void add_members(const Gossip& base, const Gossip& to, GossipDelta& delta) {
                                 m.status(),
                                 static_cast<std::uint32_t>(m.up_number())});
     };
-    for (const Member& m : to.members()) {
-        // Where both agree, which is almost everywhere, they share the handle: no names are compared.
-        while (i < old.size() && !m.same_content(old[i]) && old[i] < m) delta.gone.push_back(position(i++));
-        if (i == old.size() || old[i] != m) {
-            join(m);
-        } else if (m.same_content(old[i])) {
-            ++i;
-        } else if (same_identity(m, old[i])) {
-            delta.changed.push_back({position(i++), m.status(), static_cast<std::uint32_t>(m.up_number())});
-        } else {
-            delta.gone.push_back(position(i++));
-            join(m);
-        }
-    }
-    while (i < old.size()) delta.gone.push_back(position(i++));
+    const auto place_of = [&](const Member* old) {
+        return position(static_cast<std::size_t>(old - base.members().data()));
+    };
+    for_each_difference(base.members(), to.members(), &Member::unique_address,
+                        [&](const Member* old, const Member* now) {
+                            const bool stays = old != nullptr && now != nullptr;
+                            if (stays && now->same_content(*old)) return;
+                            if (stays && same_identity(*now, *old)) {
+                                delta.changed.push_back({place_of(old), now->status(),
+                                                         static_cast<std::uint32_t>(now->up_number())});
+                                return;
+                            }
+                            if (old != nullptr) delta.gone.push_back(place_of(old));
+                            if (now != nullptr) join(*now);
+                        });
 }
 
 void add_tombstones(const Gossip& base, const Gossip& to, GossipDelta& delta) {
-    if (base.tombstones().data() == to.tombstones().data()) return;
-    auto old = base.tombstones().begin();
-    const auto end = base.tombstones().end();
-    for (const Tombstone& t : to.tombstones()) {
-        while (old != end && old->node < t.node) delta.forgotten.push_back((old++)->node);
-        if (old != end && old->node == t.node) {
-            ++old;
-        } else if (const auto member = base.index_of(t.node)) {
-            delta.graves.push_back({position(*member), t.removed_at});
-        } else {
-            delta.tombstones.push_back(t);
-        }
-    }
-    while (old != end) delta.forgotten.push_back((old++)->node);
+    for_each_difference(base.tombstones(), to.tombstones(), &Tombstone::node,
+                        [&](const Tombstone* old, const Tombstone* now) {
+                            if (old != nullptr) {
+                                if (now == nullptr) delta.forgotten.push_back(old->node);
+                            } else if (const auto member = base.index_of(now->node)) {
+                                delta.graves.push_back({position(*member), now->removed_at});
+                            } else {
+                                delta.tombstones.push_back(*now);
+                            }
+                        });
 }
 
 /// False when an entry went away, or is of nobody.
 bool add_clock(const VectorClock& base, const Gossip& to, GossipDelta& delta) {
-    const auto entries = to.version().entries();
-    if (base.entries().data() == entries.data()) return true;
-    std::vector<VectorClock::Entry> changed;
-    auto old = base.entries().begin();
-    const auto end = base.entries().end();
-    for (const VectorClock::Entry& entry : entries) {
-        if (old != end && old->key < entry.key) return false;
-        const bool is_known = old != end && old->key == entry.key;
-        if (!is_known || old->counter != entry.counter) changed.push_back(entry);
-        if (is_known) ++old;
-    }
+    using Entry = VectorClock::Entry;
+    std::vector<Entry> changed;
+    const bool all_stay = all_differences(base.entries(), to.version().entries(), &Entry::key,
+                                          [&](const Entry* old, const Entry* now) {
+                                              if (now != nullptr && (old == nullptr || *old != *now))
+                                                  changed.push_back(*now);
+                                              return now != nullptr;
+                                          });
+    if (!all_stay) return false;
     // A position takes two bytes, where a key takes sixteen.
     for (std::size_t i = 0; i < to.members().size() && delta.clock.size() < changed.size(); ++i) {
         const Hash128& key = to.members()[i].unique_address().key();
         const auto entry = std::ranges::lower_bound(changed, key, {}, &VectorClock::Entry::key);
         if (entry != changed.end() && entry->key == key) delta.clock.push_back({position(i), entry->counter});
     }
-    return old == end && delta.clock.size() == changed.size();
+    return delta.clock.size() == changed.size();
 }
 
 /// False when an observer's version went away.
@@ -153,28 +145,30 @@ Member member_of(const GossipDelta::Newcomer& joined) {
             joined.app_version};
 }
 
-std::vector<Member> members_after(const GossipDelta& delta, const Gossip& base) {
-    std::vector<Member> members;
-    members.reserve(base.members().size() - delta.gone.size() + delta.joined.size());
-    auto gone = delta.gone.begin();
-    auto changed = delta.changed.begin();
-    auto joined = delta.joined.begin();
-    for (std::size_t i = 0; i < base.members().size(); ++i) {
-        const Member& old = base.members()[i];
-        while (joined != delta.joined.end() && joined->node < old.unique_address())
-            members.push_back(member_of(*joined++));
-        if (gone != delta.gone.end() && *gone == i) {
-            ++gone;
-        } else if (changed != delta.changed.end() && changed->member == i) {
-            members.push_back(old.with_same_identity(old.unique_address(), changed->status,
-                                                     static_cast<std::int32_t>(changed->up_number)));
-            ++changed;
-        } else {
-            members.push_back(old);
-        }
+/// The base with the members of the result, and without the rows and clock entries of those that are gone.
+result<Gossip> with_members_after(const GossipDelta& delta, const Gossip& base) {
+    std::vector<UniqueAddress> gone;
+    gone.reserve(delta.gone.size());
+    for (const std::uint32_t i : delta.gone) gone.push_back(base.members()[i].unique_address());
+    const Gossip rest = base.clear_seen().remove(gone, WallTime{});
+
+    std::vector<Member> changed;
+    changed.reserve(delta.changed.size() + delta.joined.size());
+    for (const GossipDelta::Change& change : delta.changed) {
+        if (std::ranges::binary_search(delta.gone, change.member))
+            return malformed("it changes a member that is gone");
+        const Member& old = base.members()[change.member];
+        changed.push_back(old.with_same_identity(old.unique_address(), change.status,
+                                                 static_cast<std::int32_t>(change.up_number)));
     }
-    while (joined != delta.joined.end()) members.push_back(member_of(*joined++));
-    return members;
+    for (const GossipDelta::Newcomer& joined : delta.joined) {
+        if (rest.has_member(joined.node)) return malformed("a newcomer is a member already");
+        changed.push_back(member_of(joined));
+    }
+    for (const Member& m : changed)
+        if (m.status() == MemberStatus::Removed)
+            return malformed("member " + m.unique_address().to_string() + " has status Removed");
+    return rest.update(changed);
 }
 
 std::vector<Tombstone> tombstones_after(const GossipDelta& delta, const Gossip& base) {
@@ -198,15 +192,15 @@ VectorClock clock_after(const GossipDelta& delta, VectorClock clock, std::span<c
     std::ranges::sort(changed, {}, &VectorClock::Entry::key);
     std::vector<VectorClock::Entry> entries;
     entries.reserve(clock.size() + changed.size());
-    auto news = changed.begin();
-    for (const VectorClock::Entry& old : clock.entries()) {
-        while (news != changed.end() && news->key < old.key) entries.push_back(*news++);
-        if (news != changed.end() && news->key == old.key)
-            entries.push_back(*news++);
-        else
-            entries.push_back(old);
+    const auto old = clock.entries();
+    auto from = old.begin();
+    for (const VectorClock::Entry& entry : changed) {
+        const auto at = std::ranges::lower_bound(from, old.end(), entry.key, {}, &VectorClock::Entry::key);
+        entries.insert(entries.end(), from, at);
+        entries.push_back(entry);
+        from = at != old.end() && at->key == entry.key ? at + 1 : at;
     }
-    entries.insert(entries.end(), news, changed.end());
+    entries.insert(entries.end(), from, old.end());
     return VectorClock::from_entries(std::move(entries), clock);
 }
 
@@ -290,24 +284,15 @@ result<Gossip> apply(const GossipDelta& delta, const Gossip& base, SeenSet seen)
     if (base.version_id() != delta.base)
         return Error{Errc::mismatch, "gossip delta", "it begins from another version", {}};
     if (!fits(delta, base)) return malformed("it names members that the base lacks, or in no order");
-    const bool same_members = delta.gone.empty() && delta.changed.empty() && delta.joined.empty();
-    std::vector<Member> members;
-    if (!same_members) members = members_after(delta, base);
-    const std::span<const Member> after = same_members ? base.members() : std::span<const Member>{members};
-    const auto not_before = [](const Member& a, const Member& b) { return !(a < b); };
-    if (!same_members && std::ranges::adjacent_find(after, not_before) != after.end())
-        return malformed("a newcomer is a member already");
+    const result<Gossip> like = with_members_after(delta, base);
+    if (!like) return like.error();
+    const std::span<const Member> after = like->members();
     if (!fits_result(delta, after.size())) return malformed("it has rows or counters of nobody");
     if (seen.size() != after.size()) return malformed("seen is about other members");
 
-    Remainder rest{base, delta.gone};
-    Reachability table = reachability_after(delta, std::move(rest.reachability), after);
-    VectorClock clock = clock_after(delta, std::move(rest.clock), after);
-    auto gossip = same_members
-                      ? Gossip::with_members_of(base, std::move(seen), std::move(table), std::move(clock),
-                                                tombstones_after(delta, base))
-                      : Gossip::from_sorted_parts(std::move(members), std::move(seen), std::move(table),
-                                                  std::move(clock), tombstones_after(delta, base));
+    auto gossip = Gossip::with_members_of(
+        *like, std::move(seen), reachability_after(delta, like->reachability(), after),
+        clock_after(delta, like->version(), after), tombstones_after(delta, base));
     if (gossip && gossip->version_id() != delta.version_id)
         return malformed("it leads to another version than it says");
     return gossip;

@@ -3,6 +3,7 @@
 
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
+#include "seen_positions.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_check.hpp>
 #include <muster/ensure.hpp>
@@ -119,14 +120,12 @@ void for_each_unseen(const MembershipState& state, std::span<const UniqueAddress
         return own_dc(m) && (bootstrap_ending.contains(m.status()) ||
                              (m.status() == MemberStatus::Leaving && m.up_number() != Member::never_up));
     });
-    const SeenSet& seen = state.latest().overview().seen;
-    for (std::size_t i = 0; i < all.size(); ++i) {
-        if (seen.test(i)) continue;
+    all_positions(state.latest().overview().seen, false, [&](std::size_t i) {
         const bool relevant = bootstrap ? bootstrap_seers.contains(all[i].status())
                                         : convergence_status.contains(all[i].status()) && own_dc(all[i]);
         const UniqueAddress& node = all[i].unique_address();
-        if (relevant && !sorted_contains(exiting_confirmed, node) && !visit(node)) return;
-    }
+        return !relevant || sorted_contains(exiting_confirmed, node) || visit(node);
+    });
 }
 
 /// protocol.md §9.3 step 1.

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/state/vector_clock.hpp>
 
+#include "base/sorted_vector.hpp"
+#include "differences.hpp"
 #include <algorithm>
 #include <utility>
 
@@ -12,6 +14,13 @@ Hash128 hash_of(const VectorClock::Entry& entry) {
 }
 
 bool entry_less(const VectorClock::Entry& entry, const Hash128& key) noexcept { return entry.key < key; }
+
+/// Whether these are sorted, unique and without a counter of 0, as a clock keeps them.
+bool is_normalized(std::span<const VectorClock::Entry> entries) noexcept {
+    for (std::size_t i = 0; i < entries.size(); ++i)
+        if (entries[i].counter == 0 || (i > 0 && !(entries[i - 1].key < entries[i].key))) return false;
+    return true;
+}
 
 } // namespace
 
@@ -35,11 +44,19 @@ VectorClock VectorClock::from_entries(std::vector<Entry> entries) {
 
 VectorClock VectorClock::from_entries(std::vector<Entry> entries, const VectorClock& like) {
     const auto known = like.entries();
+    Hash128 digest = like.digest();
+    bool changed = false;
+    if (is_normalized(entries)) {
+        for_each_difference<Entry>(known, entries, &Entry::key, [&](const Entry* old, const Entry* now) {
+            if (old != nullptr) digest -= hash_of(*old);
+            if (now != nullptr) digest += hash_of(*now);
+            changed = true;
+        });
+        return changed ? VectorClock{std::move(entries), digest} : like;
+    }
     if (entries.size() != known.size()) return from_entries(std::move(entries));
     std::vector<Entry> next(known.begin(), known.end());
     std::vector<bool> met(known.size());
-    Hash128 digest = like.digest();
-    bool changed = false;
     for (const Entry& entry : entries) {
         const auto at = std::lower_bound(known.begin(), known.end(), entry.key, entry_less) - known.begin();
         const auto index = static_cast<std::size_t>(at);
@@ -121,40 +138,30 @@ void VectorClock::prune(std::span<const Hash128> keys) {
         if (get(key) != 0) present.push_back(key);
     }
     if (present.empty()) return;
-    std::ranges::sort(present);
     std::vector<Entry> kept;
     kept.reserve(size() - 1);
-    for (const Entry& entry : entries()) {
-        if (std::ranges::binary_search(present, entry.key))
-            digest -= hash_of(entry);
-        else
-            kept.push_back(entry);
+    const auto old = entries();
+    auto from = old.begin();
+    for (const Hash128& key : sorted_unique(std::move(present))) {
+        const auto at = std::lower_bound(from, old.end(), key, entry_less);
+        kept.insert(kept.end(), from, at);
+        digest -= hash_of(*at);
+        from = at + 1;
     }
+    kept.insert(kept.end(), from, old.end());
     *this = VectorClock{std::move(kept), digest};
 }
 
 VectorRelation VectorClock::compare(const VectorClock& other) const noexcept {
-    if (entries_ == other.entries_) return VectorRelation::Same;
-    const auto a = entries();
-    const auto b = other.entries();
     bool less = false;
     bool greater = false;
-    auto left = a.begin();
-    auto right = b.begin();
-    while ((left != a.end() || right != b.end()) && !(less && greater)) {
-        if (right == b.end() || (left != a.end() && left->key < right->key)) {
-            greater = true;
-            ++left;
-        } else if (left == a.end() || right->key < left->key) {
-            less = true;
-            ++right;
-        } else {
-            less = less || left->counter < right->counter;
-            greater = greater || left->counter > right->counter;
-            ++left;
-            ++right;
-        }
-    }
+    all_differences(entries(), other.entries(), &Entry::key, [&](const Entry* mine, const Entry* theirs) {
+        const std::uint64_t left = mine != nullptr ? mine->counter : 0;
+        const std::uint64_t right = theirs != nullptr ? theirs->counter : 0;
+        less = less || left < right;
+        greater = greater || left > right;
+        return !(less && greater);
+    });
     if (less && greater) return VectorRelation::Concurrent;
     if (less) return VectorRelation::Before;
     return greater ? VectorRelation::After : VectorRelation::Same;

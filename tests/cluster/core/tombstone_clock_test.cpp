@@ -91,6 +91,19 @@ TEST(TombstoneClock, OneThatComesBackFromWhoHadNotHeardOfItsPruningKeepsItsAge) 
     EXPECT_EQ(clock.size(), 0U) << "ages do not pile up";
 }
 
+TEST(TombstoneClock, OneThatComesBackAfterTheEchoBeginsAtAgeZero) {
+    TombstoneClock clock(step_max);
+    Instant now{};
+    clock.step(now, true);
+    clock.follow(with_tombstones({gone}));
+    run(clock, now, minutes{60});
+    clock.follow(with_tombstones({}));
+    run(clock, now, TombstoneClock::echo);
+    clock.follow(with_tombstones({gone}));
+    EXPECT_EQ(clock.older_than({}), std::vector{gone});
+    EXPECT_TRUE(clock.older_than(seconds{1}).empty());
+}
+
 // --- data centers
 
 Member in(const std::string& dc, const UniqueAddress& n, MemberStatus status = MemberStatus::Up) {
