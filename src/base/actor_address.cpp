@@ -3,7 +3,11 @@
 
 #include "setting_limits.hpp"
 #include "utf8.hpp"
+#include <algorithm>
+#include <array>
 #include <fmt/format.h>
+#include <mutex>
+#include <new>
 #include <utility>
 
 namespace muster {
@@ -22,9 +26,38 @@ std::string shown(std::string_view text) {
 
 ActorAddress::ActorAddress() noexcept {
     // Never destroyed: an ActorAddress may live in a static object that dies later.
-    static const auto& nobody =
-        *new ActorAddress{boost::intrusive_ptr<const Rep>{new Rep{Address{}, std::string{}, 0}}};
+    static const auto& nobody = *new ActorAddress{make(new Node{Address{}, std::string{}, 0}, {})};
     rep_ = nobody.rep_;
+}
+
+void ActorAddress::Rep::release() const noexcept {
+    if (references.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
+    this->~Rep();
+    ::operator delete(const_cast<Rep*>(this));
+}
+
+/// A bounded cache of recent nodes. A collision costs memory only: actors then share fewer Nodes.
+boost::intrusive_ptr<const ActorAddress::Node> ActorAddress::shared_node(const Address& address) {
+    struct Slot {
+        std::mutex mutex;
+        boost::intrusive_ptr<const Node> node;
+    };
+    static auto& slots = *new std::array<Slot, 1024>{}; // never destroyed, as above
+    const std::size_t hash = hash_value(address);
+    Slot& slot = slots[hash % slots.size()];
+    const std::scoped_lock lock{slot.mutex};
+    if (!slot.node || slot.node->address != address) slot.node = new Node{address, address.to_string(), hash};
+    return slot.node;
+}
+
+ActorAddress ActorAddress::make(boost::intrusive_ptr<const Node> node, std::string_view path) {
+    const std::size_t path_at = node->text.size();
+    const std::size_t size = path_at + path.size();
+    auto* const memory = static_cast<char*>(::operator new(sizeof(Rep) + size + 1));
+    char* const path_begin = std::ranges::copy(node->text, memory + sizeof(Rep)).out;
+    *std::ranges::copy(path, path_begin).out = '\0';
+    return ActorAddress{new (memory) Rep{std::move(node), static_cast<std::uint32_t>(size),
+                                         static_cast<std::uint32_t>(path_at)}};
 }
 
 result<void> ActorAddress::check_path(std::string_view path) {
@@ -40,10 +73,7 @@ result<void> ActorAddress::check_path(std::string_view path) {
 
 result<ActorAddress> ActorAddress::of(const Address& node, std::string_view path) {
     if (auto ok = check_path(path); !ok) return std::move(ok).error();
-    std::string text = node.to_string();
-    const std::size_t path_at = text.size();
-    text += path;
-    return ActorAddress{boost::intrusive_ptr<const Rep>{new Rep{node, std::move(text), path_at}}};
+    return make(shared_node(node), path);
 }
 
 result<ActorAddress> ActorAddress::parse(std::string_view text) {

@@ -179,6 +179,13 @@ TellResult ClusterDaemonHandle::tell(const Address& to, const Tell& message) con
     return answer;
 }
 
+TellResult ClusterDaemonHandle::tell(const ActorAddress& to, Tell message) const {
+    message.target_path = to.path();
+    auto answer = TellResult::NoRoute;
+    daemon_->with_transport([&](ClusterTransport& transport) { answer = transport.tell_actor(to, message); });
+    return answer;
+}
+
 TellRoute ClusterDaemonHandle::route(const Address& to) const {
     TellRoute route;
     daemon_->with_transport([&](ClusterTransport& transport) { route = transport.route(to); });

@@ -218,6 +218,12 @@ TellResult TcpClusterTransport::tell(const Address& to, const Tell& tell) {
     return TellResult::NoRoute;
 }
 
+TellResult TcpClusterTransport::tell_actor(const ActorAddress& to, const Tell& tell) {
+    if (const std::optional<TellResult> result = impl_->table().tell(to, tell)) return *result;
+    impl_->counters.tells_refused_no_route.add();
+    return TellResult::NoRoute;
+}
+
 TellRoute TcpClusterTransport::route(const Address& to) {
     const auto association = impl_->table().get(to);
     return association ? association->route() : TellRoute{};

@@ -21,7 +21,9 @@ bool session_fields(auto& f, detail::Like<Resumed> auto& m) {
 bool session_fields(auto& f, detail::Like<Segment> auto& m) {
     return f(m.lane) && f(m.ack_now) && f(m.blocked) && f(m.bytes) && m.bytes <= segment_bytes_max;
 }
-bool session_fields(auto& f, detail::Like<Ack> auto& m) { return f(m.lane) && session_fields(f, m.position); }
+bool session_fields(auto& f, detail::Like<Ack> auto& m) {
+    return f(m.lane) && session_fields(f, m.position) && f.unless_zero(m.text_credit);
+}
 
 struct SessionFieldWriter {
     bool operator()(const Token& token) noexcept {
@@ -32,6 +34,7 @@ struct SessionFieldWriter {
         out = put_varint(out, static_cast<std::uint64_t>(number));
         return true;
     }
+    bool unless_zero(std::uint64_t number) noexcept { return number == 0 || (*this)(number); }
     std::byte* out;
 };
 
@@ -46,6 +49,9 @@ struct SessionFieldReader {
     bool operator()(std::uint32_t& number) noexcept { return in.u32(number); }
     bool operator()(bool& flag) noexcept { return below(2, flag); }
     bool operator()(Lane& lane) noexcept { return below(all_lanes.size(), lane); }
+    bool unless_zero(std::uint64_t& number) noexcept {
+        return in.at_end() || (in.u64(number) && number != 0);
+    }
 
     template <class T>
     bool below(std::uint64_t end, T& value) noexcept {

@@ -60,6 +60,8 @@ struct Segment {
 struct Ack {
     Lane lane{};
     LanePosition position;
+    /// The bytes of wide numbers that the lane may define (wire.md, Compact tells). 0 is not written.
+    std::uint64_t text_credit = 0;
     bool operator==(const Ack&) const = default;
 };
 

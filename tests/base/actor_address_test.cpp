@@ -20,6 +20,12 @@ TEST(ActorAddress, ParsesWhatItPrints) {
     EXPECT_EQ(x.path(), "/user/x");
 }
 
+TEST(ActorAddress, SharesItsNodeWithOthersOfThatNode) {
+    const auto x = ActorAddress::of(node, "/user/x").value();
+    const auto y = ActorAddress::parse("akka.tcp://a@h:1/user/y").value();
+    EXPECT_EQ(&x.node(), &y.node());
+}
+
 TEST(ActorAddress, IsAKeyOfHashesAndMaps) {
     const auto x = ActorAddress::of(node, "/user/x").value();
     const auto y = ActorAddress::of(node, "/user/y").value();

@@ -11,7 +11,7 @@ node_tests = executable('muster-node-tests',
   override_options: test_units, dependencies: [muster_node, muster_sim, boost_json, gtest, gmock, threads])
 # Counts what operator new gives, for the whole program.
 ask_allocation_tests = executable('muster-ask-allocation-tests',
-  files('../../bench/allocations.cpp', 'ask_allocations_test.cpp', 'typed_allocations_test.cpp'),
+  files('../../bench/allocations.cpp', 'ask_allocations_test.cpp', 'tell_allocations_test.cpp', 'typed_allocations_test.cpp'),
   cpp_args: test_args, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)

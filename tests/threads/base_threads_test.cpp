@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts of base that any thread may use. The assertions hold without ThreadSanitizer, too; under it, a
 // missing lock or a wrong memory order is a failure even where the numbers come out right.
-#include "base/biased_mutex.hpp"
 #include "base/line_writer.hpp"
+#include <muster/actor_address.hpp>
 #include <muster/address.hpp>
 #include <muster/buffer.hpp>
 #include <muster/log.hpp>
@@ -41,40 +41,16 @@ void run_together(Body body) {
     }
 }
 
-/// One thread takes it so often that it owns it, and the others take it back again and again.
-TEST(BiasedMutexThreads, KeepsEverybodyElseOutWhoeverOwnsIt) {
-    muster::BiasedMutex mutex;
-    long counted = 0; // no atomic: a second thread inside is a race
-    const long often = 100 * muster::BiasedMutex::row_min;
-    const auto count = [&] {
-        const std::scoped_lock lock{mutex};
-        const long before = counted;
-        for (volatile int inside = 0; inside < 20;) inside = inside + 1; // long enough to be met there
-        counted = before + 1;
-    };
-    run_together([&](int number) {
-        for (int i = 0; i < rounds / 10; ++i) {
-            for (long k = 0; k < (number == 0 ? often : 1); ++k) count();
-            if (number != 0) std::this_thread::yield();
+/// More nodes than the cache of shared nodes holds, so that threads replace each other's.
+TEST(ActorAddressThreads, AreMadeAndDroppedSideBySide) {
+    run_together([](int) {
+        for (int i = 1; i <= rounds; ++i) {
+            const auto node = muster::Address::remote("akka.tcp", "a", "h", static_cast<std::uint16_t>(i));
+            const auto actor = muster::ActorAddress::of(node, "/user/x").value();
+            EXPECT_EQ(actor.node(), node);
+            EXPECT_EQ(actor.text(), node.to_string() + "/user/x");
         }
     });
-    EXPECT_EQ(counted, rounds / 10 * (often + thread_count - 1));
-}
-
-/// Owners follow each other, and each finds what the one before has left.
-TEST(BiasedMutexThreads, HasOneOwnerAfterAnother) {
-    muster::BiasedMutex mutex;
-    long counted = 0;
-    for (int owner = 0; owner < 20; ++owner) {
-        std::jthread{[&] {
-            for (std::uint32_t i = 0; i < 10 * muster::BiasedMutex::row_min; ++i) {
-                const std::scoped_lock lock{mutex};
-                ++counted;
-            }
-        }};
-        const std::scoped_lock lock{mutex};
-        EXPECT_EQ(counted, (owner + 1) * 10L * muster::BiasedMutex::row_min);
-    }
 }
 
 TEST(BufferThreads, TheLastReferenceOnWhicheverThreadRecyclesOnce) {

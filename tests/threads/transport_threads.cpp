@@ -134,6 +134,37 @@ TEST_F(TransportThreads, AHundredFirstTellsOpenOneConnection) {
     shut_down(std::move(b));
 }
 
+/// The addresses are shared, and each is told through two transports whose numbers differ.
+TEST_F(TransportThreads, ShareActorAddressesAndWhatTheyCache) {
+    auto sink = std::make_shared<OrderSink>();
+    std::array senders{node(nullptr), node(nullptr)};
+    auto b = node(sink);
+    std::vector<ActorAddress> actors(50);
+    for (std::size_t i = 0; i < actors.size(); ++i)
+        actors[i] = ActorAddress::of(b->self().address(), "/user/" + std::to_string(i)).value();
+    constexpr int threads = 4, each = 3000;
+    std::vector<std::thread> tellers;
+    for (int t = 0; t < threads; ++t)
+        tellers.emplace_back([&, t] {
+            TcpClusterTransport& from = *senders[static_cast<std::size_t>(t % 2)];
+            for (int i = 1; i <= each; ++i) {
+                const ActorAddress& to = actors[static_cast<std::size_t>(i * (t + 1)) % actors.size()];
+                const std::array<int, 2> text{t, i};
+                Tell tell = tell_of(text);
+                tell.target_path = to.path();
+                ASSERT_EQ(from.tell_actor(to, tell), TellResult::Queued);
+                if (i == 1) { // the rest is told through an open session
+                    ASSERT_TRUE(eventually([&] { return sink->delivered >= threads; }));
+                }
+            }
+        });
+    for (auto& teller : tellers) teller.join();
+    ASSERT_TRUE(eventually([&] { return sink->delivered >= threads * each; }));
+    EXPECT_FALSE(sink->disordered);
+    for (auto& sender : senders) shut_down(std::move(sender));
+    shut_down(std::move(b));
+}
+
 TEST_F(TransportThreads, EachThreadsTellsArriveInOrderWhileTheLinkClosesAndOpens) {
     auto sink = std::make_shared<OrderSink>();
     auto a = node(nullptr, 0, 2ms); // idle at once

@@ -233,6 +233,26 @@ TEST_P(Association, LimitsTheNumberOfPeersAndForgetsThoseNobodyUses) {
     stop(*d);
 }
 
+TEST_P(Association, IsForgottenAndMadeAgainBehindACachedActorAddress) {
+    auto options = this->options();
+    options.associations_max = 1;
+    options.association_idle_timeout = 100ms;
+    auto a = node(options);
+    const std::array peers{node(), node()};
+    for (std::size_t round = 0; round < 3; ++round) {
+        Node& peer = *peers[round % 2];
+        const ActorAddress actor = ActorAddress::of(peer.address(), "/user/a").value();
+        const auto tell = [&] { return a->transport->tell_actor(actor, {.target_path = actor.path()}); };
+        const std::size_t before = peer.sink->count();
+        ASSERT_TRUE(run_until([&] { return tell() == TellResult::Queued; })) << round;
+        EXPECT_EQ(tell(), TellResult::Queued);
+        ASSERT_TRUE(run_until([&] { return peer.sink->count() == before + 2; }));
+    }
+    EXPECT_EQ(a->transport->tell_actor({}, {}), TellResult::NoRoute);
+    stop(*a);
+    for (const auto& peer : peers) stop(*peer);
+}
+
 TEST_P(Association, AnswersNoRouteThroughARouteThatOutlivesTheTransport) {
     auto a = node();
     auto b = node();

@@ -5,7 +5,8 @@ transport_tests = executable('muster-transport-tests',
         'both_ways_test.cpp', 'harness.cpp', 'inprocess_test.cpp', 'large_tells_test.cpp', 'link_end_test.cpp', 'order_test.cpp', 'outbox_interning_test.cpp', 'outbox_test.cpp',
         'parting_test.cpp', 'proxy_test.cpp', 'raw_peer.cpp', 'reference_names_test.cpp', 'same_host_test.cpp', 'shortage_test.cpp',
         'stranger_test.cpp', 'tells_test.cpp', 'tls_test.cpp', 'traces_test.cpp', '../tls/pki.cpp',
-        'session/session_bad_input_test.cpp', 'session/session_test.cpp'),
+        'session/session_bad_input_test.cpp', 'session/session_test.cpp',
+        'compact_tells_test.cpp'),
   include_directories: include_directories('../../src/transport'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_transport, muster_uring, muster_sim, gtest, gmock, threads])
 # Counts what operator new gives, for the whole program.

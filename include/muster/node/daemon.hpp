@@ -321,10 +321,7 @@ public:
     Dispatcher& dispatcher() const;
     TellResult tell(const Address& to, const Tell& message) const;
     /// `message.target_path` does not matter.
-    TellResult tell(const ActorAddress& to, Tell message) const {
-        message.target_path = to.path();
-        return tell(to.node(), message);
-    }
+    TellResult tell(const ActorAddress& to, Tell message) const;
     TellRoute route(const Address& to) const;
     /// Tells the actors with this path on all members of this data center that are Up and have `role` (empty:
     /// any), this node among them. How many of these tells were accepted.

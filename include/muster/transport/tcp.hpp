@@ -125,6 +125,7 @@ struct TcpTransportOptions {
     std::size_t assembly_bytes_max = 0;
     /// Memory for the paths and manifests that peers intern, over all links; strangers get half. While half
     /// of it is in use, new links do not intern: each tell carries its texts. 0: no link interns.
+    /// Members get as much again as credit for recipients beyond the first 4096 texts of a lane.
     std::size_t interned_bytes_max = 64 * 1024 * 1024;
     std::chrono::milliseconds frame_timeout{
         30'000}; ///< from a frame's first byte to its last: a slower link is closed
@@ -182,6 +183,7 @@ public:
     void send(const Destination& to, const ClusterMessage& message) noexcept override;
     TellResult tell(const Address& to, const Tell& tell) override;
     TellRoute route(const Address& to) override;
+    TellResult tell_actor(const ActorAddress& to, const Tell& tell) override;
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) override;
     void quarantine(const UniqueAddress& node, bool harmless) override;
     void expect(const UniqueAddress& node) override;

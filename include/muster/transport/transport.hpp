@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <muster/actor_address.hpp>
 #include <muster/address.hpp>
 #include <muster/buffer.hpp>
 #include <muster/cluster/failure/peer_health.hpp>
@@ -229,6 +230,11 @@ public:
     /// demand.
     virtual TellResult tell(const Address& to, const Tell& tell) = 0;
     virtual TellRoute route(const Address& to) = 0;
+    /// tell(to.node(), tell) for a tell whose target_path is to.path(). A transport overrides it to use what
+    /// `to` has cached.
+    virtual TellResult tell_actor(const ActorAddress& to, const Tell& tell) {
+        return this->tell(to.node(), tell);
+    }
     /// Waits for room. Calls `done` on the Runtime's thread with Queued, or with NoRoute, TooLarge or
     /// Unreachable. Any thread. Waiting tells of one caller keep their order; at most `waiting_tells_max`
     /// wait, and further ones answer Full. (node/ offers the form with a completion token.)

@@ -34,6 +34,16 @@ std::shared_ptr<Association> AssociationTable::get(const Address& to) {
     return made;
 }
 
+std::optional<TellResult> AssociationTable::tell(const ActorAddress& to, const Tell& tell) {
+    NumberHint* const number = &muster::detail::ActorAccess::path_number(to);
+    if (const AssociationCache::Lookup lookup{cache_, to}; lookup.found()) [[likely]]
+        return lookup.found()->tells().tell(tell, number);
+    const std::shared_ptr<Association> association = get(to.node());
+    if (!association) return std::nullopt;
+    cache_.insert(to, *association);
+    return association->tells().tell(tell, number);
+}
+
 std::shared_ptr<Association> AssociationTable::find(const Address& to) {
     const std::scoped_lock lock{mutex_};
     const auto found = table_.find(to);
@@ -73,8 +83,13 @@ void AssociationTable::forget_dormant() {
     if (searched_ && now - *searched_ < dormant_search_interval) return;
     searched_ = now;
     const auto before = table_.size();
-    std::erase_if(table_,
-                  [](const auto& entry) { return entry.second.use_count() == 1 && entry.second->dormant(); });
+    const auto is_unused = [](const auto& association) {
+        return association.use_count() == 1 && association->dormant();
+    };
+    // Asked twice, because a tell may come through the cache until the eviction.
+    std::erase_if(table_, [&](const auto& entry) {
+        return is_unused(entry.second) && cache_.evict(entry.first) && is_unused(entry.second);
+    });
     context_.counters.associations.add(-static_cast<std::int64_t>(before - table_.size()));
 }
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The associations of one transport, by address.
+#include "association_cache.hpp"
 #include <cstddef>
 #include <memory>
 #include <muster/address.hpp>
 #include <muster/time.hpp>
+#include <muster/transport/transport.hpp>
 #include <mutex>
 #include <optional>
 #include <unordered_map>
@@ -27,6 +29,8 @@ public:
 
     /// Any thread. Made when there is none. Null when `to` cannot be a peer, at the limit, and once closed.
     std::shared_ptr<Association> get(const Address& to);
+    /// Any thread. Tells through the association of `to`. Empty where get() is null.
+    std::optional<TellResult> tell(const ActorAddress& to, const Tell& tell);
     /// Null when there is none.
     std::shared_ptr<Association> find(const Address& to);
     /// In the order of addresses: what happens to all of them happens in the same order in every run.
@@ -46,6 +50,7 @@ private:
     const AssociationServices& services_;
     std::mutex mutex_;
     std::unordered_map<Address, std::shared_ptr<Association>> table_;
+    AssociationCache cache_; ///< of table_; needs no lock
     bool closed_ = false;
     bool forgetting_ = false;
     std::optional<Instant> searched_;

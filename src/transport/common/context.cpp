@@ -90,7 +90,7 @@ Context::Context(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> 
       handshake_turns(net::TurnQueue::of(r)), lifeline(std::make_shared<Lifeline>(r, counters)),
       retained(std::make_shared<RetainedBytes>(options.retained_bytes_max)), tasks(r), turns(r, counters),
       interner(LoopInterner::of(r.executor())), assembly(options.assembly_bytes_max),
-      texts(options.interned_bytes_max), random(seeded(r)) {}
+      texts(options.interned_bytes_max), text_credits(options.interned_bytes_max), random(seeded(r)) {}
 
 std::unique_ptr<net::Connection> Context::decorated(std::unique_ptr<net::Connection> connection,
                                                     net::ConnectionRole role) {

@@ -139,8 +139,9 @@ struct Context : std::enable_shared_from_this<Context> {
     /// Lets each gossip that arrives share memory with the one before, whichever peer sent that, and to
     /// whichever node of this loop.
     wire::Interner& interner;
-    MemoryBudget assembly; ///< for frames of which only a part has arrived
-    MemoryBudget texts;    ///< that peers have interned
+    MemoryBudget assembly;     ///< for frames of which only a part has arrived
+    MemoryBudget texts;        ///< that peers have interned
+    MemoryBudget text_credits; ///< granted to members for wide numbers
     StrangerDials stranger_dials;
     QuarantineList quarantine_list;
     SplitMix64 random; ///< for jitter

@@ -264,15 +264,13 @@ bool LiveLink::take_frame(FrameReader::Frame& frame) {
         return goes_on;
     }
     begin_tells();
-    std::size_t further = link_.tells().recipients_left();
+    const std::size_t further = link_.tells().recipients_left();
     if (further != 0) [[unlikely]] {
         tells_.begin_fan_out(frame, link_.tells(), peer);
         while (tells_.fans_out() && takes_frames()) tells_.next_recipient(link_.tells(), peer);
         context_.counters.tells_closing.add(link_.tells().recipients_left()); // if the sink ended the link
     } else {
         tells_.add(tell, frame, peer);
-        further = tells_.add_alike(reader_, frame);
-        link_.told_alike(further, frame.body.size());
         if (tells_.full()) tells_.flush(peer);
     }
     budget_.frame(TurnBudget::Cost::Light, clock, static_cast<std::uint32_t>(1 + further));

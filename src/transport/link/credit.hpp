@@ -18,9 +18,9 @@ public:
 
     /// The peer has agreed to wait for credit.
     void begin() noexcept { on_ = true; }
-    void came(std::size_t frame_bytes, std::size_t frames = 1) noexcept {
-        came_ += frames * frame_bytes;
-        began_ = came_ - frame_bytes;
+    void came(std::size_t frame_bytes) noexcept {
+        began_ = came_;
+        came_ += frame_bytes;
     }
     /// A Define, whose text has a limit of its own.
     void defined(std::size_t frame_bytes) noexcept { came_ += frame_bytes; }

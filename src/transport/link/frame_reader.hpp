@@ -2,7 +2,6 @@
 #pragma once
 /// Cuts a byte stream, given as received slices, into frames: in place where a frame lies in one slice.
 #include "memory_budget.hpp"
-#include "small_memory.hpp"
 #include <cstddef>
 #include <cstdint>
 #include <muster/buffer.hpp>
@@ -62,19 +61,9 @@ public:
         return next_slowly(out);
     }
 
-    /// The next frame, if it is as long as the one in `frame`, which next() gave last, begins with the same
-    /// `head_bytes` bytes, and is all here: `frame` is that one then. Else nothing happens.
-    bool next_alike(Frame& frame, std::size_t head_bytes) noexcept {
-        const std::size_t bytes = prefix_bytes + frame.body.size();
-        if (!frame.in_place || current_.size() < bytes) return false;
-        const auto head_of = [=](const std::byte* begin) {
-            return std::string_view{reinterpret_cast<const char*>(begin), prefix_bytes + head_bytes};
-        };
-        const std::byte* const begin = current_.data();
-        if (!same_text(head_of(begin), head_of(frame.body.data() - prefix_bytes))) return false;
-        frame.body = {begin + prefix_bytes, frame.body.size()};
-        current_.remove_prefix(bytes);
-        return true;
+    /// The received bytes behind the last frame that next() gave. Empty while a frame is being assembled.
+    std::span<const std::byte> ahead() const noexcept {
+        return assembly_bytes_ == 0 ? current_.bytes() : std::span<const std::byte>{};
     }
 
     /// Takes up to `count` of the bytes that follow the last frame, without cutting them. Empty: feed() more.

@@ -1,71 +1,118 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "intern_table.hpp"
 
-#include <algorithm>
-#include <boost/container_hash/hash.hpp>
+#include <cstring>
 #include <utility>
 
 namespace muster::transport {
+namespace {
 
-InternTable::Entry* InternTable::look_up(Role role, std::string_view text) noexcept {
-    const auto found = by_text_.find(text);
-    if (found == by_text_.end()) return nullptr;
-    return last_[static_cast<std::size_t>(role)] = found->second;
+std::uint64_t folded_product(std::uint64_t a, std::uint64_t b) noexcept {
+    const wire::Uint128 product = wire::Uint128{a} * b;
+    return static_cast<std::uint64_t>(product) ^ static_cast<std::uint64_t>(product >> 64U);
+}
+
+std::uint64_t word_at(const char* bytes) noexcept {
+    std::uint64_t word = 0;
+    std::memcpy(&word, bytes, sizeof word);
+    return word;
+}
+
+/// One multiplication per 16 bytes. The same in every process, since it decides which texts get numbers.
+[[gnu::always_inline]] inline std::size_t hash_of_text(std::string_view text) noexcept {
+    constexpr std::uint64_t odd = 0x9e37'79b9'7f4a'7c15;
+    constexpr std::uint64_t other_odd = 0xbf58'476d'1ce4'e5b9;
+    const char* const bytes = text.data();
+    const std::size_t size = text.size();
+    std::uint64_t state = other_odd + size;
+    std::uint64_t low = 0;
+    std::uint64_t high = 0;
+    if (size >= 8) {
+        for (std::size_t at = 0; at + 16 < size; at += 16)
+            state = folded_product(word_at(bytes + at) ^ odd, word_at(bytes + at + 8) ^ state);
+        low = word_at(bytes + (size > 16 ? size - 16 : 0));
+        high = word_at(bytes + size - 8);
+    } else {
+        for (const char c : text) low = low << 8U | static_cast<unsigned char>(c);
+    }
+    return folded_product(folded_product(low ^ odd, high ^ state), odd);
+}
+
+} // namespace
+
+InternTable::Entry* InternTable::look_up(std::string_view text) const noexcept {
+    const auto found = index_.find(Probe{hash_of_text(text), text});
+    return found == index_.end() ? nullptr : found->entry;
 }
 
 InternTable::Entry* InternTable::add(Role role, std::string_view text, Position taken) {
     if (text.size() > wire::interned_text_bytes_max) return nullptr;
-    const bool all_taken = free_.empty() && entries_.size() == wire::interned_texts_max;
-    if (all_taken && !seen_lately(text)) return nullptr;
-    std::shared_ptr<Entry>* const at = place(taken);
-    if (!at) return nullptr;
-    const auto number = static_cast<std::uint32_t>(at - entries_.data());
-    auto entry = std::make_shared<Entry>(Entry{std::string{text}, number, taken, true});
-    by_text_.emplace(entry->text, entry.get());
-    free_.pop_back();
-    *at = std::move(entry);
-    return last_[static_cast<std::size_t>(role)] = at->get();
+    const std::size_t hash = hash_of_text(text);
+    const bool wide = !narrow_.has_free() && role == Role::Target && credit_ != 0;
+    Range& range = wide ? wide_ : narrow_;
+    if (!has_free_number(role, text) && !(seen_lately(hash) && make_room(range, text, taken))) return nullptr;
+    Entry& entry = range.next_free();
+    entry.text.assign(text);
+    index_.insert(Slot{hash, &entry});
+    range.free.pop_back();
+    entry.defined = true;
+    use(entry, taken);
+    if (wide) wide_bytes_ += cost_of(text);
+    return &entry;
 }
 
-/// Where the next text may go: a free place, a new one, or that of a text that nobody needs any more. Its
-/// number is the last of free_.
-std::shared_ptr<InternTable::Entry>* InternTable::place(Position taken) {
-    if (!free_.empty()) return &entries_[free_.back()];
-    if (entries_.size() < wire::interned_texts_max) {
-        if (free_.capacity() <= entries_.size()) free_.reserve(2 * entries_.size() + 16); // for remove()
-        entries_.emplace_back();
-        free_.push_back(static_cast<std::uint32_t>(entries_.size() - 1));
-        return &entries_.back();
+/// Frees the number of one text that nobody needs any more. The peer keeps that text until the number is
+/// defined anew, so a wide one is freed only if `text` then fits the credit.
+bool InternTable::make_room(Range& range, std::string_view text, Position taken) {
+    Entry* const unused = range.next_unused(taken);
+    if (!unused) return false;
+    if (is_wide(unused->number) && wide_bytes_ - unused->text.size() + text.size() > credit_) return false;
+    remove(range, *unused);
+    return true;
+}
+
+/// Its index is the last of `free`, and stays there.
+InternTable::Entry& InternTable::Range::next_free() {
+    if (free.empty()) {
+        if (free.capacity() <= size) free.reserve(2 * std::size_t{size} + page_entries); // for remove()
+        if (size == pages.size() * page_entries)
+            pages.push_back(std::make_unique<std::array<Entry, page_entries>>());
+        at(size).number = first + size;
+        free.push_back(size++);
     }
-    for (std::size_t looks = 0; looks < looks_max; ++looks) {
-        std::shared_ptr<Entry>& entry = entries_[hand_];
-        hand_ = (hand_ + 1) % entries_.size();
-        if (entry->used_until > taken || std::exchange(entry->used_again, false)) continue;
-        remove(entry);
-        return &entry;
+    return at(free.back());
+}
+
+InternTable::Entry* InternTable::Range::next_unused(Position taken) noexcept {
+    for (std::size_t looks = 0; looks < looks_max && size != 0; ++looks) {
+        Entry& entry = at(hand);
+        hand = (hand + 1) % size;
+        if (entry.defined && entry.used_until <= taken && !std::exchange(entry.used_again, false))
+            return &entry;
     }
     return nullptr;
 }
 
-/// Needs no memory: free_ has room for all numbers.
-void InternTable::remove(std::shared_ptr<Entry>& entry) noexcept {
-    by_text_.erase(entry->text);
-    std::replace(last_.begin(), last_.end(), entry.get(), static_cast<Entry*>(nullptr));
-    free_.push_back(entry->number);
-    entry.reset();
+/// Needs no memory: `free` has room for all numbers.
+void InternTable::remove(Range& range, Entry& entry) noexcept {
+    index_.erase(Slot{hash_of_text(entry.text.view()), &entry});
+    if (is_wide(entry.number)) wide_bytes_ -= cost_of(entry.text.view());
+    entry.defined = false;
+    range.free.push_back(entry.number - range.first);
 }
 
-bool InternTable::seen_lately(std::string_view text) {
+bool InternTable::seen_lately(std::size_t hash) {
     if (door_.empty()) door_.resize(doors);
-    const std::size_t hash = boost::hash<std::string_view>{}(text);
     const auto mark = static_cast<std::uint16_t>((hash >> 32U) | 1U); // none is 0
     return std::exchange(door_[hash % doors], mark) == mark;
 }
 
 void InternTable::forget_before(Position taken) {
-    for (auto& entry : entries_)
-        if (entry && entry->used_until <= taken) remove(entry);
-    if (by_text_.empty()) clear();
+    for (Range* range : {&narrow_, &wide_})
+        for (std::uint32_t i = 0; i < range->size; ++i)
+            if (Entry& entry = range->at(i); entry.defined && entry.used_until <= taken)
+                remove(*range, entry);
+    if (index_.empty()) clear();
 }
 
 void InternTable::clear() { *this = InternTable{}; }

@@ -141,11 +141,6 @@ public:
         grants_.came(wire::frame_header_bytes + body.size());
         return true;
     }
-    /// So many frames came behind it that differ from it in nothing but the payload's bytes: the driver need
-    /// not ask about those.
-    void told_alike(std::size_t frames, std::size_t body_bytes) noexcept {
-        if (frames != 0) grants_.came(wire::frame_header_bytes + body_bytes, frames);
-    }
     /// For the further recipients of what tell() showed, and, while the link is open, for what
     /// action::Assembled gave.
     TellReader& tells() noexcept { return tells_.reader(); }

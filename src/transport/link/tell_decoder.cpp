@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tell_decoder.hpp"
 
+#include "wire/field_cursor.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 
@@ -11,6 +12,17 @@ namespace {
 constexpr std::size_t sender_logged_max = 200;
 constexpr wire::Needs part_needs = wire::Frames::needs_of(wire::Frames::number_of<wire::TellPart>);
 constexpr wire::Needs all_needs = wire::Frames::needs_of(wire::Frames::number_of<wire::TellAll>);
+constexpr wire::Needs define_needs = wire::Frames::needs_of(wire::Frames::number_of<wire::Define>);
+
+/// A Define without trailing fields, read without allocation.
+struct DefineView {
+    bool parse(std::span<const std::byte> body) noexcept {
+        wire::FieldCursor in{body};
+        return in.kind(wire::FrameKind::Define) && in.u32(number) && in.text(text) && in.at_end();
+    }
+    std::uint32_t number = 0;
+    std::string_view text;
+};
 
 StreamFault malformed_tell(std::string detail, LinkActions& out) {
     out.emplace_back(action::Count{Counted::frames_malformed});
@@ -58,7 +70,12 @@ void TellDecoder::begin(TellOrigin origin) {
 
 TellDecoder::Outcome TellDecoder::frame(const FrameReader::Frame& frame, bool acquainted, Instant now,
                                         LinkActions& out) {
+    if (reader_.takes_compact_tells() && !frame.body.empty() &&
+        frame.body.front() == wire::compact_tell_number)
+        return undelivered_compact(frame.body, out);
     if (!takes(frame.body)) return malformed_tell("a lane contains a frame that is no tell", out);
+    if (DefineView view; view.parse(frame.body) && origin_.agreement.meets(define_needs))
+        return define(view.number, view.text, acquainted, out);
     if (wire::TellPartView part;
         wire::parse_tell_part(frame.body, part) && origin_.agreement.meets(part_needs))
         return assembled(assembly_.add(part, acquainted, now), out);
@@ -69,7 +86,8 @@ TellDecoder::Outcome TellDecoder::frame(const FrameReader::Frame& frame, bool ac
                                                                        .rest_skipped = &rest_skipped});
     if (rest_skipped) out.emplace_back(action::Count{Counted::frames_rest});
     if (!decoded) return malformed_tell(decoded.error().message(), out);
-    if (auto* text = std::get_if<wire::Define>(&*decoded)) return define(std::move(*text), acquainted, out);
+    if (const auto* text = std::get_if<wire::Define>(&*decoded))
+        return define(text->number, text->text, acquainted, out);
     if (const auto* tell = std::get_if<wire::InternedTell>(&*decoded)) return undelivered(*tell, out);
     if (const auto* tell = std::get_if<wire::TellAll>(&*decoded)) return undelivered(*tell, out);
     const auto* const traced = std::get_if<wire::TracedTell>(&*decoded);
@@ -110,8 +128,31 @@ TellDecoder::Outcome TellDecoder::undelivered(const wire::InternedTell& tell, Li
     if (undefined)
         return malformed_tell(
             fmt::format("InternedTell of number {}, which Define has to name first", *undefined), out);
-    if (sender && !reader_.admits(sender->text)) return foreign("InternedTell", sender->text, out);
+    if (sender && !reader_.admits(sender->text.view()))
+        return foreign("InternedTell", sender->text.view(), out);
     return malformed_tell("InternedTell without the number of its question", out);
+}
+
+/// The same for a CompactTell.
+TellDecoder::Outcome TellDecoder::undelivered_compact(std::span<const std::byte> body, LinkActions& out) {
+    using Form = wire::CompactText::Form;
+    wire::CompactTell tell;
+    if (!wire::parse_compact_tell(body, tell))
+        return malformed_tell("CompactTell whose head is invalid or longer than the frame", out);
+    std::string_view last; // the sender, in the end
+    for (const wire::CompactText& text : {tell.target, tell.manifest, tell.sender}) {
+        if (text.form == Form::Absent) continue;
+        if (text.form == Form::Inline) {
+            last = {text.bytes, text.value};
+            if (!wire::is_utf8(last)) return malformed_tell("CompactTell with a text that is not UTF-8", out);
+        } else if (const DefinedText* const defined = reader_.texts().find(text.value)) {
+            last = defined->text.view();
+        } else {
+            return malformed_tell(
+                fmt::format("CompactTell of number {}, which Define has to name first", text.value), out);
+        }
+    }
+    return foreign("CompactTell", last, out);
 }
 
 TellDecoder::Outcome TellDecoder::foreign(std::string_view frame, std::string_view sender,
@@ -121,14 +162,14 @@ TellDecoder::Outcome TellDecoder::foreign(std::string_view frame, std::string_vi
     return std::nullopt;
 }
 
-TellDecoder::Outcome TellDecoder::define(wire::Define&& define, bool acquainted, LinkActions& out) {
-    const std::uint32_t number = define.number;
-    const std::size_t bytes = define.text.size();
-    switch (reader_.define(std::move(define), acquainted)) {
+TellDecoder::Outcome TellDecoder::define(std::uint32_t number, std::string_view text, bool acquainted,
+                                         LinkActions& out) {
+    const std::size_t bytes = text.size();
+    switch (reader_.texts().define(number, text, acquainted)) {
     case DefinedTexts::Outcome::Taken: return std::nullopt;
     case DefinedTexts::Outcome::NumberTooHigh:
         return malformed_tell(
-            fmt::format("Define of number {}: use less than {}", number, wire::interned_texts_max), out);
+            fmt::format("Define of number {}: use less than {}", number, reader_.texts().numbers_max()), out);
     case DefinedTexts::Outcome::TextTooLong:
         return malformed_tell(
             fmt::format("Define of a text of {} bytes: use at most {}", bytes, wire::interned_text_bytes_max),

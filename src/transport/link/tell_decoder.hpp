@@ -53,8 +53,9 @@ public:
 private:
     Outcome undelivered(const wire::InternedTell& tell, LinkActions& out);
     Outcome undelivered(const wire::TellAll& tell, LinkActions& out);
+    Outcome undelivered_compact(std::span<const std::byte> body, LinkActions& out);
     Outcome foreign(std::string_view frame, std::string_view sender, LinkActions& out) const;
-    Outcome define(wire::Define&& define, bool acquainted, LinkActions& out);
+    Outcome define(std::uint32_t number, std::string_view text, bool acquainted, LinkActions& out);
     Outcome assembled(Assembly::Outcome outcome, LinkActions& out);
 
     const MemoryBudget& texts_;

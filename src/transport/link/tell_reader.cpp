@@ -4,6 +4,7 @@
 #include "small_memory.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <muster/wire/frame.hpp>
 
@@ -28,8 +29,9 @@ void TellReader::begin(const UniqueAddress& peer, bool takes_all, bool takes_que
 bool TellReader::read(std::span<const std::byte> body, ReceivedTell& out) {
     to_all_.count = 0;
     if (body.empty()) return false;
-    if (body.front() == first_byte_of(wire::FrameKind::InternedTell)) [[likely]]
-        return read_interned(body, out);
+    if (body.front() == wire::compact_tell_number) [[likely]]
+        return takes_compact_ && read_compact(body, out);
+    if (body.front() == first_byte_of(wire::FrameKind::InternedTell)) return read_interned(body, out);
     if (body.front() == first_byte_of(wire::FrameKind::TellAll)) return read_to_all(body, out);
     Tell tell;
     const bool is_traced = body.front() == first_byte_of(wire::FrameKind::TracedTell);
@@ -42,6 +44,70 @@ bool TellReader::read(std::span<const std::byte> body, ReceivedTell& out) {
                        .from = &peer_,
                        .trace_context = tell.trace_context};
     return true;
+}
+
+void TellReader::prefetch(std::span<const std::byte> stream, std::size_t count) const noexcept {
+    if (!texts_.are_many()) return;
+    std::array<std::uint32_t, TurnBudget::light_per_look> numbers{};
+    std::size_t found = 0;
+    for (count = std::min(count, numbers.size()); count != 0 && stream.size() > wire::frame_header_bytes;
+         --count) {
+        const std::size_t bytes = wire::get_frame_length(stream.data());
+        stream = stream.subspan(wire::frame_header_bytes);
+        if (bytes > stream.size()) break;
+        if (wire::is_compact_tell(stream.first(bytes))) {
+            const wire::CompactText target = wire::compact_word(stream.data(), 0);
+            if (target.form == wire::CompactText::Form::Number) numbers[found++] = target.value;
+        }
+        stream = stream.subspan(bytes);
+    }
+    texts_.prefetch(std::span{numbers}.first(found));
+}
+
+/// False for an undefined number, and for an inline text that is not UTF-8. `defined` is null if it is
+/// inline.
+[[gnu::always_inline]] inline bool TellReader::resolve(const wire::CompactText& text, std::string_view& shown,
+                                                       DefinedText*& defined) {
+    if (text.form == wire::CompactText::Form::Inline) {
+        defined = nullptr;
+        shown = {text.bytes, text.value};
+        return wire::is_utf8(shown);
+    }
+    defined = texts_.find(text.value);
+    if (!defined) return false;
+    shown = defined->text.view();
+    if (text.form == wire::CompactText::Form::Question) shown = numbered(shown, text.question);
+    return true;
+}
+
+[[gnu::always_inline]] inline bool TellReader::may_send(DefinedText& sender) const {
+    if (!sender.may_send) sender.may_send = senders_.allow(sender.text.view());
+    return *sender.may_send;
+}
+
+bool TellReader::read_compact(std::span<const std::byte> body, ReceivedTell& out) {
+    using Form = wire::CompactText::Form;
+    wire::CompactTell tell;
+    DefinedText* target = nullptr;
+    DefinedText* manifest = nullptr;
+    if (!wire::parse_compact_tell(body, tell) || !resolve(tell.target, out.target_path, target) ||
+        !resolve(tell.manifest, out.manifest, manifest))
+        return false;
+    out.payload = tell.payload;
+    out.from = &peer_;
+    out.target_tag = tell.target.form == Form::Number ? &target->target_tag : nullptr;
+    out.manifest_tag = manifest ? &manifest->manifest_tag : nullptr;
+    out.trace_context = tell.trace_context;
+    out.sender_tag = nullptr;
+    if (tell.sender.form == Form::Absent) {
+        out.sender_path.reset();
+        return true;
+    }
+    DefinedText* sender = nullptr;
+    if (!resolve(tell.sender, out.sender_path.emplace(), sender)) return false;
+    if (!sender) return senders_.allow(*out.sender_path);
+    if (tell.sender.form == Form::Number) out.sender_tag = &sender->sender_tag;
+    return may_send(*sender);
 }
 
 bool TellReader::read_interned(std::span<const std::byte> body, ReceivedTell& out) {
@@ -96,8 +162,8 @@ bool TellReader::show(const wire::InternedTellView& view, std::span<const std::b
     if (!target || !manifest) return false;
     // Member by member, and the payload by itself: to copy as a whole what was just written in pieces makes
     // the processor wait for longer than all else here takes.
-    out.target_path = target->text;
-    out.manifest = manifest->text;
+    out.target_path = target->text.view();
+    out.manifest = manifest->text.view();
     out.payload = payload;
     out.from = &peer_;
     out.target_tag = &target->target_tag;
@@ -108,10 +174,9 @@ bool TellReader::show(const wire::InternedTellView& view, std::span<const std::b
     if (!view.sender) return true;
     DefinedText* const sender = texts_.find(*view.sender);
     if (!sender) return false;
-    if (!sender->may_send) sender->may_send = senders_.allow(sender->text);
-    out.sender_path = sender->text;
+    out.sender_path = sender->text.view();
     out.sender_tag = &sender->sender_tag;
-    return *sender->may_send;
+    return may_send(*sender);
 }
 
 /// All of them are defined before the first one is shown: a frame is taken or not.

@@ -24,6 +24,15 @@ public:
     /// `takes_all`: TellAll was agreed upon; `takes_questions`: numbered texts were; `takes_traces`:
     /// TracedTell.
     void begin(const UniqueAddress& peer, bool takes_all, bool takes_questions, bool takes_traces = false);
+    /// Accepts CompactTell and wide numbers from now on: see DefinedTexts::widen().
+    void take_compact_tells(MemoryBudget& credits) noexcept {
+        takes_compact_ = true;
+        texts_.widen(credits);
+    }
+    bool takes_compact_tells() const noexcept { return takes_compact_; }
+    /// Starts to load the recipients of the first `count` frames in `stream`, so that their cache misses
+    /// overlap.
+    void prefetch(std::span<const std::byte> stream, std::size_t count) const noexcept;
 
     /// Whether the frame in `body` is a tell that may be delivered, which `out` then shows: its sender is of
     /// the peer, or nobody, and its numbers are defined. `out` says nothing of who owns the payload.
@@ -37,9 +46,10 @@ public:
     bool admits(const std::optional<std::string_view>& sender) const {
         return !sender || senders_.allow(*sender);
     }
-    DefinedTexts::Outcome define(wire::Define&& define, bool acquainted) {
-        return texts_.define(std::move(define), acquainted);
+    DefinedTexts::Outcome define(const wire::Define& define, bool acquainted) {
+        return texts_.define(define, acquainted);
     }
+    DefinedTexts& texts() noexcept { return texts_; }
     const DefinedTexts& texts() const noexcept { return texts_; }
     /// The text of a target's or sender's number, of a question's path what stands before the question. Null
     /// when it was never defined.
@@ -49,6 +59,9 @@ public:
     }
 
 private:
+    bool read_compact(std::span<const std::byte> body, ReceivedTell& out);
+    bool resolve(const wire::CompactText& text, std::string_view& shown, DefinedText*& defined);
+    bool may_send(DefinedText& sender) const;
     bool read_interned(std::span<const std::byte> body, ReceivedTell& out);
     bool read_question(wire::InternedTellView view, std::span<const std::byte> payload, ReceivedTell& out);
     std::string_view numbered(std::string_view front, std::uint64_t number);
@@ -62,6 +75,7 @@ private:
     bool takes_all_ = false;
     bool takes_questions_ = false;
     bool takes_traces_ = false;
+    bool takes_compact_ = false;
     /// Texts with a number behind them, in a ring: those of two tells of each place in a batch.
     std::vector<std::string> made_;
     std::size_t next_made_ = 0;

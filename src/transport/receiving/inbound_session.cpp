@@ -41,7 +41,8 @@ void InboundSession::schedule_acks() {
 void InboundSession::collect_acks(SendBatch& batch) {
     for (const wire::Lane lane : wire::all_lanes) {
         Inbox& inbox = receiver_.inbox(lane);
-        if (inbox.ack_due() != AckDue::No) batch.add_frame(wire::Ack{lane, inbox.acknowledge()});
+        if (inbox.ack_due() == AckDue::No) continue;
+        batch.add_frame(wire::Ack{lane, inbox.acknowledge(), lanes_[lane] ? lanes_[lane]->text_credit() : 0});
     }
 }
 

@@ -16,6 +16,8 @@ LaneDelivery::LaneDelivery(Context& context, ReceiveBudget& budget, const TellOr
       reader_(context.options.frame_bytes_max, &context.assembly),
       decoder_(context.texts, context.assembly, context.options.tell_bytes_max), tells_(context) {
     decoder_.begin(origin);
+    if (origin.agreement.meets({.features = wire::feature_interned_tells | wire::feature_compact_tells}))
+        decoder_.reader().take_compact_tells(context.text_credits);
     tells_.open(budget.account(origin.peer.address(), lane));
     look_at_membership();
     budget_.window_changed(0, inbox_.window());
@@ -53,6 +55,7 @@ DeliveryStop LaneDelivery::deliver(Instant deadline) {
 /// False while sinks keep too much of this lane.
 bool LaneDelivery::grant() {
     if (!budget_.has_room(*tells_.account(), acquainted_)) return false;
+    if (acquainted_) decoder_.reader().texts().extend_credit();
     const std::size_t window = inbox_.window();
     inbox_.grant(budget_.window_max(window, acquainted_));
     budget_.window_changed(window, inbox_.window());
@@ -61,9 +64,9 @@ bool LaneDelivery::grant() {
 
 /// Takes about `count` tells or frames. Empty: there may be more.
 std::optional<DeliveryStop> LaneDelivery::collect(std::size_t count) {
-    const std::uint64_t end = delivered_ + count;
+    decoder_.reader().prefetch(reader_.ahead(), count);
     FrameReader::Frame frame;
-    for (; count != 0 && delivered_ < end; --count) {
+    for (; count != 0; --count) {
         if (closed_) [[unlikely]]
             return DeliveryStop::Idle;
         if (tells_.fans_out()) [[unlikely]] {
@@ -75,7 +78,7 @@ std::optional<DeliveryStop> LaneDelivery::collect(std::size_t count) {
         } else {
             for (FrameReader::Next next; (next = reader_.next(frame)) != FrameReader::Next::Frame;)
                 if (const auto stop = refill(next)) return stop;
-            take(frame, end - delivered_);
+            take(frame);
         }
     }
     return std::nullopt;
@@ -102,8 +105,7 @@ std::optional<DeliveryStop> LaneDelivery::refill(FrameReader::Next why) {
     return DeliveryStop::Idle;
 }
 
-/// Takes `frame`, and similar ones behind it up to `most` tells.
-void LaneDelivery::take(FrameReader::Frame& frame, std::size_t most) {
+void LaneDelivery::take(const FrameReader::Frame& frame) {
     ++frames_;
     ReceivedTell& tell = tells_.next();
     const bool is_tell = decoder_.reader().read(frame.body, tell);
@@ -116,7 +118,6 @@ void LaneDelivery::take(FrameReader::Frame& frame, std::size_t most) {
     if (decoder_.reader().recipients_left() != 0) [[unlikely]]
         return tells_.begin_fan_out(frame, decoder_.reader(), peer_text());
     tells_.add(tell, frame, peer_text());
-    delivered_ += tells_.add_alike(reader_, frame, most - 1);
 }
 
 void LaneDelivery::carry_out(TellDecoder::Outcome outcome) {

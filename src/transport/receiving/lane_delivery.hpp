@@ -33,12 +33,14 @@ public:
     void sweep(Instant now, bool connected);
     /// Set when the lane cannot continue.
     const std::optional<StreamFault>& fault() const noexcept { return fault_; }
+    /// For the lane's acknowledgements.
+    std::uint64_t text_credit() noexcept { return decoder_.reader().texts().credit(); }
 
 private:
     bool grant();
     std::optional<DeliveryStop> collect(std::size_t count);
     std::optional<DeliveryStop> refill(FrameReader::Next why);
-    void take(FrameReader::Frame& frame, std::size_t most);
+    void take(const FrameReader::Frame& frame);
     void carry_out(TellDecoder::Outcome outcome);
     void note_shortage();
     void look_at_membership();

@@ -75,21 +75,6 @@ public:
         place.payload_owner = hold_;
         place.gate = &gate_;
     }
-    /// Collects the tells behind the one in `frame`, which was added last, for as long as they differ from it
-    /// in nothing but the payload's bytes and there is room. `frame` is the last one's then. How many,
-    /// at most `most`.
-    std::size_t add_alike(FrameReader& reader, FrameReader::Frame& frame, std::size_t most = batch_max) {
-        if (count_ == 0 || !batch_[count_ - 1].target_tag) return 0; // only numbers lie before the payload
-        const std::size_t before = count_;
-        const std::size_t payload_bytes = batch_[count_ - 1].payload.size();
-        const std::size_t head_bytes = frame.body.size() - payload_bytes;
-        const std::size_t end = std::min(batch_.size(), before + most);
-        while (count_ != end && reader.next_alike(frame, head_bytes)) {
-            batch_[count_] = batch_[count_ - 1];
-            batch_[count_++].payload = frame.body.last(payload_bytes);
-        }
-        return count_ - before;
-    }
     /// Hands over a tell that lies in `memory`. Call flush() before.
     template <class Peer>
     void deliver_alone(ReceivedTell tell, const OwnMemory& memory, const Peer& peer) {

@@ -29,8 +29,8 @@ bool Gathering::prepare(const Tell& tell, std::size_t payload_bytes) {
     if (!manifest) return false;
     const Known* sender = nullptr;
     if (tell.sender_path && !(sender = find(before.sender, Role::Sender, *tell.sender_path))) return false;
-    frame_bytes_ = head_.prepare(target->entry->number, manifest->entry->number,
-                                 sender ? sender->entry->number : InternedHead::nobody, payload_bytes);
+    head_ = {target->number, manifest->number, sender ? std::optional{sender->number} : std::nullopt,
+             payload_bytes};
     last_ = {target, manifest, sender, payload_bytes};
     return true;
 }
@@ -51,18 +51,17 @@ const Gathering::Known* Gathering::look_up(Role role, std::string_view text) {
             if (tells_ != 0) return nullptr;
             forget_texts();
         }
-        std::shared_ptr<const InternTable::Entry> entry = outbox_.interned(role, text);
-        if (!entry) return nullptr;
-        const std::string_view kept = entry->text;
-        known_.push_back({std::move(entry), kept});
-        found = by_text_.emplace(kept, &known_.back()).first;
+        const std::optional<std::uint32_t> number = outbox_.interned(role, text);
+        if (!number) return nullptr;
+        known_.push_back({std::string{text}, *number});
+        found = by_text_.emplace(known_.back().text, &known_.back()).first;
     }
     Known& known = *found->second;
     if (!known.used) {
         // A number that another text had meanwhile says nothing in these frames.
-        if (numbers_.test(known.entry->number)) return nullptr;
-        used_.push_back(known.entry.get());
-        numbers_.set(known.entry->number);
+        if (numbers_.test(known.number)) return nullptr;
+        used_.push_back({known.number, known.text});
+        numbers_.set(known.number);
         known.used = true;
     }
     return &known;
@@ -81,9 +80,9 @@ Gathering::HandedOver Gathering::hand_over() {
     if (renumbered) {
         forget_texts();
     } else {
-        for (const InternTable::Entry* entry : used_) {
-            by_text_.find(entry->text)->second->used = false;
-            numbers_.reset(entry->number);
+        for (const Outbox::NumberedText& entry : used_) {
+            by_text_.find(entry.text)->second->used = false;
+            numbers_.reset(entry.number);
         }
         used_.clear();
         last_ = {};
@@ -94,7 +93,7 @@ Gathering::HandedOver Gathering::hand_over() {
 /// As plain tells, which any peer takes.
 Slice Gathering::spelled_out(std::span<const std::byte> frames) const {
     std::vector<std::string_view> texts(wire::interned_texts_max);
-    for (const InternTable::Entry* entry : used_) texts[entry->number] = entry->text;
+    for (const Outbox::NumberedText& entry : used_) texts[entry.number] = entry.text;
     const auto for_each = [&](auto visit) {
         for (std::span<const std::byte> rest = frames; !rest.empty();) {
             const std::size_t bytes = wire::frame_header_bytes + wire::get_frame_length(rest.data());

@@ -11,6 +11,7 @@
 #include <memory>
 #include <muster/transport/transport.hpp>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -64,9 +65,9 @@ public:
 
 private:
     struct Known {
-        std::shared_ptr<const InternTable::Entry> entry;
-        std::string_view text; // of the entry
-        bool used = false;     // in what is gathered
+        std::string text;
+        std::uint32_t number = 0;
+        bool used = false; // in what is gathered
     };
 
     bool has_place(std::size_t payload_bytes) const noexcept {
@@ -82,7 +83,7 @@ private:
                (!last_.sender || same_text(*tell.sender_path, last_.sender->text));
     }
     void added() noexcept {
-        end_ += frame_bytes_;
+        end_ += head_.frame_bytes();
         ++tells_;
     }
     const Known* find(const Known* last, InternTable::Role role, std::string_view text) {
@@ -97,8 +98,7 @@ private:
     std::size_t begin_ = 0; // of what is gathered in it
     std::size_t end_ = 0;
     std::uint32_t tells_ = 0;
-    std::size_t frame_bytes_ = 0; // of the frame that is being written
-    InternedHead head_;
+    InternedHead head_; // of the frame that is being written
 
     std::deque<Known> known_;
     boost::unordered_flat_map<std::string_view, Known*> by_text_;
@@ -108,7 +108,7 @@ private:
         const Known* sender = nullptr;
         std::size_t payload_bytes = 0;
     } last_;
-    std::vector<const InternTable::Entry*> used_;
+    std::vector<Outbox::NumberedText> used_;
     std::bitset<wire::interned_texts_max> numbers_; // of these
 };
 

@@ -11,9 +11,9 @@ constexpr std::size_t referred_bytes_min = 32 * 1024;
 
 // --- any thread
 
-TellResult LaneQueue::tell(const Tell& tell) {
-    if (!large_.any()) [[likely]] {
-        const std::optional<Outbox::Put> put = outbox_.put_interned(tell);
+TellResult LaneQueue::tell(const Tell& tell, NumberHint* target) {
+    if (takes_small_at_once()) [[likely]] {
+        const std::optional<Outbox::Put> put = outbox_.put_interned(tell, target);
         if (put == Outbox::Put::Queued) [[likely]]
             return TellResult::Queued;
         if (put) return answer(*put);
@@ -25,7 +25,8 @@ TellBatchResult LaneQueue::tell_batch(std::span<const Tell> tells) {
     TellBatchResult done{0, TellResult::Queued};
     while (done.last == TellResult::Queued && done.queued < tells.size()) {
         Outbox::Puts puts;
-        if (!large_.any()) [[likely]] // one of the batch may be large, and what its recipient is told waits
+        if (takes_small_at_once())
+            [[likely]] // one of the batch may be large, and what its recipient is told waits
             puts = outbox_.put_interned(tells.subspan(done.queued));
         done.queued += puts.tells;
         if (puts.wake) wake_runner();
@@ -39,7 +40,7 @@ TellBatchResult LaneQueue::tell_batch(std::span<const Tell> tells) {
     return done;
 }
 
-/// A tell that has no numbers for its texts, or whose size hides what they would save.
+/// A tell that Outbox::put_interned() does not take.
 TellResult LaneQueue::tell_plain(const Tell& tell) {
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     const std::size_t tell_bytes_max = large_.tell_bytes_max();
@@ -163,7 +164,7 @@ TellBatchResult LaneQueue::tell_all(const Tell& tell, std::span<const std::strin
 // --- the Runtime's thread
 
 std::size_t LaneQueue::begin(const LaneTerms& terms) {
-    Outbox::Beginning beginning = outbox_.begin(terms.interns, terms.tell_all, terms.asks);
+    Outbox::Beginning beginning = outbox_.begin(terms.interns, terms.tell_all, terms.asks, terms.compact);
     definitions_ = std::move(beginning.definitions);
     interns_ = terms.interns;
     outbox_.set_takes_traces(terms.traces);

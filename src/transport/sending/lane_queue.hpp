@@ -22,6 +22,7 @@ struct LaneTerms {
     bool asks = false;
     bool traces = false;
     bool fragments = false;
+    bool compact = false;
 };
 
 /// Encodes each tell into the outbox, or into the queue of large tells. The tell functions may be called from
@@ -33,7 +34,8 @@ public:
         : owner_(owner), lifeline_(lifeline), outbox_(std::move(chunks), limits),
           large_(outbox_, tell_bytes_max) {}
 
-    TellResult tell(const Tell& tell);
+    /// `target`, if any, is where the caller caches the number of the target path.
+    TellResult tell(const Tell& tell, NumberHint* target = nullptr);
     TellBatchResult tell_batch(std::span<const Tell> tells);
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);
@@ -74,6 +76,10 @@ public:
 
 private:
     friend class AssociationTeller;
+    /// Whether a small tell can neither overtake a large one nor exceed the peer's limit.
+    bool takes_small_at_once() const noexcept {
+        return !large_.any() && large_.tell_bytes_max() >= Outbox::whole_bytes_max;
+    }
     TellResult answer(Outbox::Put put);
     TellResult tell_plain(const Tell& tell);
     TellResult refuse_unsendable(const Tell& tell, std::size_t bytes, std::size_t tell_bytes_max);

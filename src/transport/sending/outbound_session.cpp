@@ -140,6 +140,8 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
         end(SessionEnd::Reason::Lost, Unsent::None);
     }
     if (!stream_) return wrong;
+    if (LaneQueue* const queue = ack && ack->text_credit != 0 ? queues_.find(ack->lane) : nullptr)
+        queue->outbox().set_text_credit(ack->text_credit);
     if (stream_->sender.progress() != progress) {
         progressed_ = true;
         checked_at_.reset();

@@ -280,7 +280,7 @@ std::uint64_t Outbox::mark(bool resumable) {
         std::rotate(pieces_.begin() + static_cast<std::ptrdiff_t>(first_piece_), pieces_.end() - 1,
                     pieces_.end());
     interning_.store(false, std::memory_order_relaxed);
-    if (!resumable) texts_.forget_before(taken_bytes_);
+    if (!resumable) forget_unused_texts();
     return marked_ = sealed_bytes_;
 }
 

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The unsent tells of one association: written by any thread, emptied by its writer on the Runtime's thread.
-#include "base/biased_mutex.hpp"
 #include "base/mutants.hpp"
-#include "interned_head.hpp"
 #include "transport/link/intern_table.hpp"
 #include <atomic>
 #include <cstddef>
@@ -19,6 +17,9 @@
 #include <vector>
 
 namespace muster::transport {
+
+/// The number that a text had when it was last used. It may be stale, or of another lane.
+using NumberHint = std::atomic<std::uint32_t>;
 
 /// Frames in the order in which they were accepted, packed back to back into chunks of the Runtime's pool, so
 /// that the writer sends hundreds of them as one piece. A large frame runs on from chunk to chunk: recycled
@@ -55,9 +56,9 @@ public:
     Outbox(const Outbox&) = delete;
     Outbox& operator=(const Outbox&) = delete;
 
-    /// Puts tells whose texts all have numbers, in their order, up to the first that has to go another way:
-    /// `refused` says Full or Closed, or Queued when it has to be put by itself. Nothing when the peer does
-    /// not take such frames.
+    /// Puts small tells, and interns their texts as far as there are numbers. Stops at the first that has to
+    /// go another way: `refused` says Full or Closed, or Queued when it is large, not sendable, or traced for
+    /// a peer without compact tells. Nothing when the peer does not intern.
     struct Puts {
         std::size_t tells = 0;
         Put refused = Put::Queued;
@@ -65,7 +66,7 @@ public:
     };
     Puts put_interned(std::span<const Tell> tells);
     /// The same for one tell. Nothing when it has to be put another way.
-    std::optional<Put> put_interned(const Tell& tell);
+    std::optional<Put> put_interned(const Tell& tell, NumberHint* target = nullptr);
     /// Puts one frame that tells the first of `targets` the same: as many as have numbers. `tell` has no
     /// target, and its payload an owner if it is larger than whole_bytes_max. `tells` says for how many it
     /// was; none when they have to be told one by one.
@@ -84,13 +85,17 @@ public:
     Put probe(std::size_t size) const;
 
     // --- a Teller, which writes frames outside of the lock
-    /// The entry of a text that has a number, else null.
-    std::shared_ptr<const InternTable::Entry> interned(InternTable::Role role, std::string_view text);
+    struct NumberedText {
+        std::uint32_t number = 0;
+        std::string_view text;
+    };
+    /// The number of a text, if it has a narrow one.
+    std::optional<std::uint32_t> interned(InternTable::Role role, std::string_view text);
     /// Puts frames of `tells` tells, whether there is room or not: they were accepted before. `texts` are
     /// those whose numbers they use. Nothing is put, and nothing answered, when one of the numbers does not
     /// mean its text any more.
     std::optional<Put> put_gathered(const Slice& frames, std::uint32_t tells,
-                                    std::span<const InternTable::Entry* const> texts);
+                                    std::span<const NumberedText> texts);
     const std::shared_ptr<ChunkPool>& chunks() const noexcept { return chunks_; }
 
     /// Queues an encoded frame, now or as soon as there is room, in the order of calls. Full: too many wait.
@@ -125,12 +130,15 @@ public:
     /// The session that was interrupted by mark() continues, and its numbers mean what they did.
     void resume();
     /// A connection begins, and with it what numbers mean. `interns`: the peer takes Define and InternedTell;
-    /// `takes_all`: and TellAll. `takes_questions`: and numbered texts.
+    /// `takes_all`: and TellAll. `takes_questions`: and numbered texts. `compact`: and
+    /// CompactTell.
     struct Beginning {
         Slice definitions; ///< of the numbers in what is queued: to be written before that
         Batch lost;        ///< dropped, since this peer does not take it
     };
-    Beginning begin(bool interns, bool takes_all = true, bool takes_questions = false);
+    Beginning begin(bool interns, bool takes_all = true, bool takes_questions = false, bool compact = false);
+    /// The peer's credit for wide numbers, until the next begin().
+    void set_text_credit(std::uint64_t bytes);
     /// Whether the peer takes TracedTell. Others get what is queued without its trace contexts.
     void set_takes_traces(bool takes);
     /// Drops what was accepted before `mark` and not taken yet.
@@ -171,9 +179,8 @@ private:
         Done done;
     };
 
-    struct TextsOf; // a tell's
-    struct Numbered;
-    struct Alike;
+    struct Text;
+    struct Texts; // a tell's
 
     // Under mutex_:
     bool takes(std::size_t size) const noexcept {
@@ -192,12 +199,14 @@ private:
     std::size_t tail_bytes() const noexcept { return tail_end_ - tail_begin_; }
     std::size_t queued_bytes() const noexcept { return bytes_ + tail_bytes(); }
     std::uint64_t accepted_bytes() const noexcept { return sealed_bytes_ + tail_bytes(); }
-    std::size_t put_run(std::span<const Tell> tells, std::uint64_t bytes_max, Put& refused);
-    std::byte* begin_run(const Tell& tell, Alike& alike, Put& refused);
-    void end_run(const Alike& alike, const std::byte* end, std::uint32_t tells);
-    bool define(TextsOf& texts);
-    void put_numbered(const Tell& tell, const Numbered& texts);
-    std::optional<Put> put_question(const Tell& tell, const Alike& known);
+    bool is_small(const Tell& tell) const noexcept;
+    std::optional<Put> encode(const Tell& tell, NumberHint* target);
+    bool define(Texts& texts);
+    bool may_add(const Text& text) noexcept;
+    Put put_compact(const Tell& tell, const Texts& texts, bool has_room);
+    Put put_numbered(const Tell& tell, const Texts& texts, bool has_room);
+    Put put_plain(const Tell& tell, bool has_room);
+    void forget_unused_texts();
     bool has_room(std::size_t size) const noexcept {
         const std::size_t queued = queued_bytes();
         return MUSTER_MUTANT(queue_limit_ignored) || queued == 0 ||
@@ -216,7 +225,7 @@ private:
     Batch drop_pieces(std::uint64_t before);
     void release_memory() noexcept;
 
-    mutable BiasedMutex mutex_; // one thread tells, as a rule
+    mutable std::mutex mutex_;
     const std::shared_ptr<ChunkPool> chunks_;
     const Limits limits_;
     // Both without what is in the tail only: a tell changes one number.
@@ -228,7 +237,9 @@ private:
 
     std::atomic<bool> interning_{false}; // written under mutex_
     InternTable texts_;
-    InternedHead head_;
+    bool compact_ = false;
+    std::uint64_t compact_until_ = 0; // the end of the last CompactTell
+    std::uint32_t misses_ = 0;        // of texts for which no number was free
     bool takes_all_ = false;
     std::uint64_t told_all_until_ = 0; // the end of the last TellAll
     bool takes_questions_ = false;

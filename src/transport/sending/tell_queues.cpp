@@ -61,7 +61,9 @@ std::size_t TellQueues::begin(const wire::Agreement& agreement, bool shares_stre
                           .tell_all = accepts_frame<wire::TellAll>(agreement),
                           .asks = agreement.meets({.features = wire::feature_questions}),
                           .traces = accepts_frame<wire::TracedTell>(agreement),
-                          .fragments = accepts_frame<wire::TellPart>(agreement)};
+                          .fragments = accepts_frame<wire::TellPart>(agreement),
+                          .compact =
+                              !shares_stream && agreement.meets({.features = wire::feature_compact_tells})};
     const std::scoped_lock lock{mutex_};
     shares_stream_.store(shares_stream, std::memory_order_relaxed);
     terms_ = terms;

@@ -16,6 +16,8 @@ public:
     ~TellQueues() override;
 
     TellResult tell(const Tell& tell) override { return queue_for(tell).tell(tell); }
+    /// See LaneQueue::tell().
+    TellResult tell(const Tell& tell, NumberHint* target) { return queue_for(tell).tell(tell, target); }
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) override;
     std::unique_ptr<Teller> teller() override;

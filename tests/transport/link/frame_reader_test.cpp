@@ -46,36 +46,18 @@ TEST(FrameReader, CutsFramesOfOneSliceInPlace) {
     EXPECT_FALSE(reader.mid_frame());
 }
 
-TEST(FrameReader, TakesTheNextFrameOnlyIfItIsAlikeAndAllHere) {
-    constexpr std::size_t head = 4;
-    const std::string first = "headONE";
-    for (const auto& [next, alike] :
-         {std::pair{"headTWO", true}, {"haedTWO", false}, {"headFOUR", false}, {"head", false}}) {
-        FrameReader reader{1000};
-        reader.feed(Slice::copy_of(frame_of(first) + frame_of(next) + frame_of("last")));
-        FrameReader::Frame frame;
-        ASSERT_EQ(reader.next(frame), Next::Frame);
-        EXPECT_EQ(reader.next_alike(frame, head), alike) << next;
-        EXPECT_EQ(text(frame), alike ? next : first);
-        if (!alike) {
-            ASSERT_EQ(reader.next(frame), Next::Frame);
-            EXPECT_EQ(text(frame), next);
-        }
-        ASSERT_EQ(reader.next(frame), Next::Frame);
-        EXPECT_EQ(text(frame), "last");
-        EXPECT_FALSE(reader.next_alike(frame, head)) << "nothing is there";
-    }
-    const std::string both = frame_of(first) + frame_of("headTWO");
+TEST(FrameReader, ShowsWhatLiesAheadOnlyFromTheStartOfAFrame) {
+    const std::string rest = frame_of("two") + frame_of("three");
     FrameReader reader{1000};
-    reader.feed(Slice::copy_of(both.substr(0, both.size() - 1)));
+    reader.feed(Slice::copy_of(frame_of("one") + rest.substr(0, 5)));
     FrameReader::Frame frame;
     ASSERT_EQ(reader.next(frame), Next::Frame);
-    EXPECT_FALSE(reader.next_alike(frame, head)) << "its end is missing";
-    EXPECT_EQ(reader.next(frame), Next::NeedMore);
-    reader.feed(Slice::copy_of(both.substr(both.size() - 1) + frame_of("headTRE")));
+    EXPECT_EQ(Slice{reader.ahead()}.text(), rest.substr(0, 5));
+    ASSERT_EQ(reader.next(frame), Next::NeedMore);
+    reader.feed(Slice::copy_of(rest.substr(5)));
+    EXPECT_TRUE(reader.ahead().empty()) << "these bytes begin inside a frame";
     ASSERT_EQ(reader.next(frame), Next::Frame);
-    EXPECT_EQ(text(frame), "headTWO");
-    EXPECT_FALSE(reader.next_alike(frame, head)) << "behind a frame that was put together";
+    EXPECT_EQ(Slice{reader.ahead()}.text(), frame_of("three"));
 }
 
 TEST(FrameReader, FindsTheSameFramesHoweverTheStreamIsCut) {

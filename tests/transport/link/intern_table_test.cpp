@@ -47,7 +47,7 @@ TEST_F(InternTableTest, GivesEachTextANumberOfItsOwn) {
     for (std::size_t i = 0; i < all; ++i) {
         const InternTable::Entry* const entry = table.find(Role::Target, text(i));
         ASSERT_NE(entry, nullptr);
-        EXPECT_EQ(entry->text, text(i));
+        EXPECT_EQ(entry->text.view(), text(i));
         EXPECT_LT(entry->number, wire::interned_texts_max);
         numbers.insert(entry->number);
     }
@@ -108,7 +108,7 @@ TEST_F(InternTableTest, DoesNotFindTheTextWhosePlaceWasTaken) {
         << "every number has changed hands, and its new text is in an unsent frame";
     for (std::size_t i = 0; i < all; ++i) {
         const InternTable::Entry* const entry = table.find(Role::Target, text(i));
-        if (entry) EXPECT_EQ(entry->text, text(i));
+        if (entry) EXPECT_EQ(entry->text.view(), text(i));
     }
     EXPECT_EQ(table.size(), all);
 }
@@ -128,6 +128,35 @@ TEST_F(InternTableTest, ForgetsWhatNoUnsentFrameUsesAndGivesItsNumbersAgain) {
     table.forget_before(end);
     EXPECT_EQ(table.size(), 0U);
     EXPECT_EQ(add("first")->number, 0U);
+}
+
+TEST_F(InternTableTest, ChecksACachedNumberAgainstItsText) {
+    const InternTable::Entry* const a = add("/user/a");
+    EXPECT_EQ(table.check(a->number, "/user/a"), a);
+    EXPECT_EQ(table.check(a->number, "/user/b"), nullptr);
+    for (const std::uint32_t unknown : {1U, wire::interned_texts_max, ~0U})
+        EXPECT_EQ(table.check(unknown, "/user/a"), nullptr);
+    add("/user/b");
+    table.forget_before(end - 1);
+    EXPECT_EQ(table.check(0, "/user/a"), nullptr) << "the number is free";
+}
+
+TEST_F(InternTableTest, GivesWideNumbersToRecipientsWithinTheCredit) {
+    fill();
+    const std::size_t cost = text(10'000).size() + wire::text_overhead_bytes;
+    table.set_credit(100 * cost);
+    EXPECT_EQ(table.add(Role::Sender, "/user/sender", taken), nullptr);
+    for (std::size_t i = 0; i < 100; ++i) {
+        const InternTable::Entry* const entry = add(text(10'000 + i));
+        ASSERT_NE(entry, nullptr);
+        EXPECT_EQ(entry->number, all + i);
+    }
+    EXPECT_EQ(places(200), 0U) << "the credit is used up, and unsent frames need every number";
+    taken = end;
+    EXPECT_GT(places(200), 0U);
+    const std::string longer(400, 'x');
+    for (int i = 0; i < 10; ++i) EXPECT_EQ(add(longer), nullptr) << "it would exceed the credit";
+    EXPECT_EQ(table.size(), all + 100);
 }
 
 } // namespace

@@ -33,6 +33,9 @@ TEST(SessionFrames, HaveFixedBytes) {
     EXPECT_EQ(numbers(wire::Segment{Lane::Ordinary, true, false, 300}),
               (std::vector{66, 2, 1, 0, 251, 44, 1}));
     EXPECT_EQ(numbers(wire::Ack{Lane::Priority, {4, 3, 2, 5}}), (std::vector{67, 0, 4, 3, 2, 5}));
+    const wire::SessionFrame with_credit = wire::Ack{Lane::Priority, {4, 3, 2, 5}, 9};
+    EXPECT_EQ(numbers(with_credit), (std::vector{67, 0, 4, 3, 2, 5, 9}));
+    EXPECT_TRUE(wire::parse_session_frame(session_body(with_credit)) == with_credit);
 }
 
 TEST(SessionFrames, RoundTripAndAreRefusedWhenTruncatedOrExtended) {

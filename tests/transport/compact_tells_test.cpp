@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Compact tells (wire.md) from an outbox to the decoder of a lane.
+#include "link/tell_decoder.hpp"
+#include "transport/sending/outbox.hpp"
+
+#include <deque>
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+#include <random>
+#include <string>
+
+namespace muster::transport {
+namespace {
+
+struct Spelled {
+    std::string target{};
+    std::string manifest = "m";
+    std::optional<std::string> sender{};
+    std::string trace{};
+    std::string payload = "x";
+
+    Tell tell() const {
+        return {.target_path = target,
+                .manifest = manifest,
+                .payload = std::as_bytes(std::span{payload}),
+                .sender_path = sender,
+                .trace_context = std::as_bytes(std::span{trace})};
+    }
+    bool operator==(const Spelled&) const = default;
+};
+
+class CompactTells : public testing::Test {
+protected:
+    static constexpr std::size_t budget_bytes = 4U << 20U;
+
+    void SetUp() override { connect(); }
+    /// Opens a new session, and returns how many tells that loses.
+    std::size_t connect(bool compact = true) {
+        outbox.mark();
+        const Outbox::Beginning beginning = outbox.begin(true, true, true, compact);
+        decoder.emplace(budget, fragments, 1U << 20U);
+        decoder->begin({.peer = {Address::remote("akka.tcp", "c", "h", 1), Uid{1}},
+                        .remote = "h:1",
+                        .agreement = wire::Agreement{}});
+        if (compact) decoder->reader().take_compact_tells(credits);
+        read(beginning.definitions);
+        return beginning.lost.frames;
+    }
+    void tell(const Spelled& told, NumberHint* hint = nullptr) {
+        const auto put = outbox.put_interned(told.tell(), hint);
+        ASSERT_TRUE(put == Outbox::Put::Queued || put == Outbox::Put::Wake);
+        expected.push_back(told);
+    }
+    /// Delivers what is queued, and acknowledges it.
+    void send(std::size_t bytes_max = 1U << 30U) {
+        std::vector<Slice> parts;
+        const auto batch = outbox.take(parts, bytes_max);
+        for (const Slice& part : parts) read(part);
+        outbox.sent(batch.bytes);
+        decoder->reader().texts().extend_credit();
+        outbox.set_text_credit(decoder->reader().texts().credit());
+    }
+    void read(const Slice& bytes) {
+        FrameReader frames{1U << 20U};
+        frames.feed(bytes);
+        decoder->reader().prefetch(frames.ahead(), 16);
+        for (FrameReader::Frame frame; frames.next(frame) == FrameReader::Next::Frame;) {
+            ReceivedTell got;
+            if (!decoder->reader().read(frame.body, got)) {
+                const auto fault = decoder->frame(frame, true, {}, actions);
+                ASSERT_FALSE(fault) << fault->detail;
+                ++other_frames;
+                continue;
+            }
+            const Spelled spelled{std::string{got.target_path}, std::string{got.manifest},
+                                  std::optional<std::string>{got.sender_path},
+                                  std::string{Slice{got.trace_context}.text()},
+                                  std::string{Slice{got.payload}.text()}};
+            ASSERT_FALSE(expected.empty());
+            ASSERT_TRUE(spelled == expected.front()) << spelled.target << " for " << expected.front().target;
+            expected.pop_front();
+            tagged += got.target_tag ? 1 : 0;
+        }
+    }
+    void tell_each(std::size_t first, std::size_t count) {
+        for (std::size_t i = first; i < first + count; ++i) {
+            tell({fmt::format("/user/{}", i)});
+            if (i % 500 == 0) send();
+        }
+        send();
+    }
+    /// Why the decoder refuses a frame with this body.
+    std::string fault_of(std::initializer_list<int> numbers) {
+        std::vector<std::byte> body;
+        for (const int number : numbers) body.push_back(static_cast<std::byte>(number));
+        ReceivedTell got;
+        if (decoder->reader().read(body, got)) return "delivered";
+        return decoder->frame({body, nullptr, true}, true, {}, actions).value_or(StreamFault{}).detail;
+    }
+
+    Outbox outbox{ChunkPool::create(), {.bytes_max = 64U << 20U, .waiting_max = 0, .waiting_bytes_max = 0}};
+    MemoryBudget budget{budget_bytes};
+    MemoryBudget credits{budget_bytes};
+    MemoryBudget fragments{0};
+    std::optional<TellDecoder> decoder;
+    LinkActions actions;
+    std::deque<Spelled> expected;
+    std::size_t tagged = 0;
+    std::size_t other_frames = 0;
+};
+
+TEST_F(CompactTells, KeepTheirNumbersWithATraceContext) {
+    const Spelled traced{"/user/a", "m", "akka.tcp://c@h:1/user/b", std::string(128, 't'), "payload"};
+    tell(traced);
+    send();
+    tell(traced);
+    EXPECT_EQ(outbox.bytes(), 15 + traced.trace.size() + traced.payload.size());
+    send();
+    EXPECT_EQ(tagged, 2U);
+}
+
+TEST_F(CompactTells, CarryAsksRepliesAndTextsThatAreTooLongToIntern) {
+    const std::string too_long(wire::interned_text_bytes_max + 1, 'x');
+    tell({"/user/a", "m", "akka.tcp://c@h:1/temp/ask/18446744073709551615"});
+    tell({"/temp/ask/0", "", "akka.tcp://c@h:1/temp/ask/7", "trace", ""});
+    tell({"/" + too_long, too_long, too_long + "/temp/ask/1"});
+    tell({"/user/a", too_long});
+    send();
+    EXPECT_TRUE(expected.empty());
+    EXPECT_EQ(tagged, 2U) << "only /user/a";
+}
+
+TEST_F(CompactTells, LeaveWhatIsNotSendableToTheCaller) {
+    EXPECT_FALSE(outbox.put_interned(Spelled{"/user/\xff"}.tell()));
+    EXPECT_FALSE(outbox.put_interned(Spelled{"/user/a", "m", "\xff"}.tell()));
+    EXPECT_FALSE(outbox.put_interned(Spelled{"/user/a", "m", {}, std::string(129, 't')}.tell()));
+    EXPECT_TRUE(outbox.empty());
+}
+
+TEST_F(CompactTells, GiveManyRecipientsATag) {
+    constexpr std::size_t recipients = 15'000;
+    tell_each(0, recipients);
+    tell_each(0, recipients);
+    tagged = other_frames = 0;
+    tell_each(0, recipients);
+    EXPECT_EQ(tagged, recipients);
+    EXPECT_EQ(other_frames, 0U) << "nothing is defined again";
+}
+
+TEST_F(CompactTells, NeedBoundedMemoryForPathsThatNeverRepeat) {
+    tell_each(0, 30'000);
+    const std::size_t interned = outbox.interned();
+    const std::size_t charged = budget.bytes();
+    EXPECT_EQ(credits.bytes(), budget_bytes / 2) << "one lane's share";
+    EXPECT_LT(charged, wire::interned_texts_max * 100) << "the credit covers all wide numbers";
+    tell_each(30'000, 30'000);
+    EXPECT_EQ(outbox.interned(), interned);
+    EXPECT_EQ(budget.bytes(), charged);
+    EXPECT_TRUE(expected.empty());
+    decoder.reset();
+    EXPECT_EQ(budget.bytes() + credits.bytes(), 0U);
+}
+
+TEST_F(CompactTells, GiveAFrequentRecipientANumberInAFullTable) {
+    tell_each(0, 30'000);
+    for (int i = 0; i < 20'000; ++i) tell({"/user/hot"});
+    send();
+    tagged = 0;
+    tell({"/user/hot"});
+    send();
+    EXPECT_EQ(tagged, 1U);
+}
+
+TEST_F(CompactTells, AreLostAndCountedWhenTheNextPeerDoesNotTakeThem) {
+    tell({"/user/a"});
+    EXPECT_EQ(connect(false), 1U);
+    expected.clear();
+    tell({"/user/b"});
+    send();
+    EXPECT_TRUE(expected.empty());
+}
+
+TEST_F(CompactTells, ArriveAsToldAcrossSessionsWhateverTheCachedNumbersSay) {
+    std::mt19937 random{1};
+    std::array<NumberHint, 100> hints{}; // each is shared by many recipients
+    for (int round = 0; round < 400; ++round) {
+        for (int i = 0; i < 200; ++i) {
+            const std::size_t to = random() % 40'000;
+            const std::string sender = fmt::format("akka.tcp://c@h:1/user/{}", random() % 10'000);
+            tell({fmt::format("/user/{}{}", std::string(to % 90, 'x'), to), to % 2 ? "m" : "n", sender},
+                 &hints[to % hints.size()]);
+        }
+        if (round % 150 == 149) {
+            ASSERT_GT(outbox.interned(), wire::interned_texts_max);
+            ASSERT_EQ(connect(), 0U);
+        }
+        send(random() % 100'000);
+        ASSERT_FALSE(HasFatalFailure());
+    }
+    send();
+    EXPECT_TRUE(expected.empty());
+}
+
+TEST_F(CompactTells, NameTheirNodeOrNobodyAsSender) {
+    const std::string foreign = "akka.tcp://c@other:1/user/";
+    tell({"/user/a", "m", foreign + "interned"});
+    tell({"/user/a", "m", foreign + std::string(wire::interned_text_bytes_max, 'x')});
+    send();
+    EXPECT_EQ(expected.size(), 2U);
+    EXPECT_EQ(std::ranges::count_if(actions,
+                                    [](const LinkAction& one) {
+                                        const auto* const count = std::get_if<action::Count>(&one);
+                                        return count && count->what == Counted::tells_foreign_sender;
+                                    }),
+              2);
+}
+
+TEST_F(CompactTells, ThatAreMalformedEndTheSession) {
+    constexpr int one_byte = 1 << 2 | 3; // inline
+    constexpr int number_5 = 5 << 2 | 1;
+    const auto refused = [&](std::initializer_list<int> body, std::string_view why) {
+        return fault_of(body).find(why) != std::string::npos;
+    };
+    EXPECT_EQ(fault_of({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/', 'm'}), "delivered");
+    EXPECT_TRUE(refused({48}, "head"));
+    EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/'}, "head"));
+    EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 1, '/', 'm'}, "head"));
+    EXPECT_TRUE(refused({48, 0, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, 'm'}, "head"));
+    EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/', 0xff}, "UTF-8"));
+    EXPECT_TRUE(refused({48, number_5, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, 'm'}, "number 5"));
+    EXPECT_TRUE(refused({21, 252, 0, 0, 16, 0, 1, '/'}, "use less than 1048576"));
+    connect(false);
+    EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/', 'm'}, "no tell"));
+    EXPECT_TRUE(refused({21, 251, 0, 16, 1, '/'}, "use less than 4096"));
+}
+
+} // namespace
+} // namespace muster::transport
