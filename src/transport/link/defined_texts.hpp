@@ -55,8 +55,8 @@ public:
     DefinedText* find(std::uint32_t number) const noexcept {
         return number < texts_.size() ? texts_[number].get() : nullptr;
     }
-    /// Whether there are too many to stay in the processor's caches.
-    bool are_many() const noexcept { return texts_.size() > wire::interned_texts_max; }
+    /// Whether there are too many to stay in the first-level cache beside a stream of tells.
+    bool are_many() const noexcept { return texts_.size() > 256; }
     /// Starts to load the texts of these numbers, defined or not.
     void prefetch(std::span<const std::uint32_t> numbers) const noexcept;
 

@@ -48,16 +48,17 @@ bool TellReader::read(std::span<const std::byte> body, ReceivedTell& out) {
 
 void TellReader::prefetch(std::span<const std::byte> stream, std::size_t count) const noexcept {
     if (!texts_.are_many()) return;
-    std::array<std::uint32_t, TurnBudget::light_per_look> numbers{};
+    std::array<std::uint32_t, 2 * std::size_t{TurnBudget::light_per_look}> numbers{};
     std::size_t found = 0;
-    for (count = std::min(count, numbers.size()); count != 0 && stream.size() > wire::frame_header_bytes;
+    for (count = std::min(count, numbers.size() / 2); count != 0 && stream.size() > wire::frame_header_bytes;
          --count) {
         const std::size_t bytes = wire::get_frame_length(stream.data());
         stream = stream.subspan(wire::frame_header_bytes);
         if (bytes > stream.size()) break;
         if (wire::is_compact_tell(stream.first(bytes))) {
-            const wire::CompactText target = wire::compact_word(stream.data(), 0);
-            if (target.form == wire::CompactText::Form::Number) numbers[found++] = target.value;
+            for (const auto& text :
+                 {wire::compact_word(stream.data(), 0), wire::compact_word(stream.data(), 2)})
+                if (text.form == wire::CompactText::Form::Number) numbers[found++] = text.value;
         }
         stream = stream.subspan(bytes);
     }

@@ -30,8 +30,8 @@ public:
         texts_.widen(credits);
     }
     bool takes_compact_tells() const noexcept { return takes_compact_; }
-    /// Starts to load the recipients of the first `count` frames in `stream`, so that their cache misses
-    /// overlap.
+    /// Starts to load the recipients and senders of the first `count` frames in `stream`, so that their cache
+    /// misses overlap.
     void prefetch(std::span<const std::byte> stream, std::size_t count) const noexcept;
 
     /// Whether the frame in `body` is a tell that may be delivered, which `out` then shows: its sender is of
