@@ -156,7 +156,12 @@ TEST_F(InternTableTest, GivesWideNumbersToRecipientsWithinTheCredit) {
     EXPECT_GT(places(200), 0U);
     const std::string longer(400, 'x');
     for (int i = 0; i < 10; ++i) EXPECT_EQ(add(longer), nullptr) << "it would exceed the credit";
-    EXPECT_EQ(table.size(), all + 100);
+    std::size_t used = 0;
+    table.for_each([&](const InternTable::Entry& entry) {
+        if (entry.number >= all) used += entry.text.size() + wire::text_overhead_bytes;
+    });
+    EXPECT_LE(used, 100 * cost);
+    EXPECT_GT(used, 99 * cost);
 }
 
 } // namespace
