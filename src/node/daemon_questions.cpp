@@ -84,7 +84,7 @@ void Daemon::ask(const ActorAddress& to, const Tell& question, std::chrono::mill
         Tell tell = question;
         tell.target_path = to.path();
         tell.sender_path = sender.text();
-        const TellResult told = transport.tell(to.node(), tell);
+        const TellResult told = transport.tell_actor(to, tell);
         if (told != TellResult::Queued) asks_.fail(added->number, tell_error(told, to.to_string()));
     });
     if (!runs) asker->complete(this_node_stopped(to));

@@ -99,7 +99,7 @@ result<void> send_forward(const Delivery& delivery, const ActorAddress& to, Tell
     message.sender_path = std::string_view{sender.data(), sender.size()};
     TellResult told = TellResult::NoRoute;
     port.node.pass([&](net::Runtime&, ClusterTransport& transport) {
-        told = transport.tell(to.node(), message);
+        told = transport.tell_actor(to, message);
         if (told == TellResult::Queued) port.forwards.add();
     });
     if (told == TellResult::Queued) return {};

@@ -17,17 +17,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct TagCountingSink final : RemoteMessageSink {
-    void deliver(std::string_view, std::string_view, const Slice&, std::optional<std::string_view>) override {
-    }
-    void deliver_batch(std::span<const ReceivedTell> tells) override {
-        received += tells.size();
-        for (const ReceivedTell& tell : tells) tagged += tell.target_tag ? 1 : 0;
-    }
-    std::size_t received = 0;
-    std::size_t tagged = 0;
-};
-
 class ActorTellAllocations : public testing::TestWithParam<std::string_view> {
 protected:
     static constexpr std::size_t actors = 10'000; ///< more than there are narrow numbers
@@ -37,19 +26,20 @@ protected:
         net::RuntimeOptions options;
         options.log_sink = std::make_shared<MemoryLogSink>();
         runtime = make_runtime(Backend::Epoll, std::move(options)).value();
-        RemoteAdapterConfig config;
-        config.transport.cluster_name = "test";
-        config.transport.listen_port = 0;
-        there.emplace(ClusterRemoteAdapter::start(*runtime, config, sink).value());
-        there->join(there->address());
+        there.emplace(start_node(*runtime, "test", "127.0.0.1:0").value());
         here.emplace(start_node(*runtime, "test", "127.0.0.1:0", {there->address().host_port()}).value());
         for (int i = 0; i < 1000 && here->snapshot().up_members().size() < 2; ++i)
             runtime->run_until(runtime->monotonic_now() + 10ms);
+        const auto count = [this](const Delivery& delivery) {
+            ++received;
+            if (delivery.raw().target_tag) ++tagged;
+        };
         for (std::size_t i = 0; i < actors; ++i) {
             recipients.push_back(there->actor("/user/account/" + std::to_string(i)));
+            handlers.push_back(there->receive(std::string{recipients.back().path()}, count).value());
             senders.push_back(here->actor("/user/client/" + std::to_string(i)));
         }
-        while (told < 3 * actors) {
+        while (told < 3 * actors && !HasFatalFailure()) {
             tell(burst);
             arrive();
         }
@@ -64,17 +54,19 @@ protected:
         }
     }
     void arrive() {
-        for (int i = 0; i < 20'000 && sink->received < told; ++i)
+        for (int i = 0; i < 20'000 && received < told; ++i)
             runtime->run_until(runtime->monotonic_now() + 1ms);
-        ASSERT_EQ(sink->received, told);
+        ASSERT_EQ(received, told);
     }
 
     std::unique_ptr<net::Runtime> runtime;
-    std::shared_ptr<TagCountingSink> sink = std::make_shared<TagCountingSink>();
     std::optional<ClusterRemoteAdapter> there, here;
+    std::vector<Registration> handlers;
     std::vector<ActorAddress> recipients, senders;
     std::array<std::byte, 16> payload{};
     std::size_t told = 0;
+    std::size_t received = 0;
+    std::size_t tagged = 0;
 };
 INSTANTIATE_TEST_SUITE_P(WithAndWithoutTrace, ActorTellAllocations,
                          testing::Values("", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"));
@@ -93,14 +85,14 @@ TEST_P(ActorTellAllocations, AreNoneForTheCaller) {
 }
 
 TEST_P(ActorTellAllocations, AreFewOnBothNodesAndEveryRecipientHasATag) {
-    sink->tagged = 0;
+    tagged = 0;
     const std::uint64_t before = bench::allocations();
     for (std::size_t i = 0; i < actors / burst; ++i) {
         tell(burst);
         arrive();
     }
     EXPECT_LT(bench::allocations() - before, actors / 10) << "for sends, timers and heartbeats";
-    EXPECT_GT(sink->tagged, actors * 99 / 100) << "a sender may have taken a narrow number from a recipient";
+    EXPECT_GT(tagged, actors * 99 / 100) << "a sender may have taken a narrow number from a recipient";
 }
 
 } // namespace
