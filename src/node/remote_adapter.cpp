@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/remote_adapter.hpp>
 
+#include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <string>
 #include <utility>
@@ -10,7 +11,13 @@ namespace muster {
 result<void> RemoteAdapterConfig::validate() const {
     if (auto ok = daemon.validate(); !ok) return ok;
     if (auto ok = transport.validate(); !ok) return ok;
+    if (auto ok = atomr.validate(); !ok) return ok;
     const ClusterSettings& cluster = daemon.cluster;
+    if (std::ranges::find_first_of(atomr.peers, cluster.seed_nodes) != atomr.peers.end())
+        return Error{Errc::invalid_argument,
+                     "setting atomr.peers",
+                     "leave out the seeds: an atomr-cluster node cannot be a member",
+                     {}};
     const std::size_t gossip_bytes_max = transport.frame_bytes_max / gossip_frame_share;
     if (cluster.gossip_bytes_max.value_or(0) > gossip_bytes_max)
         return Error{Errc::invalid_argument,
@@ -36,10 +43,19 @@ result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, 
     auto address = (*transport)->self().address();
     // A gossip that one node may send and another refuses would prevent convergence.
     config.daemon.join_settings.try_emplace("transport.frame-bytes-max", std::to_string(frame_bytes_max));
-    auto daemon = spawn_daemon(runtime, std::shared_ptr(std::move(*transport)), std::move(config.daemon),
-                               std::move(sink));
+    std::shared_ptr<ClusterTransport> outermost = std::move(*transport);
+    std::optional<Address> atomr_address;
+    if (config.atomr.is_enabled()) {
+        auto wrapped = AtomrTransport::wrap(runtime, std::move(outermost), std::move(config.atomr));
+        if (!wrapped) return wrapped.error();
+        atomr_address = (*wrapped)->listener_address();
+        outermost = std::move(*wrapped);
+    }
+    auto daemon = spawn_daemon(runtime, std::move(outermost), std::move(config.daemon), std::move(sink));
     if (!daemon) return daemon.error();
-    return ClusterRemoteAdapter(std::move(address), std::move(*daemon));
+    ClusterRemoteAdapter node(std::move(address), std::move(*daemon));
+    node.atomr_address_ = std::move(atomr_address);
+    return node;
 }
 
 result<ClusterRemoteAdapter> start_node(net::Runtime& runtime, std::string_view cluster,

@@ -3,7 +3,8 @@
 cli11 = dependency('CLI11', version: '>= 2.1')
 toml = dependency('tomlplusplus', version: '>= 3.0')
 muster_node_exe = executable('muster-node',
-  files('muster_node/config_file.cpp', 'muster_node/console.cpp', 'muster_node/effective_settings.cpp', 'muster_node/flag_parts.cpp',
+  files('muster_node/atomr_flags.cpp',
+        'muster_node/config_file.cpp', 'muster_node/console.cpp', 'muster_node/effective_settings.cpp', 'muster_node/flag_parts.cpp',
         'muster_node/json_lines.cpp', 'muster_node/library_flags.cpp', 'muster_node/log_output.cpp', 'muster_node/main.cpp',
         'muster_node/management_flags.cpp', 'muster_node/node_app.cpp', 'muster_node/node_app_commands.cpp', 'muster_node/node_app_settings.cpp', 'muster_node/node_flags.cpp', 'muster_node/options.cpp', 'muster_node/tls_flags.cpp', 'manual.cpp'),
   cpp_args: layer_args, dependencies: [muster_management, muster_node, muster_runtime, boost_json, fmt, cli11, toml, threads], override_options: tool_options, install: true)

@@ -17,6 +17,8 @@ muster_transport_sources = files(
   'connecting/greeting.cpp', 'connecting/live_link.cpp', 'connecting/same_host.cpp', 'connecting/side_channel.cpp',
   'association/association.cpp', 'association/association_table.cpp', 'association/link_writer.cpp',
   'association/loopback.cpp', 'association/message_routes.cpp', 'association/stream_watch.cpp',
+  'atomr/atomr_transport.cpp', 'atomr/inbound.cpp', 'atomr/options.cpp', 'atomr/outbound.cpp', 'atomr/path_rules.cpp',
+  'atomr/send_queue.cpp',
   'hub.cpp', 'inprocess.cpp', 'recording_sink.cpp', 'tcp.cpp', 'transport.cpp')
 muster_transport_lib = static_library('muster_transport', muster_transport_sources,
   include_directories: includes, cpp_args: layer_args, dependencies: [muster_wire, muster_net, muster_tls], pic: true, override_options: layer_options)

@@ -51,6 +51,8 @@ ALLOWED = {
     'transport/link': CLUSTER | {'base', 'wire'},
     'transport/session': CLUSTER | {'base', 'wire'},
     **{part: below | BELOW_TRANSPORT_PARTS for part, below in TRANSPORT_PARTS.items()},
+    # Links to atomr-cluster nodes: a decorator, which knows nothing of associations and sessions.
+    'transport/atomr': BELOW_TRANSPORT | {'transport/link', 'transport'},
     # The installed headers, and the sources that wire the parts behind them.
     'transport': BELOW_TRANSPORT | {'tls'},
     'transport/wiring': BELOW_TRANSPORT_PARTS | set(TRANSPORT_PARTS),

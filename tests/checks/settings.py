@@ -14,6 +14,7 @@ STRUCTS = {
     'include/muster/cluster/protocol/settings.hpp': ('FailureDetectorSettings', 'MultiDcSettings', 'EagerSettings', 'ClusterSettings'),
     'include/muster/cluster/sbr/settings.hpp': ('SbrSettings',),
     'include/muster/transport/tcp.hpp': ('TlsOptions', 'TcpTransportOptions'),
+    'include/muster/transport/atomr.hpp': ('AtomrOptions',),
     'include/muster/node/daemon.hpp': ('DaemonConfig',),
     'include/muster/management/options.hpp': ('AccessOptions', 'ManagementOptions'),
     'include/muster/net/runtime.hpp': ('RuntimeOptions',),

@@ -2,7 +2,9 @@
 #pragma once
 /// ClusterRemoteAdapter: daemon, TCP transport, heartbeats and split-brain resolution tied into one node.
 #include <muster/node/daemon.hpp>
+#include <muster/transport/atomr.hpp>
 #include <muster/transport/tcp.hpp>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +15,7 @@ namespace muster {
 struct RemoteAdapterConfig {
     TcpTransportOptions transport;
     DaemonConfig daemon;
+    AtomrOptions atomr{}; ///< tells to and from atomr-cluster nodes; off by default
 
     /// Whether these settings are good, each by itself and with the others: start() refuses what this
     /// refuses. Errors: invalid_argument, with "setting <name>" as subject and a right value as advice;
@@ -34,10 +37,13 @@ public:
     /// The address of an actor of this node: the sender of its tells. Throws ErrorException for a path that
     /// ActorAddress::check_path refuses.
     ActorAddress actor(std::string_view path) const { return ActorAddress::of(address_, path).value(); }
+    /// The address to which atomr-cluster nodes send. Absent without AtomrOptions::listen_host.
+    const std::optional<Address>& atomr_address() const noexcept { return atomr_address_; }
 
 private:
     ClusterRemoteAdapter(Address address, ClusterDaemonHandle daemon);
     Address address_;
+    std::optional<Address> atomr_address_;
 };
 
 /// Starts a node of the cluster `cluster` with the settings that most have. It listens at `listen`,

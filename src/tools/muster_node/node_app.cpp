@@ -113,10 +113,9 @@ void NodeApp::say(const std::string& text) { stderr_lines().write("muster-node: 
 /// The kernel takes an io_uring process that was killed apart in the background, and its listening socket
 /// with it: a node that restarts at once finds the port taken for a moment. Probed with a separate socket, so
 /// that only the real attempt is logged.
-void NodeApp::wait_for_port() {
-    const auto& transport = options_.node.transport;
-    const auto endpoint = net::Endpoint::parse(transport.listen_host, transport.listen_port);
-    if (!endpoint || transport.listen_port == 0) return;
+void NodeApp::wait_for_port(const std::string& host, std::uint16_t port) {
+    const auto endpoint = net::Endpoint::parse(host, port);
+    if (!endpoint || port == 0) return;
     for (int attempt = 0; attempt < listen_retries && port_is_taken(*endpoint); ++attempt)
         std::this_thread::sleep_for(listen_retry_pause);
 }
@@ -137,7 +136,8 @@ bool NodeApp::start() {
     }
     runtime_ = std::move(*runtime);
     sink_ = std::make_shared<CountingSink>(console_, *runtime_);
-    wait_for_port();
+    wait_for_port(options_.node.transport.listen_host, options_.node.transport.listen_port);
+    wait_for_port(options_.node.atomr.listen_host, options_.node.atomr.listen_port);
     auto node = ClusterRemoteAdapter::start(*runtime_, options_.node, sink_);
     if (!node) {
         // A listener that failed has been logged, which is one line as well.
@@ -198,6 +198,7 @@ void NodeApp::on_started(const result<void>& started) {
             fmt::format("{}://{}{}", encrypts ? "https" : "http", management_->local().to_string(),
                         options_.management->base_path);
     }
+    if (const auto& atomr = node_->atomr_address()) line["atomr"] = atomr->to_string();
     line["pid"] = ::getpid();
     print(line);
     schedule_status();

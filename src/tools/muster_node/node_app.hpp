@@ -62,7 +62,7 @@ private:
 
     bool start();
     bool start_console();
-    void wait_for_port();
+    static void wait_for_port(const std::string& host, std::uint16_t port);
     static void say(const std::string& text);
     void subscribe();
     /// The node begins to join now, or cannot.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "options.hpp"
 
+#include "atomr_flags.hpp"
 #include "base/utf8.hpp"
 #include "config_file.hpp"
 #include "flag_parts.hpp"
@@ -31,6 +32,9 @@ constexpr std::pair<std::string_view, std::string_view> flags_of_settings[] = {
     {"cluster_name", "--cluster"},
     {"listen_host", "--listen"},
     {"advertised_host", "--advertise"},
+    {"atomr.listen_host", "--atomr-listen"},
+    {"atomr.advertised_host", "--atomr-advertise"},
+    {"atomr.peers", "--atomr-peer"},
     {"congestion_control", "--congestion-control"},
     {"tls.certificate_uri", "--tls-uri"},
     {"tls.any_name", "--tls-any-name"},
@@ -133,6 +137,7 @@ struct CommandLine {
         add_node_flags(app, raw, options, sbr);
         add_log_flags();
         add_management_flags(app, options.management_flags);
+        add_atomr_flags(app, atomr, options.node.atomr);
         add_manual_flags(app);
         const auto about_config = [this](CLI::Option* option) {
             option->group("Configuration");
@@ -168,6 +173,7 @@ struct CommandLine {
 
     NodeOptions options;
     RawFlags raw;
+    AtomrFlags atomr;
     SbrSettings sbr;
     Instead instead;
     std::vector<const CLI::Option*> not_settings;
@@ -289,6 +295,7 @@ std::variant<NodeOptions, EarlyExit> parse_options(int argc, const char* const* 
         NodeOptions& options = line.options;
         options.management = management_options(line.app, options.management_flags);
         apply_node_flags(line.app, line.raw, options, line.sbr);
+        apply_atomr_flags(line.atomr, options.node.atomr);
         if (auto ok = options.node.validate(); !ok) return bad(in_terms_of_flags(line.app, ok.error()));
         if (options.management)
             if (auto ok = options.management->validate(); !ok)
