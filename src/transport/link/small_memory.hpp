@@ -38,7 +38,7 @@ bool same_ends(const char* a, const char* b, std::size_t size) noexcept {
     }
     if (size >= 8) return detail::same_ends<std::uint64_t>(x, y, size);
     if (size >= 4) return detail::same_ends<std::uint32_t>(x, y, size);
-    return std::memcmp(x, y, size) == 0;
+    return size == 0 || std::memcmp(x, y, size) == 0; // an empty view may be null
 }
 
 /// Copies `bytes` to `out`, and answers where they end.
