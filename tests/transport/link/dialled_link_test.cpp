@@ -136,7 +136,8 @@ TEST_F(DialledHandshake, ThatIsRefusedIsTriedAgainOnlyWhereThatMayHelp) {
         });
         one.written();
         const auto made = one.frame(refused(row.reason, peer));
-        const bool later = row.reason == RefusalReason::Overloaded || row.reason == RefusalReason::Stopping;
+        const bool later = row.reason == RefusalReason::Overloaded || row.reason == RefusalReason::Stopping ||
+                           row.reason == RefusalReason::Protocol;
         EXPECT_EQ(made.outcome(), later ? Outcome::RefusedForNow : Outcome::RefusedForGood) << row.name;
         EXPECT_EQ(made.has<action::PeerStops>(), row.reason == RefusalReason::Stopping);
         EXPECT_EQ(made.has<action::ReportQuarantinedBy>(), row.reason == RefusalReason::Quarantined);
