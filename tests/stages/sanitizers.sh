@@ -4,7 +4,10 @@
 
 stage_sanitizers() {
     need asan || return
-    suites asan build-asan --skip 'timeline-browser|wire-refused' --layers "$layers"
+    # Allocation counts hold for optimised layers only: the stages unit and sanitizers-O1 check them.
+    suites asan build-asan --skip 'timeline-browser|wire-refused|allocations|ask-allocations' --layers "$layers"
+    [ -n "$layers" ] ||
+        counted asan/without-memory build-asan/tests/transport/muster-allocation-tests '--gtest_filter=ATellWithoutMemory.*'
 }
 
 stage_sanitizers-O1() {
