@@ -4,6 +4,7 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/version.hpp>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
@@ -164,8 +165,13 @@ TEST_F(Leak, AReceiveBufferThatASinkKeepsIsFound) {
     EXPECT_TRUE(said.starts_with("node 2, life 1, has ended and left 1 buffer of ")) << said;
 }
 
+/// How many executor copies a spawned coroutine holds depends on Asio's version.
+const std::string left_a_coroutine =
+    BOOST_VERSION < 108300 ? "node 2, life 1, has ended and left 2 unfinished coroutines and operations"
+                           : "node 2, life 1, has ended and left 1 unfinished coroutine or operation";
+
 TEST_F(Leak, ACoroutineThatSomebodyHoldsIsFound) {
-    const std::string expected = "node 2, life 1, has ended and left 2 unfinished coroutines and operations";
+    const std::string expected = left_a_coroutine;
     EXPECT_EQ(complaint_of_one_that_stopped(keep_a_coroutine), expected);
     hoard = {}; // the coroutine unwinds although its process is gone
     EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_coroutine), expected);
@@ -185,7 +191,7 @@ TEST_F(Leak, ATimerOfWhoStoppedInOrderIsFound) {
 
 TEST_F(Leak, ACoroutineThatSleepsInWhoStoppedInOrderIsFound) {
     const std::string said = complaint_of_one_that_stopped(keep_a_sleeper);
-    EXPECT_EQ(said, "node 2, life 1, has ended and left 2 unfinished coroutines and operations, 1 timer");
+    EXPECT_EQ(said, left_a_coroutine + ", 1 timer");
     EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_sleeper), "") << "it died with its process";
 }
 
