@@ -2,10 +2,9 @@
 #include <muster/management/options.hpp>
 
 #include "base/setting_limits.hpp"
+#include "tls/secret_file.hpp"
 #include <algorithm>
-#include <cerrno>
 #include <fmt/format.h>
-#include <fstream>
 #include <muster/net/endpoint.hpp>
 #include <muster/tls/credentials.hpp>
 
@@ -67,21 +66,7 @@ result<void> Tokens::validate() const {
     return validate_token("write-token-file", write);
 }
 
-result<std::vector<std::string>> Tokens::from_file(const std::string& path) {
-    constexpr std::size_t lines_max = 1000;
-    std::ifstream file(path);
-    if (!file) return from_errno(errno != 0 ? errno : ENOENT, path, "name a file with a token a line");
-    std::vector<std::string> tokens;
-    std::string line;
-    for (std::size_t lines = 0; std::getline(file, line); ++lines) {
-        if (line.ends_with('\r')) line.pop_back();
-        if (lines == lines_max || line.size() > token_bytes_max)
-            return Error{Errc::invalid_argument, path, "it is no file of tokens: write one a line", {}};
-        if (!line.empty() && !line.starts_with('#')) tokens.push_back(line);
-    }
-    if (tokens.empty()) return Error{Errc::invalid_argument, path, "it has no token: write one a line", {}};
-    return tokens;
-}
+result<std::vector<std::string>> Tokens::from_file(const std::string& path) { return tls::read_tokens(path); }
 
 result<void> ManagementOptions::validate() const {
     if (tls && tls->kind() != tls::Credentials::Kind::Https)

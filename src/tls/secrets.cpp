@@ -2,6 +2,7 @@
 // Shared secrets: TLS 1.3's external pre-shared keys.
 #include "credentials_impl.hpp"
 
+#include "secret_file.hpp"
 #include <algorithm>
 #include <cstring>
 #include <fmt/format.h>
@@ -25,14 +26,6 @@ int digit(char c) noexcept {
     if (c >= 'a' && c <= 'f') return c - 'a' + 10;
     if (c >= 'A' && c <= 'F') return c - 'A' + 10;
     return -1;
-}
-
-constexpr bool is_blank(char c) noexcept { return c == ' ' || c == '\t' || c == '\r'; }
-
-std::string_view trimmed(std::string_view text) noexcept {
-    while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
-    while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
-    return text;
 }
 
 bool is_id(std::string_view id) noexcept {
@@ -97,19 +90,18 @@ result<void> read_secrets(const std::string& subject, std::string_view text, Cre
     const auto wrong = [&subject](std::size_t line, const std::string& why) {
         return Error{Errc::malformed, fmt::format("{}, line {}", subject, line), why, {}};
     };
+    const auto lines = secret_lines(subject, text);
+    if (!lines) return lines.error();
     out.secrets = SecretMemory{secrets_max * secret_bytes_max};
     std::size_t used = 0;
-    for (std::size_t line = 1; !text.empty(); ++line) {
-        const std::size_t end = std::min(text.find('\n'), text.size());
-        const std::string_view content = trimmed(text.substr(0, end));
-        text.remove_prefix(std::min(end + 1, text.size()));
-        if (content.empty() || content.front() == '#') continue;
+    for (const auto& [line, content] : *lines) {
         if (out.ids.size() == secrets_max)
             return wrong(line, fmt::format("at most {} secrets are allowed", secrets_max));
         const std::size_t blank = content.find_first_of(" \t");
         const std::string_view id = content.substr(0, blank);
-        const std::string_view digits =
-            blank == std::string_view::npos ? std::string_view{} : trimmed(content.substr(blank));
+        const std::string_view digits = blank == std::string_view::npos
+                                            ? std::string_view{}
+                                            : content.substr(content.find_first_not_of(" \t", blank));
         // What is before the blank may be a secret whose id was forgotten: it is not shown.
         if (!is_id(id) || digits.empty())
             return wrong(line, "write an id of printable ASCII, a blank, and the secret in hexadecimal "

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "options.hpp"
 
+#include "tls/secret_file.hpp"
 #include "tools/arguments.hpp"
 #include "tools/manual.hpp"
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 #include <fmt/format.h>
-#include <fstream>
 #include <muster/version.hpp>
 #include <unistd.h>
 
@@ -56,12 +56,11 @@ struct Raw {
 
 std::string token_of(const std::string& file) {
     const char* const given = std::getenv("MUSTER_TOKEN");
-    if (file.empty()) return given ? given : "";
-    std::ifstream stream(file);
-    std::string line;
-    while (std::getline(stream, line))
-        if (!line.empty() && line.front() != '#') return line;
-    throw CLI::ValidationError("--token-file", fmt::format("'{}' cannot be read or has no token", file));
+    if (file.empty() && (given == nullptr || *given == '\0')) return {};
+    const auto tokens = file.empty() ? tls::tokens_of("its value", given) : tls::read_tokens(file);
+    if (!tokens)
+        throw CLI::ValidationError(file.empty() ? "MUSTER_TOKEN" : "--token-file", tokens.error().message());
+    return tokens->front();
 }
 
 std::vector<std::string> urls_of_environment() {

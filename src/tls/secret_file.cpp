@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "secret_file.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <fmt/format.h>
+#include <memory>
+
+namespace muster::tls {
+namespace {
+
+constexpr std::size_t token_file_bytes_max = 1024 * 1024;
+constexpr std::string_view utf8_mark = "\xef\xbb\xbf";
+
+std::string_view without_blanks(std::string_view line) noexcept {
+    constexpr std::string_view blanks = " \t\r";
+    line.remove_prefix(std::min(line.find_first_not_of(blanks), line.size()));
+    return line.substr(0, line.find_last_not_of(blanks) + 1);
+}
+
+bool is_control(char c) noexcept { return (static_cast<unsigned char>(c) < ' ' && c != '\t') || c == 0x7f; }
+
+std::string at_line(const std::string& subject, std::size_t number) {
+    return fmt::format("{}, line {}", subject, number);
+}
+
+struct CloseStream {
+    void operator()(std::FILE* stream) const noexcept { std::fclose(stream); }
+};
+
+} // namespace
+
+result<std::vector<SecretLine>> secret_lines(const std::string& subject, std::string_view text) {
+    if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
+        return Error{Errc::malformed, subject, "it is UTF-16: save it as ASCII or UTF-8", {}};
+    std::vector<SecretLine> lines;
+    for (std::size_t number = 1; !text.empty(); ++number) {
+        // On any line, because files are concatenated to rotate a secret.
+        if (text.starts_with(utf8_mark)) text.remove_prefix(utf8_mark.size());
+        const std::size_t end = std::min(text.find('\n'), text.size());
+        const std::string_view line = without_blanks(text.substr(0, end));
+        text.remove_prefix(std::min(end + 1, text.size()));
+        if (line.empty() || line.front() == '#') continue;
+        if (std::ranges::any_of(line, is_control))
+            return Error{Errc::malformed, at_line(subject, number), "it contains a control character", {}};
+        lines.push_back({number, line});
+    }
+    return lines;
+}
+
+result<std::vector<std::string>> tokens_of(const std::string& subject, std::string_view text) {
+    const auto lines = secret_lines(subject, text);
+    if (!lines) return Error{Errc::invalid_argument, lines.error().subject, lines.error().advice, {}};
+    std::vector<std::string> tokens;
+    for (const SecretLine& line : *lines) {
+        if (!std::ranges::all_of(line.text, [](char c) { return c > ' ' && c < 0x7f; }))
+            return Error{Errc::invalid_argument,
+                         at_line(subject, line.number),
+                         "use visible ASCII characters without blanks in a token",
+                         {}};
+        tokens.emplace_back(line.text);
+    }
+    if (tokens.empty())
+        return Error{Errc::invalid_argument, subject, "it has no token: write one per line", {}};
+    return tokens;
+}
+
+result<std::vector<std::string>> read_tokens(const std::string& path) {
+    const auto unreadable = [&path] {
+        return from_errno(errno, path, "name a file with one token per line");
+    };
+    const std::unique_ptr<std::FILE, CloseStream> stream{std::fopen(path.c_str(), "re")};
+    if (!stream) return unreadable();
+    std::string text;
+    std::array<char, 4096> block{};
+    while (std::feof(stream.get()) == 0) {
+        const std::size_t count = std::fread(block.data(), 1, block.size(), stream.get());
+        if (std::ferror(stream.get()) != 0) return unreadable();
+        text.append(block.data(), count);
+        if (text.size() > token_file_bytes_max)
+            return Error{Errc::invalid_argument, path, "it is too large for a token file", {}};
+    }
+    return tokens_of(path, text);
+}
+
+} // namespace muster::tls
