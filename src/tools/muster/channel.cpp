@@ -101,6 +101,8 @@ result<Trust> make_trust(const TrustFiles& files) {
     if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) != 1)
         return Error{Errc::not_supported, "OpenSSL", tls::take_errors(), {}};
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
+    // An intermediate CA in --ca-file is a trust anchor, as it is for nodes.
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
     const std::string& authorities = files.authorities;
     if (authorities.empty())
         SSL_CTX_set_default_verify_paths(context);
