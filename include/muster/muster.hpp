@@ -10,6 +10,7 @@
 #include <muster/cluster/protocol/settings.hpp>
 #include <muster/node/as_error_code.hpp>
 #include <muster/node/daemon.hpp>
+#include <muster/node/discovery.hpp>
 #include <muster/node/event_bus.hpp>
 #include <muster/node/remote_adapter.hpp>
 #include <muster/node/shards.hpp>

@@ -95,6 +95,7 @@ result<void> DaemonConfig::validate() const {
         return Error{Errc::invalid_argument, "setting reply-timeout", "use 1 ms to 8760 hours", {}};
     if (auto ok = validate_phases(*this); !ok) return ok;
     if (auto ok = validate_downing(*this); !ok) return ok;
+    if (auto ok = validate_discovery(*this); !ok) return ok;
     if (expect_app_version && cluster.app_version != AppVersion())
         return Error{Errc::invalid_argument,
                      "setting app-version",
@@ -298,6 +299,7 @@ void Daemon::on_lookup_delayed(const Address& peer) {
 bool Daemon::is_acquainted(const Address& address) const {
     const auto& seeds = config_.cluster.seed_nodes;
     return std::find(seeds.begin(), seeds.end(), address) != seeds.end() ||
+           std::ranges::binary_search(discovered_, address) ||
            !core_.state()->latest().find_all(address).empty();
 }
 

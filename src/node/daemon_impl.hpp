@@ -36,6 +36,9 @@ Error tell_error(TellResult answer, const std::string& to);
 /// Counts and logs what a callback of the application threw; nothing once the node has ended.
 void note_thrown(RuntimeGate& gate, std::exception_ptr thrown);
 
+/// The part of DaemonConfig::validate() that concerns discovery.
+result<void> validate_discovery(const DaemonConfig& config);
+
 /// The least time of a leave between being Leaving and giving up.
 inline constexpr std::chrono::seconds exiting_time_min{10};
 
@@ -215,6 +218,11 @@ private:
     net::Task<void> publisher();
     void deliver_publications();
 
+    // --- daemon_discovery.cpp: DaemonConfig::discovery
+    net::Task<void> discovery_ticks();
+    void on_discovered(const std::vector<Address>& nodes, const std::vector<Address>& terminating);
+    Duration discovery_pause() const;
+
     // --- daemon_resolver.cpp: the resolver
     void make_resolver();
     void tell_resolver(const effect::Publish& published);
@@ -312,6 +320,8 @@ private:
     std::deque<std::shared_ptr<const SbrDecisionRecord>>
         decisions_;                        ///< under snapshot_mutex_; the latest ones
     std::vector<UniqueAddress> monitored_; ///< under snapshot_mutex_
+
+    std::vector<Address> discovered_; ///< the last answer of discovery; sorted
 
     bool begun_ = false;                    ///< may join: the lease permits it
     std::optional<Error> start_error_;      ///< why it never will join

@@ -122,6 +122,7 @@ void Daemon::begin() {
     auto commands = std::exchange(held_back_, {});
     if (!shutdown_.reason())
         for (auto& command : commands) execute(std::move(command));
+    if (config_.discovery && !shutdown_.reason()) tasks_.spawn(discovery_ticks());
     for (auto& done : std::exchange(start_waiters_, {})) done({});
 }
 

@@ -21,6 +21,7 @@ sim_world_sources = files(
   'world/checker/split_brain.cpp',
   'world/checker/tells.cpp',
   'world/checker/versions.cpp',
+  'world/discovery_scenario.cpp',
   'world/host_faults.cpp',
   'world/load.cpp',
   'world/load_scenario.cpp',

@@ -134,6 +134,46 @@ TEST(SplitBrainScenario, IsDrawnButNotByEarlierRecordedSeeds) {
         EXPECT_FALSE(draws_split_brain(seed)) << seed;
 }
 
+TEST(DiscoveryScenario, IsDrawnSlowPartialAndStaleAndSurvivesJson) {
+    int slow = 0;
+    int partial = 0;
+    int stale = 0;
+    for (std::uint64_t seed = 1; seed <= 1000; ++seed) {
+        const Scenario scenario = Scenario::draw(seed);
+        if (!scenario.discovery) continue;
+        slow += scenario.discovery->delay_max > 0s ? 1 : 0;
+        partial += scenario.discovery->omitted_permille > 0 ? 1 : 0;
+        stale += scenario.discovery->stale_max > 0s ? 1 : 0;
+        EXPECT_EQ(Scenario::from_json(scenario.to_json()).value(), scenario) << seed;
+    }
+    EXPECT_GE(std::min({slow, partial, stale}), 5);
+}
+
+TEST(DiscoveryScenario, RejectsValuesThatCannotWork) {
+    for (const auto* json :
+         {R"({"discovery": {}})",
+          R"({"supervisor_ms": 1, "bootstrap_expect": 2, "discovery": {"failed_permille": 1001}})"})
+        EXPECT_EQ(Scenario::from_json(json).error().subject, "discovery") << json;
+    EXPECT_EQ(Scenario::from_json(R"({"discovery": {"slow": 1}})").error().subject, "discovery.slow");
+}
+
+TEST(DiscoveryScenario, NoClusterFormsUntilTheLookupsWork) {
+    Scenario scenario;
+    scenario.supervisor = 1s;
+    scenario.bootstrap_expect = 2;
+    scenario.fault_time = 20s;
+    scenario.quiet = 0s;
+    scenario.discovery = Scenario::DiscoveryFaults{};
+    EXPECT_GT(run(scenario).tells, 20U);
+    for (const auto& faults : {Scenario::DiscoveryFaults{.omitted_permille = 1000},
+                               Scenario::DiscoveryFaults{.failed_permille = 1000}}) {
+        scenario.discovery = faults;
+        const Outcome outcome = run(scenario);
+        EXPECT_TRUE(outcome.ok()) << outcome.detail;
+        EXPECT_LT(outcome.tells, 10U); // only between the late bootstrap and the end
+    }
+}
+
 /// Three nodes without a resolver, which an operator can drive into a split brain.
 class SplitBrainChecker : public testing::Test {
 protected:

@@ -35,6 +35,7 @@ namespace muster {
 namespace net {
 class Runtime;
 }
+class Discovery; // node/discovery.hpp
 
 /// The commands of a daemon; every function of the handle is one of these.
 struct DaemonCmd {
@@ -132,6 +133,15 @@ struct DaemonConfig {
     /// Memory for replies that wait for room, over all peers. Beyond it only a peer whose waiting replies
     /// take less than 1/64 of this may add one; other replies fail their asks. 0: replies never wait.
     std::size_t waiting_reply_bytes_max = std::size_t{256} << 20;
+    /// Finds the other nodes, in place of cluster.seed_nodes (operations/discovery.md). Needs
+    /// cluster.bootstrap_expect, or cluster.bootstrap off.
+    std::shared_ptr<Discovery> discovery{};
+    /// The pause between two lookups of a member; at least 100 ms per discovered node.
+    std::chrono::milliseconds discovery_interval{5000};
+    /// The pause between two lookups until the node has joined; at least 10 ms per discovered node.
+    std::chrono::milliseconds discovery_join_interval{500};
+    /// A lookup that takes longer has failed.
+    std::chrono::milliseconds discovery_timeout{5000};
 
     /// The first setting outside its range.
     result<void> validate() const;

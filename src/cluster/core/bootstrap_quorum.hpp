@@ -29,6 +29,10 @@ public:
     void on_release(const BootstrapRelease& m, Effects& out);
     /// No process listens at `node`, so its attempt is over.
     void on_gone(const Address& node) noexcept;
+    /// The node that this one is committed to, or null.
+    const Address* proposer() const noexcept {
+        return committed_to_ ? &committed_to_->from.address() : nullptr;
+    }
     /// The nodes that have recently confirmed the own attempt, this one included. 0 without an attempt.
     std::size_t supporters(Instant now) const;
 

@@ -119,6 +119,16 @@ void ClusterCore::join(const Address& to, const Now& now, Effects& out) {
 void ClusterCore::join_seed_nodes(std::vector<Address> seeds, const Now& now, Effects& out) {
     MUSTER_CORE_INPUT(found_cluster_if(impl_->joining.join_seed_nodes(std::move(seeds), now, out), now, out));
 }
+void ClusterCore::join_by_discovery(std::string_view source, const Now& now, Effects& out) {
+    MUSTER_CORE_INPUT(found_cluster_if(impl_->joining.join_by_discovery(source, now, out), now, out));
+}
+void ClusterCore::on_discovered(std::vector<Address> nodes, std::vector<Address> terminating, const Now& now,
+                                Effects& out) {
+    MUSTER_CORE_INPUT(on_discovered(std::move(nodes), std::move(terminating), now, out));
+}
+void ClusterCore::on_discovery_failed(const Now& now, Effects& out) {
+    MUSTER_CORE_INPUT(joining.on_discovery_failed());
+}
 void ClusterCore::leave(const Address& node, const Now& now, Effects& out) {
     MUSTER_CORE_INPUT(leave(node, now, out));
 }

@@ -54,6 +54,8 @@ struct ClusterCore::Impl {
     /// The answer of Joining: this node admits itself.
     void found_cluster_if(bool founds, const Now& now, Effects& out);
     void on_new_incarnation(const UniqueAddress& fresh, const Now& now, Effects& out);
+    void on_discovered(std::vector<Address> nodes, std::vector<Address> terminating, const Now& now,
+                       Effects& out);
     void on(const InitJoin& m, const Now& now, Effects& out);
     void on(const InitJoinAck& m, const Now& now, Effects& out);
     void on(const InitJoinNack& m, const Now& now, Effects& out);

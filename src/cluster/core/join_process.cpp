@@ -13,8 +13,12 @@ namespace {
 constexpr Duration objection_lasts = std::chrono::minutes{1};
 /// Some resolvers report a name that does not exist as a temporary failure, so this hold has to end.
 constexpr Duration lookup_hold = std::chrono::seconds{30};
-/// Listed seeds and nodes found under their names. Further nodes are ignored.
+/// Listed seeds and nodes found under their names, plus two per discovered seed. Further nodes are ignored.
 constexpr std::size_t seeds_found_max = 256;
+/// A round asks this many of the lowest discovered seeds that answer, and as many others in turn.
+constexpr std::size_t discovered_fanout = 8;
+/// A discovered seed counts as answering for this long after an answer.
+constexpr Duration answer_lasts = std::chrono::seconds{3};
 constexpr const char* unanswered =
     "it accepts a connection but does not answer; can it reach this node's address?";
 
@@ -49,6 +53,33 @@ std::optional<Address> SeedProcess::name_of(const Address& node) const {
     return found == seeds_.end() ? std::nullopt : found->name;
 }
 
+bool SeedProcess::lists_self() const noexcept {
+    const auto is_self = [this](const Seed& seed) { return seed.leads_to == self_ && !seed.is_terminating; };
+    return is_self_listed_ || std::ranges::any_of(seeds_, is_self);
+}
+
+void SeedProcess::relist(std::span<const Address> seeds, std::span<const Address> terminating, Instant now) {
+    const auto is_in = [](std::span<const Address> list, const Seed& seed) {
+        return std::ranges::binary_search(list, seed.address) ||
+               (seed.name && std::ranges::binary_search(list, *seed.name));
+    };
+    const bool was_self_listed = is_self_listed_;
+    is_self_listed_ =
+        std::ranges::binary_search(seeds, self_) && !std::ranges::binary_search(terminating, self_);
+    listed_ = seeds.size();
+    std::ranges::sort(seeds_, {}, &Seed::address);
+    const auto known = std::ssize(seeds_);
+    for (const Address& seed : seeds)
+        if (seed != self_ &&
+            !std::ranges::binary_search(seeds_.begin(), seeds_.begin() + known, seed, {}, &Seed::address))
+            seeds_.push_back({.address = seed});
+    if (std::ssize(seeds_) != known || is_self_listed_ != was_self_listed) next_ask_ = now;
+    for (Seed& seed : seeds_) seed.is_terminating = is_in(terminating, seed);
+    // A partial answer must not lift a hold.
+    std::erase_if(seeds_, [&](const Seed& seed) { return !is_in(seeds, seed) && !hold_of(seed, now); });
+    std::ranges::sort(seeds_, {}, &Seed::address);
+}
+
 SeedProcess::Step SeedProcess::start(Instant now) {
     started_ = now;
     deadline_ = now + options_.seed_node_timeout;
@@ -67,7 +98,8 @@ SeedProcess::Step SeedProcess::ask_first(Instant now) {
     return ask_due(now);
 }
 
-void SeedProcess::ask(Seed& seed, Step& step) {
+void SeedProcess::ask(Seed& seed, Instant now, Step& step) {
+    if (!seed.first_asked_at) seed.first_asked_at = now;
     seed.ask_again_at.reset();
     seed.is_asked = true;
     (seed.deployment == Deployment::Same ? step.init_join_to : step.probe_to).push_back(seed.address);
@@ -76,17 +108,38 @@ void SeedProcess::ask(Seed& seed, Step& step) {
 SeedProcess::Step SeedProcess::ask_due(Instant now) {
     Step step;
     for (Seed& seed : seeds_)
-        if (seed.ask_again_at && now >= *seed.ask_again_at) ask(seed, step);
+        if (seed.ask_again_at && now >= *seed.ask_again_at) ask(seed, now, step);
     return step;
 }
 
 SeedProcess::Step SeedProcess::ask_all(Instant now) {
     next_ask_ = now + options_.retry_interval;
+    if (options_.is_discovered) return ask_some(now);
     // During a long wait a seed that was absent may become a member.
     const bool asks_absent = options_.needs_permission || attempts_ > 1;
     Step step;
     for (Seed& seed : seeds_)
-        if (!seed.is_absent || asks_absent) ask(seed, step);
+        if (!seed.is_absent || asks_absent) ask(seed, now, step);
+    return step;
+}
+
+/// Any member lets a node in, and the lowest address wins the bootstrap, so most nodes need not ask
+/// everybody. The node that is about to bootstrap does.
+SeedProcess::Step SeedProcess::ask_some(Instant now) {
+    Step step;
+    const std::size_t count = seeds_.size();
+    std::size_t answering = 0;
+    for (std::size_t i = 0; i < count; ++i) {
+        Seed& seed = seeds_[i];
+        const bool answers = !seed.leads_to && seed.answered_at && now - *seed.answered_at < answer_lasts;
+        const bool is_lowest = answers && answering++ < discovered_fanout;
+        const bool has_turn = (i + count - turn_ % count) % count < discovered_fanout;
+        const bool is_needed =
+            (is_permitted_ && !seed.is_absent) || seed.is_terminating || hold_of(seed, now);
+        const bool is_due = seed.ask_again_at && now >= *seed.ask_again_at;
+        if (is_lowest || has_turn || is_needed || is_due) ask(seed, now, step);
+    }
+    if (count > 0) turn_ = (turn_ + discovered_fanout) % count;
     return step;
 }
 
@@ -106,6 +159,14 @@ SeedProcess::Step SeedProcess::on_ack(const Address& from, Instant) {
 bool SeedProcess::may_bootstrap(Instant now) const {
     if (kind_ != SeedChoice::FirstSeed || (options_.needs_permission && !is_permitted_)) return false;
     const Duration waited = now - started_;
+    if (options_.is_discovered) {
+        const auto is_settled = [&](const Seed& seed) {
+            const bool timed_out =
+                seed.first_asked_at && now - *seed.first_asked_at >= options_.seed_node_timeout;
+            return (seed.is_absent || timed_out) && !hold_of(seed, now);
+        };
+        return waited >= options_.listen_min && std::ranges::all_of(seeds_, is_settled);
+    }
     // Where every other seed has answered, this is most likely a first boot, which should not be slow.
     const auto has_refused = [](const Seed& seed) { return seed.refused_at.has_value(); };
     const bool listens = options_.needs_permission || std::ranges::any_of(seeds_, has_refused);
@@ -130,7 +191,11 @@ void SeedProcess::ask_again(const Address& seed, Instant now) {
 SeedProcess::Step SeedProcess::on_nack(const Address& from, Instant now) {
     if (ended_) return {};
     Seed* const sender = find(from);
-    if (sender != nullptr) sender->refused_at.reset();
+    if (sender != nullptr) {
+        sender->refused_at.reset();
+        sender->answered_at = now;
+        sender->leads_to.reset();
+    }
     Step step = sender != nullptr ? mark_absent(*sender, now) : Step{};
     if (kind_ == SeedChoice::FirstSeed) return step;
     // It runs but is no member yet: at a first boot it will be in a moment.
@@ -182,8 +247,9 @@ void SeedProcess::on_connected(const Address& from) {
     seed->objected_at.reset();
     seed->owes_answer = true;
     seed->ask_again_at.reset();
-    if (std::exchange(seed->is_absent, false))
-        seed->ask_again_at = started_; // its last answer is out of date
+    // Its last answer is out of date, or no round has asked it yet.
+    if (std::exchange(seed->is_absent, false) || (options_.is_discovered && !seed->is_asked))
+        seed->ask_again_at = started_;
 }
 
 void SeedProcess::on_disconnected(const Address& from, Instant now) {
@@ -200,7 +266,13 @@ void SeedProcess::on_lookup_delayed(const Address& seed, Instant now) {
 SeedProcess::Step SeedProcess::on_other_address(const Address& seed, const Address& advertised, Instant now) {
     Seed* const listed = find(seed);
     if (ended_ || listed == nullptr || listed->name) return {};
-    listed->is_absent = false; // the name may have further addresses, so only the timeout ends the wait
+    // A configured name may have further addresses, so only the timeout ends the wait for it.
+    listed->is_absent = options_.is_discovered;
+    if (options_.is_discovered) {
+        listed->leads_to = advertised;
+        listed->answered_at = now;
+        listed->objected_at.reset();
+    }
     listed->refused_at.reset();
     listed->lookup_delayed_since.reset();
     if (advertised == self_) {
@@ -209,9 +281,12 @@ SeedProcess::Step SeedProcess::on_other_address(const Address& seed, const Addre
         return {};
     }
     Step step;
-    if (find(advertised) == nullptr && seeds_.size() < seeds_found_max) {
-        seeds_.push_back({.address = advertised, .name = seed, .deployment = Deployment::Unknown});
-        ask(seeds_.back(), step);
+    if (find(advertised) == nullptr && seeds_.size() < seeds_found_max + 2 * listed_) {
+        seeds_.push_back({.address = advertised,
+                          .name = seed,
+                          .deployment = Deployment::Unknown,
+                          .is_terminating = listed->is_terminating});
+        ask(seeds_.back(), now, step);
     }
     if (const Seed* const found = find(advertised);
         found != nullptr && !found->is_absent && !is_seed(advertised))
@@ -224,22 +299,28 @@ SeedProcess::Step SeedProcess::on_deployment(const Address& node, bool is_same, 
     Seed* const seed = find(node);
     if (ended_ || seed == nullptr || seed->deployment == Deployment::Same) return {};
     seed->deployment = is_same ? Deployment::Same : Deployment::Other;
+    seed->answered_at = now;
     if (!is_same) return mark_absent(*seed, now);
     Step step;
-    ask(*seed, step);
+    ask(*seed, now, step);
     return step;
+}
+
+std::optional<std::string_view> SeedProcess::hold_of(const Seed& seed, Instant now) {
+    if (seed.objected_at && now - *seed.objected_at < objection_lasts) return seed.reason;
+    if (seed.owes_answer) return unanswered;
+    if (seed.lookup_delayed_since && now - *seed.lookup_delayed_since < lookup_hold)
+        return "the lookup of its name is slow or fails temporarily";
+    // A refused connection is no answer: a proxy in front of the node may have stopped first.
+    if (seed.is_terminating && !(seed.answered_at && now - *seed.answered_at < answer_lasts))
+        return "it is terminating and does not answer";
+    return std::nullopt;
 }
 
 std::vector<SeedProcess::Objection> SeedProcess::objections(Instant now) const {
     std::vector<Objection> all;
-    for (const Seed& seed : seeds_) {
-        if (seed.objected_at && now - *seed.objected_at < objection_lasts)
-            all.push_back({seed.address, seed.reason});
-        else if (seed.owes_answer)
-            all.push_back({seed.address, unanswered});
-        else if (seed.lookup_delayed_since && now - *seed.lookup_delayed_since < lookup_hold)
-            all.push_back({seed.address, "the lookup of its name is slow or fails temporarily"});
-    }
+    for (const Seed& seed : seeds_)
+        if (const auto reason = hold_of(seed, now)) all.push_back({seed.address, std::string(*reason)});
     return all;
 }
 

@@ -16,6 +16,8 @@ namespace {
 /// Over slow links: for hundreds that join at once to shake hands with the first seed, one after the other.
 constexpr Duration first_link_time = std::chrono::seconds{2};
 constexpr Duration invitation_interval = std::chrono::milliseconds{50};
+/// Longer than a commit counts, so that one partial answer does not end a commitment.
+constexpr Duration proposer_unlisted_max = std::chrono::seconds{10};
 
 } // namespace
 
@@ -104,7 +106,8 @@ bool Joining::on_new_incarnation(Effects& out) {
 bool Joining::app_version(AppVersion version, const Now& now, Effects& out) {
     if (!std::exchange(version_pending_, false)) return false;
     core_.set_app_version(std::move(version));
-    if (!waiting_seeds_.empty()) return join_seed_nodes(std::exchange(waiting_seeds_, {}), now, out);
+    if (!waiting_seeds_.empty() || (discovered_ && !waiting_target_))
+        return join_seed_nodes(std::exchange(waiting_seeds_, {}), now, out);
     const auto target = std::exchange(waiting_target_, std::nullopt);
     return target && join(*target, now, out);
 }
@@ -129,13 +132,14 @@ bool Joining::join_seed_nodes(std::vector<Address> seeds, const Now& now, Effect
 }
 
 bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Effects& out) {
-    if (seeds.empty()) return false;
+    if (seeds.empty() && !discovered_) return false;
     core_.enter(CorePhase::Uninitialized);
     end_seed_process();
-    seeds_ = SeedList::configured(std::move(seeds));
+    if (!discovered_) seeds_ = SeedList::configured(std::move(seeds));
     has_seeds_ = true;
     SeedChoice choice = choose_seed_process(core_.self().address(), seeds_.addresses);
     if (!core_.settings().bootstrap) choice = SeedChoice::OtherSeed;
+    if (discovered_) choice = SeedChoice::FirstSeed; // process() decides whether it proposes
     if (choice == SeedChoice::JoinSelf && needs_quorum()) choice = SeedChoice::FirstSeed;
     if (choice == SeedChoice::JoinSelf) return join_now(core_.self().address(), now, out);
     next_wait_report_ = now.monotonic + core_.settings().seed_node_timeout;
@@ -146,7 +150,10 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
     if (core_.link_cost() == LinkCost::Encrypted) options.ask_others_after = first_link_time;
     options.listen_min = listen_min_;
     options.needs_permission = needs_quorum();
+    options.is_discovered = discovered_.has_value();
+    if (discovered_) options.retry_interval = options.ask_again_after.value_or(options.retry_interval);
     process_.emplace(choice, core_.self().address(), seeds_.addresses, options);
+    if (discovered_) process_->relist(seeds_.addresses, discovered_->terminating, now.monotonic);
     return carry_out(process(now).start(now.monotonic), now, out);
 }
 
@@ -158,8 +165,10 @@ void Joining::end_seed_process() noexcept {
 
 SeedProcess& Joining::process(const Now& now) {
     if (needs_quorum() && process_->kind() == SeedChoice::FirstSeed) {
-        quorum_.propose();
-        process_->set_permitted(quorum_.supporters(now.monotonic) >= core_.settings().bootstrap_expect);
+        const bool may_propose = core_.settings().bootstrap && discovery_veto() == nullptr;
+        may_propose ? quorum_.propose() : quorum_.abandon();
+        const std::size_t supporters = quorum_.supporters(now.monotonic);
+        process_->set_permitted(supporters > 0 && supporters >= core_.settings().bootstrap_expect);
     }
     return *process_;
 }
@@ -169,20 +178,25 @@ void Joining::report_wait(const Now& now, Effects& out) {
         return;
     next_wait_report_ = now.monotonic + core_.settings().seed_node_timeout;
     const std::size_t supporters = quorum_.supporters(now.monotonic);
+    if (!core_.settings().bootstrap) return report_silent_seeds(out);
     if (supporters >= core_.settings().bootstrap_expect) return;
-    log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {},
-        {{"committed", std::to_string(supporters)},
-         {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect)}});
+    LogFields fields{{"committed", std::to_string(supporters)},
+                     {"bootstrap_expect", std::to_string(core_.settings().bootstrap_expect)}};
+    if (const char* const veto = discovery_veto()) fields.push_back({"reason", veto});
+    log(out, LogLevel::Warning, "cluster.bootstrap.waiting", {}, std::move(fields));
+}
+
+void Joining::report_silent_seeds(Effects& out) const {
+    count(out, "cluster.join.seeds_silent");
+    log(out, LogLevel::Warning, "cluster.join.seeds_silent", {},
+        {{"attempt", std::to_string(process_->attempts())},
+         {"seeds", std::to_string(seeds_.addresses.size())}});
 }
 
 bool Joining::carry_out(const SeedProcess::Step& step, const Now& now, Effects& out) {
-    if (step.retried) {
-        count(out, "cluster.join.seeds_silent");
-        log(out, LogLevel::Warning, "cluster.join.seeds_silent", {},
-            {{"attempt", std::to_string(process_->attempts())},
-             {"seeds", std::to_string(seeds_.addresses.size())}});
-    }
+    if (step.retried) report_silent_seeds(out);
     for (const SeedProcess::Objection& objection : step.objections) {
+        if (!core_.settings().bootstrap) break;
         count(out, "cluster.join.founding_held");
         log(out, LogLevel::Error, "cluster.join.founding_held", objection.seed.to_string(),
             {{"reason", objection.reason},
@@ -240,6 +254,51 @@ void Joining::give_up(ShutdownReason reason, Effects& out) {
     out.emplace_back(effect::Shutdown{reason});
 }
 
+// --- discovery (§5.8)
+
+bool Joining::join_by_discovery(std::string_view source, const Now& now, Effects& out) {
+    discovered_ = Discovered{};
+    seeds_ = SeedList::discovered(source);
+    return join_seed_nodes({}, now, out);
+}
+
+bool Joining::on_discovered(std::vector<Address> nodes, std::vector<Address> terminating, const Now& now,
+                            Effects& out) {
+    if (!discovered_) return false;
+    seeds_.addresses = sorted_unique(std::move(nodes));
+    discovered_->terminating = sorted_unique(std::move(terminating));
+    discovered_->is_current = true;
+    if (!process_) return false;
+    process_->relist(seeds_.addresses, discovered_->terminating, now.monotonic);
+    drop_unlisted_proposer(now.monotonic);
+    return carry_out(process(now).tick(now.monotonic), now, out);
+}
+
+void Joining::on_discovery_failed() noexcept {
+    if (!discovered_) return;
+    discovered_->is_current = false;
+    discovered_->proposer_unlisted_since.reset();
+}
+
+const char* Joining::discovery_veto() const {
+    if (!discovered_) return nullptr;
+    if (!discovered_->is_current) return "discovery has failed or has not answered yet";
+    if (seeds_.addresses.empty()) return "discovery finds no node";
+    return process_->lists_self() ? nullptr : "discovery does not list this node, or lists it as terminating";
+}
+
+/// The address of a deleted pod may stay silent for ever, and then nothing else would end the commitment.
+void Joining::drop_unlisted_proposer(Instant now) {
+    const Address* const proposer = quorum_.proposer();
+    std::optional<Instant>& since = discovered_->proposer_unlisted_since;
+    if (proposer == nullptr || process_->is_seed(*proposer) || discovery_veto() != nullptr)
+        return since.reset();
+    if (!since) since = now;
+    if (now - *since < proposer_unlisted_max) return;
+    since.reset();
+    quorum_.on_gone(Address(*proposer));
+}
+
 // --- what comes
 
 bool Joining::on_connect_refused(const Address& peer, const Now& now, Effects& out) {
@@ -291,10 +350,13 @@ void Joining::on_probe(const ClusterProbe& m, const Now& now, Effects& out) {
     send(out, m.from.address(), InitJoin{core_.self().address(), config_.required_digests()});
 }
 
-void Joining::on_init_join(const InitJoin& m, Effects& out) {
-    if (process_ && needs_quorum() && process_->kind() == SeedChoice::FirstSeed &&
-        m.from != core_.self().address())
-        quorum_.on_candidate(m.from, out);
+void Joining::on_init_join(const InitJoin& m, const Now& now, Effects& out) {
+    if (!process_ || !needs_quorum() || process_->kind() != SeedChoice::FirstSeed ||
+        m.from == core_.self().address() || discovery_veto() != nullptr)
+        return;
+    // A supporter repeats its commit here, which must not outlast a hold that began after the first one.
+    if (discovered_ && quorum_.proposer() != nullptr && !process_->objections(now.monotonic).empty()) return;
+    quorum_.on_candidate(m.from, out);
 }
 
 void Joining::on_request(const BootstrapRequest& m, const Now& now, Effects& out) {
@@ -308,6 +370,7 @@ void Joining::on_request(const BootstrapRequest& m, const Now& now, Effects& out
 void Joining::commit_unless_held(const Now& now, Effects& out) {
     if (!held_request_ || !process_ || !process_->objections(now.monotonic).empty()) return;
     const BootstrapRequest request = *std::exchange(held_request_, std::nullopt);
+    if (discovery_veto() != nullptr) return count(out, "cluster.bootstrap.ignored");
     quorum_.on_request(request, out);
 }
 

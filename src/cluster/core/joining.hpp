@@ -26,6 +26,7 @@ public:
     // --- commands
     bool join(const Address& to, const Now& now, Effects& out);
     bool join_seed_nodes(std::vector<Address> seeds, const Now& now, Effects& out);
+    bool join_by_discovery(std::string_view source, const Now& now, Effects& out);
     /// §1.7: until app_version() joins wait.
     void expect_app_version() noexcept { version_pending_ = true; }
     bool is_version_pending() const noexcept { return version_pending_; }
@@ -39,6 +40,9 @@ public:
 
     // --- what comes
     bool tick(const Now& now, Effects& out);
+    bool on_discovered(std::vector<Address> nodes, std::vector<Address> terminating, const Now& now,
+                       Effects& out);
+    void on_discovery_failed() noexcept;
     bool on_connect_refused(const Address& peer, const Now& now, Effects& out);
     void on_handshake_refused(const Address& peer, const Error& why, const Now& now);
     void on_connected(const Address& peer);
@@ -49,7 +53,7 @@ public:
     bool on_info(const ClusterInfo& m, const Now& now, Effects& out);
     /// A member of this deployment that contacts this node is asked like a seed.
     void on_probe(const ClusterProbe& m, const Now& now, Effects& out);
-    void on_init_join(const InitJoin& m, Effects& out);
+    void on_init_join(const InitJoin& m, const Now& now, Effects& out);
     void on_request(const BootstrapRequest& m, const Now& now, Effects& out);
     bool on_commit(const BootstrapCommit& m, const Now& now, Effects& out);
     void on_release(const BootstrapRelease& m, Effects& out) { quorum_.on_release(m, out); }
@@ -67,6 +71,16 @@ public:
     void check() const;
 
 private:
+    /// What the discovery source has reported, apart from the addresses in seeds_ (§5.8).
+    struct Discovered {
+        std::vector<Address> terminating;
+        bool is_current = false; ///< the last lookup succeeded
+        std::optional<Instant> proposer_unlisted_since;
+    };
+
+    /// Why discovery forbids this node to propose or commit, or null.
+    const char* discovery_veto() const;
+    void drop_unlisted_proposer(Instant now);
     void commit_unless_held(const Now& now, Effects& out);
     bool self_join(Effects& out);
     bool join_now(const Address& to, const Now& now, Effects& out);
@@ -75,15 +89,17 @@ private:
     bool retry(const Now& now, Effects& out);
     void give_up(ShutdownReason reason, Effects& out);
     void end_seed_process() noexcept;
-    bool needs_quorum() const noexcept { return core_.settings().bootstrap_expect > 1; }
+    bool needs_quorum() const noexcept { return discovered_ || core_.settings().bootstrap_expect > 1; }
     /// The running seed process, told whether enough nodes have committed.
     SeedProcess& process(const Now& now);
     void report_wait(const Now& now, Effects& out);
+    void report_silent_seeds(Effects& out) const;
 
     CoreState& core_;
     const ConfigCompat& config_;
     SeedList seeds_ = SeedList::configured({core_.self().address()}); ///< self alone where none are given
     bool has_seeds_ = false;
+    std::optional<Discovered> discovered_;
     std::optional<SeedProcess> process_;
     BootstrapQuorum quorum_{core_};
     std::optional<BootstrapRequest> held_request_; ///< the latest; until no seed may be a member

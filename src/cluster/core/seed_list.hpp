@@ -4,13 +4,13 @@
 #include "base/sorted_vector.hpp"
 #include <muster/address.hpp>
 #include <muster/hash.hpp>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 namespace muster {
 
-/// Members read the list anew for each round of contacts, and a seed process for each attempt to join. A
-/// discovery source can therefore assign a new list at any time, with a deployment digest of its own.
+/// Members read the list anew for each round of contacts, so discovery can replace it at any time (§5.8).
 struct SeedList {
     std::vector<Address> addresses;
     Hash128 deployment;
@@ -20,6 +20,10 @@ struct SeedList {
         Hasher digest("muster.deployment");
         for (const Address& seed : sorted_unique(seeds)) digest.add(seed.to_string());
         return {std::move(seeds), digest.finish()};
+    }
+    /// Empty until the source answers. The addresses change, so the source's name is the deployment.
+    static SeedList discovered(std::string_view source) {
+        return {{}, Hasher("muster.discovery").add(source).finish()};
     }
 };
 

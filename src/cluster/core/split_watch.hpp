@@ -40,6 +40,7 @@ public:
     bool is_on() const noexcept { return is_on_; }
     /// At the end of every input: sets the SeedContact timer if there is work.
     void look(Effects& out);
+    void on_seeds_changed() noexcept { idle_at_.reset(); }
     void on_timer(Instant now, Effects& out);
 
     void on_probe(const ClusterProbe& m, Instant now, Effects& out);

@@ -21,9 +21,15 @@ void ClusterCore::Impl::on_new_incarnation(const UniqueAddress& fresh, const Now
     found_cluster_if(joining.on_new_incarnation(out), now, out);
 }
 
+void ClusterCore::Impl::on_discovered(std::vector<Address> nodes, std::vector<Address> terminating,
+                                      const Now& now, Effects& out) {
+    split_watch.on_seeds_changed();
+    found_cluster_if(joining.on_discovered(std::move(nodes), std::move(terminating), now, out), now, out);
+}
+
 void ClusterCore::Impl::on(const InitJoin& m, const Now& now, Effects& out) {
     admission.on_init_join(m, now.monotonic, out);
-    joining.on_init_join(m, out);
+    joining.on_init_join(m, now, out);
 }
 void ClusterCore::Impl::on(const InitJoinAck& m, const Now& now, Effects& out) {
     split_watch.on_ack(m, now.monotonic, out);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs a Scenario: the faults, the application's tells, and an operator who restarts downed nodes.
 #include "aim.hpp"
+#include "discovery_scenario.hpp"
 #include "host_faults.hpp"
 #include "load.hpp"
 #include "promises.hpp"
@@ -114,6 +115,7 @@ public:
         world_.emplace(options());
         strangers_.emplace(*world_);
         hosts_.emplace(*world_);
+        if (s_.discovery) discovery_ = simulated_discovery(*world_, s_);
         load_.emplace(*world_, s_.fault_time);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
@@ -204,6 +206,8 @@ private:
                 std::chrono::duration_cast<std::chrono::milliseconds>(s_.idle_timeout);
         configure_resolver(node, config);
         if (!seeds_instead_.empty()) cluster.seed_nodes = seeds_instead_;
+        if (discovery_) cluster.seed_nodes.clear();
+        config.daemon.discovery = discovery_;
     }
 
     /// Of this cluster, or of another one.
@@ -549,6 +553,7 @@ private:
             (*world_)[0].address); // what the resolver's referee is named by
         configure(node, config);
         config.daemon.cluster.seed_nodes.clear();
+        config.daemon.discovery.reset();
         if (config.daemon.lease)
             config.daemon.lease = std::make_shared<InMemoryLease>(
                 leases_, fmt::format("sim-{}", node % s_.data_centers), "stranger", 30s);
@@ -904,6 +909,7 @@ private:
     std::optional<World> world_;
     std::optional<Strangers> strangers_;
     std::optional<HostFaults> hosts_;
+    std::shared_ptr<Discovery> discovery_;
     std::size_t strangers_made_ = 0;
     const std::shared_ptr<const tls::Credentials> secret_ = s_.tls ? secret_of('a') : nullptr;
     const std::shared_ptr<const tls::Credentials> foreign_secret_ = s_.tls ? secret_of('f') : nullptr;

@@ -295,6 +295,8 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
     const bool is_early = std::ranges::any_of(
         faults, [&](const Fault& m) { return !is_harmless(*this, m) && m.at < complete; });
     if (is_early) clean = false;
+    // With discovery any node may be the oldest, and early faults of it delay the cluster without a bound.
+    if (discovery && (strategy == "keep-oldest" || discovery->from < complete)) clean = false;
     if (classic && loses_witnesses(*this)) clean = false;
 
     // Without a resolver nodes are downed only by command and by a new process at their address.
@@ -363,6 +365,12 @@ result<void> Scenario::validate() const {
     if (bootstrap_expect > nodes) return wrong("bootstrap_expect", "use 0 to the number of nodes");
     if (supervisor > Duration::zero() && seed_nodes < 2)
         return wrong("supervisor", "use at least two seed_nodes: a lone seed bootstraps at every start");
+    if (discovery && (supervisor == Duration::zero() || bootstrap_expect == 0))
+        return wrong("discovery", "it needs a supervisor and bootstrap_expect");
+    if (discovery && (std::max(discovery->omitted_permille, discovery->failed_permille) > 1000 ||
+                      std::min(discovery->delay_max, discovery->stale_max) < Duration::zero() ||
+                      std::max(discovery->delay_max, discovery->stale_max) > std::chrono::hours(1)))
+        return wrong("discovery", "use chances of 0 to 1000 and times of 0 to an hour");
     if (certificates && !tls) return wrong("certificates", "they need tls");
     if (fast_failover && (classic || (strategy != "keep-majority" && strategy != "static-quorum")))
         return wrong("fast_failover", "use keep-majority or static-quorum, and not the classic preset");

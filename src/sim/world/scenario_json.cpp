@@ -62,6 +62,12 @@ json::object to_object(const Scenario& s) {
     if (s.exiting_tasks != Duration{}) o["exiting_tasks_ms"] = to_ms(s.exiting_tasks);
     if (s.supervisor != Duration{}) o["supervisor_ms"] = to_ms(s.supervisor);
     if (s.bootstrap_expect != 0) o["bootstrap_expect"] = s.bootstrap_expect;
+    if (s.discovery)
+        o["discovery"] = json::object{{"delay_max_ms", to_ms(s.discovery->delay_max)},
+                                      {"stale_max_ms", to_ms(s.discovery->stale_max)},
+                                      {"omitted_permille", s.discovery->omitted_permille},
+                                      {"failed_permille", s.discovery->failed_permille},
+                                      {"from_ms", to_ms(s.discovery->from)}};
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -147,12 +153,12 @@ public:
             if (std::ranges::find(known_, field.key()) == known_.end())
                 bad(path(field.key()), fmt::format("there are: {}", join(known_, ", ")));
     }
-
-private:
     const json::value* take(std::string_view name) {
         known_.emplace_back(name);
         return object_->if_contains(name);
     }
+
+private:
     std::string path(std::string_view name) const {
         return where_.empty() ? std::string(name) : fmt::format("{}.{}", where_, name);
     }
@@ -180,6 +186,18 @@ Fault fault_from(const json::value& value, const std::string& where) {
     if (!parsed) bad(where + ".kind", fmt::format("there is no '{}'", kind));
     m.kind = *parsed;
     return m;
+}
+
+Scenario::DiscoveryFaults discovery_from(const json::value& value) {
+    Scenario::DiscoveryFaults faults;
+    Fields fields(value, "discovery");
+    fields.duration("delay_max_ms", faults.delay_max);
+    fields.duration("stale_max_ms", faults.stale_max);
+    fields.integer("omitted_permille", faults.omitted_permille);
+    fields.integer("failed_permille", faults.failed_permille);
+    fields.duration("from_ms", faults.from);
+    fields.done();
+    return faults;
 }
 
 Scenario scenario_from(const json::value& value) {
@@ -212,6 +230,7 @@ Scenario scenario_from(const json::value& value) {
     fields.duration("exiting_tasks_ms", s.exiting_tasks);
     fields.duration("supervisor_ms", s.supervisor);
     fields.integer("bootstrap_expect", s.bootstrap_expect);
+    if (const json::value* discovery = fields.take("discovery")) s.discovery = discovery_from(*discovery);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios by name, and faults in words.
+#include "discovery_scenario.hpp"
 #include "load_scenario.hpp"
 #include "split_brain_scenario.hpp"
 #include "text.hpp"
@@ -122,6 +123,7 @@ constexpr std::array named_scenarios = {
     Named{"blackout", make_blackout},
     Named{"staggered-freeze", make_staggered_freeze},
     Named{"supervised-restart", make_supervised_restart},
+    Named{"bad-discovery", make_bad_discovery},
     Named{"stale-dns", make_stale_dns},
 };
 

@@ -221,7 +221,14 @@ void Dialler::shaken(const action::Shaken& shaken) {
     }
     observer_.carry_out(std::move(actions));
     if (shaken.refusal) context_.reporter.handshake_refused(address_, *shaken.refusal);
-    if (shaken.has_other_address) context_.reporter.other_address(address_, shaken.peer.address());
+    if (!shaken.has_other_address) return;
+    // Only the uid tells this node from a clone or a predecessor, which may be a member.
+    const UniqueAddress self = context_.identity.get().self;
+    if (shaken.peer.address() != self.address() || shaken.peer == self)
+        return context_.reporter.other_address(address_, shaken.peer.address());
+    context_.reporter.handshake_refused(
+        address_,
+        Error{Errc::mismatch, shaken.peer.to_string(), "another process advertises this node's address", {}});
 }
 
 void Dialler::link_ended(LiveLink& link) {

@@ -76,6 +76,13 @@ public:
     void join(const Address& to, const Now& now, Effects& out);
     /// JoinSeedNodes with §5.2's rules.
     void join_seed_nodes(std::vector<Address> seeds, const Now& now, Effects& out);
+    /// §5.8: joins through the nodes that on_discovered() reports. `source` names the deployment. Once.
+    void join_by_discovery(std::string_view source, const Now& now, Effects& out);
+    /// The latest answer of the discovery source, also on a member. `terminating` is a subset of `nodes`.
+    void on_discovered(std::vector<Address> nodes, std::vector<Address> terminating, const Now& now,
+                       Effects& out);
+    /// The previous answer stays in use, but permits no bootstrap.
+    void on_discovery_failed(const Now& now, Effects& out);
     /// A leave of the own address is held (is_leave_held()) while an own-DC member is unreachable, or until
     /// leave_now() (§11.1, patient-leave).
     void leave(const Address& node, const Now& now, Effects& out);

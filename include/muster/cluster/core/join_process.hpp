@@ -8,6 +8,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace muster {
@@ -43,6 +44,9 @@ public:
         Duration listen_min{};
         /// First seed: bootstraps only while set_permitted() allows it.
         bool needs_permission = false;
+        /// First seed: relist() supplies the seeds (§5.8). A round asks only some of them, and
+        /// seed_node_timeout counts for each from its first InitJoin.
+        bool is_discovered = false;
     };
     /// A seed that may be a member, although it has sent no Ack.
     struct Objection {
@@ -83,6 +87,9 @@ public:
     Step on_other_address(const Address& seed, const Address& advertised, Instant now);
     /// Whether a node of Step::probe_to belongs to this deployment.
     Step on_deployment(const Address& node, bool is_same, Instant now);
+    /// Replaces the seeds; both lists are sorted. A seed that holds back bootstrapping stays until that ends.
+    /// One in `terminating` holds it back unless it has answered recently.
+    void relist(std::span<const Address> seeds, std::span<const Address> terminating, Instant now);
     /// See Options::needs_permission. Takes effect with the next call that returns a Step.
     void set_permitted(bool is_permitted) noexcept { is_permitted_ = is_permitted; }
     /// Any time; deadlines are exact to the interval of the calls.
@@ -94,6 +101,8 @@ public:
     unsigned attempts() const noexcept { return attempts_; }
     /// Whether this is a listed seed, or a node of this deployment found under a seed's name.
     bool is_seed(const Address& address) const noexcept;
+    /// Whether a seed of relist() that is not terminating leads to this node.
+    bool lists_self() const noexcept;
     /// The listed seed under whose name `node` answered.
     std::optional<Address> name_of(const Address& node) const;
     /// The seeds that hold back bootstrapping.
@@ -113,12 +122,18 @@ private:
         bool is_asked = false;    ///< in this attempt
         bool is_absent = false;   ///< known to be no member
         bool owes_answer = false; ///< connected, and no answer since
+        std::optional<Instant> first_asked_at;
+        std::optional<Instant> answered_at;
+        std::optional<Address> leads_to; ///< the node that answered here under another address
+        bool is_terminating = false;
     };
     Seed* find(const Address& address) noexcept;
     Step ask_all(Instant now);
     Step ask_first(Instant now);
     Step ask_due(Instant now);
-    static void ask(Seed& seed, Step& step);
+    Step ask_some(Instant now);
+    static void ask(Seed& seed, Instant now, Step& step);
+    static std::optional<std::string_view> hold_of(const Seed& seed, Instant now);
     Step end_with(const Address& join);
     Step mark_absent(Seed& seed, Instant now);
     bool may_bootstrap(Instant now) const;
@@ -132,6 +147,9 @@ private:
     Instant deadline_{};
     Instant next_ask_{};
     unsigned attempts_ = 0;
+    std::size_t turn_ = 0; ///< the index at which ask_some() goes on
+    std::size_t listed_ = 0;
+    bool is_self_listed_ = false;
     bool is_permitted_ = false;
     bool ended_ = false;
 };

@@ -92,6 +92,16 @@ struct Scenario {
         HeavyTail, ///< 0.2 ms and a heavy tail with a mean of 5 ms, at most 500 ms
     };
 
+    /// What goes wrong in each lookup, from `from` until fault_time ends.
+    struct DiscoveryFaults {
+        Duration delay_max{};               ///< the answer takes up to this long
+        Duration stale_max{};               ///< it lists the nodes that ran up to this long ago
+        std::uint32_t omitted_permille = 0; ///< the chance that it omits a node
+        std::uint32_t failed_permille = 0;  ///< the chance that the lookup fails
+        Duration from{};
+        bool operator==(const DiscoveryFaults&) const = default;
+    };
+
     std::string name; ///< of a named one
     std::uint64_t seed = 1;
     std::size_t nodes = 3;                  ///< 1 to nodes_max machines
@@ -122,6 +132,8 @@ struct Scenario {
     /// this long after it stopped, with the configured seeds, whatever the state of the network.
     Duration supervisor{};
     std::size_t bootstrap_expect = 0; ///< ClusterSettings::bootstrap_expect; 0: the first seed bootstraps
+    /// If set, nodes use discovery instead of seeds. Needs supervisor and bootstrap_expect.
+    std::optional<DiscoveryFaults> discovery;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

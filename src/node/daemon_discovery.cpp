@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Polls DaemonConfig::discovery and passes its answers to the core (protocol.md §5.8).
+#include "base/setting_limits.hpp"
+#include "base/sorted_vector.hpp"
+#include "base/what_of.hpp"
+#include "daemon_impl.hpp"
+#include <algorithm>
+#include <muster/node/discovery.hpp>
+
+namespace muster {
+
+using Daemon = ClusterDaemonHandle::Daemon;
+
+namespace {
+
+/// Every node polls and every answer lists every node, so the intervals grow with the answer. All members
+/// together then make at most 10 lookups a second, and all joiners 100.
+constexpr std::chrono::milliseconds member_pause_per_node{100};
+constexpr std::chrono::milliseconds joiner_pause_per_node{10};
+
+struct DiscoveredAddresses {
+    std::vector<Address> all;
+    std::vector<Address> terminating;
+};
+
+result<DiscoveredAddresses> addresses_of(const Discovery::Nodes& answer, const Address& self) {
+    if (!answer) return answer.error();
+    if (answer->size() > Discovery::nodes_max)
+        return Error{Errc::too_large,
+                     "an answer with " + std::to_string(answer->size()) + " nodes",
+                     "list at most " + std::to_string(Discovery::nodes_max),
+                     {}};
+    DiscoveredAddresses found;
+    for (const DiscoveredNode& node : *answer) {
+        auto address =
+            Address::parse(Address::remote(self.protocol, self.system, node.host, node.port).to_string());
+        if (!address) return address.error();
+        if (node.port == 0) return Error{Errc::malformed, address->host_port(), "use a port above 0", {}};
+        if (node.is_terminating) found.terminating.push_back(*address);
+        found.all.push_back(std::move(*address));
+    }
+    return DiscoveredAddresses{sorted_unique(std::move(found.all)),
+                               sorted_unique(std::move(found.terminating))};
+}
+
+net::Task<Discovery::Nodes> look_up_nodes(Discovery& source, net::Runtime& runtime, Address self,
+                                          Instant deadline) {
+    try {
+        auto lookup = source.lookup(runtime, std::move(self), deadline);
+        Discovery::Nodes answer = co_await std::move(lookup);
+        // A late answer may be out of date, for example after a pause of this process.
+        if (answer && runtime.monotonic_now() > deadline)
+            answer = Error{Errc::timed_out, "lookup", "the answer came after discovery-timeout", {}};
+        co_return answer;
+    } catch (...) {
+        co_return Error{Errc::io, "lookup", "it threw: " + what_of(std::current_exception()), {}};
+    }
+}
+
+} // namespace
+
+result<void> validate_discovery(const DaemonConfig& config) {
+    const auto bad = [](const std::string& setting, std::string advice) {
+        return Error{Errc::invalid_argument, "setting " + setting, std::move(advice), {}};
+    };
+    for (const auto& [name, time] : {std::pair{"discovery-interval", config.discovery_interval},
+                                     std::pair{"discovery-join-interval", config.discovery_join_interval},
+                                     std::pair{"discovery-timeout", config.discovery_timeout}})
+        if (time.count() <= 0 || time > setting_duration_max) return bad(name, "use 1 ms to 8760 hours");
+    if (!config.discovery) return {};
+    if (!config.cluster.seed_nodes.empty()) return bad("discovery", "use either discovery or seed-nodes");
+    if (config.cluster.bootstrap && config.cluster.bootstrap_expect == 0)
+        return bad("discovery", "set bootstrap-expect to more than half of the nodes, or set no-bootstrap");
+    return {};
+}
+
+net::Task<void> Daemon::discovery_ticks() {
+    const std::string name = config_.discovery->name();
+    Metrics& metrics = runtime_.metrics();
+    Counter& lookups = metrics.counter("node.discovery.lookups");
+    Counter& failures = metrics.counter("node.discovery.lookups.failed");
+    Gauge& failing = metrics.gauge("node.discovery.failing");
+    Gauge& listed = metrics.gauge("node.discovery.nodes");
+    std::optional<std::string> failure; // of the last lookup
+    feed([&](const Now& now, Effects& out) { core_.join_by_discovery(name, now, out); });
+    while (!tasks_.stopping()) {
+        auto lookup = look_up_nodes(*config_.discovery, runtime_, core_.self().address(),
+                                    runtime_.monotonic_now() + config_.discovery_timeout);
+        const Discovery::Nodes answer = co_await std::move(lookup);
+        if (tasks_.stopping()) co_return;
+        const auto found = addresses_of(answer, core_.self().address());
+        lookups.add();
+        failing.set(found ? 0 : 1);
+        if (found) {
+            if (std::exchange(failure, std::nullopt))
+                runtime_.log().info("node.discovery.recovered", {}, {{"source", name}});
+            listed.set(std::ssize(found->all));
+            on_discovered(found->all, found->terminating);
+        } else {
+            failures.add();
+            const std::string reason = found.error().message();
+            if (std::exchange(failure, reason) != reason)
+                runtime_.log().warning("node.discovery.failed", {}, {{"source", name}, {"reason", reason}});
+            feed([&](const Now& now, Effects& out) { core_.on_discovery_failed(now, out); });
+        }
+        auto slept = co_await runtime_.sleep_for(discovery_pause());
+        if (!slept) co_return;
+    }
+}
+
+void Daemon::on_discovered(const std::vector<Address>& nodes, const std::vector<Address>& terminating) {
+    if (nodes != discovered_)
+        runtime_.log().info("node.discovery.changed", {}, {{"nodes", std::to_string(nodes.size())}});
+    discovered_ = nodes;
+    feed([&](const Now& now, Effects& out) { core_.on_discovered(nodes, terminating, now, out); });
+}
+
+Duration Daemon::discovery_pause() const {
+    const auto nodes = std::ssize(discovered_);
+    if (core_.is_joined())
+        return std::max<Duration>(config_.discovery_interval, nodes * member_pause_per_node);
+    return std::max<Duration>(config_.discovery_join_interval, nodes * joiner_pause_per_node);
+}
+
+} // namespace muster
