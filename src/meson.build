@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # One static library per layer, in the order in which they may include each other (architecture.md, Layers). They are not installed:
-# libmuster, libmuster-sim and libmuster-management are made of them below, and tests and tools link them directly.
+# the installed libraries are made of them below, and tests and tools link them directly.
 layer_args = ['-DBOOST_ASIO_NO_DEPRECATED']
 # Most of the time goes into reading the same headers again. So whoever only uses muster, or builds it once, compiles 20 files at a
 # time, which takes a quarter of the time; names in unnamed namespaces are therefore unique within a layer. Who works on it compiles
@@ -33,6 +33,7 @@ subdir('node')
 subdir('sim')
 subdir('runtime')
 subdir('management')
+subdir('platform')
 
 # Boost types are part of muster's ABI, and Boost promises none between its minor versions.
 boost_version = boost.version().split('.')
@@ -62,6 +63,7 @@ endforeach
 muster_sim_objects = [muster_sim_lib.extract_all_objects(recursive: false),
                       muster_sim_world_lib.extract_all_objects(recursive: false)]
 muster_management_objects = muster_management_lib.extract_all_objects(recursive: false)
+muster_platform_objects = muster_platform_lib.extract_all_objects(recursive: false)
 muster_dependencies = [boost, boost_json, fmt, openssl, uring_dep, threads]
 
 # For projects that have muster as a subproject: dependency('muster'), dependency('muster-sim').
@@ -76,12 +78,16 @@ if with_shared
   muster_management_shared = shared_library('muster-management', objects: muster_management_objects, link_with: muster_shared,
     dependencies: muster_dependencies, soversion: soversion, link_args: link_script, link_depends: version_script,
     install: true)
+  muster_platform_shared = shared_library('muster-platform', objects: muster_platform_objects, link_with: muster_shared,
+    dependencies: muster_dependencies, soversion: soversion, link_args: link_script, link_depends: version_script,
+    install: true)
 endif
 if with_static
   # The dependencies bring what meson fetched (subprojects/*.wrap): no other place has it, so it becomes a part of libmuster.a.
   muster_static = static_library('muster', objects: muster_objects, dependencies: muster_dependencies, install: true)
   muster_sim_static = static_library('muster-sim', objects: muster_sim_objects, install: true)
   muster_management_static = static_library('muster-management', objects: muster_management_objects, install: true)
+  muster_platform_static = static_library('muster-platform', objects: muster_platform_objects, install: true)
 endif
 # `ninja library`: what most programs need, and nothing else.
 if not meson.is_subproject()
@@ -94,8 +100,11 @@ muster_sim_dep = declare_dependency(dependencies: muster_dep, version: meson.pro
   link_with: with_shared ? muster_sim_shared : muster_sim_static)
 muster_management_dep = declare_dependency(dependencies: muster_dep, version: meson.project_version(),
   link_with: with_shared ? muster_management_shared : muster_management_static)
+muster_platform_dep = declare_dependency(dependencies: muster_dep, version: meson.project_version(),
+  link_with: with_shared ? muster_platform_shared : muster_platform_static)
 meson.override_dependency('muster', muster_dep)
 meson.override_dependency('muster-management', muster_management_dep)
+meson.override_dependency('muster-platform', muster_platform_dep)
 meson.override_dependency('muster-sim', muster_sim_dep)
 
 # Written out, because what meson derives covers the libraries of one kind only. Boost has no .pc files: its
@@ -125,6 +134,11 @@ pkgconfig.generate(name: 'muster-management', filebase: 'muster-management',
   requires: ['muster = ' + meson.project_version()],
   libraries: ['-L${libraries_at}', '-lmuster-management'],
   libraries_private: ['-lboost_json', '-lboost_container'], kwargs: pc_places)
+pkgconfig.generate(name: 'muster-platform', filebase: 'muster-platform',
+  description: 'Discovery and leases for muster: Kubernetes, etcd and DNS',
+  version: meson.project_version(),
+  requires: ['muster = ' + meson.project_version()],
+  libraries: ['-L${libraries_at}', '-lmuster-platform'], kwargs: pc_places)
 subdir('cmake')
 
 if not get_option('tools').disabled() and (get_option('tools').enabled() or not meson.is_subproject())

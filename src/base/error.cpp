@@ -21,7 +21,7 @@ std::string_view describe(Errc e) noexcept {
     case Errc::cancelled: return "cancelled";
     case Errc::address_in_use: return "the address is in use";
     case Errc::address_not_available: return "the address does not belong to this machine";
-    case Errc::permission_denied: return "the operating system forbids it";
+    case Errc::permission_denied: return "not permitted";
     case Errc::no_descriptors: return "no file descriptors are left";
     case Errc::no_memory: return "not enough memory";
     case Errc::not_supported: return "not supported here";
@@ -33,7 +33,7 @@ std::string_view describe(Errc e) noexcept {
     case Errc::mismatch: return "does not match";
     case Errc::invalid_argument: return "invalid";
     case Errc::illegal_transition: return "not a legal transition";
-    case Errc::io: return "the operating system reports an error";
+    case Errc::io: return "failed";
     }
     return "unknown muster error";
 }

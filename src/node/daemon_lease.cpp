@@ -109,6 +109,8 @@ void Daemon::note_lease_works(const LeaseAnswer& answer) {
             {{"reason", answer.reason()}, {"advice", "it is tried again; without it no side survives"}});
     else if (!lease_works_)
         runtime_.log().info("node.lease.available", {}, {});
+    if (works && answer.error)
+        runtime_.log().warning("node.lease.unsafe", {}, {{"reason", answer.error->message()}});
     lease_works_ = works;
 }
 

@@ -3,7 +3,9 @@
 #include <muster/node/file_lease.hpp>
 
 #include "base/setting_limits.hpp"
+#include "grant_watch.hpp"
 #include "lease_worker.hpp"
+#include "local_locks.hpp"
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -171,7 +173,7 @@ struct FileLease::File {
 
     LeaseAnswer run(Operation operation) {
         LeaseAnswer answer = run_unlocked(operation);
-        if (answer.error) {
+        if (answer.outcome == LeaseOutcome::Failed) {
             const std::lock_guard lock(mutex);
             last_error = answer.error;
         }
@@ -204,6 +206,7 @@ struct FileLease::File {
     const std::function<WallTime()> wall; // likewise
     std::optional<Seen> seen;
     std::optional<Own> own;
+    bool mount_is_checked = false;
 
     /// Runs the operation on `worker`, or on the calling thread if that is null.
     static void submit(const std::shared_ptr<File>& file, LeaseWorker* worker, Operation operation,
@@ -232,7 +235,15 @@ LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
                       error == EWOULDBLOCK ? "another process keeps it locked"
                                            : "its file system must support flock");
     }
-    return run_locked(file.get(), operation);
+    LeaseAnswer answer = run_locked(file.get(), operation);
+    if (answer.outcome == LeaseOutcome::Failed || std::exchange(mount_is_checked, true)) return answer;
+    if (const auto option = local_lock_option(file.get()))
+        answer.error = Error{Errc::not_supported,
+                             "locking lease file " + path + " across machines",
+                             "it is on NFS mounted with " + *option +
+                                 ", so both sides of a partition can get the lease: remove that mount option",
+                             {}};
+    return answer;
 }
 
 std::optional<LeaseAnswer> FileLease::File::read(int descriptor, Grant& grant) const {
@@ -290,16 +301,9 @@ bool FileLease::File::is_mine(const Grant& grant, Instant now) const {
 
 /// Returns Held without a watch when the grant has expired, otherwise NotHeld or Watching with a watch.
 LeaseAnswer FileLease::File::of_somebody_else(const Grant& grant, Instant now) const {
-    const Duration unchanged_for = now - seen->since;
-    if (unchanged_for >= grant.time_to_live) return LeaseOutcome::Held;
-    const Duration remaining = grant.time_to_live - unchanged_for;
-    const bool alive = seen->made_after && now - *seen->made_after < grant.time_to_live;
-    // A grant with a longer time to live than this owner's is not waited for: the settings differ.
-    LeaseAnswer answer(alive || remaining > time_to_live ? LeaseOutcome::NotHeld : LeaseOutcome::Watching);
-    const auto again = std::min(std::chrono::ceil<milliseconds>(remaining), time_to_live / 20);
-    answer.watch =
-        LeaseAnswer::Watch{grant.owner, unchanged_for, grant.time_to_live, std::max(again, milliseconds{1})};
-    return answer;
+    return GrantWatch{seen->since, seen->made_after}
+        .refusal(grant.owner, grant.time_to_live, time_to_live, now)
+        .value_or(LeaseAnswer{LeaseOutcome::Held});
 }
 
 LeaseAnswer FileLease::File::take(int descriptor, const Grant& grant, std::pair<Instant, WallTime> now) {

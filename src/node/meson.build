@@ -2,7 +2,7 @@
 muster_node_lib = static_library('muster_node',
   files('asks.cpp', 'coordinated_shutdown.cpp', 'daemon.cpp', 'daemon_handle.cpp', 'daemon_lease.cpp', 'daemon_measures.cpp',
         'daemon_questions.cpp', 'daemon_resolver.cpp', 'daemon_shutdown.cpp', 'daemon_tasks.cpp', 'delivery.cpp', 'dispatcher.cpp', 'downing.cpp',
-        'event_bus.cpp', 'file_lease.cpp', 'in_memory_lease.cpp', 'lease_worker.cpp', 'mailbox.cpp', 'remote_adapter.cpp',
+        'event_bus.cpp', 'file_lease.cpp', 'in_memory_lease.cpp', 'lease_worker.cpp', 'local_locks.cpp', 'mailbox.cpp', 'remote_adapter.cpp',
         'replies.cpp', 'shards.cpp', 'watches.cpp',
         'daemon_discovery.cpp',
         'actor_watches.cpp', 'daemon_actor_watches.cpp', 'forwarding.cpp', 'handler_table.cpp', 'path_index.cpp'),

@@ -58,6 +58,7 @@ ALLOWED = {
     'transport/wiring': BELOW_TRANSPORT_PARTS | set(TRANSPORT_PARTS),
     'node': BELOW_TRANSPORT | {'transport'},
     'management': BELOW_TRANSPORT | {'tls', 'transport', 'node'},
+    'platform': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'net/asio'},
     'sim/world': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'sim/runtime'},
     'testing': {'base'},
     'runtime': {'base', 'net', 'uring', 'net/asio'},
@@ -76,7 +77,7 @@ IMPURE = re.compile(r'\b(?:steady_clock|system_clock|high_resolution_clock)::now
 RULES = {
     'layers': 'a layer includes only what is below it',
     'liburing': 'liburing.h appears only under src/uring',
-    'openssl': 'OpenSSL appears only under src/tls',
+    'openssl': 'OpenSSL appears only under src/tls and src/platform',
     'asio': 'base, cluster, wire and transport/link include no Asio',
     'private': 'an installed header includes no private header of src/',
     'pure': 'cluster, transport/link and sim read no clock and use no distribution of the standard library',
@@ -151,7 +152,7 @@ def breaches_of(root, path):
         kind, name = match.groups()
         if name.startswith('liburing') and path.parts[:2] != ('src', 'uring'):
             yield 'liburing', f'{at(match)}: includes {name}'
-        if name.startswith('openssl/') and path.parts[:2] != ('src', 'tls') and layer != 'user':
+        if name.startswith('openssl/') and path.parts[:2] != ('src', 'tls') and layer not in ('user', 'platform'):
             yield 'openssl', f'{at(match)}: includes {name}'
         if layer in WITHOUT_ASIO and name.startswith('boost/asio'):
             yield 'asio', f'{at(match)}: {layer} includes {name}'

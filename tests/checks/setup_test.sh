@@ -6,6 +6,7 @@ unset MUSTER_SETUP
 setup=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)/src/tools/setup
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
+export MUSTER_TEST_SERVERS=$scratch/servers
 passed=0
 failed=0
 
@@ -15,16 +16,17 @@ stand_in() { # NAME BODY
 }
 # installed-packages is the stand-in's database; apt-get adds to it and notes its calls.
 fresh_machine() {
-    rm -rf "$scratch/bin" "$scratch/calls" && mkdir -p "$scratch/bin"
+    rm -rf "$scratch/bin" "$scratch/calls" "$scratch/servers" && mkdir -p "$scratch/bin"
     : >"$scratch/calls"
     : >"$scratch/installed-packages"
     printf 'ID=debian\nVERSION_ID="12"\n' >"$scratch/os-release"
     stand_in dpkg-query "grep -qx -- \"\${@: -1}\" '$scratch/installed-packages' && echo installed"
     stand_in apt-get "echo \"apt-get as \${RUN_BY:-root}: \$*\" >>'$scratch/calls'
 for word; do case \$word in install) found=1 ;; *) [ -n \"\${found:-}\" ] && echo \"\$word\" >>'$scratch/installed-packages' ;; esac; done; true"
+    stand_in dpkg-deb 'mkdir -p "$3/usr/bin" && : >"$3/usr/bin/etcd" && chmod +x "$3/usr/bin/etcd"'
     stand_in sudo 'RUN_BY=sudo exec "$@"'
     stand_in id 'echo 0'
-    for tool in bash sed grep env true cat; do ln -sf "$(command -v $tool)" "$scratch/bin/$tool"; done
+    for tool in bash sed grep env true cat mkdir rm mv chmod; do ln -sf "$(command -v $tool)" "$scratch/bin/$tool"; done
 }
 run_setup() {
     PATH=$scratch/bin MUSTER_OS_RELEASE=$scratch/os-release "$scratch/bin/bash" "$setup" "$@" >"$scratch/out" 2>&1
@@ -50,6 +52,7 @@ expect "it says what it installs" says 'installing with apt: .*libboost1.81-dev'
 expect "it calls apt-get as root" called '^apt-get as root: .*install.* clang-16'
 expect "it installs the formatter that tests/checks/tidy.py asks for" called 'install.* clang-format-16'
 expect "it installs what tests/run's stage lint asks for" called 'install.* clang-tidy-16'
+expect "it unpacks etcd and does not install its service" eval 'called "download etcd-server" && ! called "install.*etcd"'
 expect "it never asks for Boost 1.74" eval '! called "libboost-dev\|1\.74"'
 : >"$scratch/calls"
 expect "it succeeds a second time" run_setup
@@ -59,6 +62,9 @@ sed -i /ccache/d "$scratch/installed-packages"
 expect "--check fails when something is missing" eval '! run_setup --check'
 expect "--check names what is missing" says 'missing: ccache$'
 expect "--check installs nothing" silent
+echo ccache >>"$scratch/installed-packages" && rm -r "$scratch/servers"
+expect "--check notices that only etcd is missing" eval '! run_setup --check && says "missing: etcd-server"'
+expect "it then unpacks etcd alone" eval 'run_setup && called download && ! called install && run_setup --check'
 
 fresh_machine
 expect "it installs what building needs" run_setup build

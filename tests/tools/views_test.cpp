@@ -98,8 +98,9 @@ TEST(MusterOptions, RefuseAValueThatAShellHasLeftEmpty) {
 
 TEST(Url, TakesWhatPeopleWrite) {
     const auto parts = [](const char* text) {
-        const auto url = Url::parse(text);
-        return url ? (url->tls ? "tls|" : "") + url->host + '|' + url->port + '|' + url->base : "bad";
+        const auto url = parse_management_url(text);
+        return url ? (url->tls ? "tls|" : "") + url->host + '|' + std::to_string(url->port) + '|' + url->base
+                   : "bad";
     };
     EXPECT_EQ(parts("http://h:1/base/"), "h|1|/base");
     EXPECT_EQ(parts("https://h:1/base"), "tls|h|1|/base");

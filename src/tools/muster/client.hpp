@@ -1,15 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Asks a node's HTTP management. Blocks: the command line has nothing else to do.
-#include "channel.hpp"
+#include "platform/http/tls_client.hpp"
+#include "platform/http/url.hpp"
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <muster/error.hpp>
 #include <string>
 #include <string_view>
 #include <vector>
 
+namespace muster::platform {
+class BlockingLoop;
+}
+
 namespace muster::tools {
+
+using platform::http::percent_encoded;
+using platform::http::TrustFiles;
+using platform::http::Url;
+using Trust = std::shared_ptr<const platform::http::Trust>;
+
+/// Errors: invalid_argument, which names the file.
+result<Trust> make_trust(const TrustFiles& files);
+/// The default port is that of management. Errors: invalid_argument.
+result<Url> parse_management_url(std::string_view text);
 
 struct Answer {
     int status = 0;
@@ -25,7 +41,9 @@ public:
         Trust trust;                   ///< needed for https
         std::chrono::milliseconds timeout{5000};
     };
-    explicit Client(Options options) : options_(std::move(options)) {}
+    /// Throws ErrorException if the process has no descriptors or memory for an event loop.
+    explicit Client(Options options);
+    ~Client();
 
     /// Errors: unreachable when no node answered, with the reason of each.
     result<Answer> get(std::string_view path) { return ask("GET", path, {}); }
@@ -39,19 +57,8 @@ private:
     result<Answer> ask(std::string_view method, std::string_view path, std::string_view form);
 
     Options options_;
+    std::unique_ptr<platform::BlockingLoop> loop_;
     std::size_t answered_ = 0; ///< the URL that answered last: asked first
 };
-
-/// The parts of a URL. Errors: invalid_argument.
-struct Url {
-    bool tls = false;
-    std::string host;
-    std::string port;
-    std::string base;
-    static result<Url> parse(std::string_view text);
-};
-
-/// What a form cannot have as it is, as %XX.
-std::string percent_encoded(std::string_view text);
 
 } // namespace muster::tools

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "url.hpp"
+
+#include "platform/support/text.hpp"
+#include <algorithm>
+#include <charconv>
+#include <fmt/format.h>
+#include <utility>
+
+namespace muster::platform::http {
+
+result<Url> Url::parse(std::string_view text, std::uint16_t default_port) {
+    const auto bad = [text](std::string advice) {
+        return Error{Errc::invalid_argument, fmt::format("URL '{}'", printable(text)), std::move(advice), {}};
+    };
+    Url url;
+    url.tls = text.starts_with("https://");
+    if (url.tls || text.starts_with("http://")) text.remove_prefix(text.find("//") + 2);
+    std::string_view authority = text.substr(0, text.find('/'));
+    // This message omits the URL, which may hold a password.
+    if (authority.find('@') != std::string_view::npos)
+        return Error{Errc::invalid_argument, "URL", "it must not contain a user name or password", {}};
+    if (!is_visible_ascii(text)) return bad("it must not contain spaces or control characters");
+    url.base = text.substr(authority.size());
+    while (url.base.ends_with('/')) url.base.pop_back();
+    if (authority.starts_with('[')) {
+        const auto close = authority.find(']');
+        if (close == std::string_view::npos) return bad("write http://[v6-address]:port");
+        url.host = authority.substr(1, close - 1);
+        authority.remove_prefix(close + 1);
+    } else {
+        url.host = authority.substr(0, authority.find(':'));
+        authority.remove_prefix(url.host.size());
+    }
+    if (url.host.empty()) return bad("write http://host:port");
+    if (authority.empty()) {
+        const std::uint16_t scheme_port = url.tls ? 443 : 80;
+        url.port = default_port != 0 ? default_port : scheme_port;
+        return url;
+    }
+    const char* const end = authority.data() + authority.size();
+    const auto number = std::from_chars(authority.data() + 1, end, url.port);
+    if (authority.front() != ':' || number.ec != std::errc{} || number.ptr != end || url.port == 0)
+        return bad("write http://host:port, with a port from 1 to 65535");
+    return url;
+}
+
+std::string Url::authority() const {
+    const bool is_v6 = host.find(':') != std::string::npos;
+    return is_v6 ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);
+}
+
+std::string Url::to_string() const {
+    return fmt::format("{}://{}{}", tls ? "https" : "http", authority(), base);
+}
+
+std::string percent_encoded(std::string_view text) {
+    std::string encoded;
+    for (const char c : text) {
+        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                           std::string_view{"-._~"}.find(c) != std::string_view::npos;
+        encoded += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    }
+    return encoded;
+}
+
+} // namespace muster::platform::http

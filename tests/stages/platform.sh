@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: Apache-2.0
+# Stages that run nodes against real servers, each program in its own network namespace. Sourced by tests/run.
+# shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
+
+stage_stores() {
+    need default || return
+    counted leases-etcd tests/platform/leases.py --build "$root/build-test" --group etcd
+}
+
+stage_kubernetes() {
+    need default || return
+    counted leases-kubernetes tests/platform/leases.py --build "$root/build-test" --group kubernetes
+}
