@@ -79,7 +79,7 @@ if with_shared
     dependencies: muster_dependencies, soversion: soversion, link_args: link_script, link_depends: version_script,
     install: true)
   muster_platform_shared = shared_library('muster-platform', objects: muster_platform_objects, link_with: muster_shared,
-    dependencies: muster_dependencies, soversion: soversion, link_args: link_script, link_depends: version_script,
+    dependencies: [muster_dependencies, cares], soversion: soversion, link_args: link_script, link_depends: version_script,
     install: true)
 endif
 if with_static
@@ -100,7 +100,7 @@ muster_sim_dep = declare_dependency(dependencies: muster_dep, version: meson.pro
   link_with: with_shared ? muster_sim_shared : muster_sim_static)
 muster_management_dep = declare_dependency(dependencies: muster_dep, version: meson.project_version(),
   link_with: with_shared ? muster_management_shared : muster_management_static)
-muster_platform_dep = declare_dependency(dependencies: muster_dep, version: meson.project_version(),
+muster_platform_dep = declare_dependency(dependencies: with_shared ? muster_dep : [muster_dep, cares], version: meson.project_version(),
   link_with: with_shared ? muster_platform_shared : muster_platform_static)
 meson.override_dependency('muster', muster_dep)
 meson.override_dependency('muster-management', muster_management_dep)
@@ -138,7 +138,7 @@ pkgconfig.generate(name: 'muster-platform', filebase: 'muster-platform',
   description: 'Discovery and leases for muster: Kubernetes, etcd and DNS',
   version: meson.project_version(),
   requires: ['muster = ' + meson.project_version()],
-  libraries: ['-L${libraries_at}', '-lmuster-platform'], kwargs: pc_places)
+  libraries: ['-L${libraries_at}', '-lmuster-platform'], libraries_private: cares.found() ? [cares] : [], kwargs: pc_places)
 subdir('cmake')
 
 if not get_option('tools').disabled() and (get_option('tools').enabled() or not meson.is_subproject())

@@ -18,6 +18,7 @@ cmake_values = configuration_data({
   'LIBDIR': get_option('libdir'),
   'INCLUDEDIR': get_option('includedir'),
   'UP': '/'.join(up),
+  'PLATFORM_STATIC_NEEDS': cares.found() ? 'cares' : '',
   'STATIC_NEEDS': ' '.join(static_needs),
 })
 foreach file : ['musterConfig.cmake.in', 'musterConfigVersion.cmake.in']

@@ -10,7 +10,7 @@ platform=linux-$(uname -m | sed 's/x86_64/64/')
 
 if [ ! -x "$prefix/bin/meson" ]; then
     micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "gxx_$platform" "sysroot_$platform=2.34" \
-        meson ninja pkg-config libboost-devel fmt liburing openssl xxhash cli11 tomlplusplus
+        meson ninja pkg-config libboost-devel fmt liburing openssl xxhash cli11 tomlplusplus c-ares
 fi
 export PATH=$prefix/bin:$PATH BOOST_ROOT=$prefix PKG_CONFIG_LIBDIR=$prefix/lib/pkgconfig:$prefix/share/pkgconfig
 if [ ! -f "$build/build.ninja" ]; then

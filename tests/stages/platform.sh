@@ -5,9 +5,12 @@
 stage_stores() {
     need default || return
     counted leases-etcd tests/platform/leases.py --build "$root/build-test" --group etcd
+    counted discovery-dns tests/platform/discovery.py --build "$root/build-test" --group dns
 }
 
 stage_kubernetes() {
     need default || return
     counted leases-kubernetes tests/platform/leases.py --build "$root/build-test" --group kubernetes
+    counted discovery-kubernetes tests/platform/discovery.py --build "$root/build-test" --group kubernetes
+    counted discovery-dns-full tests/platform/discovery.py --build "$root/build-test" --group dns-full
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Reads a file without blocking the loop.
+#include "blocking_call.hpp"
 #include <cstddef>
-#include <memory>
 #include <muster/net/runtime.hpp>
 #include <string>
 
@@ -23,13 +23,10 @@ public:
     const std::string& path() const noexcept { return path_; }
 
 private:
-    struct Job; // shared with the thread
-
-    net::Runtime& runtime_;
     std::string what_;
     std::string path_;
     std::size_t bytes_max_;
-    std::shared_ptr<Job> job_; ///< the latest
+    BlockingCall<std::string> call_;
 };
 
 } // namespace muster::platform

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// kubernetes:SELECTOR
+#include "per_node.hpp"
+#include "platform/kubernetes/api_client.hpp"
+#include "platform/support/json.hpp"
+#include "platform/support/text.hpp"
+#include "sources.hpp"
+#include <fmt/format.h>
+#include <utility>
+
+namespace muster::platform {
+namespace {
+
+/// A dual-stack pod has two addresses, and its node advertises the same kind as this one.
+std::string ip_of_pod(const boost::json::value& pod, const Address& self) {
+    const auto own_family = family_of(self.host.value_or(""));
+    if (const boost::json::array* const entries = value_at(pod, "/status/podIPs").if_array())
+        for (const boost::json::value& entry : *entries)
+            if (std::string ip = string_at(entry, "/ip"); own_family && family_of(ip) == own_family)
+                return ip;
+    return string_at(pod, "/status/podIP");
+}
+
+/// Readiness is ignored: a node becomes ready by joining.
+result<void> add_pod(const boost::json::value& pod, const Address& self, std::uint16_t port,
+                     std::vector<DiscoveredNode>& nodes) {
+    if (!pod.is_object()) return Error{Errc::malformed, {}, "an item of the list is not an object", {}};
+    const std::string phase = string_at(pod, "/status/phase");
+    std::string ip = ip_of_pod(pod, self);
+    // A pod that has ended keeps its podIP, although another pod may have that address by now.
+    if (ip.empty() || phase == "Succeeded" || phase == "Failed") return {};
+    if (!family_of(ip))
+        return Error{Errc::malformed,
+                     {},
+                     fmt::format("pod \"{}\" has the podIP \"{}\"",
+                                 printable(string_at(pod, "/metadata/name"), 80), printable(ip, 80)),
+                     {}};
+    if (nodes.size() == Discovery::nodes_max)
+        return Error{Errc::too_large, {}, fmt::format("select at most {} pods", Discovery::nodes_max), {}};
+    nodes.push_back({std::move(ip), port, !value_at(pod, "/metadata/deletionTimestamp").is_null()});
+    return {};
+}
+
+class KubernetesDiscovery final : public Discovery {
+public:
+    KubernetesDiscovery(kubernetes::Access access, std::string_view selector, std::uint16_t port)
+        : access_(std::move(access)), selector_(selector), port_(port) {}
+
+    std::string name() const override { return "kubernetes:" + access_.namespace_name + '/' + selector_; }
+
+    net::Task<Nodes> lookup(net::Runtime& runtime, Address self, Instant deadline) override {
+        kubernetes::ApiClient& client = clients_.of(runtime, self, access_);
+        const std::uint16_t port = port_ != 0 ? port_ : self.port.value_or(0);
+        std::vector<DiscoveredNode> nodes;
+        result<void> added;
+        kubernetes::ApiClient::OnItem on_pod = [&](const boost::json::value& pod) {
+            if (added) added = add_pod(pod, self, port, nodes);
+        };
+        auto listing = client.list(kubernetes::pods, selector_, std::move(on_pod), deadline);
+        const auto listed = co_await std::move(listing);
+        if (!listed) co_return listed.error();
+        if (added) co_return nodes;
+        co_return Error{
+            added.error().code, client.describe("list", kubernetes::pods), added.error().advice, {}};
+    }
+
+private:
+    const kubernetes::Access access_;
+    const std::string selector_;
+    const std::uint16_t port_;
+    PerNode<kubernetes::ApiClient> clients_;
+};
+
+} // namespace
+
+MadeDiscovery make_kubernetes_discovery(std::string_view selector, const DiscoveryOptions& options) {
+    // The API server reads a blank selector as "all pods".
+    if (selector.find_first_not_of(" \t") == std::string_view::npos)
+        return bad_discovery_setting("give a label selector, such as kubernetes:app=muster");
+    auto access = kubernetes::Access::load(options.kubernetes);
+    if (!access) return access.error();
+    return std::shared_ptr<Discovery>(
+        std::make_shared<KubernetesDiscovery>(std::move(*access), selector, options.port));
+}
+
+} // namespace muster::platform

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+// The discovery sources against files and scripted servers. discovery.py runs nodes against real ones.
+#include "../node/lease_support.hpp"
+#include "platform/support/blocking_loop.hpp"
+#include "scripted_name_server.hpp"
+#include "scripted_server.hpp"
+#include <fstream>
+#include <gmock/gmock.h>
+#include <muster/platform/discovery.hpp>
+#include <sys/stat.h>
+
+namespace muster::platform {
+namespace {
+
+using namespace std::chrono_literals;
+using test::DnsQuestion;
+using test::ScriptedNameServer;
+using testing::AllOf;
+using testing::HasSubstr;
+using Listed = std::vector<DiscoveredNode>;
+
+class DiscoverySource : public testing::Test {
+protected:
+    DiscoverySource() { write("token"); }
+    void write(const std::string& text) const { std::ofstream{file} << text; }
+
+    Discovery::Nodes look_up(const std::string& source, const DiscoveryOptions& options = {}) const {
+        const auto discovery = make_discovery(source, options).value();
+        net::Runtime& runtime = loop->runtime();
+        const Address self = Address::remote("akka.tcp", "test", own_host, 2551);
+        return loop->run(discovery->lookup(runtime, self, runtime.monotonic_now() + timeout));
+    }
+    Discovery::Nodes look_up(const std::string& source, const ScriptedNameServer& server) const {
+        return look_up(source, {.dns_servers = {server.address()}});
+    }
+    Discovery::Nodes pods(const test::ScriptedReply& reply, std::uint16_t port = 0) const {
+        const test::ScriptedServer server{reply};
+        return look_up("kubernetes:app=a",
+                       {.port = port, .kubernetes = {server.url(), file, "unused", "ns"}});
+    }
+    static test::ScriptedReply pod_list(const std::string& items) {
+        return test::reply_with(200, R"({"items":[)" + items + "]}");
+    }
+
+    test::TemporaryDirectory directory;
+    std::string file = directory.file("nodes");
+    std::unique_ptr<BlockingLoop> loop = BlockingLoop::create().value();
+    std::string own_host = "127.0.0.1";
+    Duration timeout = 60s;
+};
+
+TEST_F(DiscoverySource, AnInvalidSettingIsRefusedWithTheRightForm) {
+    for (const auto& [source, advice] :
+         {std::pair{"", "dns:NAME:PORT, srv:NAME"}, std::pair{"consul:a", "not \"consul:a\""},
+          std::pair{"file:", "file:PATH"}, std::pair{"dns:a.test", "with a port"},
+          std::pair{"dns:a.test:0", "with a port"}, std::pair{"dns:a.test:70000", "with a port"},
+          std::pair{"dns:127.0.0.1:1", "use a DNS name"}, std::pair{"srv:a..test", "use a DNS name"},
+          std::pair{"srv:a.test:1", "use a DNS name"}, std::pair{"kubernetes: ", "label selector"}})
+        EXPECT_THAT(make_discovery(source).error().message(),
+                    AllOf(HasSubstr("discovery"), HasSubstr(advice)));
+    for (const char* server : {"127.0.0.1", "ns.test:53"})
+        EXPECT_EQ(make_discovery("srv:a.test", {.dns_servers = {server}}).error().subject,
+                  "setting discovery-dns-server");
+}
+
+TEST_F(DiscoverySource, TheNameOfAKubernetesSourceIncludesTheNamespace) {
+    const DiscoveryOptions options{.kubernetes = {"http://127.0.0.1:1", file, "unused", "shop"}};
+    EXPECT_EQ(make_discovery("kubernetes:app=a", options).value()->name(), "kubernetes:shop/app=a");
+}
+
+TEST_F(DiscoverySource, AFileListsOneNodePerLine) {
+    write("# nodes\n\n 127.0.0.1:1 # first\r\n[::1]:2\n\tNode.test:3");
+    EXPECT_EQ(look_up("file:" + file).value(), (Listed{{"127.0.0.1", 1}, {"::1", 2}, {"node.test", 3}}));
+    write("");
+    EXPECT_EQ(look_up("file:" + file).value(), Listed{});
+}
+
+TEST_F(DiscoverySource, AMissingMalformedHugeOrEndlessFileIsAShortError) {
+    std::string many;
+    for (std::size_t i = 0; i <= Discovery::nodes_max; ++i) many += "a:1\n";
+    for (const auto& [text, cause] : std::vector<std::pair<std::string, std::string>>{
+             {"a:1\nb\n", "line 2"},
+             {"a:0", "use HOST:PORT"},
+             {std::string(100'000, '\0') + ":1", "use HOST:PORT"},
+             {many, "at most 4096 nodes"},
+             {std::string(2'000'000, '#'), "the limit is"}}) {
+        write(text);
+        const std::string message = look_up("file:" + file).error().message();
+        EXPECT_THAT(message, AllOf(HasSubstr(file), HasSubstr(cause)));
+        EXPECT_LT(message.size(), 300U);
+    }
+    const std::string pipe = directory.file("pipe");
+    EXPECT_EQ(look_up("file:" + pipe).error(), Errc::not_found);
+    ASSERT_EQ(::mkfifo(pipe.c_str(), 0600), 0);
+    EXPECT_THAT(look_up("file:" + pipe).error().message(), HasSubstr("not a regular file"));
+}
+
+TEST_F(DiscoverySource, PodsCountFromTheirAddressUntilTheyHaveEnded) {
+    const auto reply = pod_list(R"(
+        {"status": {"phase": "Pending"}},
+        {"status": {"phase": "Pending", "podIP": "127.0.0.2"}},
+        {"status": {"phase": "Running", "podIP": "127.0.0.3"}, "metadata": {"deletionTimestamp": "t"}},
+        {"status": {"phase": "Failed", "podIP": "127.0.0.4"}, "metadata": {"deletionTimestamp": "t"}},
+        {"status": {"phase": "Succeeded", "podIP": "127.0.0.5"}})");
+    EXPECT_EQ(pods(reply).value(), (Listed{{"127.0.0.2", 2551}, {"127.0.0.3", 2551, true}}));
+    EXPECT_EQ(pods(reply, 7).value().front().port, 7);
+}
+
+TEST_F(DiscoverySource, ADualStackPodIsListedWithTheKindOfAddressThatThisNodeHas) {
+    const auto reply =
+        pod_list(R"({"status": {"podIP": "127.0.0.2", "podIPs": [{"ip": "127.0.0.2"}, {"ip": "::1"}]}})");
+    EXPECT_EQ(pods(reply).value(), (Listed{{"127.0.0.2", 2551}}));
+    own_host = "::1";
+    EXPECT_EQ(pods(reply).value(), (Listed{{"::1", 2551}}));
+}
+
+TEST_F(DiscoverySource, AMalformedHugeOrEndlessPodListIsAShortError) {
+    const std::string pod = R"({"status":{"podIP":"127.0.0.2"}})";
+    std::string many = pod;
+    for (std::size_t i = 0; i < Discovery::nodes_max; ++i) many += ',' + pod;
+    for (const auto& [reply, cause] : std::vector<std::pair<test::ScriptedReply, std::string>>{
+             {test::reply_with(200, "{}"), "no items"},
+             {pod_list(pod + ",7"), "not an object"},
+             {pod_list(R"({"status":{"podIP":")" + std::string(9000, 'x') + "\"}}"), "has the podIP"},
+             {pod_list(many), "at most 4096 pods"},
+             {test::reply_with(200, R"({"items":[],"metadata":{"continue":"on"}})"), "pages"},
+             {{"HTTP/1.1 200 OK\r\n\r\n", std::string(0x10000, ' ')}, "body exceeds"}}) {
+        const std::string message = pods(reply).error().message();
+        EXPECT_THAT(message, AllOf(HasSubstr("list pods in namespace ns"), HasSubstr(cause)));
+        EXPECT_LT(message.size(), 400U);
+    }
+}
+
+const std::string loopback_v4{"\x7f\0\0\x02", 4};
+const std::string loopback_v6 = std::string(15, '\0') + '\x01';
+
+TEST_F(DiscoverySource, DnsListsBothKindsOfAddress) {
+    const ScriptedNameServer server{
+        [](const DnsQuestion& q) { return q.reply({q.type == DnsQuestion::a ? loopback_v4 : loopback_v6}); }};
+    EXPECT_EQ(look_up("dns:a.test:9", server).value(), (Listed{{"127.0.0.2", 9}, {"::1", 9}}));
+}
+
+TEST_F(DiscoverySource, ANameThatDoesNotExistIsAnEmptyAnswer) {
+    const ScriptedNameServer server{
+        [](const DnsQuestion& q) { return q.reply({}, DnsQuestion::no_such_name); }};
+    EXPECT_EQ(look_up("dns:a.test:9", server).value(), Listed{});
+    EXPECT_EQ(look_up("srv:a.test", server).value(), Listed{});
+}
+
+TEST_F(DiscoverySource, OnlyAFailureForTheOwnKindOfAddressFailsTheLookup) {
+    const ScriptedNameServer server{[](const DnsQuestion& q) {
+        return q.type == DnsQuestion::a ? q.reply({loopback_v4}) : q.reply({}, DnsQuestion::server_failure);
+    }};
+    EXPECT_EQ(look_up("dns:a.test:9", server).value(), (Listed{{"127.0.0.2", 9}}));
+    own_host = "::1";
+    EXPECT_THAT(look_up("dns:a.test:9", server).error().message(),
+                HasSubstr("AAAA a.test at " + server.address()));
+}
+
+TEST_F(DiscoverySource, SrvTargetsAreResolvedUnlessThisNodeAdvertisesAName) {
+    const auto target = [](char port, const std::string& name) {
+        return std::string(5, '\0') + port + name + '\0';
+    };
+    const ScriptedNameServer server{[&](const DnsQuestion& q) {
+        if (q.type == DnsQuestion::srv)
+            return q.reply({target(7, "\3pod\4test"), target(8, "\4gone\4test"), target(9, "")});
+        return q.asks_for("gone") ? q.reply({}, DnsQuestion::no_such_name) : q.reply({loopback_v4});
+    }};
+    EXPECT_EQ(look_up("srv:_m._tcp.test", server).value(), (Listed{{"127.0.0.2", 7}}));
+    own_host = "pod.test";
+    EXPECT_EQ(look_up("srv:_m._tcp.test", server).value(), (Listed{{"pod.test", 7}, {"gone.test", 8}}));
+}
+
+TEST_F(DiscoverySource, AMalformedOrMissingDnsReplyIsAnError) {
+    timeout = 200ms;
+    const std::vector<ScriptedNameServer::Script> scripts{
+        [](const DnsQuestion&) { return std::string{}; },
+        [](const DnsQuestion&) { return std::string(1000, '\xff'); },
+        [](const DnsQuestion& q) {
+            return q.reply({loopback_v6, loopback_v6}).substr(0, q.bytes.size() + 20);
+        },
+        [](const DnsQuestion& q) { // the name of the record points at itself
+            std::string reply = q.reply({loopback_v6});
+            reply[q.bytes.size() + 1] = static_cast<char>(q.bytes.size());
+            return reply;
+        }};
+    for (const auto& script : scripts) {
+        const ScriptedNameServer server{script};
+        for (const char* source : {"dns:a.test:9", "srv:a.test"}) {
+            const auto answer = look_up(source, server);
+            ASSERT_TRUE(answer.has_error()) << source << ' ' << &script - scripts.data();
+            EXPECT_THAT(answer.error().message(), HasSubstr("a.test"));
+        }
+    }
+}
+
+} // namespace
+} // namespace muster::platform
