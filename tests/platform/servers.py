@@ -111,7 +111,9 @@ class Server:
     def request(self, method, path, body=None, content_type="application/json", timeout=20):
         """Returns status and JSON reply of a request by the administrator."""
         data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
-        headers = {"Content-Type": content_type, **({"Authorization": self.authorization} if self.authorization else {})}
+        headers = {"Content-Type": content_type}
+        if self.authorization:
+            headers["Authorization"] = self.authorization
         request = urllib.request.Request(self.url + path, data, headers, method=method)
         try:
             reply = urllib.request.urlopen(request, timeout=timeout, context=self.context)

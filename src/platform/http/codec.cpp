@@ -84,9 +84,6 @@ public:
         header_limit(static_cast<std::uint32_t>(2 * header_bytes_max)); // next_unit() enforces the real one
         body_limit(boost::none);
     }
-    virtual ~Parser() = default;
-    Parser(const Parser&) = delete;
-    Parser& operator=(const Parser&) = delete;
 
     ReplyHead reply_head;
     std::string body;
