@@ -52,3 +52,4 @@ if get_option('mutants')
 endif
 
 install_subdir('include/muster', install_dir: get_option('includedir'))
+install_data('src/doc/operations/alerts.yml', 'src/doc/operations/dashboard.json', install_dir: get_option('datadir') / 'muster')

@@ -4,6 +4,7 @@
 #include "metric_names.hpp"
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <fmt/format.h>
 #include <iterator>
 #include <map>
@@ -30,6 +31,9 @@ std::string label(std::string_view name, std::string_view value) {
     return name.empty() ? std::string{} : fmt::format("{}=\"{}\"", name, escaped(value, true));
 }
 
+/// Division rounds once, so 255 us prints as 0.000255. The product with 1e-6, itself rounded, would not.
+double scaled(double value, double scale) noexcept { return value / std::round(1 / scale); }
+
 /// Collects the series of each family, since a family's lines stand together.
 class Page {
 public:
@@ -50,12 +54,13 @@ public:
         const auto counts = histogram.below_powers(powers);
         for (std::size_t i = 0; i < powers.size(); ++i)
             fmt::format_to(std::back_inserter(lines), "{}_bucket{{le=\"{}\"}} {}\n", family,
-                           static_cast<double>((std::uint64_t{1} << powers[i]) - 1) * scale, counts[i]);
+                           scaled(static_cast<double>((std::uint64_t{1} << powers[i]) - 1), scale),
+                           counts[i]);
         // Others may record meanwhile: no bucket may have more than the last.
         const std::uint64_t count = std::max(histogram.count(), counts.back());
         fmt::format_to(std::back_inserter(lines),
                        "{0}_bucket{{le=\"+Inf\"}} {1}\n{0}_sum {2}\n{0}_count {1}\n", family, count,
-                       static_cast<double>(histogram.sum()) * scale);
+                       scaled(static_cast<double>(histogram.sum()), scale));
     }
     std::string text() const {
         std::string text;
@@ -102,7 +107,7 @@ void add_registry(Page& page, const Metrics& metrics) {
             continue;
         }
         page.add(exposed.family, value.kind, exposed.help, label(exposed.label, exposed.value),
-                 static_cast<double>(value.value) * exposed.scale);
+                 scaled(static_cast<double>(value.value), exposed.scale));
     }
 }
 
@@ -113,7 +118,8 @@ void add_cluster(Page& page, const ClusterView& cluster) {
     for (std::size_t i = 0; i < member_status_count; ++i) {
         const auto status = static_cast<MemberStatus>(i);
         const std::string status_label = label("status", to_string(status));
-        page.add("muster_own_status", Kind::Gauge, "1 for the status of this node", status_label,
+        page.add("muster_own_status", Kind::Gauge,
+                 "1 for the status of this node; Removed also means not joined yet", status_label,
                  state.self_status() == status ? 1 : 0);
         if (status != MemberStatus::Removed)
             page.add("muster_members", Kind::Gauge, "members that this node knows, by status", status_label,

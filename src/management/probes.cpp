@@ -76,7 +76,9 @@ std::vector<std::string> Probes::not_ready() const {
     const MemberStatus status = snapshot.self_status();
     if (snapshot.shutdown_reason) failing.emplace_back("the node shuts down");
     if (status != MemberStatus::Up && status != MemberStatus::WeaklyUp)
-        failing.push_back("the node's own status is " + std::string{to_string(status)});
+        failing.push_back(snapshot.joined || snapshot.stopped
+                              ? "the node's own status is " + std::string{to_string(status)}
+                              : "the node has not joined a cluster yet");
     if (ready_needs_quorum_ && quorum_->lost) failing.emplace_back("the node's side of a split would lose");
     return failing;
 }

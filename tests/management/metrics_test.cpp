@@ -86,6 +86,20 @@ TEST(MetricsText, HasAsManySeriesForAThousandMembersAsForThree) {
     EXPECT_LT(small, 700U);
 }
 
+TEST(MetricsText, BucketBoundsHaveNoRoundingError) {
+    Metrics metrics;
+    metrics.histogram("node.tick.lateness_us").record(5);
+    metrics.histogram("runtime.timer.lateness_ns").record(5);
+    const std::string text = page_of(metrics, 1);
+    EXPECT_TRUE(has_line(text, R"(muster_node_tick_lateness_seconds_bucket{le="0.000255"} 1)"));
+    EXPECT_TRUE(has_line(text, "muster_node_tick_lateness_seconds_sum 5e-06"));
+    for (const std::string& line : lines_of(text)) {
+        const auto at = line.find("le=\"");
+        if (at == std::string::npos) continue;
+        EXPECT_LE(line.find('}') - at, std::string_view{R"(le="4.294967295")"}.size()) << line;
+    }
+}
+
 TEST(MetricsText, AHistogramHasAtMostTwelveExactBuckets) {
     Metrics metrics;
     Histogram& histogram = metrics.histogram("runtime.timer.lateness_ns");

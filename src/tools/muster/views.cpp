@@ -56,6 +56,13 @@ std::string fixed(const json::value& number) {
     return value ? fmt::format("{:.2f}", *value) : (number.is_null() ? "-" : text_of(number));
 }
 
+/// A member's list contains at least the member itself.
+bool has_joined(const json::value& members) { return !list_at(members, "members").empty(); }
+
+std::string not_joined(bool coloured) {
+    return in_colour("none: this node has not joined yet", Colour::Yellow, coloured);
+}
+
 /// Who cannot reach each node.
 std::map<std::string, std::string> observers_of(const json::value& members) {
     std::map<std::string, std::string> observers;
@@ -72,6 +79,7 @@ std::string_view short_address(std::string_view address) noexcept {
 }
 
 std::string members_view(const json::value& members, bool coloured) {
+    if (!has_joined(members)) return not_joined(coloured) + '\n';
     Table table({"NODE", "STATUS", "ROLES", "", "UNREACHABLE FOR"});
     const auto observers = observers_of(members);
     const std::string self = text_at(members, "selfNode");
@@ -94,7 +102,7 @@ std::string members_view(const json::value& members, bool coloured) {
 std::string status_view(const json::value& members, const json::value& why, bool coloured) {
     std::map<std::string, std::size_t> counts;
     for (const json::value& member : list_at(members, "members")) ++counts[text_at(member, "status")];
-    std::string by_status;
+    std::string by_status = has_joined(members) ? "" : not_joined(coloured);
     for (const auto& [status, count] : counts)
         by_status += (by_status.empty() ? "" : ", ") + fmt::format("{} {}", count, for_terminal(status));
     const std::size_t unreachable = list_at(members, "unreachable").size();

@@ -86,6 +86,7 @@ json::object status_json(WallTime at, const DaemonSnapshot& snapshot) {
     auto line = json_line(at, "status");
     line["self"] = snapshot.self().address().host_port();
     line["uid"] = uid_text(snapshot.self().uid());
+    if (!snapshot.joined && !snapshot.stopped) line["note"] = "not joined yet";
     line["self_status"] = to_string(snapshot.self_status());
     line["leader"] = address_or_null(snapshot.leader);
     line["joined"] = snapshot.joined;
