@@ -65,6 +65,12 @@ bool Access::may_see_names(const Request& request) const noexcept {
     return is_token(options_.tokens.read, given) || is_token(options_.tokens.write, given);
 }
 
+bool Access::may_read(std::string_view authorization) const noexcept {
+    const Tokens& tokens = options_.tokens;
+    const auto given = bearer(authorization);
+    return tokens.read.empty() || is_token(tokens.read, given) || is_token(tokens.write, given);
+}
+
 bool Access::is_guessing(const std::string& network, Instant now) const {
     const auto found = guesses_.find(network);
     return found != guesses_.end() && found->second.wrong >= options_.wrong_tokens_max &&

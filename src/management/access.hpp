@@ -38,6 +38,8 @@ public:
     Decision judge(const Request& request, Permission wanted, Instant now);
     /// Whether the request has a valid token, or needs none to read. Counts nothing.
     bool may_see_names(const Request& request) const noexcept;
+    /// Whether a request with this Authorization field may still read. Counts nothing.
+    bool may_read(std::string_view authorization) const noexcept;
     void set_tokens(Tokens tokens) { options_.tokens = std::move(tokens); }
     std::uint64_t wrong_tokens() const noexcept { return wrong_tokens_; }
 

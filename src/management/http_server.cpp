@@ -47,6 +47,7 @@ struct HttpServer::Session {
     std::unique_ptr<net::Connection> connection;
     std::string remote;
     RequestReader reader;
+    std::optional<std::string> stream_authorization; ///< while the answer is, or may be, an event stream
     Phase phase = Phase::Receiving;
     Instant since;            ///< when the phase began, or the request that is being received
     bool turned_away = false; ///< there is no place for it
@@ -93,6 +94,11 @@ void HttpServer::stop() {
     // The tasks hold the server, and the server holds their group: outlive() holds it until they have ended.
     auto ended = [keep = shared_from_this()](const std::exception_ptr&) {};
     asio::co_spawn(runtime_.executor(), outlive(shared_from_this()), std::move(ended));
+}
+
+void HttpServer::reset_streams_unless(const std::function<bool(std::string_view)>& allows) {
+    for (const SessionPtr& session : std::vector<SessionPtr>{sessions_.begin(), sessions_.end()})
+        if (session->stream_authorization && !allows(*session->stream_authorization)) reset(session);
 }
 
 net::Task<void> HttpServer::outlive(Self self) { co_await self->tasks_.join(); }
@@ -284,12 +290,14 @@ net::Task<bool> HttpServer::answer(SessionPtr session, Request request) {
                      answer->arrived.notify();
                  }});
     }
+    if (!answer->response || answer->response->events) session->stream_authorization = request.authorization;
     if (!answer->response) co_await answer->arrived.wait_until(now() + answer_max);
     if (tasks_.stopping()) co_return false;
     Response response =
         answer->response ? std::move(*answer->response) : message(503, "the node did not answer in time");
     if (response.status >= 400) refused_.add();
     if (response.events && streams_ >= limits_.streams_max) response = message(503, "too many streams");
+    if (!response.events || request.method == Method::Head) session->stream_authorization.reset();
     const bool is_whole = !response.more && !response.events;
     std::string text = head_of(response, &request);
     const bool has_body = request.method != Method::Head;

@@ -36,6 +36,8 @@ public:
     void start();
     /// Closes everything. The server itself lives until its coroutines have ended. Idempotent.
     void stop();
+    /// Resets each event stream, unless `allows` the Authorization field of its request.
+    void reset_streams_unless(const std::function<bool(std::string_view authorization)>& allows);
     const net::Endpoint& local() const noexcept { return local_; }
 
 private:

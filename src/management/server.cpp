@@ -55,8 +55,8 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
         : runtime(r), options_in_use(options), router(options.base_path), probe_router({}),
           access(options.access, {daemon.address().host.value_or("")}),
           wrong_tokens(r.metrics().counter("management.tokens.wrong")),
-          writes(r.metrics().counter("management.writes")), credentials(options.tls),
-          turns(std::make_shared<net::TurnQueue>(r)), probes(std::make_shared<Probes>(r, daemon, options)) {
+          writes(r.metrics().counter("management.writes")), turns(std::make_shared<net::TurnQueue>(r)),
+          probes(std::make_shared<Probes>(r, daemon, options)) {
         add_cluster_routes(router, daemon, options);
         add_node_routes(router, r, daemon, options);
         for (Router* const with_probes : {&router, &probe_router})
@@ -72,7 +72,9 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
     }
     HttpServer::Decorator decorator();
     void handle(const Router& routes, const Request& request, Responder answer);
+    void hold_credentials(std::shared_ptr<const tls::Credentials> credentials);
     void look_at_certificate();
+    void end_unauthorized_streams();
     void audit(const Request& request, const std::string& principal);
 
     net::Runtime& runtime;
@@ -84,8 +86,8 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
     Counter& writes;
     std::mutex gate; ///< between requests and the end of the ManagementServer, behind which the daemon may go
     bool closed = false;
-    std::shared_ptr<const tls::Credentials> credentials; ///< under `gate`; null: there is no TLS
-    std::optional<std::chrono::days> days_left;          ///< of the certificate, when it was last looked at
+    std::shared_ptr<tls::Keyring> keyring;      ///< null: there is no TLS
+    std::optional<std::chrono::days> days_left; ///< of the certificate, when it was last looked at
     const std::shared_ptr<net::TurnQueue> turns;
     const std::shared_ptr<ChunkPool> receive_buffers =
         ChunkPool::create(receive_buffer_bytes, receive_buffers_kept);
@@ -95,27 +97,47 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
 };
 
 HttpServer::Decorator ManagementServer::Impl::decorator() {
-    if (!credentials) return options_in_use.decorate_connection;
+    if (!keyring) return options_in_use.decorate_connection;
     return [weak = weak_from_this(), inner = options_in_use.decorate_connection](
                std::unique_ptr<net::Connection> connection) -> std::unique_ptr<net::Connection> {
         const auto self = weak.lock();
         if (self && inner) connection = inner(std::move(connection));
         if (!self || !connection) return nullptr;
-        tls::ConnectionSettings settings{
-            .receive_buffers = self->receive_buffers, .turns = self->turns, .answer_to_plain = https_only};
-        {
-            const std::scoped_lock lock{self->gate};
-            settings.credentials = self->credentials;
-        }
+        tls::ConnectionSettings settings{.credentials = self->keyring->credentials(),
+                                         .receive_buffers = self->receive_buffers,
+                                         .turns = self->turns,
+                                         .answer_to_plain = https_only,
+                                         .keyring = self->keyring};
         return std::make_unique<tls::Connection>(self->runtime, std::move(connection),
                                                  net::ConnectionRole::Accepted, std::move(settings));
     };
 }
 
+void ManagementServer::Impl::hold_credentials(std::shared_ptr<const tls::Credentials> credentials) {
+    const auto renewed = [this] {
+        const std::scoped_lock lock{gate};
+        look_at_certificate();
+    };
+    const auto distrusted = [this](const net::Endpoint& remote, const Error& why) {
+        runtime.metrics().counter("management.tls.distrusted").add();
+        runtime.log().warning("management.tls.distrusted", remote.to_string(), {{"error", why.message()}});
+    };
+    keyring = tls::Keyring::make(runtime, std::move(credentials), nullptr, {renewed, distrusted});
+}
+
+void ManagementServer::Impl::end_unauthorized_streams() {
+    if (!main_server) return;
+    main_server->reset_streams_unless([this](std::string_view authorization) {
+        const std::scoped_lock lock{gate};
+        return access.may_read(authorization);
+    });
+}
+
 /// Under `gate`.
 void ManagementServer::Impl::look_at_certificate() {
-    const auto expires_at = credentials ? credentials->expires_at() : std::nullopt;
+    const auto expires_at = keyring ? keyring->credentials()->expires_at() : std::nullopt;
     if (!expires_at) return;
+    runtime.metrics().gauge("management.tls.certificate.expiry_timestamp_seconds").set(expires_at->ms / 1000);
     const std::chrono::milliseconds left{expires_at->ms - runtime.wall_now().ms};
     const auto days = std::chrono::floor<std::chrono::days>(left);
     if (std::exchange(days_left, days) == days) return;
@@ -169,6 +191,7 @@ ManagementServer::~ManagementServer() {
         const std::scoped_lock lock{impl_->gate};
         impl_->closed = true;
     }
+    if (impl_->keyring) impl_->keyring->stop();
     net::Runtime& runtime = impl_->runtime;
     runtime.post([impl = std::move(impl_)] {
         impl->main_server->stop();
@@ -191,6 +214,7 @@ result<ManagementServer> ManagementServer::start(net::Runtime& runtime, ClusterD
         probe_listener = std::move(*opened);
     }
     auto impl = std::make_shared<Impl>(runtime, daemon, options);
+    if (options.tls) impl->hold_credentials(options.tls);
     impl->main_server = std::make_shared<HttpServer>(runtime, std::move(*listener), limits_of(options),
                                                      impl->handler_of(impl->router), impl->decorator());
     if (probe_listener)
@@ -213,6 +237,11 @@ std::optional<net::Endpoint> ManagementServer::probes() const {
     return impl_->probe_server->local();
 }
 
+Tokens ManagementServer::tokens() const {
+    const std::scoped_lock lock{impl_->gate};
+    return impl_->options_in_use.access.tokens;
+}
+
 result<void> ManagementServer::set_tokens(Tokens tokens) {
     const std::scoped_lock lock{impl_->gate};
     ManagementOptions changed = impl_->options_in_use;
@@ -221,18 +250,21 @@ result<void> ManagementServer::set_tokens(Tokens tokens) {
     if (auto ok = changed.validate(); !ok) return ok;
     impl_->options_in_use = std::move(changed);
     impl_->access.set_tokens(std::move(tokens));
+    impl_->runtime.post([weak = std::weak_ptr{impl_}] {
+        if (const auto self = weak.lock()) self->end_unauthorized_streams();
+    });
     return {};
 }
 
 result<void> ManagementServer::set_tls(std::shared_ptr<const tls::Credentials> credentials) {
     const std::scoped_lock lock{impl_->gate};
-    if (!impl_->credentials || !credentials)
+    if (!impl_->keyring || !credentials)
         return Error{Errc::not_supported, "management", "TLS is turned on and off by a restart", {}};
     ManagementOptions changed = impl_->options_in_use;
     changed.tls = credentials;
     if (auto ok = changed.validate(); !ok) return ok;
     impl_->options_in_use = std::move(changed);
-    impl_->credentials = std::move(credentials);
+    impl_->keyring->replace(std::move(credentials));
     impl_->look_at_certificate();
     return {};
 }

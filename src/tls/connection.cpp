@@ -34,7 +34,10 @@ struct Connection::State {
 
     State(net::Runtime& r, std::unique_ptr<net::Connection> i, net::ConnectionRole ro, ConnectionSettings s)
         : runtime(r), inner(std::move(i)), role(ro), settings(std::move(s)) {}
-    ~State() { release_buffer(false); }
+    ~State() {
+        release_buffer(false);
+        if (const auto keyring = settings.keyring.lock()) keyring->remove(check_number);
+    }
 
     Error closed() const { return Error{Errc::closed, "TLS", {}, {}}; }
     Error fail(Error error) {
@@ -70,6 +73,9 @@ struct Connection::State {
     std::optional<Error> sniff(const Slice& first);
     Session::Step decrypt(Slice& out);
     static void close_in_order(const Self& self);
+    static void watch_trust(const Self& self);
+    std::optional<Error> objection() const;
+    void check_trust();
 
     net::Runtime& runtime;
     std::unique_ptr<net::Connection> inner; // null when the owner has gone
@@ -79,6 +85,9 @@ struct Connection::State {
     std::unique_ptr<Session> session;
     std::optional<Knock> knock; ///< to be said
     std::optional<Error> failure;
+    /// Leaves `phase` alone: without session() the owner would take the peer for one without TLS.
+    std::optional<Error> distrust;
+    std::uint64_t check_number = 0;       ///< in the keyring
     std::unique_ptr<net::Notifier> other; ///< waits for the handshake
     std::unique_ptr<net::Notifier> turn;  ///< waits for the next step of it
     std::vector<Slice> output;            // being sent
@@ -94,6 +103,9 @@ Connection::Connection(net::Runtime& runtime, std::unique_ptr<net::Connection> i
                        net::ConnectionRole role, ConnectionSettings settings)
     : local_(inner->local()), remote_(inner->remote()), same_user_(inner->same_user()) {
     state_ = std::make_shared<State>(runtime, std::move(inner), role, std::move(settings));
+    if (role != net::ConnectionRole::Dialled || !state_->settings.is_vouched_for) return;
+    state_->phase = State::Phase::Plain;
+    State::watch_trust(state_);
 }
 
 /// Operations in flight end with an error, and let go of the state.
@@ -110,9 +122,40 @@ std::unique_ptr<net::PeerProcess> Connection::peer_process() const {
     return state_->inner ? state_->inner->peer_process() : nullptr;
 }
 
+// --- renewed credentials
+
+void Connection::State::watch_trust(const Self& self) {
+    const auto keyring = self->settings.keyring.lock();
+    if (!keyring) return;
+    self->check_number = keyring->add([weak = std::weak_ptr{self}] {
+        if (const Self state = weak.lock()) state->check_trust();
+    });
+}
+
+std::optional<Error> Connection::State::objection() const {
+    const auto keyring = settings.keyring.lock();
+    if (!keyring) return std::nullopt;
+    if (session) return keyring->objection(*session);
+    return Error{
+        Errc::closed, "TLS", "a plaintext link on this host is authenticated again after a reload", {}};
+}
+
+void Connection::State::check_trust() {
+    if (!inner || distrust) return;
+    distrust = objection();
+    if (!distrust) return;
+    if (const auto keyring = settings.keyring.lock(); keyring && session)
+        keyring->report_closed(inner->remote(), *distrust);
+    closing = true;
+    inner->close(net::Close::Abort);
+}
+
 // --- the handshake
 
-void Connection::knock(const Knock& knock) { state_->knock = knock; }
+bool Connection::knock(const Knock& knock) {
+    state_->knock = knock;
+    return state_->phase != State::Phase::Plain;
+}
 
 net::Task<result<void>> Connection::shake_hands() { return State::shake_hands(state_); }
 
@@ -174,7 +217,10 @@ net::Task<result<void>> Connection::State::shake(Self self) {
             if (step == Session::Step::Failed) co_return self->session->error();
             if (!sent) co_return sent.error();
             if (step == Session::Step::Done) {
+                // The credentials may have been renewed during the handshake.
+                if (auto why = self->objection()) co_return *why;
                 self->phase = Phase::Secured;
+                watch_trust(self);
                 co_return result<void>{};
             }
         }
@@ -185,6 +231,7 @@ net::Task<result<void>> Connection::State::shake(Self self) {
             auto wrong = self->sniff(*received);
             if (self->phase == Phase::Plain) {
                 self->session.reset();
+                if (self->settings.is_vouched_for) watch_trust(self);
                 co_return result<void>{};
             }
             if (wrong && !dials) {
@@ -236,6 +283,7 @@ net::Task<result<Slice>> Connection::State::receive(Self self) {
         if (!ready) co_return ready.error();
     }
     if (!self->inner) co_return self->closed();
+    if (self->distrust) co_return *self->distrust;
     if (self->phase == Phase::Plain) {
         if (!self->plain.empty()) co_return std::exchange(self->plain, Slice{});
         auto received = co_await self->inner->receive();
@@ -254,16 +302,17 @@ net::Task<result<Slice>> Connection::State::receive(Self self) {
             if (!turn) co_return turn.error();
         } else {
             auto received = co_await self->inner->receive();
-            if (!received) co_return self->unheard(received.error());
+            if (!received) co_return self->distrust.value_or(self->unheard(received.error()));
             self->session->feed(std::move(*received));
         }
         if (!self->inner) co_return self->closed();
+        if (self->distrust) co_return *self->distrust;
     }
 }
 
 bool Connection::try_receive(Slice& out) {
     State& self = *state_;
-    if (!self.inner) return false;
+    if (!self.inner || self.distrust) return false;
     if (self.phase == State::Phase::Plain) {
         if (self.plain.empty()) return self.inner->try_receive(out);
         out = std::exchange(self.plain, Slice{});

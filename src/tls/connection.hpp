@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// TLS around a connection, over any Runtime.
+#include "keyring.hpp"
 #include "net/turn_queue.hpp"
 #include "session.hpp"
 #include <cstdint>
@@ -29,6 +30,11 @@ struct ConnectionSettings {
     std::function<bool(const Knock&)> takes_knock;
     /// What a peer without TLS is told before the connection ends; static text. Empty: an alert.
     std::string_view answer_to_plain;
+    /// Aborts the connection once renewed credentials no longer trust the peer. Empty: nothing does.
+    std::weak_ptr<Keyring> keyring;
+    /// Plaintext is allowed because the peer passed a handshake on another connection. That cannot be checked
+    /// again, so any renewal aborts a plaintext connection. A dialled one does not shake hands.
+    bool is_vouched_for = false;
 };
 
 /// A Connection whose bytes are encrypted. The handshake happens in shake_hands(), or in the first receive()
@@ -41,8 +47,9 @@ public:
                ConnectionSettings settings);
     ~Connection() override;
 
-    /// For a dialled connection, before it shakes hands: says this first, for everybody to read.
-    void knock(const Knock& knock);
+    /// For a dialled connection, before it shakes hands: says this first, for everybody to read. False: there
+    /// will be no handshake.
+    bool knock(const Knock& knock);
     /// Errors: those of the connection, and mismatch when either side refuses the other.
     net::Task<result<void>> shake_hands();
     /// What was agreed upon. Null before that, and when the peer speaks without TLS.

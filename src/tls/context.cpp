@@ -59,6 +59,12 @@ void restrict_context(SSL_CTX* context) noexcept {
     SSL_CTX_set_verify_depth(context, chain_length_max);
 }
 
+/// Generates a key, because a provider may list an algorithm and still refuse it.
+bool has_x25519() noexcept {
+    const ErrorScope errors;
+    return OwnedKey{EVP_PKEY_Q_keygen(nullptr, nullptr, "X25519")} != nullptr;
+}
+
 } // namespace
 
 result<OwnedContext> new_context(const char* ciphers) {
@@ -69,17 +75,18 @@ result<OwnedContext> new_context(const char* ciphers) {
     const bool made =
         c != nullptr && SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION) == 1 &&
         SSL_CTX_set_max_proto_version(c, TLS1_3_VERSION) == 1 && SSL_CTX_set_ciphersuites(c, ciphers) == 1 &&
-        SSL_CTX_set1_groups_list(c, "X25519:P-256") == 1 && SSL_CTX_set_num_tickets(c, 0) == 1 &&
-        SSL_CTX_set_max_early_data(c, 0) == 1 && SSL_CTX_set_recv_max_early_data(c, 0) == 1 &&
+        SSL_CTX_set_num_tickets(c, 0) == 1 && SSL_CTX_set_max_early_data(c, 0) == 1 &&
+        SSL_CTX_set_recv_max_early_data(c, 0) == 1 &&
         SSL_CTX_set_alpn_protos(c, list.data(), static_cast<unsigned int>(list.size())) == 0 &&
         SSL_CTX_add_custom_ext(c, knock_extension, SSL_EXT_CLIENT_HELLO, add_knock, nullptr, nullptr, nullptr,
                                nullptr) == 1 &&
         // Without one a server that asks for certificates refuses every secret.
         SSL_CTX_set_session_id_context(c, reinterpret_cast<const unsigned char*>(session_context.data()),
                                        static_cast<unsigned int>(session_context.size())) == 1;
-    if (!made)
-        return Error{
-            Errc::not_supported, "OpenSSL", "it has no TLS 1.3 as muster needs it: " + take_errors(), {}};
+    if (!made) return unavailable("TLS 1.3 as muster needs it");
+    // FIPS mode has no X25519. Every node accepts P-256.
+    if (SSL_CTX_set1_groups_list(c, has_x25519() ? "X25519:P-256" : "P-256") != 1)
+        return unavailable("key exchange with X25519 or P-256");
     restrict_context(c);
     // OpenSSL would look for this node's own chain anew in each handshake, and check its signatures.
     SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
@@ -99,7 +106,7 @@ result<OwnedContext> new_https_context() {
         SSL_CTX_set_cipher_list(c, suites_of_1_2) == 1 && SSL_CTX_set_num_tickets(c, 0) == 1 &&
         SSL_CTX_set_session_id_context(c, reinterpret_cast<const unsigned char*>(session_context.data()),
                                        static_cast<unsigned int>(session_context.size())) == 1;
-    if (!made) return Error{Errc::not_supported, "OpenSSL", "it has no TLS 1.2: " + take_errors(), {}};
+    if (!made) return unavailable("TLS 1.2");
     restrict_context(c);
     SSL_CTX_set_alpn_select_cb(c, choose_http, nullptr);
     forget_errors();

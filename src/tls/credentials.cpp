@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/tls/credentials.hpp>
 
+#include "certificate_names.hpp"
 #include "credentials_impl.hpp"
 #include "files.hpp"
 #include <algorithm>
 #include <ctime>
 #include <fmt/format.h>
-#include <openssl/err.h>
+#include <new>
 #include <openssl/pem.h>
 #include <utility>
 
@@ -18,6 +19,7 @@ constexpr std::size_t authorities_max = 256;
 constexpr std::size_t chain_bytes_max = 64 * 1024;
 constexpr std::size_t chain_certificates_max = 6;
 constexpr std::size_t key_bytes_max = 64 * 1024;
+constexpr std::size_t crl_bytes_max = 4 * 1024 * 1024;
 constexpr std::size_t secrets_bytes_max = 64 * 1024;
 /// The one that both sides have hardware for comes first.
 constexpr const char* certificate_suites =
@@ -32,9 +34,11 @@ std::string subject_of(const char* what, const std::string& path) { return fmt::
 
 /// Every certificate of a PEM file, in its order.
 result<std::vector<OwnedCertificate>> certificates_of(const char* what, const std::string& path,
-                                                      std::size_t bytes_max, std::size_t count_max) {
+                                                      std::size_t bytes_max, std::size_t count_max,
+                                                      Credentials::Impl& impl) {
     auto content = read_file(what, path, Readers::Anybody, bytes_max);
     if (!content) return content.error();
+    impl.add_to_digest(content->text());
     const std::string subject = subject_of(what, path);
     const OwnedBio bio = bio_of(*content);
     if (!bio) return Error{Errc::no_memory, subject, take_errors(), {}};
@@ -47,11 +51,8 @@ result<std::vector<OwnedCertificate>> certificates_of(const char* what, const st
                 Errc::too_large, subject, fmt::format("at most {} certificates are allowed", count_max), {}};
         certificates.push_back(std::move(certificate));
     }
-    const bool at_the_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-    const std::string reason = take_errors();
-    if (certificates.empty() && at_the_end)
-        return Error{Errc::malformed, subject, "it has no certificate in PEM form", {}};
-    if (!at_the_end) return Error{Errc::malformed, subject, reason, {}};
+    if (auto ok = check_pem_end(subject, content->text()); !ok) return ok.error();
+    if (certificates.empty()) return Error{Errc::malformed, subject, "it has no certificate in PEM form", {}};
     return certificates;
 }
 
@@ -97,25 +98,47 @@ bool say_between(SSL_CTX* context, X509_STORE_CTX* check) {
     return true;
 }
 
-/// Whether the authorities stand behind this node's own chain: its peers, which have the same, will ask. The
-/// time of day is looked at elsewhere.
-result<void> check_chain(const std::string& subject, SSL_CTX* context, X509* certificate,
-                         STACK_OF(X509) * between) {
-    const bool has_chain = sk_X509_num(between) != 0;
+/// The time of day is checked elsewhere. The result holds the chain, or an error other than X509_V_OK.
+OwnedCheck verified(SSL_CTX* context, X509* certificate, STACK_OF(X509) * between, int purpose,
+                    unsigned long flags) {
+    OwnedCheck check{X509_STORE_CTX_new()};
+    if (!check ||
+        X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), certificate, between) != 1 ||
+        X509_STORE_CTX_set_purpose(check.get(), purpose) != 1)
+        throw std::bad_alloc();
+    X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_NO_CHECK_TIME | flags);
+    if (X509_verify_cert(check.get()) != 1 && X509_STORE_CTX_get_error(check.get()) == X509_V_OK)
+        X509_STORE_CTX_set_error(check.get(), X509_V_ERR_UNSPECIFIED);
+    return check;
+}
+
+/// A renewed CA certificate with the same key may be in the file beside its predecessor: the later one
+/// counts.
+result<WallTime> end_of(X509* certificate, const std::vector<OwnedCertificate>& authorities) {
+    auto end = time_of(X509_get0_notAfter(certificate));
+    for (const OwnedCertificate& other : authorities) {
+        if (!end || X509_subject_name_cmp(certificate, other.get()) != 0 ||
+            EVP_PKEY_eq(X509_get0_pubkey(certificate), X509_get0_pubkey(other.get())) != 1)
+            continue;
+        const auto later = time_of(X509_get0_notAfter(other.get()));
+        if (later) end = std::max(*end, *later);
+    }
+    return end;
+}
+
+/// Verifies this node's own chain as its peers will, which have the same CAs.
+result<void> check_chain(Credentials::Impl& impl, X509* certificate, STACK_OF(X509) * between,
+                         const std::vector<OwnedCertificate>& authorities) {
+    SSL_CTX* const context = impl.context.get();
+    const std::string subject = subject_of("certificate", impl.files.chain);
+    OwnedCheck check;
     for (const int purpose : {X509_PURPOSE_SSL_CLIENT, X509_PURPOSE_SSL_SERVER}) {
-        const Owned<X509_STORE_CTX, X509_STORE_CTX_free> check{X509_STORE_CTX_new()};
-        if (!check ||
-            X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), certificate, between) != 1)
-            return Error{Errc::no_memory, subject, take_errors(), {}};
-        X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_NO_CHECK_TIME);
-        if (X509_STORE_CTX_set_purpose(check.get(), purpose) != 1)
-            return Error{Errc::not_supported, subject, take_errors(), {}};
-        if (X509_verify_cert(check.get()) == 1) {
-            const bool is_last = purpose == X509_PURPOSE_SSL_SERVER;
-            if (has_chain || !is_last || say_between(context, check.get())) continue;
-            return Error{Errc::no_memory, subject, take_errors(), {}};
-        }
+        // Up to the root if possible: a peer that trusts only the root needs all intermediates.
+        check = verified(context, certificate, between, purpose, 0);
+        if (X509_STORE_CTX_get_error(check.get()) != X509_V_OK)
+            check = verified(context, certificate, between, purpose, X509_V_FLAG_PARTIAL_CHAIN);
         const int error = X509_STORE_CTX_get_error(check.get());
+        if (error == X509_V_OK) continue;
         const char* const use = purpose == X509_PURPOSE_SSL_CLIENT ? "client" : "server";
         return Error{Errc::mismatch,
                      subject,
@@ -123,24 +146,55 @@ result<void> check_chain(const std::string& subject, SSL_CTX* context, X509* cer
                                  X509_verify_cert_error_string(error)),
                      {}};
     }
-    return {};
+    const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check.get());
+    if (const auto why = impl.revoked.objection(chain))
+        return Error{Errc::mismatch, subject, fmt::format("{} by {}", *why, impl.trust.crl), {}};
+    for (int i = 0; i < sk_X509_num(chain); ++i) {
+        const auto end = end_of(sk_X509_value(chain, i), authorities);
+        if (!end) return end.error();
+        impl.expires_at = std::min(impl.expires_at.value_or(*end), *end);
+    }
+    if (sk_X509_num(between) != 0 || say_between(context, check.get())) return {};
+    return Error{Errc::no_memory, subject, take_errors(), {}};
 }
 
-result<void> trust(const CertificateFiles& files, SSL_CTX* context) {
+/// Every certificate of the file becomes a trust anchor, whether it is a root or an intermediate.
+result<std::vector<OwnedCertificate>> trust(Credentials::Impl& impl) {
+    const std::string subject = subject_of("authorities", impl.files.authorities);
     auto authorities =
-        certificates_of("authorities", files.authorities, authorities_bytes_max, authorities_max);
+        certificates_of("authorities", impl.files.authorities, authorities_bytes_max, authorities_max, impl);
     if (!authorities) return authorities.error();
-    X509_STORE* const store = SSL_CTX_get_cert_store(context);
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(impl.context.get()), X509_V_FLAG_PARTIAL_CHAIN);
+    X509_STORE* const store = SSL_CTX_get_cert_store(impl.context.get());
     for (const OwnedCertificate& authority : *authorities) {
         if (X509_check_ca(authority.get()) == 0)
-            return Error{Errc::mismatch,
-                         subject_of("authorities", files.authorities),
-                         "it has a certificate that is no authority's",
-                         {}};
+            return Error{Errc::mismatch, subject, "it has a certificate that is no authority's", {}};
         if (X509_STORE_add_cert(store, authority.get()) != 1)
-            return Error{Errc::no_memory, subject_of("authorities", files.authorities), take_errors(), {}};
+            return Error{Errc::no_memory, subject, take_errors(), {}};
     }
-    return {};
+    return authorities;
+}
+
+/// A file without any list of a known CA is the wrong file, and would revoke nothing in silence.
+result<void> read_revocations(Credentials::Impl& impl, const std::vector<OwnedCertificate>& authorities,
+                              const std::vector<OwnedCertificate>& chain) {
+    if (impl.trust.crl.empty()) return {};
+    const std::string subject = subject_of("CRL", impl.trust.crl);
+    if (authorities.empty())
+        return Error{Errc::invalid_argument, subject, "it needs a file of client CAs", {}};
+    const auto content = read_file("CRL", impl.trust.crl, Readers::Anybody, crl_bytes_max);
+    if (!content) return content.error();
+    impl.add_to_digest(content->text());
+    auto lists = RevocationLists::parse(subject, content->text());
+    if (!lists) return lists.error();
+    impl.revoked = std::move(*lists);
+    const auto has_list = [&impl](const OwnedCertificate& ca) { return impl.revoked.has_list_of(ca.get()); };
+    if (std::ranges::any_of(authorities, has_list) || std::ranges::any_of(chain, has_list)) return {};
+    return Error{
+        Errc::mismatch,
+        subject,
+        fmt::format("no CA in {} or {} signed any of its lists", impl.files.authorities, impl.files.chain),
+        {}};
 }
 
 /// Peers take no more than this node does: whoever has a thousand names would be refused everywhere.
@@ -161,11 +215,13 @@ result<void> check_size(const std::string& subject, const std::vector<OwnedCerti
 }
 
 /// Takes over this node's chain and key. Its peers may have to check the chain as this node does itself.
-result<void> identify(const CertificateFiles& files, Credentials::Impl& impl) {
+result<void> identify(Credentials::Impl& impl, const std::vector<OwnedCertificate>& authorities) {
+    const CertificateFiles& files = impl.files;
     SSL_CTX* const context = impl.context.get();
     const std::string subject = subject_of("certificate", files.chain);
-    auto chain = certificates_of("certificate", files.chain, chain_bytes_max, chain_certificates_max);
+    auto chain = certificates_of("certificate", files.chain, chain_bytes_max, chain_certificates_max, impl);
     if (!chain) return chain.error();
+    if (auto ok = read_revocations(impl, authorities, *chain); !ok) return ok;
     if (auto ok = check_size(subject, *chain, context); !ok) return ok;
     auto key = key_of(files.key);
     if (!key) return key.error();
@@ -184,6 +240,7 @@ result<void> identify(const CertificateFiles& files, Credentials::Impl& impl) {
         auto validity = validity_of(*certificate);
         if (!validity) return validity.error();
         impl.chain.push_back(*validity);
+        impl.expires_at = std::min(impl.expires_at.value_or(validity->until), validity->until);
         if (certificate.get() == own) continue;
         if (sk_X509_push(between.get(), certificate.get()) == 0 ||
             SSL_CTX_add1_chain_cert(context, certificate.get()) != 1)
@@ -191,7 +248,27 @@ result<void> identify(const CertificateFiles& files, Credentials::Impl& impl) {
     }
     // A browser trusts whom it wants.
     if (impl.kind == Credentials::Kind::Https) return {};
-    return check_chain(subject, context, own, between.get());
+    return check_chain(impl, own, between.get(), authorities);
+}
+
+result<std::shared_ptr<const Credentials>> load_set(Credentials::Kind kind, const CertificateFiles& files,
+                                                    const TrustOptions& options) {
+    const ErrorScope errors;
+    const bool is_https = kind == Credentials::Kind::Https;
+    auto context = is_https ? new_https_context() : new_context(certificate_suites);
+    if (!context) return context.error();
+    auto impl = std::make_unique<Credentials::Impl>();
+    impl->kind = kind;
+    impl->context = std::move(*context);
+    impl->files = files;
+    impl->trust = options;
+    const bool verifies = !is_https || !files.authorities.empty();
+    const auto authorities = verifies ? trust(*impl) : std::vector<OwnedCertificate>{};
+    if (!authorities) return authorities.error();
+    if (is_https && verifies)
+        SSL_CTX_set_verify(impl->context.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+    if (auto ok = identify(*impl, *authorities); !ok) return ok.error();
+    return Credentials::Impl::seal(std::move(impl));
 }
 
 } // namespace
@@ -204,72 +281,91 @@ result<Credentials::Impl::Validity> validity_of(const X509& certificate) {
     return Credentials::Impl::Validity{*from, *until};
 }
 
-Credentials::Credentials(std::unique_ptr<const Impl> impl) noexcept : impl_(std::move(impl)) {}
-Credentials::~Credentials() = default;
-
-result<std::shared_ptr<const Credentials>> Credentials::load(const CertificateFiles& files) {
+std::optional<std::string> chain_objection(const Credentials::Impl& impl, X509* certificate,
+                                           STACK_OF(X509) * between, int purpose) {
     const ErrorScope errors;
-    auto context = new_context(certificate_suites);
-    if (!context) return context.error();
-    auto impl = std::make_unique<Impl>();
-    impl->context = std::move(*context);
-    impl->chain_file = files.chain;
-    if (auto ok = trust(files, impl->context.get()); !ok) return ok.error();
-    if (auto ok = identify(files, *impl); !ok) return ok.error();
+    const OwnedCheck check =
+        verified(impl.context.get(), certificate, between, purpose, X509_V_FLAG_PARTIAL_CHAIN);
+    const int error = X509_STORE_CTX_get_error(check.get());
+    if (error == X509_V_OK) return impl.revoked.objection(X509_STORE_CTX_get0_chain(check.get()));
+    return fmt::format("{} ({})", X509_verify_cert_error_string(error), subject_and_issuer_of(certificate));
+}
+
+std::shared_ptr<const Credentials> Credentials::Impl::seal(std::unique_ptr<Impl> impl) {
     return std::shared_ptr<const Credentials>{new Credentials{std::move(impl)}};
 }
 
+std::vector<std::string> Credentials::Impl::paths() const {
+    std::vector<std::string> all{files.chain, files.key, files.authorities, trust.crl, secrets_file};
+    std::erase(all, "");
+    return all;
+}
+
+void Credentials::Impl::add_to_digest(std::string_view content) {
+    const OwnedDigest hash{EVP_MD_CTX_new()};
+    if (!hash || EVP_DigestInit_ex(hash.get(), EVP_sha256(), nullptr) != 1 ||
+        EVP_DigestUpdate(hash.get(), digest.data(), digest.size()) != 1 ||
+        EVP_DigestUpdate(hash.get(), content.data(), content.size()) != 1 ||
+        EVP_DigestFinal_ex(hash.get(), digest.data(), nullptr) != 1)
+        throw std::bad_alloc(); // TLS 1.3 has proven that there is SHA-256
+}
+
+Credentials::Credentials(std::unique_ptr<const Impl> impl) noexcept : impl_(std::move(impl)) {}
+Credentials::~Credentials() = default;
+
+result<std::shared_ptr<const Credentials>> load_certificates(const CertificateFiles& files,
+                                                             const TrustOptions& trust) {
+    return load_set(Credentials::Kind::Certificates, files, trust);
+}
+
+result<std::shared_ptr<const Credentials>> load_https(const CertificateFiles& files,
+                                                      const TrustOptions& trust) {
+    return load_set(Credentials::Kind::Https, files, trust);
+}
+
+result<std::shared_ptr<const Credentials>> Credentials::load(const CertificateFiles& files) {
+    return load_certificates(files, {});
+}
+
 result<std::shared_ptr<const Credentials>> Credentials::load_https(const CertificateFiles& files) {
-    const ErrorScope errors;
-    auto context = new_https_context();
-    if (!context) return context.error();
-    auto impl = std::make_unique<Impl>();
-    impl->kind = Kind::Https;
-    impl->context = std::move(*context);
-    impl->chain_file = files.chain;
-    if (!files.authorities.empty()) {
-        if (auto ok = trust(files, impl->context.get()); !ok) return ok.error();
-        SSL_CTX_set_verify(impl->context.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-    }
-    if (auto ok = identify(files, *impl); !ok) return ok.error();
-    return std::shared_ptr<const Credentials>{new Credentials{std::move(impl)}};
+    return tls::load_https(files, {});
 }
 
 result<std::shared_ptr<const Credentials>> Credentials::load_secrets(const std::string& file) {
     const auto content = read_file("secret", file, Readers::Owner, secrets_bytes_max);
     if (!content) return content.error();
-    return secrets_of(subject_of("secret", file), content->text());
+    return secrets_of(file, content->text());
 }
 
 result<std::shared_ptr<const Credentials>> Credentials::of_secrets(std::string_view text) {
-    return secrets_of("secret", text);
+    return secrets_of({}, text);
 }
 
-result<std::shared_ptr<const Credentials>> Credentials::secrets_of(const std::string& subject,
+result<std::shared_ptr<const Credentials>> Credentials::secrets_of(const std::string& file,
                                                                    std::string_view text) {
     const ErrorScope errors;
     auto impl = std::make_unique<Impl>();
     impl->kind = Kind::Secrets;
-    if (auto ok = read_secrets(subject, text, *impl); !ok) return ok.error();
+    impl->secrets_file = file;
+    if (auto ok = read_secrets(file.empty() ? "secret" : subject_of("secret", file), text, *impl); !ok)
+        return ok.error();
     auto context = new_context(secret_suites);
     if (!context) return context.error();
     impl->context = std::move(*context);
+    impl->add_to_digest(text);
     if (auto ok = use_secrets(*impl->context, *impl); !ok) return ok.error();
-    return std::shared_ptr<const Credentials>{new Credentials{std::move(impl)}};
+    return Impl::seal(std::move(impl));
 }
 
 Credentials::Kind Credentials::kind() const noexcept { return impl_->kind; }
 
-std::optional<WallTime> Credentials::expires_at() const noexcept {
-    if (impl_->chain.empty()) return std::nullopt;
-    return impl_->chain.front().until;
-}
+std::optional<WallTime> Credentials::expires_at() const noexcept { return impl_->expires_at; }
 
 result<void> Credentials::check_time(WallTime now) const {
     for (const Impl::Validity& validity : impl_->chain) {
         if (validity.from <= now && now <= validity.until) continue;
         return Error{Errc::mismatch,
-                     subject_of("certificate", impl_->chain_file),
+                     subject_of("certificate", impl_->files.chain),
                      fmt::format("it is valid from {} to {}, and this machine's clock says {}: renew the "
                                  "certificate, or set the clock",
                                  to_utc(validity.from), to_utc(validity.until), to_utc(now)),

@@ -2,8 +2,13 @@
 #pragma once
 /// What Credentials hold: a context of OpenSSL, and the secrets.
 #include "openssl.hpp"
+#include "revocation.hpp"
 #include "secret_memory.hpp"
+#include "succession.hpp"
+#include <array>
 #include <muster/tls/credentials.hpp>
+#include <muster/tls/renewal.hpp>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -30,10 +35,21 @@ struct Credentials::Impl {
         WallTime until;
     };
 
+    static std::shared_ptr<const Credentials> seal(std::unique_ptr<Impl> impl);
+    /// The files that it was loaded from.
+    std::vector<std::string> paths() const;
+    void add_to_digest(std::string_view content);
+
     Kind kind = Kind::Certificates;
     OwnedContext context;
-    std::string chain_file;
-    std::vector<Validity> chain; ///< of each certificate; this node's is the first
+    CertificateFiles files;
+    TrustOptions trust;
+    std::string secrets_file;
+    std::array<unsigned char, 32> digest{}; ///< of all that was read
+    mutable Succession succession;
+    RevocationLists revoked;
+    std::optional<WallTime> expires_at; ///< the earliest end in the chain, CAs included
+    std::vector<Validity> chain;        ///< of each certificate; this node's is the first
     SecretMemory secrets;
     std::vector<Secret> ids; ///< the first is the one that a client says
 };
@@ -52,6 +68,11 @@ result<OwnedContext> new_context(const char* ciphers);
 
 /// A context for servers that speak HTTP/1.1 over TLS 1.2 or 1.3. Errors: not_supported.
 result<OwnedContext> new_https_context();
+
+/// Verifies a peer's chain against the CAs and revocation lists of `impl`, without regard to time. `between`
+/// may be null. Returns the reason for a refusal.
+std::optional<std::string> chain_objection(const Credentials::Impl& impl, X509* certificate,
+                                           STACK_OF(X509) * between, int purpose);
 
 /// Errors: malformed.
 result<Credentials::Impl::Validity> validity_of(const X509& certificate);

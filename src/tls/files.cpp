@@ -11,6 +11,10 @@
 namespace muster::tls {
 namespace {
 
+/// A Secret volume is read-only and owned by root, so chmod and chown fail there.
+constexpr const char* mount_advice =
+    "for a Kubernetes Secret, set the volume's defaultMode to 0440 and the pod's fsGroup";
+
 class File {
 public:
     explicit File(int fd) noexcept : fd_(fd) {}
@@ -36,8 +40,8 @@ result<void> check_owner(const std::string& subject, const struct stat& file) {
     if ((file.st_mode & closed) == 0) return {};
     return Error{Errc::invalid_argument,
                  subject,
-                 fmt::format("its mode is {:04o}, so others can read or change it: chmod {}",
-                             file.st_mode & 07777U, of_root ? "0640" : "0600"),
+                 fmt::format("its mode is {:04o}, so others can read or change it: chmod {}; {}",
+                             file.st_mode & 07777U, of_root ? "0640" : "0600", mount_advice),
                  {}};
 }
 
@@ -54,7 +58,7 @@ result<SecretMemory> read_file(const std::string& what, const std::string& path,
     if (path.empty()) return Error{Errc::invalid_argument, what, "no file is named", {}};
     // O_NONBLOCK: a fifo would wait for a writer.
     const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
-    if (fd < 0) return from_errno(errno, subject);
+    if (fd < 0) return from_errno(errno, subject, errno == EACCES ? mount_advice : "");
     const File file{fd};
     struct stat before {};
     if (::fstat(fd, &before) != 0) return from_errno(errno, subject);
@@ -86,6 +90,18 @@ result<SecretMemory> read_file(const std::string& what, const std::string& path,
     if (read != size || !is_same(before, after))
         return Error{Errc::io, subject, "it changed while it was read: write a new file and rename it", {}};
     return content;
+}
+
+FileStamps stamps_of(const std::vector<std::string>& paths) {
+    FileStamps stamps;
+    for (const std::string& path : paths) {
+        struct stat file {};
+        FileStamp& stamp = stamps.emplace_back();
+        if (::stat(path.c_str(), &file) != 0) continue;
+        stamp = {file.st_dev,         file.st_ino,          file.st_size,
+                 file.st_ctim.tv_sec, file.st_ctim.tv_nsec, !S_ISREG(file.st_mode) && !S_ISDIR(file.st_mode)};
+    }
+    return stamps;
 }
 
 } // namespace muster::tls

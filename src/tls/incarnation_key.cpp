@@ -44,7 +44,7 @@ result<IncarnationKey> IncarnationKey::make(std::span<std::byte, 32> seed) {
     std::size_t size = public_key.size();
     if (!key || EVP_PKEY_get_raw_public_key(key.get(), reinterpret_cast<unsigned char*>(public_key.data()),
                                             &size) != 1)
-        return Error{Errc::not_supported, "OpenSSL", "it has no Ed25519: " + take_errors(), {}};
+        return unavailable("Ed25519");
     return IncarnationKey{std::move(key), public_key};
 }
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "openssl.hpp"
 
+#include <fmt/format.h>
 #include <openssl/err.h>
+#include <openssl/pem.h>
 
 namespace muster::tls {
 
@@ -20,6 +22,25 @@ std::string take_errors() {
 
 void forget_errors() noexcept {
     if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
+result<void> check_pem_end(const std::string& subject, std::string_view text) {
+    const bool at_the_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    const std::string reason = take_errors();
+    // OpenSSL takes a truncated BEGIN line for a comment.
+    const std::string_view last_line = text.substr(text.rfind('\n') + 1);
+    const bool is_cut = last_line.starts_with('-') && !last_line.starts_with("-----END ");
+    if (at_the_end && !is_cut) return {};
+    return Error{Errc::malformed, subject, at_the_end ? "it is truncated" : reason, {}};
+}
+
+Error unavailable(std::string_view what) {
+    const std::string reason = take_errors();
+    const bool is_fips = EVP_default_properties_is_fips_enabled(nullptr) == 1;
+    return Error{Errc::not_supported,
+                 "OpenSSL",
+                 fmt::format("it has no {}{}: {}", what, is_fips ? " in FIPS mode" : "", reason),
+                 {}};
 }
 
 } // namespace muster::tls

@@ -2,12 +2,14 @@
 #pragma once
 /// Owners for OpenSSL's objects, and its error queue as text.
 #include <memory>
+#include <muster/error.hpp>
 #include <openssl/bio.h>
 #include <openssl/evp.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 #include <string>
+#include <string_view>
 
 namespace muster::tls {
 
@@ -28,6 +30,7 @@ using OwnedCertificate = Owned<X509, X509_free>;
 using OwnedKey = Owned<EVP_PKEY, EVP_PKEY_free>;
 using OwnedDigest = Owned<EVP_MD_CTX, EVP_MD_CTX_free>;
 using OwnedBio = Owned<BIO, BIO_free_all>;
+using OwnedCheck = Owned<X509_STORE_CTX, X509_STORE_CTX_free>;
 
 /// Empties the thread's error queue. What was the first error, in OpenSSL's words.
 std::string take_errors();
@@ -41,5 +44,12 @@ public:
     ErrorScope(const ErrorScope&) = delete;
     ErrorScope& operator=(const ErrorScope&) = delete;
 };
+
+/// Call it after a PEM reader has returned null: succeeds if `text` ended cleanly. Empties the error queue.
+/// Errors: malformed.
+result<void> check_pem_end(const std::string& subject, std::string_view text);
+
+/// The error for an algorithm that OpenSSL does not offer. Names FIPS mode if that is on.
+Error unavailable(std::string_view what);
 
 } // namespace muster::tls

@@ -3,6 +3,7 @@
 #include "credentials_impl.hpp"
 
 #include "secret_file.hpp"
+#include "session.hpp"
 #include <algorithm>
 #include <cstring>
 #include <fmt/format.h>
@@ -60,10 +61,8 @@ int say_secret(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::si
     const Credentials::Impl::Secret& secret = impl->ids.front();
     OwnedSession session = session_of(ssl, impl->key_of(secret));
     if (!session) return 0;
-    // After a HelloRetryRequest the suite is chosen.
-    if (digest != nullptr &&
-        digest != SSL_CIPHER_get_handshake_digest(SSL_SESSION_get0_cipher(session.get())))
-        return 0;
+    // After a HelloRetryRequest the suite is chosen. OpenSSL has several objects for one digest.
+    if (digest != nullptr && EVP_MD_get_type(digest) != NID_sha256) return 0;
     *id = reinterpret_cast<const unsigned char*>(secret.id.data());
     *id_size = secret.id.size();
     *out = session.release();
@@ -76,6 +75,8 @@ int find_secret(SSL* ssl, const unsigned char* id, std::size_t id_size, SSL_SESS
     const Credentials::Impl* const impl = impl_of(ssl);
     const std::string_view said{reinterpret_cast<const char*>(id), id_size};
     const auto found = std::ranges::find(impl->ids, said, &Credentials::Impl::Secret::id);
+    if (auto* const owner = static_cast<Session*>(SSL_get_app_data(ssl)))
+        owner->set_secret(static_cast<std::size_t>(found - impl->ids.begin()));
     std::byte unknown[secret_bytes_min];
     if (RAND_priv_bytes(reinterpret_cast<unsigned char*>(unknown), sizeof(unknown)) != 1) return 0;
     OwnedSession session = session_of(ssl, found != impl->ids.end() ? impl->key_of(*found) : unknown);

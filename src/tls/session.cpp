@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstring>
 #include <fmt/format.h>
+#include <openssl/crypto.h>
 #include <utility>
 
 namespace muster::tls {
@@ -17,20 +18,6 @@ constexpr std::string_view binding_label = "EXPORTER-muster-incarnation";
 /// after the second.
 constexpr std::uint64_t asked_after = 2;
 constexpr std::uint64_t given_up_after = 8;
-
-std::string text_of(const X509_NAME* name) {
-    const OwnedBio out{BIO_new(BIO_s_mem())};
-    if (name == nullptr || !out || X509_NAME_print_ex(out.get(), name, 0, XN_FLAG_RFC2253) < 0) return {};
-    char* text = nullptr;
-    const long size = BIO_get_mem_data(out.get(), &text);
-    return {text, static_cast<std::size_t>(std::clamp(size, 0L, 200L))};
-}
-
-std::string names_of(const X509* certificate) {
-    if (certificate == nullptr) return {};
-    return fmt::format("{}, issued by {}", text_of(X509_get_subject_name(certificate)),
-                       text_of(X509_get_issuer_name(certificate)));
-}
 
 std::string validity_text(const X509* certificate, WallTime now) {
     const auto validity =
@@ -139,7 +126,7 @@ int Session::judge_certificate(int is_good, X509_STORE_CTX* check) {
     const X509* const certificate = X509_STORE_CTX_get_current_cert(check);
     try { // nothing may be thrown through OpenSSL
         const std::string what =
-            fmt::format("{} ({})", X509_verify_cert_error_string(error), names_of(certificate));
+            fmt::format("{} ({})", X509_verify_cert_error_string(error), subject_and_issuer_of(certificate));
         if (error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID) {
             self.out_of_date_ = fmt::format("{}: {}", what, validity_text(certificate, self.now_));
             X509_STORE_CTX_set_error(check, X509_V_OK);
@@ -237,7 +224,11 @@ std::optional<std::string> Session::other_kind() const {
 /// certificates.
 bool Session::accept_peer() {
     SSL* const ssl = ssl_.get();
-    if (credentials_->kind() == Credentials::Kind::Https) return true; // its context leaves nothing open
+    if (const auto revoked = credentials_->impl().revoked.objection(SSL_get0_verified_chain(ssl))) {
+        failed("the peer's certificate is refused: " + *revoked);
+        return false;
+    }
+    if (credentials_->kind() == Credentials::Kind::Https) return true; // its context leaves nothing else open
     const unsigned char* protocol = nullptr;
     unsigned int protocol_size = 0;
     SSL_get0_alpn_selected(ssl, &protocol, &protocol_size);
@@ -265,18 +256,33 @@ bool Session::tells_why() const noexcept { return credentials_->kind() == Creden
 bool Session::has_certificate() const noexcept { return SSL_get0_peer_certificate(ssl_.get()) != nullptr; }
 
 bool Session::covers(const std::string& host) const {
-    X509* const certificate = SSL_get0_peer_certificate(ssl_.get());
-    if (certificate == nullptr || host.empty()) return false;
-    constexpr unsigned int exactly = X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
-    const Owned<ASN1_OCTET_STRING, ASN1_OCTET_STRING_free> literal{a2i_IPADDRESS(host.c_str())};
-    const bool is_covered =
-        literal ? X509_check_ip_asc(certificate, host.c_str(), exactly) == 1
-                : X509_check_host(certificate, host.data(), host.size(), exactly, nullptr) == 1;
-    forget_errors();
-    return is_covered;
+    return tls::covers(SSL_get0_peer_certificate(ssl_.get()), host, credentials_->impl().trust.wildcards);
 }
 
+std::string Session::names() const { return alternative_names_of(SSL_get0_peer_certificate(ssl_.get())); }
+
 std::vector<std::string> Session::uris() const { return uris_of(SSL_get0_peer_certificate(ssl_.get())); }
+
+std::optional<std::string> Session::objection(const Credentials& renewed) const {
+    const bool has_secret = kind_ == Credentials::Kind::Secrets;
+    const Credentials::Impl& used = (has_secret && secrets_ ? secrets_ : credentials_)->impl();
+    const Credentials::Impl& now = renewed.impl();
+    if (&used == &now) return std::nullopt;
+    if (has_secret) {
+        const Credentials::Impl::Secret& secret = used.ids.at(secret_);
+        const auto is_same = [&](const Credentials::Impl::Secret& other) {
+            return other.id == secret.id && other.size == secret.size &&
+                   CRYPTO_memcmp(now.key_of(other).data(), used.key_of(secret).data(), secret.size) == 0;
+        };
+        if (std::ranges::any_of(now.ids, is_same)) return std::nullopt;
+        return fmt::format("secret {} was removed or changed", secret.id);
+    }
+    if (now.files.authorities.empty()) return std::nullopt; // HTTPS without client certificates
+    if (!has_certificate()) return "it has no certificate";
+    if (used.trust.wildcards && !now.trust.wildcards) return "its name may have matched a wildcard";
+    return chain_objection(now, SSL_get0_peer_certificate(ssl_.get()), SSL_get_peer_cert_chain(ssl_.get()),
+                           side_ == Side::Server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER);
+}
 
 // --- reading
 

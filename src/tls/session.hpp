@@ -86,9 +86,11 @@ public:
     /// The same at both ends, and on no other connection (RFC 8446, 7.5).
     const std::array<std::byte, 32>& binding() const noexcept { return binding_; }
     bool has_certificate() const noexcept;
-    /// Whether the certificate has this DNS name or IP address among its alternative names. There are no
-    /// wildcards, and the common name does not count.
+    /// Whether the certificate has this DNS name or IP address among its alternative names. Wildcards
+    /// count with TrustOptions::wildcards only, and the common name never does.
     bool covers(const std::string& host) const;
+    /// These names, for a message.
+    std::string names() const;
     /// The URIs among them, sorted.
     std::vector<std::string> uris() const;
     /// That the peer seems to have the other kind of credentials, in a handshake that came to nothing:
@@ -96,6 +98,12 @@ public:
     std::optional<std::string> other_kind() const;
     /// Why the certificate would be refused if only its time counted. Nothing: it is valid now.
     const std::optional<std::string>& out_of_date() const noexcept { return out_of_date_; }
+    /// The kind of credentials that authenticated the peer.
+    Credentials::Kind kind() const noexcept { return kind_; }
+    /// Why `renewed`, of that kind, would not trust the peer. Time does not count.
+    std::optional<std::string> objection(const Credentials& renewed) const;
+    /// For OpenSSL's callback: the client uses the secret with this index.
+    void set_secret(std::size_t index) noexcept { secret_ = index; }
     /// How often this side has renewed its keys.
     std::uint64_t key_updates() const noexcept { return key_updates_; }
 
@@ -124,6 +132,7 @@ private:
     Credentials::Kind kind_;                         ///< what this connection is judged by
     std::optional<bool> offers_secret_;              ///< the client
     std::optional<Knock> knock_;                     ///< the client's
+    std::size_t secret_ = 0;                         ///< its index; a client presents the first
     const Side side_;
     const WallTime now_;
     const std::uint64_t records_per_key_;

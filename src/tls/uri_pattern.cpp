@@ -103,4 +103,17 @@ std::vector<std::string> uris_of(const Credentials& own) {
     return uris_of(SSL_CTX_get0_certificate(own.impl().context.get()));
 }
 
+std::optional<std::string> missing_name(const Credentials& own, const std::string& host,
+                                        const std::string& uri) {
+    X509* const certificate = SSL_CTX_get0_certificate(own.impl().context.get());
+    if (certificate == nullptr) return std::nullopt;
+    const bool is_covered = uri.empty() ? covers(certificate, host, own.impl().trust.wildcards)
+                                        : std::ranges::binary_search(uris_of(certificate), uri);
+    if (is_covered) return std::nullopt;
+    const bool needs_wildcards = uri.empty() && covers(certificate, host, true);
+    return fmt::format("certificate {} does not cover {}: it has {}{}", own.impl().files.chain,
+                       uri.empty() ? host : uri, alternative_names_of(certificate),
+                       needs_wildcards ? "; to accept wildcards, set tls-wildcards on all nodes" : "");
+}
+
 } // namespace muster::tls

@@ -3,6 +3,7 @@
 /// URIs of certificates as settings describe them: "muster://{cluster}/{host}:{port}". Free of OpenSSL's
 /// headers.
 #include <muster/error.hpp>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -35,5 +36,10 @@ std::string hash_of_cluster(std::string_view name);
 
 /// The URIs among the names of this node's own certificate, sorted. None for secrets.
 std::vector<std::string> uris_of(const Credentials& own);
+
+/// Why this node's own certificate is not for a node with this `uri`, or with this `host` if `uri` is empty.
+/// The text lists the names that it has. Nothing for secrets.
+std::optional<std::string> missing_name(const Credentials& own, const std::string& host,
+                                        const std::string& uri);
 
 } // namespace muster::tls

@@ -247,6 +247,7 @@ void Hub::drop_all() {
 void Hub::abandon() {
     if (std::exchange(abandoned_, true)) return;
     stopping = true;
+    if (guard) guard->stop();
     reporter.finish();
     claims_.stop();
     table_.close();

@@ -196,6 +196,7 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
     else
         runtime.fill_entropy(std::as_writable_bytes(std::span{&uid.value, 1}));
     UniqueAddress self{Address::remote(options.protocol, options.cluster_name, host, port), uid};
+    if (*guard) (*guard)->check_own_name(self.address());
     auto impl = std::make_shared<Impl>(runtime, std::move(options), std::move(*guard), std::move(*listener),
                                        std::move(self));
     return std::unique_ptr<TcpClusterTransport>{new TcpClusterTransport{std::move(impl)}};

@@ -60,3 +60,17 @@ tests:
           - {exp_labels: {severity: critical, job: alarm}, exp_annotations: {summary: the nodes of one deployment are not in one cluster}}
           - {exp_labels: {severity: critical, job: identities}, exp_annotations: {summary: the nodes of one deployment are not in one cluster}}
           - {exp_labels: {severity: critical, job: leaders}, exp_annotations: {summary: the nodes of one deployment are not in one cluster}}
+  - name: expiry is a Unix time, and files that stay refused raise an alert
+    interval: 1m
+    input_series:
+      - {series: 'muster_transport_tls_certificate_expiry_timestamp_seconds{job="m", instance="a"}', values: '600000x80'}
+      - {series: 'muster_management_tls_certificate_expiry_timestamp_seconds{job="m", instance="b"}', values: '700000x80'}
+      - {series: 'muster_node_credentials_stale{job="m", instance="a"}', values: '1x10'}
+      - {series: 'muster_node_credentials_stale{job="m", instance="b"}', values: '1 1 0x8'}
+    alert_rule_test:
+      - eval_time: 61m
+        alertname: MusterCertificateExpires
+        exp_alerts: [{exp_labels: {severity: warning, job: m, instance: a}, exp_annotations: {summary: a certificate of a expires in 6 days}}]
+      - eval_time: 6m
+        alertname: MusterCredentialsStale
+        exp_alerts: [{exp_labels: {severity: warning, job: m, instance: a}, exp_annotations: {summary: a refuses its changed credential files}}]

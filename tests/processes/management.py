@@ -195,7 +195,7 @@ def metrics_are_read_by_strict_parsers(c):
     dashboard = json.loads((ROOT / "src/doc/operations/dashboard.json").read_text())
     expressions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
     asked = set(re.findall(r"\bmuster_[a-z_]+", " ".join(expressions) + (ROOT / "src/doc/operations/alerts.yml").read_text()))
-    assert len(asked) > 10 and all(name in samples or "_certificate_" in name for name in asked), asked - samples
+    assert len(asked) > 10 and all(name in samples or "_certificate_" in name or "_credentials_" in name for name in asked), asked - samples
     check_with_promtool(c, text, expressions)
 
 

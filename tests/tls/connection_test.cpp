@@ -10,6 +10,7 @@
 #include <muster/net/asio_runtime.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/sim/runtime.hpp>
+#include <muster/tls/renewal.hpp>
 #include <muster/uring/runtime.hpp>
 
 namespace muster::test {
@@ -286,6 +287,17 @@ TEST_P(Secured, GivesUpItsTurnWhenItIsClosed) {
     server_.connection.reset();
     tasks_.cancel();
     EXPECT_TRUE(run_until([this] { return tasks_.empty(); }));
+}
+
+TEST_P(Secured, AHandshakeThatBeganWithOldCredentialsMeetsTheRenewedOnes) {
+    const Shared own = tls::Credentials::of_secrets("old " + secret_of('1')).value();
+    const auto keyring = tls::Keyring::make(runtime_, own, nullptr, {[] {}, nullptr});
+    tls::ConnectionSettings server = settings(keyring->credentials());
+    server.keyring = keyring;
+    ASSERT_TRUE(tls::renew(own, tls::Credentials::of_secrets("new " + secret_of('2')).value(), today));
+    connect(settings(own), server);
+    ASSERT_TRUE(run_until([this] { return server_.end.has_value(); }));
+    EXPECT_THAT(server_.end->message(), HasSubstr("secret old was removed"));
 }
 
 } // namespace muster::test

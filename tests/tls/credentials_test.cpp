@@ -8,6 +8,7 @@
 #include <fstream>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <muster/tls/renewal.hpp>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <sys/stat.h>
@@ -171,6 +172,41 @@ TEST_F(CredentialFiles, SecretMemoryIsNotDumped) {
             flags = line;
     }
     EXPECT_THAT(flags, HasSubstr(" dd")); // do not dump
+}
+
+TEST_F(CredentialFiles, ExpireWithTheFirstCertificateOfTheChainToEnd) {
+    constexpr WallTime soon{1'900'000'000'000};
+    const Authority root{folder_, "root", soon};
+    const Authority between{folder_, "between", root};
+    tls::CertificateFiles files = between.issue("leaf");
+    files.authorities = root.file();
+    files.chain = folder_.write("chain", content_of(files.chain) + content_of(between.file()));
+    EXPECT_EQ(Credentials::load(files).value()->expires_at(), soon);
+    files.chain = folder_.write("chain", content_of(files.chain) + content_of(root.file()));
+    EXPECT_EQ(Credentials::load_https(files).value()->expires_at(), soon);
+}
+
+TEST_F(CredentialFiles, MountedForEverybodyGetAdviceThatWorksInAPod) {
+    const std::string file = folder_.write("secret", "one " + secret_of('1'), 0644);
+    EXPECT_THAT(Credentials::load_secrets(file).error().message(), HasSubstr("defaultMode to 0440"));
+}
+
+TEST_F(CredentialFiles, ARevocationListThatCannotWorkIsNamed) {
+    const tls::CertificateFiles files = authority_.issue("own");
+    const auto error_with = [&files](const std::string& crl) {
+        return tls::load_certificates(files, {.crl = crl}).error().message();
+    };
+    EXPECT_THAT(error_with(Authority{folder_, "foreign"}.revoke("crl", {})),
+                HasSubstr("signed any of its lists"));
+    EXPECT_THAT(error_with(authority_.revoke("crl", {files.chain})), HasSubstr("certificate revoked"));
+    EXPECT_THAT(error_with(files.chain), HasSubstr("not a revocation list"));
+    for (const bool is_der : {false, true}) {
+        const std::string whole = content_of(authority_.revoke("crl", {}, is_der));
+        EXPECT_THAT(error_with(folder_.write("crl", whole + whole.substr(0, 60))),
+                    HasSubstr("CRL " + folder_.path("crl")));
+    }
+    EXPECT_THAT(tls::load_https({{}, files.chain, files.key}, {.crl = "crl"}).error().message(),
+                HasSubstr("client CAs"));
 }
 
 } // namespace muster::test

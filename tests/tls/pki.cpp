@@ -6,6 +6,7 @@
 #include <fstream>
 #include <gtest/gtest.h>
 #include <openssl/pem.h>
+#include <sstream>
 #include <stdexcept>
 #include <sys/stat.h>
 
@@ -136,6 +137,37 @@ tls::CertificateFiles Authority::issue(const std::string& name, const Certificat
 std::shared_ptr<const tls::Credentials> Authority::credentials(const std::string& name,
                                                                const CertificateWish& wish) const {
     return tls::Credentials::load(issue(name, wish)).value();
+}
+
+std::string Authority::revoke(const std::string& name, const std::vector<std::string>& files,
+                              bool is_der) const {
+    const Owned<X509_CRL, X509_CRL_free> list{X509_CRL_new()};
+    const Owned<ASN1_TIME, ASN1_TIME_free> epoch{ASN1_TIME_set(nullptr, 0)};
+    must(list && X509_CRL_set_issuer_name(list.get(), X509_get_subject_name(keys_->certificate.get())) == 1 &&
+             X509_CRL_set1_lastUpdate(list.get(), epoch.get()) == 1 &&
+             X509_CRL_set1_nextUpdate(list.get(), epoch.get()) == 1,
+         "list");
+    for (const std::string& file : files) {
+        const tls::OwnedBio in{BIO_new_file(file.c_str(), "r")};
+        const OwnedCertificate certificate{PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr)};
+        X509_REVOKED* const entry = X509_REVOKED_new();
+        must(certificate &&
+                 X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate.get())) == 1 &&
+                 X509_REVOKED_set_revocationDate(entry, epoch.get()) == 1 &&
+                 X509_CRL_add0_revoked(list.get(), entry) == 1,
+             "entry");
+    }
+    must(X509_CRL_sign(list.get(), keys_->key.get(), nullptr) != 0, "signature");
+    const auto write = [&](BIO* bio) {
+        return is_der ? i2d_X509_CRL_bio(bio, list.get()) : PEM_write_bio_X509_CRL(bio, list.get());
+    };
+    return folder_.write(name, pem_of(write), 0644);
+}
+
+std::string content_of(const std::string& file) {
+    std::ostringstream text;
+    text << std::ifstream{file, std::ios::binary}.rdbuf();
+    return text.str();
 }
 
 std::shared_ptr<const tls::Credentials> secrets(const Folder& folder, const std::string& content) {

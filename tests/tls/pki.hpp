@@ -50,6 +50,9 @@ public:
     /// Those files, loaded.
     std::shared_ptr<const tls::Credentials> credentials(const std::string& name,
                                                         const CertificateWish& wish = {}) const;
+    /// Writes a revocation list of the certificates in these files, long overdue, and returns its path.
+    std::string revoke(const std::string& name, const std::vector<std::string>& files,
+                       bool is_der = false) const;
     const std::string& file() const noexcept { return file_; }
 
 private:
@@ -60,6 +63,7 @@ private:
     std::unique_ptr<Keys> keys_;
 };
 
+std::string content_of(const std::string& file);
 /// Credentials of a file with this content, which has to be good.
 std::shared_ptr<const tls::Credentials> secrets(const Folder& folder, const std::string& content);
 /// 32 bytes in hexadecimal, all the same.

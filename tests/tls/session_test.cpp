@@ -4,6 +4,7 @@
 
 #include "pki.hpp"
 #include "tls/credentials_impl.hpp"
+#include "tls/uri_pattern.hpp"
 #include <array>
 #include <fstream>
 #include <gmock/gmock.h>
@@ -394,6 +395,73 @@ TEST_F(Sessions, LastWordIsAnEndOfTheStream) {
     server.session->feed(Slice::copy_of(bytes));
     EXPECT_EQ(server.read(), "goodbye");
     EXPECT_EQ(server.session->error().code, Errc::end_of_stream);
+}
+
+TEST_F(Sessions, TrustAnIntermediateWithoutItsSiblings) {
+    const Authority ours{folder_, "ours", authority_};
+    const Authority sibling{folder_, "sibling", authority_};
+    SessionEnd client{ours.credentials("a"), Side::Client};
+    SessionEnd server{ours.credentials("b"), Side::Server};
+    EXPECT_TRUE(shake(client, server));
+    tls::CertificateFiles files = sibling.issue("c");
+    files.authorities = both(authority_, sibling);
+    EXPECT_THAT(refusal(Credentials::load(files).value(), ours.credentials("b")), HasSubstr("CN=sibling"));
+}
+
+TEST_F(Sessions, RefuseWhatARevocationListNames) {
+    const Authority issuer{folder_, "issuer", authority_};
+    tls::CertificateFiles peer = issuer.issue("peer");
+    peer.authorities = both(authority_, issuer);
+    const auto server_with = [&](const std::string& crl, const std::string& authorities) {
+        tls::CertificateFiles own = authority_.issue("own");
+        own.authorities = authorities;
+        return tls::load_certificates(own, {.crl = crl}).value();
+    };
+    const Shared client_has = Credentials::load(peer).value();
+    for (const bool is_der : {false, true})
+        EXPECT_THAT(
+            refusal(client_has, server_with(issuer.revoke("crl", {peer.chain}, is_der), peer.authorities)),
+            HasSubstr("certificate revoked (CN=node, issued by CN=issuer)"));
+    for (const std::string& authorities : {authority_.file(), peer.authorities})
+        EXPECT_THAT(refusal(client_has, server_with(authority_.revoke("crl", {issuer.file()}), authorities)),
+                    HasSubstr("certificate revoked (CN=issuer"));
+    // Another CA with the issuer's name revokes nothing.
+    const Authority impostor{folder_, "issuer"};
+    const std::string lists =
+        content_of(authority_.revoke("crl", {})) + content_of(impostor.revoke("crl", {peer.chain}));
+    SessionEnd client{client_has, Side::Client};
+    SessionEnd server{server_with(folder_.write("crl", lists), authority_.file()), Side::Server};
+    EXPECT_TRUE(shake(client, server));
+}
+
+TEST_F(Sessions, MatchAWildcardForOneLabelIfTheOptionSaysSo) {
+    const tls::CertificateFiles files =
+        authority_.issue("any", {.names = {"DNS:*.pods.example.org", "DNS:n*.example.org"}});
+    for (const bool wildcards : {false, true}) {
+        const Shared own = tls::load_certificates(files, {.wildcards = wildcards}).value();
+        SessionEnd client{own, Side::Client};
+        SessionEnd server{own, Side::Server};
+        ASSERT_TRUE(shake(client, server));
+        EXPECT_EQ(server.session->covers("a.pods.example.org"), wildcards);
+        for (const char* host :
+             {"a.b.pods.example.org", "pods.example.org", "n1.example.org", ".example.org"})
+            EXPECT_FALSE(server.session->covers(host)) << host;
+        EXPECT_EQ(tls::missing_name(*own, "a.pods.example.org", {})
+                      .value_or("")
+                      .ends_with("tls-wildcards on all nodes"),
+                  !wildcards);
+    }
+}
+
+TEST_F(Sessions, WithOnlyP256MeetOnesThatPreferX25519) {
+    for (const bool client_is_limited : {false, true}) {
+        const Shared limited = Credentials::of_secrets("one " + secret_of('1')).value();
+        const Shared usual = Credentials::of_secrets("one " + secret_of('1')).value();
+        ASSERT_EQ(SSL_CTX_set1_groups_list(limited->impl().context.get(), "P-256"), 1);
+        SessionEnd client{client_is_limited ? limited : usual, Side::Client};
+        SessionEnd server{client_is_limited ? usual : limited, Side::Server};
+        EXPECT_TRUE(shake(client, server)) << client_is_limited;
+    }
 }
 
 } // namespace muster::test

@@ -28,12 +28,15 @@ public:
     const net::Endpoint& local() const noexcept;
     /// Absent without a port of their own for the probes.
     std::optional<net::Endpoint> probes() const;
-    /// Replaces the tokens, for example when their files have changed; requests under way are not affected.
+    /// The tokens in use. Any thread.
+    Tokens tokens() const;
+    /// Replaces the tokens (see also token_files.hpp) and ends event streams whose token is no longer valid.
     /// Any thread. Errors: as ManagementOptions::validate; the old ones stay then.
     result<void> set_tokens(Tokens tokens);
-    /// Replaces the certificate, before it expires, for connections from now on. Any thread. Errors: as
-    /// ManagementOptions::validate, and not_supported for a server that was started without TLS; the old one
-    /// stays then.
+    /// Replaces the credentials of this server, and closes connections whose client certificate they do not
+    /// trust. From then on tls::renew() applies to `credentials`. Any thread. Errors: as
+    /// ManagementOptions::validate, and not_supported for a server that was started without TLS; the old ones
+    /// stay then.
     result<void> set_tls(std::shared_ptr<const tls::Credentials> credentials);
 
 private:

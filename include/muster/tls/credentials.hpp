@@ -12,7 +12,7 @@
 
 namespace muster::tls {
 
-/// PEM files that belong together. They are read once, as one set.
+/// PEM files that belong together. They are read as one set; renewal.hpp reads them again.
 struct CertificateFiles {
     std::string authorities; ///< the certificates of the CAs by which peers' certificates have to be issued
     std::string chain;       ///< this node's certificate, then those between it and its CA
@@ -54,7 +54,7 @@ public:
     Credentials& operator=(const Credentials&) = delete;
 
     Kind kind() const noexcept;
-    /// When the first certificate of this node's chain expires. Nothing for secrets.
+    /// The earliest expiry in this node's chain, up to and including its CA. Nothing for secrets.
     std::optional<WallTime> expires_at() const noexcept;
     /// Errors: mismatch, when a certificate of this node's chain is not valid at `now`, with the file and
     /// both times: the certificate or the machine's clock is wrong.
@@ -64,7 +64,7 @@ public:
     const Impl& impl() const noexcept { return *impl_; }
 
 private:
-    static result<std::shared_ptr<const Credentials>> secrets_of(const std::string& subject,
+    static result<std::shared_ptr<const Credentials>> secrets_of(const std::string& file,
                                                                  std::string_view text);
     explicit Credentials(std::unique_ptr<const Impl> impl) noexcept;
     std::unique_ptr<const Impl> impl_;

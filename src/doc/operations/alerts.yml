@@ -39,7 +39,15 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "somebody sends wrong tokens to {{ $labels.instance }}"}
       - alert: MusterCertificateExpires
-        expr: muster_transport_tls_certificate_days_left < 7 or muster_management_tls_certificate_days_left < 7
+        expr: >-
+          floor((muster_transport_tls_certificate_expiry_timestamp_seconds - time()) / 86400) < 7
+          or floor((muster_management_tls_certificate_expiry_timestamp_seconds - time()) / 86400) < 7
+          or muster_transport_tls_certificate_days_left < 7 or muster_management_tls_certificate_days_left < 7
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "a certificate of {{ $labels.instance }} expires in {{ $value }} days"}
+      - alert: MusterCredentialsStale
+        expr: muster_node_credentials_stale > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} refuses its changed credential files"}

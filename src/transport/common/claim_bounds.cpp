@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/cluster/state/member.hpp>
-#include <muster/tls/credentials.hpp>
+#include <muster/tls/renewal.hpp>
 #include <utility>
 
 namespace muster {
@@ -72,6 +72,23 @@ std::optional<std::string> ClaimBounds::objection(std::span<const std::string> r
     return std::nullopt;
 }
 
+std::string certificate_uri_of(const TlsOptions& options, const std::string& cluster_name,
+                               const Address& address) {
+    if (options.certificate_uri.empty()) return {};
+    const std::array<tls::Placeholder, 4> places{{{cluster, cluster_name},
+                                                  {cluster_hash, tls::hash_of_cluster(cluster_name)},
+                                                  {"{host}", address.host.value_or("")},
+                                                  {"{port}", fmt::to_string(address.port.value_or(0))}}};
+    return tls::filled(options.certificate_uri, places);
+}
+
+std::optional<std::string> own_name_objection(const TlsOptions& options, const tls::Credentials& own,
+                                              const Address& address) {
+    if (options.any_name) return std::nullopt;
+    return tls::missing_name(own, address.host.value_or(""),
+                             certificate_uri_of(options, address.system, address));
+}
+
 result<void> validate_names(const TlsOptions& o) {
     constexpr std::array<std::string_view, 4> of_node{cluster, cluster_hash, "{host}", "{port}"};
     constexpr std::array<std::string_view, 4> of_role{cluster, cluster_hash, data_center_place, role_place};
@@ -110,7 +127,7 @@ result<void> TlsOptions::may_claim(std::string_view cluster_name, std::span<cons
     const transport::ClaimBounds bounds{*this, cluster_name};
     std::vector<std::string> claimed{roles.begin(), roles.end()};
     claimed.push_back(dc_role(data_center));
-    const auto why = bounds.objection(claimed, tls::uris_of(*credentials));
+    const auto why = bounds.objection(claimed, tls::uris_of(*tls::latest(credentials)));
     if (!why) return {};
     return Error{Errc::mismatch, "this node", *why + ". No member would let it in", {}};
 }

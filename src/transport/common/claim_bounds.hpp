@@ -35,4 +35,12 @@ private:
 /// The first setting of `options` about names that cannot work.
 result<void> validate_names(const TlsOptions& options);
 
+/// The URI that the certificate of the node at `address` needs. Empty: it needs the host instead.
+std::string certificate_uri_of(const TlsOptions& options, const std::string& cluster_name,
+                               const Address& address);
+
+/// Why peers would refuse `own` as the credentials of the node at `address`.
+std::optional<std::string> own_name_objection(const TlsOptions& options, const tls::Credentials& own,
+                                              const Address& address);
+
 } // namespace muster::transport

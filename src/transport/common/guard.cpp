@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "guard.hpp"
 
-#include "tls/uri_pattern.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/ensure.hpp>
+#include <muster/tls/renewal.hpp>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -130,7 +130,8 @@ private:
 
 result<std::unique_ptr<Guard>> Guard::make(net::Runtime& runtime, const TcpTransportOptions& options) {
     if (options.tls.mode == Tls::Off) return std::unique_ptr<Guard>{};
-    for (const auto& credentials : {options.tls.credentials, options.tls.also_takes})
+    for (const auto& credentials :
+         {tls::latest(options.tls.credentials), tls::latest(options.tls.also_takes)})
         if (auto ok = credentials ? credentials->check_time(runtime.wall_now()) : result<void>{}; !ok)
             return ok.error();
     auto key = new_key(runtime);
@@ -144,17 +145,47 @@ Guard::Guard(net::Runtime& runtime, const TcpTransportOptions& options, tls::Inc
     : runtime_(runtime), options_(options.tls), cluster_name_(options.cluster_name),
       bounds_(options.tls, options.cluster_name), key_(std::move(key)),
       receive_buffers_(ChunkPool::create(receive_buffer_bytes, receive_buffers_kept)),
-      turns_(net::TurnQueue::of(runtime)), days_said_(days_of_warnings.back() + 1) {}
+      turns_(net::TurnQueue::of(runtime)), days_said_(days_of_warnings.back() + 1),
+      keyring_(
+          tls::Keyring::make(runtime, options.tls.credentials, options.tls.also_takes, keyring_observer())) {}
 
 Guard::~Guard() {
     if (expiry_timer_ != net::TimerId::None) runtime_.cancel(expiry_timer_);
 }
 
+tls::Keyring::Observer Guard::keyring_observer() {
+    const auto closed = [this](const net::Endpoint& remote, const Error& why) {
+        runtime_.metrics().counter("transport.tls.distrusted").add();
+        runtime_.log().warning("transport.tls.distrusted", remote.to_string(), {{"error", why.message()}});
+    };
+    return {[this] { watch_expiry(); }, closed};
+}
+
+/// A wrong name does not stop the start: the node works alone, and a reload can correct it.
+void Guard::check_own_name(const Address& own) {
+    const bool presents = options_.credentials->kind() == tls::Credentials::Kind::Certificates;
+    const auto& certificates = presents ? options_.credentials : options_.also_takes;
+    if (!certificates) return;
+    if (const auto why = own_name_objection(options_, *tls::latest(certificates), own))
+        runtime_.log().error("transport.tls.certificate.wrong_name", {}, {{"error", *why}});
+    const auto check = [this, own](const tls::Credentials& present,
+                                   const tls::Credentials& next) -> result<void> {
+        const auto why = own_name_objection(options_, next, own);
+        if (why && !own_name_objection(options_, present, own)) return refused(*why);
+        return {};
+    };
+    name_check_.emplace(certificates, check, nullptr);
+}
+
 /// An expired certificate ends no link, so somebody has to be told before the next node cannot join.
 void Guard::watch_expiry() {
-    auto expires_at = options_.credentials->expires_at();
-    if (!expires_at && options_.also_takes) expires_at = options_.also_takes->expires_at();
+    if (expiry_timer_ != net::TimerId::None)
+        runtime_.cancel(std::exchange(expiry_timer_, net::TimerId::None));
+    auto expires_at = keyring_->credentials()->expires_at();
+    if (!expires_at && options_.also_takes) expires_at = keyring_->also_takes()->expires_at();
     if (!expires_at) return;
+    if (std::exchange(expires_at_, expires_at) != expires_at) days_said_ = days_of_warnings.back() + 1;
+    runtime_.metrics().gauge("transport.tls.certificate.expiry_timestamp_seconds").set(expires_at->ms / 1000);
     const std::chrono::milliseconds left{expires_at->ms - runtime_.wall_now().ms};
     const std::int64_t days = std::chrono::floor<std::chrono::days>(left).count();
     runtime_.metrics().gauge("transport.tls.certificate.days_left").set(days);
@@ -195,14 +226,17 @@ std::unique_ptr<net::Connection> Guard::around(std::unique_ptr<net::Connection> 
     const bool is_here = connection->remote().family == net::Endpoint::Family::Unix;
     const bool plain_here = is_here && options_.plain_on_same_host;
     const bool dials = role == net::ConnectionRole::Dialled;
-    if (dials && (options_.mode == Tls::Accept || plain_here)) return connection;
-    tls::ConnectionSettings settings{.credentials = options_.credentials,
-                                     .also_takes = options_.also_takes,
+    const bool is_vouched_for = plain_here && options_.mode == Tls::Require;
+    if (dials && !is_vouched_for && (options_.mode == Tls::Accept || plain_here)) return connection;
+    tls::ConnectionSettings settings{.credentials = keyring_->credentials(),
+                                     .also_takes = keyring_->also_takes(),
                                      .takes_plain = options_.mode != Tls::Require || plain_here,
                                      .records_per_key = options_.records_per_key,
                                      .receive_buffers = receive_buffers_,
                                      .turns = turns_,
-                                     .is_known = known_.contains(place_of(connection->remote()))};
+                                     .is_known = known_.contains(place_of(connection->remote())),
+                                     .keyring = keyring_,
+                                     .is_vouched_for = is_vouched_for};
     if (!dials && answer_)
         settings.takes_knock = [this](const tls::Knock& said) { return is_answered(said); };
     return std::make_unique<tls::Connection>(runtime_, std::move(connection), role, std::move(settings));
@@ -213,8 +247,7 @@ bool Guard::knock(net::Connection& connection, const wire::Token& held, const wi
     if (secured == nullptr) return false;
     tls::Knock said{};
     std::ranges::copy(challenge, std::ranges::copy(held, said.begin()).out);
-    secured->knock(said);
-    return true;
+    return secured->knock(said);
 }
 
 bool Guard::is_answered(const tls::Knock& said) const {
@@ -238,6 +271,7 @@ net::Task<result<void>> Guard::secure(std::shared_ptr<net::Connection> connectio
     if (secured == nullptr) co_return result<void>{};
     auto shaken = co_await secured->shake_hands();
     if (!shaken) co_return shaken.error();
+    if (secured->session() == nullptr) co_return result<void>{}; // plaintext on this host
     const tls::Session& session = *secured->session();
     if (auto why = guard.objection(session, dialled)) co_return *why;
     // Whether it is the incarnation that is a member turns out when it has answered.
@@ -252,13 +286,9 @@ std::optional<Error> Guard::objection(const tls::Session& session, const Address
     const std::string host = address.host.value_or("");
     if (options_.certificate_uri.empty()) {
         if (session.covers(host)) return std::nullopt;
-        return refused(fmt::format("the peer's certificate is not for {}, but for another host", host));
+        return refused(fmt::format("the peer's certificate is not for {}: it has {}", host, session.names()));
     }
-    const std::array<tls::Placeholder, 4> places{{{"{cluster}", cluster_name_},
-                                                  {"{cluster-hash}", tls::hash_of_cluster(cluster_name_)},
-                                                  {"{host}", host},
-                                                  {"{port}", fmt::to_string(address.port.value_or(0))}}};
-    const std::string uri = tls::filled(options_.certificate_uri, places);
+    const std::string uri = certificate_uri_of(options_, cluster_name_, address);
     if (std::ranges::binary_search(session.uris(), uri)) return std::nullopt;
     return refused(fmt::format("the peer's certificate has no URI {}", uri));
 }

@@ -31,6 +31,11 @@ public:
     Guard(const Guard&) = delete;
     Guard& operator=(const Guard&) = delete;
 
+    /// Logs if the certificate does not cover `own`, and refuses renewals that would stop covering it.
+    void check_own_name(const Address& own);
+    /// Later renewals of the credentials no longer touch the Runtime.
+    void stop() { keyring_->stop(); }
+
     // --- this node's incarnation
     Uid uid() const noexcept { return key_.uid(); }
     /// That of a key which is made now, and used when renew() names it.
@@ -66,6 +71,7 @@ private:
     static result<tls::IncarnationKey> new_key(net::Runtime& runtime);
     static Place place_of(const net::Endpoint& endpoint) noexcept;
     void remember(const net::Endpoint& endpoint);
+    tls::Keyring::Observer keyring_observer();
     void watch_expiry();
     bool is_answered(const tls::Knock& said) const;
     /// Why this certificate does not let its owner speak for `address`.
@@ -82,7 +88,10 @@ private:
     std::function<bool(const wire::Token&, const wire::Token&)> answer_;
     std::set<Place> known_; ///< from where members and seeds have connected
     net::TimerId expiry_timer_ = net::TimerId::None;
-    std::int64_t days_said_; ///< how many were left at the last warning
+    std::int64_t days_said_;             ///< how many were left at the last warning
+    std::optional<WallTime> expires_at_; ///< of the certificate that days_said_ is about
+    const std::shared_ptr<tls::Keyring> keyring_;
+    std::optional<tls::Follower> name_check_;
 };
 
 } // namespace muster::transport

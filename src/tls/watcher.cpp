@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/tls/watcher.hpp>
+
+#include "base/own_thread.hpp"
+#include "base/setting_limits.hpp"
+#include "credentials_impl.hpp"
+#include "watched_files.hpp"
+#include <algorithm>
+#include <condition_variable>
+#include <list>
+#include <muster/net/runtime.hpp>
+#include <muster/tls/renewal.hpp>
+#include <mutex>
+#include <utility>
+
+namespace muster::tls {
+
+class CredentialWatcher::Impl {
+public:
+    Impl(net::Runtime& runtime, std::chrono::milliseconds interval) : runtime_(runtime) {
+        interval = std::min<std::chrono::milliseconds>(interval, setting_duration_max);
+        if (interval.count() > 0) thread_ = own_thread("muster-reload", [this, interval] { run(interval); });
+    }
+    ~Impl() {
+        {
+            const std::scoped_lock lock{mutex_};
+            stops_ = true;
+        }
+        wake_.notify_one();
+        if (thread_.joinable()) thread_.join();
+    }
+    Impl(const Impl&) = delete;
+    Impl& operator=(const Impl&) = delete;
+
+    net::Runtime& runtime() const noexcept { return runtime_; }
+
+    void add(std::string name, WatchedFiles::Paths paths, Reload reload, bool replaces) {
+        const std::scoped_lock lock{mutex_};
+        if (replaces) sets_.remove_if([&name](const WatchedFiles& set) { return set.name() == name; });
+        sets_.emplace_back(std::move(name), std::move(paths), std::move(reload), runtime_.log(),
+                           runtime_.metrics());
+    }
+
+    result<void> reload() {
+        const std::scoped_lock lock{mutex_};
+        result<void> first;
+        for (WatchedFiles& set : sets_)
+            if (auto ok = set.reload(); first) first = std::move(ok);
+        return first;
+    }
+
+private:
+    void run(std::chrono::milliseconds interval) {
+        std::unique_lock lock{mutex_};
+        while (!wake_.wait_for(lock, interval, [this] { return stops_; })) {
+            try {
+                for (WatchedFiles& set : sets_) set.poll();
+            } catch (const std::bad_alloc&) { // the next poll tries again
+            }
+        }
+    }
+
+    net::Runtime& runtime_;
+    std::mutex mutex_;
+    std::condition_variable wake_;
+    std::list<WatchedFiles> sets_;
+    bool stops_ = false;
+    std::thread thread_;
+};
+
+CredentialWatcher::CredentialWatcher(net::Runtime& runtime, std::chrono::milliseconds interval)
+    : impl_(std::make_unique<Impl>(runtime, interval)) {}
+
+CredentialWatcher::~CredentialWatcher() = default;
+
+void CredentialWatcher::watch(std::shared_ptr<const Credentials> in_use) {
+    if (!in_use || latest(in_use)->impl().paths().empty()) return;
+    const Credentials::Kind kind = in_use->kind();
+    const char* const name = kind == Credentials::Kind::Certificates ? "certificates"
+                             : kind == Credentials::Kind::Secrets    ? "secrets"
+                                                                     : "HTTPS certificate";
+    auto paths = [in_use] { return latest(in_use)->impl().paths(); };
+    auto reload = [in_use, &runtime = impl_->runtime()] { return tls::reload(in_use, runtime.wall_now()); };
+    impl_->add(name, std::move(paths), std::move(reload), false);
+}
+
+void CredentialWatcher::watch(std::string name, std::vector<std::string> files, Reload reload) {
+    auto paths = [files = std::move(files)] { return files; };
+    impl_->add(std::move(name), std::move(paths), std::move(reload), true);
+}
+
+result<void> CredentialWatcher::reload() { return impl_->reload(); }
+
+} // namespace muster::tls
