@@ -43,11 +43,11 @@ class Cluster:
         if self.tls:
             self.pki = str(security.make_pki(self, hosts={address.split(":")[0] for address in self.addresses}))
 
-    def start(self, host, program=None, seeds=None):
+    def start(self, host, program=None, seeds=None, **overrides):
         """Starts a node. By default it joins the live nodes, and bootstraps if there are none."""
         address = self.addresses[host]
         settings = {"backend": self.options.backend, "listen": address, "same_host": self.same_host, "pki": self.pki,
-                    "seeds": seeds or [node.address for node in self.live()] or [address]}
+                    "seeds": seeds or [node.address for node in self.live()] or [address], **overrides}
         prefix = self.network.prefix(host) if self.network else ()
         name = f"node{len(self.nodes)}"
         node = LoadNode([*prefix, program or self.options.load, json.dumps(settings)], name,

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node with an application on top, for the fault suite. It reports what happens and judges nothing.
 // It uses only the public API of release 5f064bc, because the upgrade scenarios build it against that too.
+// The exception is the credential watcher, which such a build leaves out.
 //
 //   muster-load '{"backend": "epoll", "listen": "127.0.0.1:2551", "seeds": ["127.0.0.1:2551"],
 //                 "same_host": false, "pki": null}'
+//
+// With "presents": "certificate" or "secret", the node also loads the secret in "pki" and accepts both.
 //
 // Each input line is "COMMAND [JSON object]", and is answered by a JSON line whose "event" is COMMAND.
 // Cluster events, "status" and "metrics" use the field names of muster-node.
@@ -14,6 +17,9 @@
 #include <csignal>
 #include <cstdlib>
 #include <iostream>
+#if __has_include(<muster/tls/watcher.hpp>)
+#include <muster/tls/watcher.hpp>
+#endif
 
 namespace load {
 namespace {
@@ -52,6 +58,11 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
                                                   pki + *self.host + ".key"};
         config.transport.tls.mode = muster::Tls::Require;
         config.transport.tls.credentials = muster::tls::Credentials::load(files).value();
+        if (const auto* presents = options.as_object().if_contains("presents")) {
+            auto& tls = config.transport.tls;
+            tls.also_takes = muster::tls::Credentials::load_secrets(pki + "secret").value();
+            if (*presents == "secret") std::swap(tls.credentials, tls.also_takes);
+        }
     }
     return config;
 }
@@ -185,7 +196,13 @@ private:
 [[noreturn]] void serve(const json::value& options) {
     const auto backend = muster::parse_backend(field<std::string>(options, "backend")).value();
     const auto runtime = muster::make_runtime(backend, {.log = {.level = muster::LogLevel::Info}}).value();
-    auto node = muster::ClusterRemoteAdapter::start(*runtime, config_of(options)).value();
+    const auto config = config_of(options);
+    auto node = muster::ClusterRemoteAdapter::start(*runtime, config).value();
+#if __has_include(<muster/tls/watcher.hpp>)
+    muster::tls::CredentialWatcher watcher{*runtime, std::chrono::milliseconds{100}};
+    watcher.watch(config.transport.tls.credentials);
+    watcher.watch(config.transport.tls.also_takes);
+#endif
     [[maybe_unused]] const auto subscription = node.events().subscribe(print_event);
     Application application{*runtime, node};
     std::cin.tie(nullptr); // only the loop's thread uses std::cout
