@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster_json.hpp"
 
+#include "base/address_text.hpp"
 #include "base/utf8.hpp"
 #include <algorithm>
 #include <boost/json/array.hpp>
@@ -138,9 +139,12 @@ Response members_response(std::shared_ptr<const MembershipState> state,
 }
 
 const Member* find_member(const MembershipState& state, std::string_view address) {
+    const auto name = NodeName::parse(address);
     const Member* found = nullptr;
     for (const Member& member : state.members()) {
-        if (member.address().host_port() != address && member.address().to_string() != address) continue;
+        // A program may have given its node a host that is no DNS name; the exact text still finds it.
+        const Address& its = member.address();
+        if (name ? !name->names(its) : its.host_port() != address && its.to_string() != address) continue;
         if (found == nullptr || skip_unreachable.contains(found->status())) found = &member;
     }
     return found;

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "base/address_text.hpp"
+#include "base/problem_text.hpp"
 #include "cluster_json.hpp"
 #include "event_stream.hpp"
 #include "routes.hpp"
@@ -49,14 +51,9 @@ Response operate(ClusterDaemonHandle& daemon, const Member& member, const std::s
 }
 
 Response join(ClusterDaemonHandle& daemon, const std::string& text) {
-    const Address self = daemon.address();
-    const bool is_whole = text.find("://") != std::string::npos;
-    const auto address =
-        Address::parse(is_whole ? text : fmt::format("{}://{}@{}", self.protocol, self.system, text));
-    if (!address || !address->host || !address->port)
-        return message(400, fmt::format("'{}' is no address; write host:port", text));
-    if (address->protocol != self.protocol || address->system != self.system)
-        return message(400, fmt::format("'{}' is of another cluster than {}", text, self.system));
+    const auto name = NodeName::parse(text);
+    const auto address = name ? name->in_cluster_of(daemon.address()) : name.error();
+    if (!address) return message(400, problem_text(address.error()));
     daemon.join(*address);
     return message(200, fmt::format("Joining {}", address->to_string()));
 }

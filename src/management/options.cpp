@@ -45,10 +45,11 @@ result<void> validate_token(std::string_view name, const std::vector<std::string
 }
 
 result<void> validate_address(const ManagementOptions& o) {
+    if ((o.probes_only || !o.probe_host.empty()) && !net::Endpoint::parse(o.probe_host, o.probe_port))
+        return setting("probe-host", "use a literal address, 0.0.0.0 for all");
+    if (o.probes_only) return {};
     const auto endpoint = net::Endpoint::parse(o.host, o.port);
     if (!endpoint) return setting("host", "use a literal address, 127.0.0.1 for this machine alone");
-    if (!o.probe_host.empty() && !net::Endpoint::parse(o.probe_host, o.probe_port))
-        return setting("probe-host", "use a literal address, 0.0.0.0 for all");
     if (is_loopback(*endpoint)) return {};
     if (o.access.tokens.read.empty())
         return setting("read-token-file", "give one: others than this machine can reach " + o.host);

@@ -194,7 +194,7 @@ ManagementServer::~ManagementServer() {
     if (impl_->keyring) impl_->keyring->stop();
     net::Runtime& runtime = impl_->runtime;
     runtime.post([impl = std::move(impl_)] {
-        impl->main_server->stop();
+        if (impl->main_server) impl->main_server->stop();
         if (impl->probe_server) impl->probe_server->stop();
     });
 }
@@ -205,7 +205,8 @@ result<ManagementServer> ManagementServer::start(net::Runtime& runtime, ClusterD
     const auto listen = [&runtime](const std::string& host, std::uint16_t port) {
         return runtime.listen(*net::Endpoint::parse(host, port), {});
     };
-    auto listener = listen(options.host, options.port);
+    auto listener =
+        options.probes_only ? std::unique_ptr<net::Listener>{} : listen(options.host, options.port);
     if (!listener) return listener.error();
     std::unique_ptr<net::Listener> probe_listener;
     if (!options.probe_host.empty()) {
@@ -215,8 +216,9 @@ result<ManagementServer> ManagementServer::start(net::Runtime& runtime, ClusterD
     }
     auto impl = std::make_shared<Impl>(runtime, daemon, options);
     if (options.tls) impl->hold_credentials(options.tls);
-    impl->main_server = std::make_shared<HttpServer>(runtime, std::move(*listener), limits_of(options),
-                                                     impl->handler_of(impl->router), impl->decorator());
+    if (*listener)
+        impl->main_server = std::make_shared<HttpServer>(runtime, std::move(*listener), limits_of(options),
+                                                         impl->handler_of(impl->router), impl->decorator());
     if (probe_listener)
         impl->probe_server =
             std::make_shared<HttpServer>(runtime, std::move(probe_listener), limits_of(options),
@@ -224,13 +226,15 @@ result<ManagementServer> ManagementServer::start(net::Runtime& runtime, ClusterD
     impl->probes->start();
     impl->look_at_certificate();
     runtime.post([impl] {
-        impl->main_server->start();
+        if (impl->main_server) impl->main_server->start();
         if (impl->probe_server) impl->probe_server->start();
     });
     return ManagementServer(std::move(impl));
 }
 
-const net::Endpoint& ManagementServer::local() const noexcept { return impl_->main_server->local(); }
+const net::Endpoint& ManagementServer::local() const noexcept {
+    return (impl_->main_server ? impl_->main_server : impl_->probe_server)->local();
+}
 
 std::optional<net::Endpoint> ManagementServer::probes() const {
     if (!impl_->probe_server) return std::nullopt;

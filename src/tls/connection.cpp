@@ -96,6 +96,7 @@ struct Connection::State {
     std::size_t buffer_used = 0;
     bool sending = false;
     bool closing = false;
+    bool has_received = false;
     bool heard = false; ///< something came over the secured connection
 };
 
@@ -228,6 +229,7 @@ net::Task<result<void>> Connection::State::shake(Self self) {
         if (!self->inner) co_return self->closed();
         if (!received) co_return self->unheard(received.error());
         if (std::exchange(is_first, false)) {
+            self->has_received = true;
             auto wrong = self->sniff(*received);
             if (self->phase == Phase::Plain) {
                 self->session.reset();
@@ -382,6 +384,8 @@ void Connection::State::close_in_order(const Self& self) {
     auto ended = [](const std::exception_ptr&) {};                   // there is no memory for a last word
     boost::asio::co_spawn(self->runtime.executor(), finish(self), std::move(ended));
 }
+
+bool Connection::has_received() const noexcept { return state_->has_received; }
 
 void Connection::close(net::Close how) {
     if (!state_->inner) return;

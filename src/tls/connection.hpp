@@ -54,6 +54,8 @@ public:
     net::Task<result<void>> shake_hands();
     /// What was agreed upon. Null before that, and when the peer speaks without TLS.
     const Session* session() const noexcept;
+    /// Whether the peer has sent any byte, even if only of the handshake.
+    bool has_received() const noexcept;
 
     net::Task<result<Slice>> receive() override;
     bool try_receive(Slice& out) override;

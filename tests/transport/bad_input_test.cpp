@@ -164,7 +164,7 @@ TEST_P(BadInput, AConnectionThatEndsBeforeHelloIsCounted) {
     ASSERT_TRUE(run_until([&] { return raw.connected(); }));
     raw.close(net::Close::Graceful);
     ASSERT_TRUE(run_until([&] { return metric("transport.handshakes.failed") == 1; }));
-    EXPECT_TRUE(logged_about("transport.handshake.failed", "127.0.0.1:"));
+    EXPECT_EQ(metric("transport.handshakes.empty"), 1);
 }
 
 TEST_P(BadInput, GarbageAfterTheHandshakeEndsTheLink) {

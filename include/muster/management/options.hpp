@@ -95,6 +95,8 @@ struct ManagementOptions {
     /// The text of /config, one JSON object; called on the Runtime's thread. Empty: there is no such route.
     /// If it throws, the route answers 500.
     std::function<std::string()> config;
+    /// Serves nothing but the probes at probe_host, which is then required. `host` and `port` are not used.
+    bool probes_only = false;
 
     /// Errors: invalid_argument with subject "setting management.<name>".
     result<void> validate() const;

@@ -24,7 +24,7 @@ public:
     ManagementServer(ManagementServer&&) noexcept;
     ManagementServer& operator=(ManagementServer&& other) noexcept; ///< ends the one that was here
 
-    /// With the port that the system chose.
+    /// With the port that the system chose. With ManagementOptions::probes_only, that of the probes.
     const net::Endpoint& local() const noexcept;
     /// Absent without a port of their own for the probes.
     std::optional<net::Endpoint> probes() const;

@@ -2,6 +2,7 @@
 #include "live_link.hpp"
 
 #include "connections.hpp"
+#include "tls/connection.hpp"
 #include <chrono>
 #include <exception>
 #include <fmt/format.h>
@@ -19,6 +20,22 @@ constexpr std::chrono::milliseconds room_awaited{5};
 constexpr std::chrono::milliseconds former_awaited{250};
 /// When no bytes arrive for that long, the memory kept for the next large frame is freed.
 constexpr std::chrono::seconds reader_kept_for{1};
+
+/// Whether the peer has closed a connection on which this link has seen no byte, and TLS below it none
+/// either.
+bool is_health_check(const net::Connection& connection, const Error& end) {
+    const auto* const secured = dynamic_cast<const tls::Connection*>(&connection);
+    return (end == Errc::end_of_stream || end == Errc::reset) &&
+           (secured == nullptr || !secured->has_received());
+}
+
+/// Load balancers check every few seconds, which is not worth a warning.
+void note_health_check(Context& context, LogPeer peer, const Error& end) {
+    context.counters.handshakes_failed.add();
+    context.runtime.metrics().counter("transport.handshakes.empty").add();
+    context.log().debug("transport.handshake.failed", std::move(peer),
+                        {{"error", end.message()}, {"side", "acceptor"}});
+}
 
 } // namespace
 
@@ -107,6 +124,7 @@ void LiveLink::move_to(SameHostSocket::Reached&& reached) {
 
 net::Task<void> LiveLink::receive_until_end() {
     bool received_before = dials(); // what came behind the reply
+    bool is_silent = !dials();
     if (former_) co_await let_former_finish();
     for (;;) {
         Slice bytes;
@@ -120,6 +138,10 @@ net::Task<void> LiveLink::receive_until_end() {
             tells_.let_go_of_buffer();
             auto received = co_await connection_->receive();
             if (!received) {
+                if (is_silent && !context_.cancelled() && is_health_check(*connection_, received.error())) {
+                    note_health_check(context_, peer_text(), received.error());
+                    reported_ = true;
+                }
                 std::unique_ptr<net::PeerProcess> process =
                     connection_->peer_process(); // before it is closed
                 drive([&](Link& link, LinkActions& out) { link.stream_ended(received.error(), out); });
@@ -130,6 +152,7 @@ net::Task<void> LiveLink::receive_until_end() {
             bytes = std::move(*received);
             budget_.begin(context_.now(), context_.turns.waiting());
         }
+        is_silent = false;
         context_.counters.bytes_received.add(bytes.size());
         if (bytes_of_peer_) *bytes_of_peer_ += bytes.size();
         budget_.received(bytes.size());
