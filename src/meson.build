@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # One static library per layer, in the order in which they may include each other (architecture.md, Layers). They are not installed:
-# libmuster, libmuster-sim and libmuster-management are made of them below, and tests and tools link them directly.
+# libmuster and its optional libraries are made of them below, and tests and tools link them directly.
 layer_args = ['-DBOOST_ASIO_NO_DEPRECATED']
 # Most of the time goes into reading the same headers again. So whoever only uses muster, or builds it once, compiles 20 files at a
 # time, which takes a quarter of the time; names in unnamed namespaces are therefore unique within a layer. Who works on it compiles
@@ -33,6 +33,11 @@ subdir('node')
 subdir('sim')
 subdir('runtime')
 subdir('management')
+with_tools = not get_option('tools').disabled() and (get_option('tools').enabled() or not meson.is_subproject())
+toml = dependency('tomlplusplus', version: '>= 3.0', required: with_tools or works_on_it ? true : get_option('config'))
+if toml.found()
+  subdir('config')
+endif
 
 # Boost types are part of muster's ABI, and Boost promises none between its minor versions.
 boost_version = boost.version().split('.')
@@ -125,9 +130,30 @@ pkgconfig.generate(name: 'muster-management', filebase: 'muster-management',
   requires: ['muster = ' + meson.project_version()],
   libraries: ['-L${libraries_at}', '-lmuster-management'],
   libraries_private: ['-lboost_json', '-lboost_container'], kwargs: pc_places)
+
+if toml.found()
+  muster_config_objects = [muster_config_lib.extract_all_objects(recursive: false),
+                           muster_config_text_lib.extract_all_objects(recursive: false)]
+  if with_shared
+    muster_config_shared = shared_library('muster-config', objects: muster_config_objects,
+      link_with: [muster_management_shared, muster_shared], dependencies: [muster_dependencies, toml],
+      soversion: soversion, link_args: link_script, link_depends: version_script, install: true)
+  endif
+  if with_static
+    muster_config_static = static_library('muster-config', objects: muster_config_objects, install: true)
+  endif
+  meson.override_dependency('muster-config', declare_dependency(version: meson.project_version(),
+    link_with: with_shared ? muster_config_shared : muster_config_static,
+    dependencies: with_shared ? [muster_management_dep] : [muster_management_dep, toml]))
+  pkgconfig.generate(name: 'muster-config', filebase: 'muster-config',
+    description: 'Runs a muster node from flags, environment and a TOML file',
+    version: meson.project_version(),
+    requires: ['muster-management = ' + meson.project_version()],
+    libraries: ['-L${libraries_at}', '-lmuster-config'], libraries_private: [toml], kwargs: pc_places)
+endif
 subdir('cmake')
 
-if not get_option('tools').disabled() and (get_option('tools').enabled() or not meson.is_subproject())
+if with_tools
   subdir('tools')
 endif
 if get_option('examples')

@@ -18,6 +18,8 @@ cmake_values = configuration_data({
   'LIBDIR': get_option('libdir'),
   'INCLUDEDIR': get_option('includedir'),
   'UP': '/'.join(up),
+  'TOML': toml.found() and cpp.get_define('TOML_HEADER_ONLY', dependencies: toml) == '0' ? 'tomlplusplus' : '',
+  'WITH_CONFIG': toml.found() ? 'TRUE' : 'FALSE',
   'STATIC_NEEDS': ' '.join(static_needs),
 })
 foreach file : ['musterConfig.cmake.in', 'musterConfigVersion.cmake.in']

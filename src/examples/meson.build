@@ -12,6 +12,9 @@ foreach program : ['chat.cpp', 'own_loop.cpp', 'registry.cpp', 'shards.cpp']
   programs += executable(program.split('.')[0], files('programs' / program), cpp_args: layer_args,
     dependencies: [muster_node, muster_runtime, threads])
 endforeach
+if toml.found()
+  executable('greeter', files('programs/greeter.cpp'), cpp_args: layer_args, dependencies: [muster_config, threads])
+endif
 test('example-programs', executable('programs_test', files('programs/partition_test.cpp', 'programs/programs_test.cpp'),
     cpp_args: layer_args, dependencies: [muster_sim_world, example_gtest, threads]),
   protocol: 'gtest', timeout: 120, depends: programs, is_parallel: false)

@@ -1,26 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "manual.hpp"
 
-#include <algorithm>
+#include "config/manual.hpp"
 #include <fmt/format.h>
 
 namespace muster::tools {
 namespace {
-
-/// Text for troff: no line of it is a request, and no letter an escape.
-std::string plain(std::string_view text) {
-    std::string result;
-    for (const char c : text) {
-        if ((c == '.' || c == '\'') && (result.empty() || result.back() == '\n')) result += "\\&";
-        if (c == '\\')
-            result += "\\e";
-        else if (c == '-')
-            result += "\\-";
-        else
-            result += c;
-    }
-    return result;
-}
 
 /// Those that are shown; --help of a command goes without saying.
 std::vector<const CLI::Option*> shown_flags(const CLI::App& app) {
@@ -33,11 +18,9 @@ std::string flags_of(const CLI::App& app) {
     std::string text;
     for (const CLI::Option* option : shown_flags(app)) {
         const bool takes_value = option->get_items_expected_max() != 0;
-        const std::string value = takes_value && option->nonpositional() ? " " + option->get_type_name() : "";
-        const std::string standard = option->get_default_str();
-        text += fmt::format(".TP\n\\fB{}\\fR{}\n{}{}\n", plain(option->get_name(false, true)), plain(value),
-                            plain(option->get_description()),
-                            standard.empty() ? "" : plain(" (default " + standard + ")"));
+        text += config::manual_flag(option->get_name(false, true),
+                                    takes_value && option->nonpositional() ? option->get_type_name() : "",
+                                    option->get_description(), option->get_default_str());
     }
     return text;
 }
@@ -54,28 +37,21 @@ std::vector<const CLI::App*> commands_of(const CLI::App& app) {
 }
 
 std::string manual_page(const CLI::App& app) {
-    std::string text = fmt::format(".TH {0} 1\n.SH NAME\n{0} \\- {1}\n", plain(app.get_name()),
-                                   plain(app.get_description()));
-    text += fmt::format(".SH SYNOPSIS\n\\fB{}\\fR [flags]{}\n.SH FLAGS\n{}", plain(app.get_name()),
-                        commands_of(app).empty() ? "" : " command", flags_of(app));
+    std::string text = config::manual_head(app.get_name(), app.get_description(),
+                                           commands_of(app).empty() ? "" : " command") +
+                       flags_of(app);
     if (!commands_of(app).empty()) text += ".SH COMMANDS\n";
     for (const CLI::App* command : commands_of(app))
-        text += fmt::format(".SS {}\n{}\n{}", plain(command->get_name()), plain(command->get_description()),
-                            flags_of(*command));
-    return text + ".SH NOTES\n.nf\n" + plain(app.get_footer()) + "\n.fi\n";
+        text += fmt::format(".SS {}\n{}\n{}", config::troff_text(command->get_name()),
+                            config::troff_text(command->get_description()), flags_of(*command));
+    return text + config::manual_notes(app.get_footer());
 }
 
 std::string bash_completion(const CLI::App& app) {
     std::string words = flag_words(app);
     for (const CLI::App* command : commands_of(app))
         words += ' ' + command->get_name() + flag_words(*command);
-    std::string function = "_" + app.get_name();
-    std::ranges::replace(function, '-', '_');
-    return fmt::format("{0}() {{\n    COMPREPLY=($(compgen -W \"{1}\" -- \"${{COMP_WORDS[COMP_CWORD]}}\"))\n"
-                       "    [ ${{#COMPREPLY[@]}} -gt 0 ] || COMPREPLY=($(compgen -f -- "
-                       "\"${{COMP_WORDS[COMP_CWORD]}}\"))\n}}\n"
-                       "complete -F {0} {2}\n",
-                       function, words.substr(1), app.get_name());
+    return config::bash_completion(app.get_name(), words.substr(1));
 }
 
 } // namespace

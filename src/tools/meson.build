@@ -1,13 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # What people run: the ready-made node, and the command line of a cluster. `demo` and `setup` are scripts beside them.
 cli11 = dependency('CLI11', version: '>= 2.1')
-toml = dependency('tomlplusplus', version: '>= 3.0')
 muster_node_exe = executable('muster-node',
-  files('muster_node/atomr_flags.cpp',
-        'muster_node/config_file.cpp', 'muster_node/console.cpp', 'muster_node/effective_settings.cpp', 'muster_node/flag_parts.cpp',
-        'muster_node/json_lines.cpp', 'muster_node/library_flags.cpp', 'muster_node/log_output.cpp', 'muster_node/main.cpp',
-        'muster_node/management_flags.cpp', 'muster_node/node_app.cpp', 'muster_node/node_app_commands.cpp', 'muster_node/node_app_settings.cpp', 'muster_node/node_flags.cpp', 'muster_node/options.cpp', 'muster_node/tls_flags.cpp', 'manual.cpp'),
-  cpp_args: layer_args, dependencies: [muster_management, muster_node, muster_runtime, boost_json, fmt, cli11, toml, threads], override_options: tool_options, install: true)
+  files('muster_node/console.cpp', 'muster_node/json_lines.cpp', 'muster_node/main.cpp', 'muster_node/node_app.cpp',
+        'muster_node/node_app_commands.cpp'),
+  cpp_args: layer_args, dependencies: [muster_config, boost_json, fmt, threads], override_options: tool_options, install: true)
 
 # Worlds from seeds.
 muster_sim_exe = executable('muster-sim',
@@ -17,7 +14,7 @@ muster_sim_exe = executable('muster-sim',
 # The command line of a cluster: a client of management, which it does not link.
 muster_exe = executable('muster', files('manual.cpp', 'muster/answers.cpp', 'muster/channel.cpp', 'muster/client.cpp', 'muster/main.cpp', 'muster/options.cpp', 'muster/table.cpp', 'muster/top.cpp', 'muster/views.cpp',
         'muster/waiting.cpp'),
-  cpp_args: layer_args, dependencies: [muster_base, muster_tls, openssl, boost_json, fmt, cli11, threads], override_options: tool_options, install: true)
+  cpp_args: layer_args, dependencies: [muster_base, muster_config_text, muster_tls, openssl, boost_json, fmt, cli11, threads], override_options: tool_options, install: true)
 
 # Manual pages and completion, made by the programs themselves.
 foreach program : [muster_node_exe, muster_exe]

@@ -58,6 +58,7 @@ ALLOWED = {
     'transport/wiring': BELOW_TRANSPORT_PARTS | set(TRANSPORT_PARTS),
     'node': BELOW_TRANSPORT | {'transport'},
     'management': BELOW_TRANSPORT | {'tls', 'transport', 'node'},
+    'config': BELOW_TRANSPORT | {'tls', 'transport', 'transport/common', 'node', 'management', 'runtime'},
     'sim/world': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'sim/runtime'},
     'testing': {'base'},
     'runtime': {'base', 'net', 'uring', 'net/asio'},

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Every setting of the library can be set from muster-node: by flag, environment and file, which share one table of names.
+"""Every setting of the library can be set from muster-node: by flag, environment and file, which share one descriptor.
 
-    settings.py ROOT          compare the members of the settings' structs with what muster-node's flags write to
+    settings.py ROOT          compare the members of the settings' structs with what the descriptors in src/config write to
     settings.py --self-test   show that a forgotten setting is noticed
 """
 import pathlib
@@ -84,7 +84,7 @@ def forgotten(headers, flags):
                 problems.append(f'{path}: there is no struct {struct} with settings')
                 continue
             seen += len(members)
-            problems += [f'{path}: {struct}::{member} has no flag in src/tools/muster_node: add it to a table there' for member in members
+            problems += [f'{path}: {struct}::{member} has no descriptor in src/config: add one' for member in members
                          if member not in WITHOUT_FLAG and not re.search(r'(?:::|\.)' + member + r'\b', flags)]
     return problems, seen
 
@@ -110,7 +110,7 @@ def self_test():
 def main(root):
     root = pathlib.Path(root)
     headers = {path: (root / path).read_text('utf-8') for path in STRUCTS}
-    flags = '\n'.join(file.read_text('utf-8') for file in sorted((root / 'src/tools/muster_node').glob('*.cpp')))
+    flags = '\n'.join(file.read_text('utf-8') for file in sorted((root / 'src/config').glob('*.cpp')))
     problems, seen = forgotten(headers, flags)
     for problem in problems:
         print(problem)

@@ -49,6 +49,7 @@ def made_of(pages):
             line = text.count('\n', 0, match.start(1)) + 1
             body = match[1]
             if re.match(r'(?:#include|struct|class|template)\b', body):
+                body = body.replace('int main(', f'int main_{count}(')  # several pages show a whole program
                 parts.append(f'#line {line} "{file}"\n{body}')
             else:
                 parts.append(FUNCTION.format(name=f'block_{count}', line=line, file=file, body=body))

@@ -18,11 +18,12 @@ SIM_FLAGS = -std=c++20 -O1 -Wall -Wextra -Werror $(shell $(PKG_CONFIG) --cflags 
 SIM_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-sim) $(shell $(PKG_CONFIG) --libs gtest_main)
 
 MANAGEMENT_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-management)
+CONFIG_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-config)
 
 # Programs of some thirty lines, and their test, which finds them beside itself.
 PROGRAMS = chat own_loop registry shards
 
-all: $(BUILD)/consumer $(BUILD)/singleton_test $(BUILD)/management $(PROGRAMS:%=$(BUILD)/%) $(BUILD)/programs_test
+all: $(BUILD)/consumer $(BUILD)/singleton_test $(BUILD)/management $(BUILD)/greeter $(PROGRAMS:%=$(BUILD)/%) $(BUILD)/programs_test
 
 objects = $(BUILD)/main.o $(BUILD)/runtime_unit.o $(BUILD)/scraps_unit.o $(BUILD)/second_unit.o
 
@@ -43,6 +44,10 @@ $(BUILD)/programs_test: $(EXAMPLES)/programs/programs_test.cpp $(EXAMPLES)/progr
 
 $(BUILD)/management: $(BUILD)/management.o
 	$(CXX) $(LDFLAGS) $^ $(MANAGEMENT_LIBS) -o $@
+
+$(BUILD)/greeter: $(EXAMPLES)/programs/greeter.cpp
+	@mkdir -p $(BUILD)
+	$(CXX) $(CXXFLAGS) $(LDFLAGS) $< $(CONFIG_LIBS) -o $@
 
 $(BUILD)/%.o: %.cpp checks.hpp
 	@mkdir -p $(BUILD)

@@ -30,6 +30,7 @@ from prometheus_client.parser import text_string_to_metric_families as prometheu
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TOKEN = "process-test-write-token"
+PROMTOOL = os.environ.get("MUSTER_PROMTOOL")
 TESTS = []
 
 
@@ -201,7 +202,7 @@ def metrics_are_read_by_strict_parsers(c):
 
 def promtool():
     """Where it is. Debian's package prometheus would start a server, so only promtool is taken out of it."""
-    found = os.environ.get("MUSTER_PROMTOOL") or shutil.which("promtool")
+    found = PROMTOOL or shutil.which("promtool")
     kept = ROOT / "build-promtool" / "promtool"
     if found or kept.exists():
         return found or kept

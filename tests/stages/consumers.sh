@@ -34,7 +34,7 @@ stage_symbols() {
     need release || return
     counted exported-symbols-self-test "$checks/exported_symbols.py" --self-test
     counted exported-symbols "$checks/exported_symbols.py" "$prefix/lib/libmuster.so" "$prefix/lib/libmuster-sim.so" \
-        "$prefix/lib/libmuster-management.so"
+        "$prefix/lib/libmuster-management.so" "$prefix/lib/libmuster-config.so"
     # Another minor version of Boost is another ABI: it must be in the name that programs are linked to.
     local boost soname
     boost=$(sed -n 's/#define BOOST_LIB_VERSION "\(.*\)_\(.*\)"/\1.\2/p' /usr/include/boost/version.hpp 2>/dev/null)
@@ -64,6 +64,8 @@ stage_consumer() {
         counted "consumer-$kind-sim" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/singleton_test"
         counted "consumer-$kind-programs" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/programs_test"
         counted "consumer-$kind-management" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/management"
+        check "consumer $kind loads a configuration" "$logs/consumer-$kind.config" \
+            env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/greeter" --greeting hi --check-config
         needs=$(objdump -p "$build/consumer" | grep -c 'NEEDED *libmuster\.so')
         if [ "$kind $needs" = "shared 1" ] || [ "$kind $needs" = "static 0" ]; then
             pass

@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-# The parts of muster-node, muster and muster-sim that are values. The programs themselves are tested by tests/processes.
+# The parts of muster and muster-sim that are values. The programs themselves are tested by tests/processes.
 tools_tests = executable('muster-tools-tests',
-  files('config_file_test.cpp', 'log_output_test.cpp', 'sim_options_test.cpp', 'views_test.cpp',
+  files('sim_options_test.cpp', 'views_test.cpp',
         '../../src/tools/manual.cpp', '../../src/tools/muster/answers.cpp', '../../src/tools/muster/channel.cpp',
         '../../src/tools/muster/client.cpp', '../../src/tools/muster/options.cpp', '../../src/tools/muster/table.cpp',
-        '../../src/tools/muster/views.cpp', '../../src/tools/muster/waiting.cpp', '../../src/tools/muster_node/config_file.cpp',
-        '../../src/tools/muster_node/effective_settings.cpp', '../../src/tools/muster_node/log_output.cpp',
+        '../../src/tools/muster/views.cpp', '../../src/tools/muster/waiting.cpp',
         '../../src/tools/muster_sim/options.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_base, muster_tls, openssl, boost_json, cli11, toml, gtest, gmock, threads])
+  cpp_args: test_args, override_options: test_units, dependencies: [muster_base, muster_config_text, muster_tls, openssl, boost_json, cli11, gtest, gmock, threads])
 test('tools', tools_tests, protocol: 'gtest', timeout: 60)

@@ -67,6 +67,33 @@ TEST(WaitFor, HoldsOnlyWhenANodeHasAnswered) {
         EXPECT_FALSE(Condition::parse(bad)) << bad;
 }
 
+TEST(WaitFor, ComparesAddressesAsValues) {
+    for (const std::string name : {"B:22", "s@b:22", "S@B:022", "AKKA.TCP://s@b:22", "b.:22", " b:22\n"})
+        EXPECT_FALSE(is_fulfilled(Condition::parse("gone=" + name).value(), members, {})) << name;
+    for (const std::string name : {"b", "$(POD_NAME):22", "http://b:22", "b:22/user/x", "a:1,b:22"})
+        EXPECT_FALSE(Condition::parse("gone=" + name)) << name;
+    EXPECT_TRUE(check_cluster(Condition::parse("gone=s@c:3").value(), members));
+    EXPECT_FALSE(check_cluster(Condition::parse("gone=other@b:22").value(), members));
+    EXPECT_FALSE(check_cluster(Condition::parse("gone=pekko://s@b:22").value(), members));
+}
+
+TEST(MusterOptions, WatchEveryTwoSecondsUnlessToldOtherwise) {
+    const auto watch = [](std::vector<const char*> args) -> std::int64_t {
+        args.insert(args.begin(), "muster");
+        const auto parsed = parse_muster_options(static_cast<int>(args.size()), args.data());
+        const auto* const options = std::get_if<MusterOptions>(&parsed);
+        return options != nullptr && options->watch ? options->watch->count() : -1;
+    };
+    EXPECT_EQ(watch({"members", "--watch"}), 2000);
+    EXPECT_EQ(watch({"--watch", "members"}), 2000);
+    EXPECT_EQ(watch({"members", "--watch", "--json"}), 2000);
+    EXPECT_EQ(watch({"members", "--watch", "0.5"}), 500);
+    EXPECT_EQ(watch({"--watch", "5", "members"}), 5000);
+    EXPECT_EQ(watch({"members", "--watch=1m30s"}), 90'000);
+    for (const char* const bad : {"0", "10ms", "2h", "5x"})
+        EXPECT_EQ(watch({"members", "--watch", bad}), -1) << bad;
+}
+
 TEST(MusterOptions, GiveTheCommandWhatFollowsTheValueOfAFlag) {
     const auto parsed = [](std::vector<const char*> args) {
         args.insert(args.begin(), "muster");

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// muster: shows and changes a cluster from the command line. src/doc/muster.md describes it.
 #include "answers.hpp"
+#include "base/problem_text.hpp"
 #include "options.hpp"
 #include "table.hpp"
 #include "top.hpp"
@@ -31,6 +32,10 @@ constexpr Shown shown[] = {
 };
 
 MusterExit fail(const Error& error) {
+    if (error == Errc::invalid_argument) {
+        std::fprintf(stderr, "muster: %s\n", for_terminal(problem_text(error)).c_str());
+        return MusterExit::Usage;
+    }
     const bool has_said_why = error == Errc::unreachable && error.advice.empty();
     std::fprintf(stderr, "muster: %s\n",
                  for_terminal(has_said_why ? error.subject : error.message()).c_str());
@@ -128,7 +133,7 @@ MusterExit change_member(Client& client, const MusterOptions& options) {
         client.put("/cluster/members/" + percent_encoded(address), "operation=" + options.command);
     const MusterExit done = show(answer, options, message_view);
     if (done != MusterExit::Done || !options.wait) return done;
-    const bool ends = may_end && (address == own || address == short_address(own));
+    const bool ends = may_end && names_node(address, own);
     const Condition gone{Condition::Kind::Gone, address, 0};
     const auto waited = ends ? wait_until_stopped(client, options.wait_timeout)
                              : wait_for(client, {gone}, options.wait_timeout);

@@ -1,17 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "options.hpp"
 
+#include "base/problem_text.hpp"
 #include "tls/secret_file.hpp"
 #include "tools/arguments.hpp"
 #include "tools/manual.hpp"
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 #include <fmt/format.h>
+#include <muster/config/values.hpp>
 #include <muster/version.hpp>
 #include <unistd.h>
 
 namespace muster::tools {
 namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::milliseconds;
 
 struct Command {
     const char* name;
@@ -50,8 +55,8 @@ struct Raw {
     TrustFiles trust;
     std::string colour = "auto";
     std::vector<std::string> wait_for;
-    double watch_seconds = 2;
-    double timeout_seconds = 60;
+    std::string watch = "2s";
+    std::string timeout = "60s";
 };
 
 std::string token_of(const std::string& file) {
@@ -65,11 +70,22 @@ std::string token_of(const std::string& file) {
 
 std::vector<std::string> urls_of_environment() {
     const char* const given = std::getenv("MUSTER_URL");
-    return CLI::detail::split(given && *given ? given : "http://127.0.0.1:8558", ',');
+    auto urls = config::split_list(given != nullptr ? given : "");
+    if (urls.empty()) urls.emplace_back("http://127.0.0.1:8558");
+    return urls;
 }
 
-std::chrono::milliseconds in_ms(double seconds) {
-    return std::chrono::milliseconds{static_cast<std::int64_t>(seconds * 1000)};
+/// A number without a unit is seconds here.
+milliseconds time_of(const std::string& flag, const std::string& text, milliseconds min, milliseconds max) {
+    const auto seconds = config::parse_real(text);
+    const auto duration = config::parse_duration(text);
+    if (!seconds && !duration) throw CLI::ValidationError(flag, problem_text(duration.error()));
+    const auto time = seconds ? std::chrono::duration<double>{*seconds} : *duration;
+    if (time < min || time > max)
+        throw CLI::ValidationError(flag,
+                                   fmt::format("'{}' is out of range; use {} to {}", text,
+                                               config::format_duration(min), config::format_duration(max)));
+    return std::chrono::round<milliseconds>(time);
 }
 
 /// A flag that may be given several times, with one value each time: CLI11 would also give it what follows,
@@ -77,6 +93,18 @@ std::chrono::milliseconds in_ms(double seconds) {
 CLI::Option* add_repeatable(CLI::App& app, const std::string& flag, std::vector<std::string>& values,
                             const std::string& about) {
     return app.add_option(flag, values, about)->allow_extra_args(false);
+}
+
+/// CLI11 takes arguments from the end. It would give a bare --watch the command, or 0, as its value.
+std::vector<std::string> reversed_arguments(int argc, const char* const* argv) {
+    std::vector<std::string> arguments;
+    for (int i = argc - 1; i > 0; --i) {
+        const bool is_bare =
+            std::string_view{argv[i]} == "--watch" &&
+            (i + 1 == argc || std::string_view{"0123456789.+"}.find(*argv[i + 1]) == std::string_view::npos);
+        arguments.push_back(is_bare ? "--watch=" + Raw{}.watch : argv[i]);
+    }
+    return arguments;
 }
 
 void add_commands(CLI::App& app, MusterOptions& options) {
@@ -113,16 +141,15 @@ void add_common(CLI::App& app, MusterOptions& options, Raw& raw) {
     app.add_option("--colour", raw.colour, "auto: on a terminal")
         ->check(CLI::IsMember({"auto", "always", "never"}))
         ->capture_default_str();
-    app.add_option("--watch", raw.watch_seconds, "again after so many seconds, until interrupted")
-        ->expected(0, 1)
-        ->check(CLI::Range(0.1, 3600.0))
-        ->type_name("SECONDS");
+    app.add_option("--watch", raw.watch,
+                   "repeats the command at this interval, until interrupted (default 2s)")
+        ->type_name("[SECONDS|DURATION]");
     add_repeatable(app, "--wait-for", raw.wait_for,
                    "first wait until the node sees this: converged, members=N (all Up), up=ADDRESS, "
                    "gone=ADDRESS; repeatable")
         ->type_name("CONDITION");
-    app.add_option("--timeout", raw.timeout_seconds, "how long --wait and --wait-for wait, in seconds")
-        ->check(CLI::Range(0.0, 86'400.0))
+    app.add_option("--timeout", raw.timeout, "limits the time that --wait and --wait-for wait")
+        ->type_name("SECONDS|DURATION")
         ->capture_default_str();
 }
 
@@ -140,12 +167,12 @@ void apply(const CLI::App& app, const Raw& raw, MusterOptions& options) {
         options.client.trust = std::move(*trust);
     }
     options.client.token = token_of(raw.token_file);
-    if (app.count("--watch") != 0) options.watch = in_ms(raw.watch_seconds);
-    options.wait_timeout = in_ms(raw.timeout_seconds);
+    if (app.count("--watch") != 0) options.watch = time_of("--watch", raw.watch, 100ms, 1h);
+    options.wait_timeout = time_of("--timeout", raw.timeout, 0ms, 24h);
     options.coloured = raw.colour == "always" || (raw.colour == "auto" && ::isatty(STDOUT_FILENO) == 1);
     for (const std::string& text : raw.wait_for) {
         auto condition = Condition::parse(text);
-        if (!condition) throw CLI::ValidationError("--wait-for", condition.error().message());
+        if (!condition) throw CLI::ValidationError("--wait-for", problem_text(condition.error()));
         options.conditions.push_back(std::move(*condition));
     }
 }
@@ -163,7 +190,7 @@ std::variant<MusterOptions, MusterEarlyExit> parse_muster_options(int argc, cons
     add_manual_flags(app);
     try {
         refuse_empty_values(argc, argv);
-        app.parse(argc, argv);
+        app.parse(reversed_arguments(argc, argv));
         apply(app, raw, options);
     } catch (const CLI::CallForHelp&) {
         const auto chosen = app.get_subcommands();

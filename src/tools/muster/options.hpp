@@ -20,7 +20,7 @@ enum class MusterExit : int {
 /// What a member list must be like for --wait-for.
 struct Condition {
     enum class Kind : std::uint8_t { Converged, Members, Up, Gone } kind{};
-    std::string address;     ///< of Up and Gone: whole, or host:port
+    std::string address;     ///< of Up and Gone: as NodeName reads it
     std::size_t members = 0; ///< of Members: so many, all Up
     /// "converged", "members=5", "up=10.0.0.1:2551", "gone=10.0.0.1:2551".
     static result<Condition> parse(const std::string& text);

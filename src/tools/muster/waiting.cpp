@@ -2,7 +2,7 @@
 #include "waiting.hpp"
 
 #include "answers.hpp"
-#include "views.hpp"
+#include "base/address_text.hpp"
 #include <algorithm>
 #include <charconv>
 #include <fmt/format.h>
@@ -31,16 +31,35 @@ result<Condition> Condition::parse(const std::string& text) {
     const std::string name = text.substr(0, equals);
     const std::string value = equals == std::string::npos ? std::string{} : text.substr(equals + 1);
     if (name == "converged" && equals == std::string::npos) return Condition{Kind::Converged, {}, 0};
-    if (name == "up" && !value.empty()) return Condition{Kind::Up, value, 0};
-    if (name == "gone" && !value.empty()) return Condition{Kind::Gone, value, 0};
+    if (name == "up" || name == "gone") {
+        const auto node = NodeName::parse(value);
+        if (!node) return node.error();
+        return Condition{name == "up" ? Kind::Up : Kind::Gone, node->to_string(), 0};
+    }
     std::size_t members = 0;
     const auto [rest, code] = std::from_chars(value.data(), value.data() + value.size(), members);
     if (name == "members" && !value.empty() && code == std::errc{} && rest == value.data() + value.size())
         return Condition{Kind::Members, {}, members};
     return Error{Errc::invalid_argument,
-                 fmt::format("'{}'", text),
+                 fmt::format("'{}' is not a condition", text),
                  "write converged, members=N, up=ADDRESS or gone=ADDRESS",
                  {}};
+}
+
+bool names_node(std::string_view name, std::string_view node) {
+    const auto address = Address::parse(node);
+    if (!address) return false;
+    const auto parsed = NodeName::parse(name);
+    return parsed ? parsed->names(*address) : name == node || name == address->host_port();
+}
+
+result<void> check_cluster(const Condition& condition, const json::value& members) {
+    const auto name = NodeName::parse(condition.address);
+    const auto self = Address::parse(text_at(members, "selfNode"));
+    if (!name || !self) return {};
+    const auto address = name->in_cluster_of(*self);
+    if (!address) return address.error();
+    return {};
 }
 
 bool is_fulfilled(const Condition& condition, const json::value& members, const json::value& why) {
@@ -48,8 +67,7 @@ bool is_fulfilled(const Condition& condition, const json::value& members, const 
     if (list.empty()) return false; // no answer says nothing of anybody
     const auto is_up = [](const json::value& member) { return text_at(member, "status") == "Up"; };
     const auto is_it = [&](const json::value& member) {
-        const std::string node = text_at(member, "node");
-        return node == condition.address || short_address(node) == condition.address;
+        return names_node(condition.address, text_at(member, "node"));
     };
     switch (condition.kind) {
     case Condition::Kind::Converged: return text_at(why, "converged") == "true";
@@ -70,6 +88,8 @@ result<void> wait_for(Client& client, const std::vector<Condition>& conditions,
         std::string trouble;
         const json::value members = look(client, "/cluster/members", trouble);
         const json::value why = look(client, "/cluster/why", trouble);
+        for (const Condition& condition : conditions)
+            if (auto ok = check_cluster(condition, members); !ok) return ok;
         const auto missing = std::ranges::find_if_not(
             conditions, [&](const Condition& condition) { return is_fulfilled(condition, members, why); });
         if (missing == conditions.end()) return {};

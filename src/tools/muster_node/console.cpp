@@ -8,20 +8,12 @@
 #include <poll.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
-#include <sys/signalfd.h>
 #include <system_error>
 #include <unistd.h>
 #include <utility>
 
 namespace muster::tools {
 namespace {
-
-sigset_t console_signals() noexcept {
-    sigset_t signals;
-    sigemptyset(&signals);
-    for (const int signal : {SIGTERM, SIGINT, SIGHUP}) sigaddset(&signals, signal);
-    return signals;
-}
 
 LineWriter::Options output_options() {
     return {.thread_name = "muster-stdout",
@@ -44,7 +36,9 @@ bool Console::fill_standard_descriptors() noexcept {
 }
 
 void Console::block_signals() noexcept {
-    const sigset_t signals = console_signals();
+    sigset_t signals;
+    sigemptyset(&signals);
+    for (const int signal : {SIGTERM, SIGINT, SIGHUP}) sigaddset(&signals, signal);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     std::signal(SIGPIPE, SIG_IGN);
 }
@@ -53,15 +47,12 @@ Console::Console() : output_(STDOUT_FILENO, output_options()) {}
 
 Console::~Console() {
     stop();
-    if (signal_fd_ >= 0) ::close(signal_fd_);
     if (stop_fd_ >= 0) ::close(stop_fd_);
 }
 
-result<void> Console::start(Callbacks callbacks) {
-    callbacks_ = std::move(callbacks);
-    const sigset_t signals = console_signals();
-    signal_fd_ = ::signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
-    stop_fd_ = signal_fd_ < 0 ? -1 : ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+result<void> Console::start(OnLine on_line) {
+    on_line_ = std::move(on_line);
+    stop_fd_ = ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (stop_fd_ < 0)
         return Error{Errc::limit_reached,
                      "the console: " + std::generic_category().message(errno),
@@ -87,7 +78,7 @@ void Console::split_lines() {
         input_.erase(0, end + 1);
         if (std::exchange(discarding_, false)) continue;
         if (!line.empty() && line.back() == '\r') line.pop_back();
-        callbacks_.on_line(std::move(line));
+        on_line_(std::move(line));
     }
     if (input_.size() > input_line_max) {
         if (!std::exchange(discarding_, true))
@@ -108,20 +99,12 @@ bool Console::read_input() {
     return true;
 }
 
-void Console::read_signals() {
-    signalfd_siginfo info{};
-    while (::read(signal_fd_, &info, sizeof info) == sizeof info)
-        callbacks_.on_signal(static_cast<int>(info.ssi_signo));
-}
-
 void Console::run() {
     for (;;) {
-        pollfd fds[] = {
-            {stop_fd_, POLLIN, 0}, {signal_fd_, POLLIN, 0}, {input_open_ ? STDIN_FILENO : -1, POLLIN, 0}};
-        if (::poll(fds, 3, -1) < 0) continue;
+        pollfd fds[] = {{stop_fd_, POLLIN, 0}, {input_open_ ? STDIN_FILENO : -1, POLLIN, 0}};
+        if (::poll(fds, 2, -1) < 0) continue;
         if (fds[0].revents != 0) return;
-        if (fds[1].revents != 0) read_signals();
-        if (fds[2].revents != 0) input_open_ = read_input();
+        if (fds[1].revents != 0) input_open_ = read_input();
     }
 }
 

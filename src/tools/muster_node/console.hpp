@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// stdin, stdout and signals of a tool, none of which ever holds up the event loop: stdin and signals are
-/// read on the thread "console", stdout is written by the thread "muster-stdout". A terminal that is stopped
-/// and a pipe that nobody reads stop only the latter.
+/// stdin and stdout of a tool, neither of which holds up the event loop: stdin is read on the thread
+/// "console", stdout is written by the thread "muster-stdout". A terminal that is stopped and a pipe that
+/// nobody reads stop only the latter.
 #include "base/line_writer.hpp"
 #include <functional>
 #include <muster/error.hpp>
@@ -14,10 +14,7 @@ namespace muster::tools {
 
 class Console {
 public:
-    struct Callbacks {
-        std::function<void(std::string line)> on_line; ///< a line of stdin; on the console's thread
-        std::function<void(int signal)> on_signal;     ///< SIGTERM, SIGINT or SIGHUP; on the console's thread
-    };
+    using OnLine = std::function<void(std::string line)>; ///< a line of stdin; on the console's thread
     /// Bytes of lines that nobody has read yet; beyond them new lines are dropped and counted.
     static constexpr std::size_t output_bytes_max = 16 * 1024 * 1024;
 
@@ -25,7 +22,7 @@ public:
     /// eventfd would take its place. False when that fails. First in main().
     static bool fill_standard_descriptors() noexcept;
     /// Blocks SIGTERM, SIGINT and SIGHUP in the calling thread and those it starts, and ignores SIGPIPE. In
-    /// main(), before any thread.
+    /// main(), before any thread, so that an early signal waits for the Service.
     static void block_signals() noexcept;
 
     Console();
@@ -35,7 +32,7 @@ public:
     Console& operator=(const Console&) = delete;
 
     /// Errors: no descriptor left.
-    result<void> start(Callbacks callbacks);
+    result<void> start(OnLine on_line);
     /// No callback is called any more.
     void stop();
     /// Queues a line for stdout. Any thread, never blocks. `{"event":"output_dropped",..}` says how many did
@@ -49,12 +46,10 @@ private:
     static constexpr std::size_t input_line_max = 64 * 1024;
     void run();
     bool read_input();
-    void read_signals();
     void split_lines();
 
-    Callbacks callbacks_;
+    OnLine on_line_;
     LineWriter output_;
-    int signal_fd_ = -1;
     int stop_fd_ = -1;
     bool input_open_ = true;
     bool discarding_ = false; ///< in the middle of an input line that was too long

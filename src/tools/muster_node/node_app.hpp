@@ -2,12 +2,10 @@
 #pragma once
 /// muster-node behind its command line: the node, its commands and what it prints.
 #include "console.hpp"
-#include "options.hpp"
 #include <boost/json/object.hpp>
-#include <functional>
 #include <map>
 #include <memory>
-#include <muster/management/server.hpp>
+#include <muster/config/service.hpp>
 #include <muster/net/task_group.hpp>
 #include <muster/node/event_bus.hpp>
 #include <optional>
@@ -25,7 +23,9 @@ public:
         std::uint64_t tells = 0;
         std::uint64_t bytes = 0;
     };
-    CountingSink(Console& console, net::Runtime& runtime) : console_(console), runtime_(runtime) {}
+    explicit CountingSink(Console& console) : console_(console) {}
+    /// Before the first tell.
+    void use_clock_of(const net::Runtime& runtime) noexcept { runtime_ = &runtime; }
     void deliver(std::string_view target_path, std::string_view manifest, const Slice& payload,
                  std::optional<std::string_view> sender_path) override;
     const std::map<std::string, Received, std::less<>>& received() const noexcept { return received_; }
@@ -35,18 +35,15 @@ private:
     static constexpr std::size_t sender_bytes_max =
         300; ///< a host's name and a port; longer ones count as "others"
     Console& console_;
-    net::Runtime& runtime_;
+    const net::Runtime* runtime_ = nullptr;
     std::map<std::string, Received, std::less<>> received_;
 };
 
 class NodeApp {
 public:
-    /// `reread` gives the settings as they are now, for a reload; called on the console's thread.
-    using Reread = std::function<std::variant<NodeOptions, EarlyExit>()>;
-    NodeApp(NodeOptions options, Reread reread);
     ~NodeApp();
     /// Runs until the node has stopped; returns the exit status.
-    ExitCode run();
+    int run(int argc, const char* const* argv);
     /// The commands on stdin and what they do, a line each.
     static std::string commands_help();
 
@@ -60,24 +57,13 @@ private:
     };
     static const Command commands[];
 
-    bool start();
-    bool start_console();
-    static void wait_for_port(const std::string& host, std::uint16_t port);
-    static void say(const std::string& text);
+    config::Program program();
     void subscribe();
-    /// The node begins to join now, or cannot.
-    void on_started(const result<void>& started);
+    void print_listening();
     void print(const boost::json::object& line);
     void print_error(const std::string& message);
     void print_status();
     void schedule_status();
-    bool start_management();
-    void on_signal(int signal); ///< console's thread
-    void take_over(std::variant<NodeOptions, EarlyExit> reread);
-    void take_over(const std::string& setting, const NodeOptions& now);
-    void take_over_secrets(const management::ManagementOptions& now);
-    void stop_gracefully();
-    void on_stopped(ShutdownReason reason);
 
     void on_line(const std::string& line); ///< Runtime's thread
     void command_leave(const Words& words);
@@ -98,18 +84,15 @@ private:
     /// Absent for what is none, after an error line that says so.
     std::optional<Address> address_of(std::string_view text);
 
-    NodeOptions options_;
-    Reread reread_;
-    std::shared_ptr<LogOutput> log_output_;
+    std::chrono::milliseconds status_interval_{5000}; ///< 0: no periodic status
+    net::TimerId status_timer_ = net::TimerId::None;
     Console console_;
-    std::unique_ptr<net::Runtime> runtime_;
-    std::shared_ptr<CountingSink> sink_;
-    std::optional<ClusterRemoteAdapter> node_;
-    std::optional<management::ManagementServer> management_;
+    const std::shared_ptr<CountingSink> sink_ = std::make_shared<CountingSink>(console_);
+    std::optional<config::Service> service_;
+    net::Runtime* runtime_ = nullptr;      ///< of service_
+    ClusterRemoteAdapter* node_ = nullptr; ///< of service_
     std::unique_ptr<net::TaskGroup> tasks_;
     SubscriptionHandle events_;
-    ExitCode exit_code_ = ExitCode::Stopped;
-    bool stopping_ = false;
 };
 
 } // namespace muster::tools

@@ -2,6 +2,8 @@
 /// The commands on stdin.
 #include "node_app.hpp"
 
+#include "base/address_text.hpp"
+#include "base/problem_text.hpp"
 #include "base/utf8.hpp"
 #include "json_lines.hpp"
 #include <algorithm>
@@ -85,18 +87,18 @@ void NodeApp::on_line(const std::string& line) {
 }
 
 std::optional<Address> NodeApp::address_of(std::string_view text) {
-    const auto& self = node_->address();
-    const std::string whole = text.find("://") != std::string_view::npos
-                                  ? std::string(text)
-                                  : fmt::format("{}://{}@{}", self.protocol, self.system, text);
-    auto parsed = Address::parse(whole);
-    if (parsed && parsed->host && parsed->port) return std::move(*parsed);
-    print_error(fmt::format("'{}' is no address; write host:port", text));
+    const auto name = NodeName::parse(text);
+    // A whole address may be that of an atomr-cluster node, whose system has another name.
+    if (name && !name->protocol.empty() && !name->is_in_cluster_of(node_->address()))
+        return Address::remote(name->protocol, name->system, name->host, name->port);
+    auto address = name ? name->in_cluster_of(node_->address()) : name.error();
+    if (address) return std::move(*address);
+    print_error(problem_text(address.error()));
     return std::nullopt;
 }
 
 void NodeApp::command_leave(const Words& words) {
-    if (words.size() == 1) return stop_gracefully();
+    if (words.size() == 1) return service_->stop();
     if (const auto member = address_of(words[1])) node_->daemon().leave(*member);
 }
 
@@ -124,8 +126,8 @@ void NodeApp::command_flood(const Words& words) {
     const auto count = parse_number<std::uint64_t>(words[2]);
     const auto bytes = parse_number<std::size_t>(words[3]);
     if (!count || !bytes) return print_error("COUNT and BYTES must be numbers");
-    if (*bytes > options_.node.transport.frame_bytes_max)
-        return print_error(fmt::format("BYTES must be at most {}", options_.node.transport.frame_bytes_max));
+    const std::size_t bytes_max = service_->config().node.transport.frame_bytes_max;
+    if (*bytes > bytes_max) return print_error(fmt::format("BYTES must be at most {}", bytes_max));
     if (auto to = address_of(words[1])) tasks_->spawn(flood(std::move(*to), *count, *bytes));
 }
 

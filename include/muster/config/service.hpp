@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Runs a configured node as a process: event loop, log, management and signals. Part of libmuster-config.
+///
+///     int main(int argc, char** argv) {
+///         auto service = muster::config::Service::start_or_exit(muster::config::load_or_exit(argc, argv));
+///         return service.run();
+///     }
+#include <muster/language.hpp> // first
+
+#include <functional>
+#include <memory>
+#include <muster/config/config.hpp>
+#include <muster/management/server.hpp>
+#include <string>
+
+namespace muster::config {
+
+struct ServiceOptions {
+    /// Receives the tells for which no handler is registered.
+    std::shared_ptr<RemoteMessageSink> sink{};
+    /// SIGTERM and SIGINT call stop(), and SIGHUP calls reload(). Only one Service at a time can handle
+    /// signals. The previous handlers are restored when it is destroyed.
+    bool handles_signals = true;
+    /// Called on the Runtime's thread after a reload has stored a new value in one of the program's settings.
+    std::function<void(const std::string& setting)> on_reloaded{};
+};
+
+class Service {
+public:
+    /// Opens the log and the ports. The node joins once run() is called. May block for a second while a
+    /// previous process releases its port. Errors: those of the log file, make_runtime(),
+    /// ClusterRemoteAdapter::start() and ManagementServer::start(); limit_reached if another Service handles
+    /// signals.
+    static result<Service> start(Config config, ServiceOptions options = {});
+    /// On an error, prints it and calls std::exit() with ExitCode::CannotStart.
+    static Service start_or_exit(Config config, ServiceOptions options = {});
+    /// Not during run(). Does not leave the cluster.
+    ~Service();
+    Service(Service&&) noexcept;
+    Service& operator=(Service&&) noexcept;
+
+    net::Runtime& runtime() const noexcept;
+    ClusterRemoteAdapter& node() const noexcept;
+    /// Null if management is off and there is no probe port.
+    management::ManagementServer* management() const noexcept;
+    /// Runtime's thread, or while it does not run.
+    const Config& config() const noexcept;
+
+    /// Runs the event loop on this thread until the node has stopped, and returns an ExitCode. Call it once.
+    int run();
+    /// Leaves gracefully; run() returns within Config::exit_deadline. Any thread.
+    void stop();
+    /// Reopens the log file, reads the configuration again off the loop, and applies the settings that
+    /// reload. An invalid configuration changes nothing. The log has the outcome. Any thread.
+    void reload();
+
+private:
+    struct Impl;
+    explicit Service(std::unique_ptr<Impl> impl) noexcept;
+    std::unique_ptr<Impl> impl_;
+};
+
+} // namespace muster::config

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "command_line.hpp"
+
+#include "base/ascii.hpp"
+#include <algorithm>
+#include <fmt/format.h>
+#include <muster/config/values.hpp>
+#include <span>
+
+namespace muster::config {
+namespace {
+
+constexpr std::string_view empty_value = "its value is empty; is a variable not set?";
+/// A release read `--advertise ""` and the like as "not set".
+constexpr std::string_view may_be_empty[] = {"advertise", "sbr-role", "referee", "lease-file"};
+
+bool is_action(std::string_view name) { return std::ranges::count(actions, name, &Action::name) != 0; }
+
+class ArgumentParser {
+public:
+    ArgumentParser(std::span<const std::string> arguments, const Settings& known, bool takes_arguments)
+        : rest_(arguments), known_(known), takes_arguments_(takes_arguments) {}
+
+    result<CommandLine> parse() && {
+        while (!rest_.empty()) {
+            const std::string& argument = take();
+            if (argument == "--") break;
+            if (auto ok = argument.starts_with("--") || argument == "-h" ? flag(argument) : other(argument);
+                !ok)
+                return ok.error();
+        }
+        while (!rest_.empty())
+            if (auto ok = other(take()); !ok) return ok.error();
+        return std::move(line_);
+    }
+
+private:
+    const std::string& take() {
+        const std::string& argument = rest_.front();
+        rest_ = rest_.subspan(1);
+        return argument;
+    }
+
+    result<void> other(const std::string& argument) {
+        if (!takes_arguments_)
+            return Error{Errc::invalid_argument, fmt::format("unexpected argument '{}'", argument),
+                         "see --help"};
+        line_.arguments.push_back(argument);
+        return {};
+    }
+
+    result<void> flag(const std::string& argument) {
+        const auto equals = argument.find('=');
+        const std::string name = argument == "-h" ? "help" : argument.substr(0, equals).substr(2);
+        std::optional<std::string> value;
+        if (equals != std::string::npos) value = argument.substr(equals + 1);
+        const Setting* const setting = known_.find(name);
+        if (setting == nullptr && name != "config" && !is_action(name)) return unknown(argument, name);
+        if (value && value->empty()) return refusal(name, empty_value);
+        if (is_action(name)) return action(name, value.value_or("true"));
+        if (setting != nullptr && setting->value.kind == Value::Kind::Boolean) {
+            if (!value) value = next_is_boolean() ? take() : "true";
+            line_.settings[name] = {{std::move(*value)}, "flag"};
+            return {};
+        }
+        if (!value && (rest_.empty() || is_known_flag(rest_.front())))
+            return refusal(name, "it needs a value");
+        if (!value) value = take();
+        if (setting != nullptr) return add(*setting, *value);
+        if (value->empty()) return refusal(name, empty_value);
+        if (!line_.config_file.empty()) return refusal(name, "it is given twice");
+        line_.config_file = std::move(*value);
+        return {};
+    }
+
+    result<void> action(const std::string& name, const std::string& value) {
+        const auto on = parse_boolean(value);
+        if (!on) return refusal(name, on.error().subject);
+        if (*on) line_.actions.insert(name);
+        return {};
+    }
+
+    result<void> unknown(const std::string& argument, const std::string& name) {
+        const std::string near = nearest_name(name, known_);
+        if (!takes_arguments_)
+            return refusal(name, near.empty()
+                                     ? "there is no such flag; see --help-all"
+                                     : fmt::format("there is no such flag; did you mean --{}?", near));
+        if (!near.empty() && edit_distance(name, near) == 1)
+            line_.warnings.push_back(fmt::format(
+                "--{} is not a setting and is left to the program; did you mean --{}?", name, near));
+        return other(argument);
+    }
+
+    result<void> add(const Setting& setting, const std::string& value) {
+        const auto [entry, is_new] = line_.settings.try_emplace(setting.name, GivenSetting{{}, "flag"});
+        Items& items = entry->second.values;
+        if (setting.value.shape != Value::Shape::Single) {
+            auto ok = add_item(setting, value, items);
+            while (ok && !takes_arguments_ && !rest_.empty() && !rest_.front().starts_with('-'))
+                ok = add_item(setting, take(), items);
+            return ok;
+        }
+        if (!is_new) return refusal(setting.name, "it is given twice");
+        if (!value.empty())
+            items.push_back(value);
+        else if (std::ranges::count(may_be_empty, setting.name) != 0)
+            line_.warnings.push_back(fmt::format("--{}: {}", setting.name, empty_value));
+        else
+            return refusal(setting.name, empty_value);
+        return {};
+    }
+
+    result<void> add_item(const Setting& setting, const std::string& value, Items& items) {
+        if (value.empty()) return refusal(setting.name, empty_value);
+        if (setting.value.shape == Value::Shape::CommaList || !value.starts_with('[') ||
+            !value.ends_with(']')) {
+            items.push_back(value);
+            return {};
+        }
+        // Released command lines read "[a,b]" as two items.
+        for (std::string& item : split_list(value.substr(1, value.size() - 2)))
+            items.push_back(std::move(item));
+        line_.warnings.push_back(
+            fmt::format("--{}: '{}' is read as a list because of its brackets; repeat the flag instead",
+                        setting.name, value));
+        return {};
+    }
+
+    bool is_known_flag(std::string_view argument) const {
+        if (!argument.starts_with("--")) return false;
+        const auto name = argument.substr(0, argument.find('=')).substr(2);
+        return known_.find(name) != nullptr || name == "config" || is_action(name);
+    }
+
+    /// A program's own argument, such as a number, must not be taken for the value.
+    bool next_is_boolean() const {
+        if (rest_.empty() || rest_.front().starts_with("--") || rest_.front() == "-h") return false;
+        const std::string word = ascii::lower(rest_.front());
+        return !takes_arguments_ || word == "true" || word == "false" || word == "on" || word == "off";
+    }
+
+    std::span<const std::string> rest_;
+    const Settings& known_;
+    bool takes_arguments_;
+    CommandLine line_;
+};
+
+} // namespace
+
+result<CommandLine> parse_command_line(const std::vector<std::string>& arguments, const Settings& known,
+                                       bool takes_arguments) {
+    return ArgumentParser{arguments, known, takes_arguments}.parse();
+}
+
+} // namespace muster::config

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The fields of the node's settings, their descriptors, and the steps that turn them into a Config.
+#include "given.hpp"
+#include <muster/config/config.hpp>
+
+namespace muster::config {
+
+/// A Config under construction, with the settings that only mean something together with others.
+struct Draft {
+    Draft();
+
+    Config config;
+    SbrSettings sbr;                          ///< its strategy may be "off"
+    management::ManagementOptions management; ///< its host is empty for "off"
+    Items seeds;
+    Items referee; ///< at most one
+    std::string lease_file;
+    std::string failure_detection;    ///< empty: follows from `classic`
+    std::string indirectly_connected; ///< empty: follows from `classic`
+    std::string tls_mode;             ///< empty: require with credentials, otherwise off
+    std::string idle_spin = "auto";
+    bool classic = false;
+    bool no_eager_gossip = false;
+    bool no_death_evidence = false;
+    bool no_join = false;
+};
+
+// The descriptors refer to `draft`, which must stay where it is.
+void add_cluster_settings(Settings& settings, Draft& draft);
+void add_transport_settings(Settings& settings, Draft& draft);
+void add_security_settings(Settings& settings, Draft& draft);
+void add_process_settings(Settings& settings, Draft& draft);
+
+// The steps, in their order. Errors: refusal().
+
+/// Overwrites fields with those of the chosen presets. The given settings are stored again afterwards.
+void apply_presets(Draft& draft);
+/// Reads certificates, secrets and tokens, and completes the options of TLS and management. Blocks.
+result<void> resolve_security(Draft& draft, const GivenSettings& given);
+/// Derives what follows from several settings.
+result<void> resolve_node(Draft& draft, const GivenSettings& given);
+
+} // namespace muster::config

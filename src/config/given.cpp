@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "given.hpp"
+
+#include "base/ascii.hpp"
+#include <algorithm>
+#include <fmt/format.h>
+#include <muster/config/values.hpp>
+#include <numeric>
+
+namespace muster::config {
+namespace {
+
+constexpr std::string_view variable_prefix = "MUSTER_";
+constexpr std::string_view other_variables[] = {"MUSTER_CONFIG", "MUSTER_URL", "MUSTER_TOKEN",
+                                                "MUSTER_CA_FILE"};
+
+/// For each Service, Kubernetes defines NAME_SERVICE_HOST, NAME_SERVICE_PORT[_PORTNAME], NAME_PORT with a URL
+/// and NAME_PORT_2551_TCP[_PROTO|_PORT|_ADDR].
+bool is_service_link(std::string_view variable, std::string_view value) {
+    if (variable.ends_with("_SERVICE_HOST") || variable.ends_with("_SERVICE_PORT") ||
+        variable.find("_SERVICE_PORT_") != std::string_view::npos)
+        return true;
+    for (const std::string_view suffix : {"_PROTO", "_PORT", "_ADDR", ""})
+        for (const std::string_view protocol : {"TCP", "UDP", "SCTP"}) {
+            if (variable.ends_with("_PORT") && value.starts_with(ascii::lower(protocol) + "://")) return true;
+            const std::string end = fmt::format("_{}{}", protocol, suffix);
+            if (!variable.ends_with(end)) continue;
+            const auto front = variable.substr(0, variable.size() - end.size());
+            const auto number = front.rfind("_PORT_");
+            if (number != std::string_view::npos && ascii::is_digits(front.substr(number + 6))) return true;
+        }
+    return false;
+}
+
+} // namespace
+
+Error refusal(std::string_view name, std::string_view problem) {
+    return {Errc::invalid_argument, fmt::format("--{}: {}", name, problem), {}};
+}
+
+std::size_t edit_distance(std::string_view a, std::string_view b) {
+    std::vector<std::size_t> older(b.size() + 1);
+    std::vector<std::size_t> above(b.size() + 1);
+    std::vector<std::size_t> row(b.size() + 1);
+    std::iota(row.begin(), row.end(), std::size_t{0});
+    for (std::size_t i = 1; i <= a.size(); ++i) {
+        older.swap(above);
+        above.swap(row);
+        row[0] = i;
+        for (std::size_t j = 1; j <= b.size(); ++j) {
+            row[j] = std::min({above[j - 1] + (a[i - 1] == b[j - 1] ? 0 : 1), above[j] + 1, row[j - 1] + 1});
+            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+                row[j] = std::min(row[j], older[j - 2] + 1);
+        }
+    }
+    return row.back();
+}
+
+std::string nearest_name(std::string_view name, const Settings& known) {
+    constexpr std::size_t name_bytes_max = 100; // the work grows with the length
+    if (name.size() > name_bytes_max) return {};
+    std::string wanted = ascii::lower(name);
+    std::ranges::replace(wanted, '_', '-');
+    std::string nearest;
+    std::string contained; // "seed" for "seed-nodes"
+    std::size_t least = 2 + wanted.size() / 5;
+    for (const Setting& setting : known.all()) {
+        const auto library_name =
+            std::string_view{setting.library_name}.substr(setting.library_name.rfind('.') + 1);
+        const std::size_t distance = library_name == wanted ? 0 : edit_distance(wanted, setting.name);
+        if (distance < least) {
+            least = distance;
+            nearest = setting.name;
+        }
+        if (wanted.starts_with(setting.name + '-') && setting.name.size() > contained.size())
+            contained = setting.name;
+    }
+    return nearest.empty() ? contained : nearest;
+}
+
+std::string environment_name(std::string_view name) {
+    std::string variable{variable_prefix};
+    for (const char c : name)
+        variable += c == '-' ? '_' : (c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c);
+    return variable;
+}
+
+std::string_view environment_value(const std::vector<std::string>& environment, std::string_view variable) {
+    for (const std::string_view entry : environment)
+        if (entry.starts_with(variable) && entry.substr(variable.size()).starts_with('='))
+            return ascii::trimmed(entry.substr(variable.size() + 1));
+    return {};
+}
+
+Items environment_items(std::string_view value, const Setting& setting) {
+    if (setting.value.shape != Value::Shape::Single) return split_list(value);
+    return value.empty() ? Items{} : Items{std::string{value}};
+}
+
+GivenSettings read_environment(const std::vector<std::string>& environment, const Settings& known,
+                               std::vector<std::string>& warnings) {
+    GivenSettings given;
+    for (const std::string& entry : environment) {
+        const auto equals = entry.find('=');
+        if (!entry.starts_with(variable_prefix) || equals == std::string::npos) continue;
+        const std::string variable = entry.substr(0, equals);
+        const auto value = ascii::trimmed(std::string_view{entry}.substr(equals + 1));
+        std::string name = ascii::lower(variable.substr(variable_prefix.size()));
+        std::ranges::replace(name, '_', '-');
+        const Setting* const setting = environment_name(name) == variable ? known.find(name) : nullptr;
+        if (setting != nullptr) {
+            if (Items items = environment_items(value, *setting); !items.empty())
+                given.emplace(name, GivenSetting{std::move(items), variable});
+        } else if (!value.empty() && std::ranges::count(other_variables, variable) == 0 &&
+                   !is_service_link(variable, value)) {
+            const std::string near = nearest_name(name, known);
+            warnings.push_back(
+                fmt::format("{} is not a setting and is ignored{}", variable,
+                            near.empty() ? "" : "; did you mean " + environment_name(near) + "?"));
+        }
+    }
+    return given;
+}
+
+} // namespace muster::config

@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/config/config.hpp>
+
+#include "base/problem_text.hpp"
+#include "base/utf8.hpp"
+#include "command_line.hpp"
+#include "config_file.hpp"
+#include "draft.hpp"
+#include "effective_settings.hpp"
+#include "help.hpp"
+#include "sources.hpp"
+#include "start_checks.hpp"
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <fmt/format.h>
+#include <muster/config/values.hpp>
+#include <muster/ensure.hpp>
+#include <muster/version.hpp>
+#include <unistd.h>
+
+namespace muster::config {
+namespace {
+
+/// A value may have any bytes.
+std::string on_one_line(std::string_view message) {
+    std::string line;
+    for (const char c : message) {
+        if (static_cast<unsigned char>(c) >= 0x20 && c != 0x7f)
+            line += c;
+        else
+            line += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
+    }
+    return to_utf8(line);
+}
+
+Settings all_settings(const Program& program, Draft& draft) {
+    Settings settings;
+    for (const Setting& own : program.settings.all()) {
+        MUSTER_ENSURE(own.name != "config" && std::ranges::count(actions, own.name, &Action::name) == 0,
+                      "the name of setting '" + own.name + "' is reserved");
+        settings.add(own);
+    }
+    add_cluster_settings(settings, draft);
+    add_security_settings(settings, draft);
+    add_transport_settings(settings, draft);
+    add_process_settings(settings, draft);
+    return settings;
+}
+
+Items split_items(const Items& items) {
+    Items all;
+    for (std::string_view item : items) {
+        // Releases read "[a,b]" as a list. No item of such a list ends with a bracket.
+        if (item.starts_with('[') && item.ends_with(']')) item = item.substr(1, item.size() - 2);
+        for (std::string& part : split_list(item)) all.push_back(std::move(part));
+    }
+    return all;
+}
+
+/// The error of a validate() function, with the flag in place of the library's name for the setting.
+std::string in_terms_of_flags(const Settings& settings, const Error& error) {
+    constexpr std::string_view front = "setting ";
+    if (!error.subject.starts_with(front)) return error.message();
+    const std::string rest = error.subject.substr(front.size());
+    const std::string name = rest.substr(0, rest.find(' '));
+    std::string flag = name;
+    std::ranges::replace_if(
+        flag, [](char c) { return c == '_' || c == '.'; }, '-');
+    std::string subject = settings.find(flag) ? "--" + flag + rest.substr(name.size()) : error.subject;
+    for (const Setting& setting : settings.all()) {
+        const std::string& known = setting.library_name;
+        if (known == name) subject = "--" + setting.name + rest.substr(name.size());
+        if (known.ends_with('.') && rest.starts_with(known))
+            subject = fmt::format("--{} {}", setting.name,
+                                  rest.substr(known.size(), rest.rfind('.') - known.size()));
+    }
+    if (error == Errc::invalid_argument) return subject + ": " + error.advice;
+    return Error{error.code, subject, error.advice, error.cause}.message();
+}
+
+/// One pass from the sources to a Config.
+class Loader {
+public:
+    Loader(std::shared_ptr<const Sources> sources, bool is_first)
+        : sources_(std::move(sources)), program_(sources_->program), is_first_(is_first),
+          settings_(all_settings(program_, draft_)) {}
+    Loader(const Loader&) = delete;
+    Loader& operator=(const Loader&) = delete;
+
+    Loaded load() {
+        auto line = parse_command_line(sources_->arguments, settings_, program_.takes_arguments);
+        if (!line) return failure(line.error());
+        line_ = std::move(*line);
+        if (auto ok = add_program_defaults(); !ok) return failure(ok.error());
+        if (const auto describe = description_asked_for()) {
+            if (auto ok = store(); !ok) return failure(ok.error());
+            return EarlyExit{describe()};
+        }
+        for (const auto step : {&Loader::gather, &Loader::store, &Loader::resolve, &Loader::validate})
+            if (auto ok = (this->*step)(); !ok) return failure(ok.error());
+        Config& config = draft_.config;
+        config.program = program_.name;
+        config.arguments = std::move(line_.arguments);
+        config.settings = effective_settings();
+        config.sources = sources_;
+        for (std::string& warning : config.warnings) warning = on_one_line(with_place(warning));
+        if (asks("print-config"))
+            return EarlyExit{to_toml(config.settings), ExitCode::Stopped, config.warnings};
+        if (!asks("check-config")) return std::move(config);
+        if (auto ok = check_start(config); !ok)
+            return EarlyExit{on_one_line(with_place(in_terms_of_flags(settings_, ok.error()))),
+                             ExitCode::CannotStart};
+        return EarlyExit{"the settings are good\n", ExitCode::Stopped, config.warnings};
+    }
+
+private:
+    bool asks(std::string_view action) const { return line_.actions.contains(action); }
+    /// During a reload the program is using its fields.
+    bool may_touch(const Setting& setting) const {
+        return is_first_ || !sources_->own_defaults.contains(setting.name);
+    }
+    Items value_of(const Setting& setting) const {
+        return may_touch(setting) ? setting.value.print() : sources_->own_defaults.at(setting.name);
+    }
+
+    /// The texts that show defaults, whatever else is given.
+    std::function<std::string()> description_asked_for() const {
+        if (asks("help-all")) return [this] { return help_text(program_, settings_, Level::Expert); };
+        if (asks("help")) return [this] { return help_text(program_, settings_, Level::Basic); };
+        if (asks("version"))
+            return [this] { return fmt::format("{} {}\n", program_.name, program_.version); };
+        if (asks("manual")) return [this] { return manual_page(program_, settings_); };
+        if (asks("completion")) return [this] { return completion_script(program_, settings_); };
+        if (asks("settings-page")) return [this] { return settings_page(program_, settings_); };
+        if (asks("example-config"))
+            return [this] { return example_toml(program_.name, effective_settings()); };
+        return {};
+    }
+
+    result<void> add_program_defaults() {
+        for (const auto& [name, value] : program_.defaults) {
+            const Setting* const setting = settings_.find(name);
+            if (setting == nullptr)
+                return refusal(name, "the program has a default for it, but it is not a setting");
+            if (Items items = environment_items(value, *setting); !items.empty())
+                given_[name] = {std::move(items), "program"};
+        }
+        return {};
+    }
+
+    /// merge() keeps what is there, so the order is that of precedence.
+    result<void> gather() {
+        draft_.config.warnings = std::move(line_.warnings);
+        GivenSettings given = std::move(line_.settings);
+        given.merge(read_environment(sources_->environment, settings_, draft_.config.warnings));
+        std::string file = line_.config_file;
+        if (file.empty()) file = environment_value(sources_->environment, "MUSTER_CONFIG");
+        if (!file.empty()) {
+            auto in_file = read_config(file, settings_);
+            if (!in_file) return in_file.error();
+            std::erase_if(*in_file, [](const auto& entry) { return entry.second.values.empty(); });
+            given.merge(*in_file);
+        }
+        given.merge(given_);
+        std::erase_if(given, [](const auto& entry) { return entry.second.values.empty(); });
+        given_ = std::move(given);
+        return {};
+    }
+
+    result<void> store() {
+        std::vector<std::function<void()>> assignments;
+        for (auto& [name, given] : given_) {
+            const Setting& setting = *settings_.find(name);
+            const Value& value = setting.value;
+            if (value.shape == Value::Shape::Single && given.values.size() > 1)
+                return refusal(name, "it takes one value, not a list");
+            auto parsed = value.parse(value.shape == Value::Shape::CommaList ? split_items(given.values)
+                                                                             : given.values);
+            if (!parsed) return refusal(name, problem_text(parsed.error()));
+            if (!parsed->warning.empty()) warn(name, parsed->warning);
+            given.values = std::move(parsed->text);
+            if (given.values != value_of(setting)) changed_.insert(name);
+            if (may_touch(setting)) assignments.push_back(std::move(parsed->assign));
+        }
+        // The first round chooses the presets, and the second overrides single values of them.
+        for (const auto& assign : assignments) assign();
+        apply_presets(draft_);
+        for (const auto& assign : assignments) assign();
+        return {};
+    }
+
+    result<void> resolve() {
+        if (auto ok = resolve_security(draft_, given_); !ok) return ok;
+        if (auto ok = resolve_node(draft_, given_); !ok) return ok;
+        for (const Setting& setting : settings_.all()) {
+            const Requirement& needed = setting.requirement;
+            if (!changed_.contains(setting.name) || !may_touch(setting) || !needed.holds || needed.holds())
+                continue;
+            if (needed.is_error && needed.is_error())
+                return refusal(setting.name, "goes with " + needed.text);
+            if (given_.at(setting.name).from != "program")
+                warn(setting.name, "goes with " + needed.text + "; it is ignored");
+        }
+        return {};
+    }
+
+    result<void> validate() {
+        const Config& config = draft_.config;
+        auto ok = config.node.validate();
+        if (ok && config.management) ok = config.management->validate();
+        if (ok) return {};
+        return Error{Errc::invalid_argument, in_terms_of_flags(settings_, ok.error()), {}};
+    }
+
+    std::vector<EffectiveSetting> effective_settings() const {
+        std::vector<EffectiveSetting> all;
+        for (const Setting& setting : settings_.all()) {
+            const auto given = given_.find(setting.name);
+            const bool is_given = given != given_.end();
+            all.push_back({setting.name, is_given ? given->second.values : value_of(setting),
+                           is_given ? given->second.from : "default", setting.help,
+                           setting.value.shape != Value::Shape::Single});
+        }
+        return all;
+    }
+
+    void warn(std::string_view name, std::string_view problem) {
+        draft_.config.warnings.push_back(refusal(name, problem).subject);
+    }
+
+    /// Puts the variable, or the file and line, before a message that begins with a flag.
+    std::string with_place(const std::string& message) const {
+        if (!message.starts_with("--")) return message;
+        const auto given = given_.find(message.substr(0, message.find_first_of(": ")).substr(2));
+        if (given == given_.end() || given->second.from == "flag") return message;
+        return given->second.from + ": " + message;
+    }
+
+    EarlyExit failure(const Error& error) const {
+        return {on_one_line(with_place(problem_text(error))), ExitCode::Usage};
+    }
+
+    const std::shared_ptr<const Sources> sources_;
+    const Program& program_;
+    const bool is_first_;
+    Draft draft_;
+    const Settings settings_; ///< refer to draft_
+    CommandLine line_;
+    GivenSettings given_;
+    std::set<std::string> changed_; ///< given, and not with the default value
+};
+
+std::string program_name(int argc, const char* const* argv, const Program& program) {
+    if (!program.name.empty() || argc < 1) return program.name;
+    const std::string path = argv[0];
+    return path.substr(path.rfind('/') + 1);
+}
+
+} // namespace
+
+Loaded load_again(const std::shared_ptr<const Sources>& sources) { return Loader{sources, false}.load(); }
+
+bool is_reloadable(const Sources& sources, std::string_view name) {
+    Draft draft;
+    const Settings settings = all_settings(sources.program, draft);
+    const Setting* const setting = settings.find(name);
+    return setting != nullptr && setting->reloads;
+}
+
+Loaded load(Program program, std::vector<std::string> arguments, std::vector<std::string> environment) {
+    if (program.name.empty()) program.name = "muster";
+    if (program.version.empty()) program.version = version();
+    std::erase_if(environment, [](const std::string& entry) { return !entry.starts_with("MUSTER_"); });
+    Sources sources{std::move(program), std::move(arguments), std::move(environment), {}};
+    for (const Setting& own : sources.program.settings.all())
+        sources.own_defaults[own.name] = own.value.print();
+    return Loader{std::make_shared<const Sources>(std::move(sources)), true}.load();
+}
+
+Loaded load(int argc, const char* const* argv, Program program) {
+    program.name = program_name(argc, argv, program);
+    std::vector<std::string> environment;
+    for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry)
+        environment.emplace_back(*entry);
+    return load(std::move(program), {argv + std::min(argc, 1), argv + argc}, std::move(environment));
+}
+
+Config load_or_exit(int argc, const char* const* argv, Program program) {
+    const std::string name = program_name(argc, argv, program);
+    Loaded loaded = load(argc, argv, std::move(program));
+    auto* const config = std::get_if<Config>(&loaded);
+    for (const std::string& warning : config ? config->warnings : std::get<EarlyExit>(loaded).warnings)
+        std::fprintf(stderr, "%s: warning: %s\n", name.c_str(), warning.c_str());
+    if (config != nullptr) return std::move(*config);
+    const EarlyExit& early = std::get<EarlyExit>(loaded);
+    if (early.code == ExitCode::Stopped)
+        std::fputs(early.output.c_str(), stdout);
+    else
+        std::fprintf(stderr, "%s: %s\n", name.c_str(), early.output.c_str());
+    std::exit(static_cast<int>(early.code));
+}
+
+} // namespace muster::config

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What follows from several settings together.
+#include "draft.hpp"
+
+#include "base/address_text.hpp"
+#include "base/problem_text.hpp"
+#include <algorithm>
+#include <fmt/format.h>
+#include <muster/net/endpoint.hpp>
+#include <muster/node/file_lease.hpp>
+
+namespace muster::config {
+namespace {
+
+using std::chrono::milliseconds;
+
+result<std::vector<Address>> addresses_of(std::string_view setting, const Items& names,
+                                          const TcpTransportOptions& transport) {
+    const Address cluster = Address::local(transport.protocol, transport.cluster_name);
+    std::vector<Address> addresses;
+    for (const std::string& item : names) {
+        auto address = NodeName::parse(item).value().in_cluster_of(cluster); // its descriptor has parsed it
+        if (!address) return refusal(setting, problem_text(address.error()));
+        addresses.push_back(std::move(*address));
+    }
+    return addresses;
+}
+
+result<void> apply_joining(Draft& draft) {
+    ClusterSettings& cluster = draft.config.node.daemon.cluster;
+    auto seeds = addresses_of("seed", draft.seeds, draft.config.node.transport);
+    if (!seeds) return seeds.error();
+    cluster.seed_nodes = std::move(*seeds);
+    if (draft.no_join && !draft.seeds.empty()) return refusal("no-join", "it cannot be combined with --seed");
+    draft.config.bootstraps_alone = draft.seeds.empty() && !draft.no_join;
+    if (!cluster.bootstrap && draft.config.bootstraps_alone)
+        return refusal("no-bootstrap", "it needs --seed, or --no-join and a join command");
+    return {};
+}
+
+/// Two settings follow the others unless they are given.
+void apply_detection(Draft& draft, const GivenSettings& given) {
+    ClusterSettings& cluster = draft.config.node.daemon.cluster;
+    FailureDetectorSettings& detector = cluster.failure_detector;
+    if (!given.contains("fast-heartbeat-interval"))
+        detector.fast_heartbeat_interval =
+            std::min(detector.fast_heartbeat_interval, detector.heartbeat_interval);
+    if (!given.contains("alone-after"))
+        detector.alone_after = std::max(detector.alone_after, 2 * (detector.fast_heartbeat_interval +
+                                                                   detector.acceptable_heartbeat_pause));
+    if (draft.no_eager_gossip) cluster.eager.eager_gossip = false;
+    if (draft.no_death_evidence) cluster.eager.death_evidence = false;
+}
+
+/// The owner is the advertised address, so that a restarted node still has its lease.
+result<void> apply_lease(Draft& draft, SbrSettings& sbr) {
+    if (sbr.strategy != "lease-majority") return {};
+    if (draft.lease_file.empty()) return refusal("strategy", "lease-majority needs --lease-file");
+    const auto& transport = draft.config.node.transport;
+    const std::uint16_t port =
+        transport.advertised_port != 0 ? transport.advertised_port : transport.listen_port;
+    if (port == 0)
+        return refusal("lease-file", "it needs a fixed port in --listen, which names the lease's owner");
+    const auto self = Address::remote(
+        transport.protocol, transport.cluster_name,
+        transport.advertised_host.empty() ? transport.listen_host : transport.advertised_host, port);
+    sbr.lease_implementation = "file";
+    draft.config.node.daemon.lease =
+        std::make_shared<FileLease>(draft.lease_file, lease_owner(self.host_port()));
+    return {};
+}
+
+result<void> apply_resolver(Draft& draft) {
+    SbrSettings sbr = draft.sbr;
+    if (sbr.strategy == "off") return {};
+    if (sbr.strategy == "keep-referee" && draft.referee.empty())
+        return refusal("strategy", "keep-referee needs --referee, the node whose side survives");
+    if (sbr.strategy == "static-quorum" && sbr.quorum_size == 0)
+        return refusal("strategy",
+                       "static-quorum needs --quorum-size, more than half of the planned members");
+    if (draft.indirectly_connected == "all" || (draft.indirectly_connected.empty() && draft.classic))
+        sbr.indirect = SbrSettings::Indirect::All;
+    const auto referee = addresses_of("referee", draft.referee, draft.config.node.transport);
+    if (!referee) return referee.error();
+    if (!referee->empty()) sbr.referee = referee->front();
+    if (auto ok = apply_lease(draft, sbr); !ok) return ok;
+    draft.config.node.daemon.sbr = std::move(sbr);
+    return {};
+}
+
+void apply_exit_deadline(Config& config) {
+    constexpr std::chrono::seconds margin{1};
+    const milliseconds drain = config.management ? config.management->drain : milliseconds{0};
+    auto& first_phase = config.node.daemon.shutdown_phase(ShutdownPhase::BeforeServiceUnbind);
+    first_phase.timeout = std::max(first_phase.timeout, drain + margin);
+    const auto needed = config.node.daemon.shutdown_time_max() + drain + margin;
+    if (config.exit_deadline.count() == 0) {
+        config.exit_deadline = needed;
+    } else if (config.exit_deadline < needed) {
+        config.warnings.push_back(
+            fmt::format("--exit-deadline: a graceful leave may take {} ms, so the node may exit with code 7 "
+                        "before it has left; raise the deadline or lower --stable-after",
+                        needed.count()));
+    }
+}
+
+} // namespace
+
+Draft::Draft() { config.node.transport.cluster_name = "muster"; }
+
+void apply_presets(Draft& draft) {
+    ClusterSettings& cluster = draft.config.node.daemon.cluster;
+    if (draft.classic) {
+        const auto classic = ClusterSettings::classic();
+        cluster.eager = classic.eager;
+        cluster.seed_refused_is_nack = classic.seed_refused_is_nack;
+        cluster.seed_ask_again_after = classic.seed_ask_again_after;
+        cluster.gossip_open_link_probability = classic.gossip_open_link_probability;
+        cluster.patient_leave = classic.patient_leave;
+    }
+    const std::string otherwise = draft.classic ? "classic" : "lan";
+    cluster.failure_detector =
+        FailureDetectorSettings::preset(draft.failure_detection.empty() ? otherwise : draft.failure_detection)
+            .value();
+}
+
+result<void> resolve_node(Draft& draft, const GivenSettings& given) {
+    Config& config = draft.config;
+    const auto& transport = config.node.transport;
+    if (!net::Endpoint::parse(transport.listen_host, transport.listen_port))
+        return refusal("listen", fmt::format("'{}' is not an IP address; put a host name in --advertise",
+                                             transport.listen_host));
+    if (auto ok = apply_joining(draft); !ok) return ok;
+    apply_detection(draft, given);
+    config.runtime.idle.spin_always = draft.idle_spin == "always";
+    if (draft.idle_spin == "never") config.runtime.idle.spin_max = Duration::zero();
+    if (auto ok = apply_resolver(draft); !ok) return ok;
+    apply_exit_deadline(config);
+    return {};
+}
+
+} // namespace muster::config

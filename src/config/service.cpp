@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/config/service.hpp>
+
+#include "base/line_writer.hpp"
+#include "effective_settings.hpp"
+#include "net/sockaddr.hpp"
+#include "service_impl.hpp"
+#include <cerrno>
+#include <cstdlib>
+#include <fmt/format.h>
+#include <sys/socket.h>
+#include <thread>
+#include <unistd.h>
+
+namespace muster::config {
+namespace {
+
+ExitCode exit_code_of(ShutdownReason reason) {
+    switch (reason) {
+    case ShutdownReason::Leaving:
+    case ShutdownReason::Requested: return ExitCode::Stopped;
+    case ShutdownReason::Downed: return ExitCode::Downed;
+    case ShutdownReason::JoinUnsuccessful: return ExitCode::JoinUnsuccessful;
+    case ShutdownReason::IncompatibleConfiguration: return ExitCode::Incompatible;
+    case ShutdownReason::LeaveUnfinished: return ExitCode::LeaveUnfinished;
+    case ShutdownReason::CannotStart: return ExitCode::CannotStart;
+    case ShutdownReason::IncarnationSpent: return ExitCode::IncarnationSpent;
+    case ShutdownReason::InternalError: return ExitCode::Internal;
+    }
+    return ExitCode::Internal;
+}
+
+bool port_is_taken(const net::Endpoint& at) {
+    const int socket = ::socket(net::family_of(at), SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (socket < 0) return false;
+    const int one = 1;
+    ::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one); // as the listener does
+    const net::SocketAddress address{at};
+    const bool taken = ::bind(socket, address.get(), address.length) != 0 && errno == EADDRINUSE;
+    ::close(socket);
+    return taken;
+}
+
+/// The kernel closes the listening socket of a killed io_uring process in the background, so a node that
+/// restarts at once finds its port taken for a moment. A separate socket probes it, so that only the real
+/// attempt is logged.
+void wait_for_port(const std::string& host, std::uint16_t port) {
+    constexpr int retries = 4;
+    constexpr std::chrono::milliseconds pause{250};
+    const auto endpoint = net::Endpoint::parse(host, port);
+    if (!endpoint || port == 0) return;
+    for (int attempt = 0; attempt < retries && port_is_taken(*endpoint); ++attempt)
+        std::this_thread::sleep_for(pause);
+}
+
+} // namespace
+
+Service::Impl::~Impl() {
+    signals.stop(); // its thread posts to the Runtime
+    server.reset();
+    node.reset();
+    runtime.reset();
+}
+
+void Service::Impl::say(const std::string& message) const {
+    stderr_lines().write(config.program + ": " + message);
+}
+
+result<void> Service::Impl::start_runtime() {
+    net::RuntimeOptions wanted = config.runtime;
+    if (!wanted.log_sink) {
+        auto output = make_log_output(config.log);
+        if (!output) return output.error();
+        log_output = std::move(*output);
+        wanted.log_sink = log_output;
+    }
+    auto made = make_runtime(config.backend, std::move(wanted));
+    if (!made) return made.error();
+    runtime = std::move(*made);
+    return {};
+}
+
+result<void> Service::Impl::start_management() {
+    if (!config.management) return {};
+    management::ManagementOptions wanted = *config.management;
+    if (!wanted.config) wanted.config = [this] { return to_json(config.settings); };
+    auto started = management::ManagementServer::start(*runtime, *node, wanted);
+    if (!started && config.management_port_is_default && started.error() == Errc::address_in_use) {
+        wanted.port = 0; // several nodes on one machine
+        started = management::ManagementServer::start(*runtime, *node, wanted);
+    }
+    if (!started) {
+        Error error = started.error();
+        error.subject = "management: " + error.subject;
+        return error;
+    }
+    server.emplace(std::move(*started));
+    return {};
+}
+
+result<void> Service::Impl::start() {
+    if (auto ok = start_runtime(); !ok) return ok;
+    wait_for_port(config.node.transport.listen_host, config.node.transport.listen_port);
+    wait_for_port(config.node.atomr.listen_host, config.node.atomr.listen_port);
+    auto started = ClusterRemoteAdapter::start(*runtime, config.node, options.sink);
+    if (!started) return started.error();
+    node.emplace(std::move(*started));
+    if (log_output) {
+        log_output->set_node(node->unique_address());
+        // A first seed may have become another incarnation before it formed the cluster.
+        node->on_member_up([this] { log_output->set_node(node->unique_address()); });
+    }
+    if (auto ok = start_management(); !ok) return ok;
+    return signals.start(options.handles_signals, [this](int signal) {
+        if (signal == SIGHUP) return reload();
+        runtime->post([this] { stop_gracefully(); });
+    });
+}
+
+/// The node has logged an error already, unless the log is off.
+void Service::Impl::on_started(const result<void>& started) const {
+    if (!started && started.error() != Errc::closed && !runtime->log().enabled(LogLevel::Error))
+        say(started.error().message());
+}
+
+void Service::Impl::stop_gracefully() {
+    if (std::exchange(stopping, true)) return;
+    if (config.exit_deadline.count() != 0)
+        runtime->schedule(runtime->monotonic_now() + config.exit_deadline, [this] {
+            say(fmt::format("not stopped within --exit-deadline ({} ms)", config.exit_deadline.count()));
+            exit_code = ExitCode::Deadline;
+            runtime->stop();
+        });
+    node->shutdown();
+}
+
+Service::Service(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
+Service::~Service() = default;
+Service::Service(Service&&) noexcept = default;
+Service& Service::operator=(Service&&) noexcept = default;
+
+result<Service> Service::start(Config config, ServiceOptions options) {
+    auto impl = std::make_unique<Impl>(std::move(config), std::move(options));
+    if (auto ok = impl->start(); !ok) return ok.error();
+    return Service{std::move(impl)};
+}
+
+Service Service::start_or_exit(Config config, ServiceOptions options) {
+    auto impl = std::make_unique<Impl>(std::move(config), std::move(options));
+    const auto ok = impl->start();
+    if (ok) return Service{std::move(impl)};
+    const bool is_logged = impl->runtime && impl->runtime->metrics().value("transport.listens.failed") != 0 &&
+                           impl->runtime->log().enabled(LogLevel::Error);
+    if (!is_logged) impl->say(ok.error().message());
+    impl.reset();
+    std::exit(static_cast<int>(ExitCode::CannotStart));
+}
+
+net::Runtime& Service::runtime() const noexcept { return *impl_->runtime; }
+ClusterRemoteAdapter& Service::node() const noexcept { return *impl_->node; }
+management::ManagementServer* Service::management() const noexcept {
+    return impl_->server ? &*impl_->server : nullptr;
+}
+const Config& Service::config() const noexcept { return impl_->config; }
+
+int Service::run() {
+    Impl* const impl = impl_.get();
+    impl->node->on_started([impl](const result<void>& started) { impl->on_started(started); });
+    // Registered last, so that the program's own callbacks run before the loop stops.
+    impl->node->on_stopped([impl](ShutdownReason reason) {
+        if (impl->exit_code == ExitCode::Stopped) impl->exit_code = exit_code_of(reason);
+        impl->runtime->stop();
+    });
+    if (impl->config.bootstraps_alone) impl->node->join(impl->node->address());
+    impl->runtime->run();
+    return static_cast<int>(impl->exit_code);
+}
+
+void Service::stop() {
+    impl_->runtime->post([impl = impl_.get()] { impl->stop_gracefully(); });
+}
+
+void Service::reload() { impl_->signals.raise(SIGHUP); }
+
+} // namespace muster::config

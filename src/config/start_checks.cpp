@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "start_checks.hpp"
+
+#include "log_output.hpp"
+#include "net/congestion.hpp"
+#include "net/socket_directory.hpp"
+#include "transport/common/guard.hpp"
+#include <future>
+#include <muster/cluster/sbr/lease.hpp>
+#include <unistd.h>
+
+namespace muster::config {
+namespace {
+
+result<void> check_socket_directory(const TcpTransportOptions& transport) {
+    if (transport.same_host == SameHost::Off || transport.same_host_directory.empty()) return {};
+    const auto directory = net::SocketDirectory::open(transport.same_host_directory);
+    if (!directory) return directory.error();
+    return {};
+}
+
+result<void> check_congestion_control(const std::string& name) {
+    if (!net::is_congestion_name(name)) return {};
+    const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (socket < 0) return from_errno(errno, "a TCP socket");
+    auto named = net::name_congestion_control(socket, name);
+    ::close(socket);
+    return named;
+}
+
+/// As at a start, only a permanent failure counts.
+result<void> check_lease(const DaemonConfig& daemon) {
+    if (!daemon.lease || !daemon.sbr) return {};
+    const auto promise = std::make_shared<std::promise<LeaseAnswer>>();
+    auto future = promise->get_future();
+    daemon.lease->probe([promise](LeaseAnswer answer) { promise->set_value(std::move(answer)); });
+    if (future.wait_for(daemon.sbr->lease_operation_timeout) != std::future_status::ready) return {};
+    const LeaseAnswer answer = future.get();
+    if (answer.outcome != LeaseOutcome::Failed || !answer.permanent) return {};
+    return answer.error.value_or(Error{Errc::io, "the lease", "its backend reports that it cannot work"});
+}
+
+} // namespace
+
+result<void> check_start(const Config& config) {
+    if (auto ok = check_log_output(config.log); !ok) return ok;
+    // Auto falls back to epoll, so only an explicit io_uring can fail where epoll works.
+    const auto runtime =
+        make_runtime(config.backend == Backend::Uring ? Backend::Uring : Backend::Epoll, config.runtime);
+    if (!runtime) return runtime.error();
+    const TcpTransportOptions& options = config.node.transport;
+    if (auto ok = check_socket_directory(options); !ok) return ok;
+    if (const auto guard = transport::Guard::make(**runtime, options); !guard) return guard.error();
+    if (auto ok = check_congestion_control(options.congestion_control); !ok) return ok;
+    return check_lease(config.node.daemon);
+}
+
+} // namespace muster::config

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Building blocks for the types of single settings.
+#include <muster/config/setting.hpp>
+
+namespace muster::config {
+
+/// A parser's error: "'TEXT' PROBLEM".
+Error bad_value(std::string_view text, std::string_view problem, std::string advice = {});
+/// A Value with one item, which `parse` gets without blanks around it.
+Value single(Value::Kind kind, std::string type, std::function<result<Parsed>(const std::string&)> parse,
+             std::function<Items()> print);
+/// The canonical form of a duration: "1500ms".
+std::string duration_text(std::chrono::milliseconds time);
+/// Reads a duration, warns if it has no unit, and hands it to `store` on assignment. For the error, `words`
+/// names what else the setting accepts: "on, off".
+result<Parsed> parsed_duration(const std::string& text, std::chrono::milliseconds min,
+                               std::chrono::milliseconds max, std::string_view words,
+                               const std::function<void(std::chrono::milliseconds)>& store);
+/// "a, b, c"
+std::string joined(const Items& items, std::string_view separator = ", ");
+
+} // namespace muster::config

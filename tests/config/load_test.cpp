@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+/// From flags, environment and file to a Config.
+#include <muster/config/config.hpp>
+
+#include "config/draft.hpp"
+#include "scratch_file.hpp"
+#include <gmock/gmock.h>
+
+namespace muster::config {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::AllOf;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::Not;
+
+Config loaded(Items arguments, Items environment = {}, Program program = {}) {
+    Loaded outcome = load(std::move(program), std::move(arguments), std::move(environment));
+    if (const auto* const early = std::get_if<EarlyExit>(&outcome)) throw std::runtime_error(early->output);
+    return std::get<Config>(std::move(outcome));
+}
+
+std::string output_of(ExitCode code, Items arguments, Items environment = {}, Program program = {}) {
+    const Loaded outcome = load(std::move(program), std::move(arguments), std::move(environment));
+    const auto* const early = std::get_if<EarlyExit>(&outcome);
+    if (early == nullptr) return "it would run";
+    EXPECT_EQ(early->code, code) << early->output;
+    return early->output;
+}
+
+Settings node_settings(Draft& draft) {
+    Settings settings;
+    for (const auto add :
+         {add_cluster_settings, add_security_settings, add_transport_settings, add_process_settings})
+        add(settings, draft);
+    return settings;
+}
+
+TEST(Descriptors, HaveWholeSentencesAsHelp) {
+    Draft draft;
+    const Settings settings = node_settings(draft);
+    for (const Setting& setting : settings.all())
+        EXPECT_THAT(setting.help, testing::MatchesRegex("[A-Z].* .*\\.")) << setting.name;
+}
+
+TEST(Descriptors, AcceptTheirOwnDefaultsWithoutAWarning) {
+    Draft draft;
+    const Settings settings = node_settings(draft);
+    for (const Setting& setting : settings.all()) {
+        const Items standard = setting.value.print();
+        if (standard.empty()) continue;
+        const auto parsed = setting.value.parse(standard);
+        ASSERT_TRUE(parsed) << setting.name;
+        EXPECT_EQ(parsed->warning, "") << setting.name;
+        parsed->assign();
+        EXPECT_EQ(setting.value.print(), standard) << setting.name;
+    }
+}
+
+TEST(Descriptors, EachHaveAFieldOfTheirOwn) {
+    Draft draft;
+    const Settings settings = node_settings(draft);
+    const auto values = [&settings] {
+        std::vector<Items> all;
+        for (const Setting& setting : settings.all()) all.push_back(setting.value.print());
+        return all;
+    };
+    for (std::size_t i = 0; i < settings.all().size(); ++i) {
+        const Setting& setting = settings.all()[i];
+        auto before = values();
+        for (const char* const other : {"true", "false", "77", "77777", "0.77", "10.7.7.7:77"})
+            if (const auto parsed = setting.value.parse({other}); parsed && parsed->text != before[i]) {
+                parsed->assign();
+                break;
+            }
+        const auto after = values();
+        before[i] = after[i];
+        ASSERT_EQ(after, before) << setting.name;
+    }
+}
+
+TEST(Load, PrefersFlagToEnvironmentToFileToProgram) {
+    const ScratchFile file{"cluster = 'file'\ndc = 'file'\napp-version = '3'\n"};
+    const Program program{
+        .defaults = {{"cluster", "p"}, {"dc", "p"}, {"app-version", "4"}, {"role", "a, b"}}};
+    const Config config = loaded(
+        {"--cluster=flag"}, {"MUSTER_CLUSTER=env", "MUSTER_DC=env", "MUSTER_CONFIG=" + file.path()}, program);
+    const auto& cluster = config.node.daemon.cluster;
+    EXPECT_EQ(config.node.transport.cluster_name, "flag");
+    EXPECT_EQ(cluster.multi_dc.self_data_center, "env");
+    EXPECT_EQ(cluster.app_version.text(), "3");
+    EXPECT_THAT(cluster.roles, ElementsAre("a", "b"));
+    EXPECT_THAT(config.warnings, IsEmpty());
+}
+
+TEST(Load, LetsASettingOverrideItsPreset) {
+    const auto detector = loaded({"--acceptable-pause", "1.5s", "--failure-detection", "wan"})
+                              .node.daemon.cluster.failure_detector;
+    EXPECT_EQ(detector.acceptable_heartbeat_pause, 1500ms);
+    EXPECT_EQ(detector.heartbeat_interval, FailureDetectorSettings::wan().heartbeat_interval);
+}
+
+TEST(Load, TrimsVariablesAndRefusesWhatIsNoHost) {
+    const auto cluster = loaded({}, {"MUSTER_SEED=a:1, muster@B:1\n", "MUSTER_DC=eu "}).node.daemon.cluster;
+    EXPECT_THAT(cluster.seed_nodes, ElementsAre(Address::remote("akka.tcp", "muster", "a", 1),
+                                                Address::remote("akka.tcp", "muster", "b", 1)));
+    EXPECT_EQ(cluster.multi_dc.self_data_center, "eu");
+    EXPECT_THAT(output_of(ExitCode::Usage, {}, {"MUSTER_ADVERTISE=$(POD_NAME).x"}),
+                AllOf(HasSubstr("MUSTER_ADVERTISE: --advertise"), HasSubstr("was not expanded")));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--seed", "other@a:1"}), HasSubstr("another cluster"));
+}
+
+TEST(Load, WarnsOfUnknownVariablesButNotOfThoseOfKubernetes) {
+    EXPECT_THAT(loaded({}, {"MUSTER_SEEDS=a:1", "MUSTER_SEED_NODES=a:1", "MUSTER_PORT=2551"}).warnings,
+                ElementsAre("MUSTER_SEEDS is not a setting and is ignored; did you mean MUSTER_SEED?",
+                            HasSubstr("did you mean MUSTER_SEED?"),
+                            HasSubstr("MUSTER_PORT is not a setting")));
+    EXPECT_THAT(loaded({}, {"MUSTER_PORT=tcp://10.0.0.1:2551", "MUSTER_SERVICE_HOST=10.0.0.1",
+                            "MUSTER_SERVICE_PORT=1", "MUSTER_SEED_SERVICE_PORT_HTTP=1",
+                            "MUSTER_SEED_PORT=udp://10.0.0.1:1", "MUSTER_PORT_2551_TCP=tcp://10.0.0.1:2551",
+                            "MUSTER_PORT_2551_TCP_PROTO=tcp", "MUSTER_PORT_2551_TCP_PORT=2551",
+                            "MUSTER_X_PORT_1_SCTP_ADDR=10.0.0.1", "MUSTER_TOKEN=t", "MUSTER_URL=u", "HOME=/"})
+                    .warnings,
+                IsEmpty());
+}
+
+TEST(Load, WarnsOfEveryDurationWithoutAUnit) {
+    const ScratchFile file{"stable-after = 20\nmanagement-drain = 0\n"};
+    const Config config = loaded({"--config", file.path()});
+    EXPECT_EQ(config.node.daemon.sbr->stable_after, 20ms);
+    EXPECT_THAT(config.warnings, ElementsAre(HasSubstr(file.path() + ":1: --stable-after: 20 has no unit")));
+    EXPECT_THAT(output_of(ExitCode::Stopped, {"--config", file.path(), "--print-config"}),
+                HasSubstr("stable-after = \"20ms\""));
+    for (const char* const flag : {"--weakly-up-after=7", "--down-all-when-unstable=7",
+                                   "--publish-stats-interval=7", "--phase-timeout=service-stop=7"})
+        EXPECT_THAT(loaded({flag}).warnings, ElementsAre(HasSubstr("has no unit"))) << flag;
+}
+
+TEST(Load, TakesTextsOfAFileAsWritten) {
+    const ScratchFile file{"\xEF\xBB\xBF"
+                           "app-version = 1.10\nrole = ['[a,b]', '\xc3\xa9', 2.50, 0x10]\n"
+                           "min-members = 3.0\nframe-bytes-max = 1_000_000\n"};
+    const Config config = loaded({"--config", file.path()});
+    EXPECT_EQ(config.node.daemon.cluster.app_version.text(), "1.10");
+    EXPECT_THAT(config.node.daemon.cluster.roles, ElementsAre("[a,b]", "\xc3\xa9", "2.50", "0x10"));
+    EXPECT_EQ(config.node.daemon.cluster.min_nr_of_members, 3U);
+    EXPECT_EQ(config.node.transport.frame_bytes_max, 1'000'000U);
+}
+
+TEST(Load, WarnsOfASettingWithoutEffect) {
+    const Items cases[] = {{"--stable-after=5s", "--strategy=off"},
+                           {"--eager-fanout=5", "--classic"},
+                           {"--fast-monitors=2", "--failure-detection=classic"},
+                           {"--evidence-window=2s", "--no-death-evidence"},
+                           {"--tls-any-name"},
+                           {"--same-host-directory=/x", "--same-host=off"},
+                           {"--management-writes", "--management-listen=off"},
+                           {"--atomr-queue-bytes-max=1MiB"}};
+    for (const Items& flags : cases)
+        EXPECT_THAT(loaded(flags).warnings,
+                    ElementsAre(HasSubstr(flags.front().substr(0, flags.front().find('=')) + ": goes with")));
+    EXPECT_THAT(loaded({"--stable-after=20s", "--strategy=off"}).warnings, IsEmpty())
+        << "that is its default";
+}
+
+TEST(Load, GivesAProgramItsSettingsAndItsArguments) {
+    std::size_t cache_bytes = 1024;
+    Program program{.name = "shop", .takes_arguments = true};
+    program.settings.add("cache-bytes", size(cache_bytes, 1), "Size of the cache.");
+    EXPECT_THAT(output_of(ExitCode::Stopped, {"--help"}, {}, program),
+                HasSubstr("--cache-bytes SIZE (default 1KiB)"));
+    const Config config =
+        loaded({"-v", "--seed", "a:1", "in", "--insecure", "5", "--own=1", "--seeds", "--", "--dc"},
+               {"MUSTER_CACHE_BYTES=2MiB"}, program);
+    EXPECT_EQ(cache_bytes, 2U << 20U);
+    EXPECT_THAT(config.arguments, ElementsAre("-v", "in", "5", "--own=1", "--seeds", "--dc"));
+    EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("did you mean --seed?")));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--cache-bytes=0"}, {}, program), HasSubstr("use 1 or more"));
+}
+
+TEST(Load, RefusesAMalformedCommandLine) {
+    const std::pair<Items, const char*> cases[] = {{{"--stabel-after=1s"}, "did you mean --stable-after?"},
+                                                   {{"extra"}, "unexpected argument 'extra'"},
+                                                   {{"--dc"}, "--dc: it needs a value"},
+                                                   {{"--dc", "--classic"}, "--dc: it needs a value"},
+                                                   {{"--dc=a", "--dc=b"}, "--dc: it is given twice"},
+                                                   {{"--seed="}, "--seed: its value is empty"},
+                                                   {{"--insecure", "perhaps"}, "neither true nor false"},
+                                                   {{"--backoff-max=1ms"}, "--backoff-max: use at least"}};
+    for (const auto& [flags, said] : cases) EXPECT_THAT(output_of(ExitCode::Usage, flags), HasSubstr(said));
+}
+
+TEST(Help, ListsExpertSettingsOnlyOnRequest) {
+    EXPECT_THAT(output_of(ExitCode::Stopped, {"--help"}),
+                AllOf(HasSubstr("--seed "), Not(HasSubstr("--eager-fanout"))));
+    EXPECT_THAT(output_of(ExitCode::Stopped, {"--help-all"}),
+                AllOf(HasSubstr("--seed "), HasSubstr("--eager-fanout")));
+}
+
+TEST(CheckConfig, FindsWhatWouldStopAStart) {
+    const Items cases[] = {
+        {"--log-file=/no/such/log"},
+        {"--log-file=/tmp"},
+        {"--same-host-directory=/no/such"},
+        {"--congestion-control=nosuch"},
+        {"--lease-file=/no/such/lease", "--strategy=lease-majority", "--listen=127.0.0.1:1"}};
+    for (Items flags : cases) {
+        const std::string value = flags.front().substr(flags.front().find('=') + 1);
+        flags.emplace_back("--check-config");
+        EXPECT_THAT(output_of(ExitCode::CannotStart, flags), HasSubstr(value));
+    }
+    EXPECT_EQ(output_of(ExitCode::Stopped, {"--check-config"}), "the settings are good\n");
+}
+
+} // namespace
+} // namespace muster::config
