@@ -19,11 +19,12 @@ SIM_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-sim) $(shell $(PKG_CONF
 
 MANAGEMENT_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-management)
 PLATFORM_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-platform)
+CONFIG_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-config)
 
 # Programs of some thirty lines, and their test, which finds them beside itself.
 PROGRAMS = chat own_loop registry shards
 
-all: $(BUILD)/consumer $(BUILD)/singleton_test $(BUILD)/management $(BUILD)/platform $(PROGRAMS:%=$(BUILD)/%) $(BUILD)/programs_test
+all: $(BUILD)/consumer $(BUILD)/singleton_test $(BUILD)/management $(BUILD)/platform $(BUILD)/greeter $(PROGRAMS:%=$(BUILD)/%) $(BUILD)/programs_test
 
 objects = $(BUILD)/main.o $(BUILD)/runtime_unit.o $(BUILD)/scraps_unit.o $(BUILD)/second_unit.o
 
@@ -47,6 +48,10 @@ $(BUILD)/management: $(BUILD)/management.o
 
 $(BUILD)/platform: $(BUILD)/platform.o
 	$(CXX) $(LDFLAGS) $^ $(PLATFORM_LIBS) -o $@
+
+$(BUILD)/greeter: $(EXAMPLES)/programs/greeter.cpp
+	@mkdir -p $(BUILD)
+	$(CXX) $(CXXFLAGS) $(LDFLAGS) $< $(CONFIG_LIBS) -o $@
 
 $(BUILD)/%.o: %.cpp checks.hpp
 	@mkdir -p $(BUILD)

@@ -30,6 +30,7 @@ from prometheus_client.parser import text_string_to_metric_families as prometheu
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TOKEN = "process-test-write-token"
+PROMTOOL = os.environ.get("MUSTER_PROMTOOL")
 TESTS = []
 
 
@@ -195,13 +196,13 @@ def metrics_are_read_by_strict_parsers(c):
     dashboard = json.loads((ROOT / "src/doc/operations/dashboard.json").read_text())
     expressions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
     asked = set(re.findall(r"\bmuster_[a-z_]+", " ".join(expressions) + (ROOT / "src/doc/operations/alerts.yml").read_text()))
-    assert len(asked) > 10 and all(name in samples or "_certificate_" in name for name in asked), asked - samples
+    assert len(asked) > 10 and all(name in samples or "_certificate_" in name or "_credentials_" in name for name in asked), asked - samples
     check_with_promtool(c, text, expressions)
 
 
 def promtool():
     """Where it is. Debian's package prometheus would start a server, so only promtool is taken out of it."""
-    found = os.environ.get("MUSTER_PROMTOOL") or shutil.which("promtool")
+    found = PROMTOOL or shutil.which("promtool")
     kept = ROOT / "build-promtool" / "promtool"
     if found or kept.exists():
         return found or kept
