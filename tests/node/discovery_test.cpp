@@ -3,6 +3,7 @@
 #include "bootstrap_support.hpp"
 
 #include <map>
+#include <muster/cluster/core/core.hpp>
 #include <muster/node/discovery.hpp>
 #include <stdexcept>
 
@@ -67,11 +68,11 @@ struct Discovered : Bootstrap {
 
 TEST_F(Discovered, TheClusterIsUpWithinTwoSecondsOfTheLastExpectedNodeBeingListed) {
     expect = 5;
-    source->answer = listing({1, 2, 3, 4});
+    source->answer = listing({0, 1, 2, 3});
     start_each({0, 1, 2, 3, 4});
     run_for(10s);
     EXPECT_EQ(bootstraps(), 0);
-    EXPECT_GT(logged(world[0], "does not list this node"), 0);
+    EXPECT_GT(logged(world[4], "does not list this node"), 0);
     source->answer = listing({0, 1, 2, 3, 4});
     EXPECT_TRUE(agree(world.all(), 2s));
     EXPECT_EQ(bootstraps(), 1);
@@ -320,6 +321,24 @@ TEST_F(Discovered, FortyNodesFormOneClusterWithoutAskingEachOtherAll) {
     EXPECT_TRUE(agree(world.all(), 2s));
     EXPECT_EQ(bootstraps(), 1);
     EXPECT_LT(total("transport.links.outbound"), 40 * 39 / 2);
+}
+
+TEST_F(Discovered, ASupporterThatManyNodesAskDoesNotFloodItsProposer) {
+    ClusterSettings settings;
+    settings.bootstrap_expect = 3;
+    const UniqueAddress proposer{world.address_of(0), Uid{1}};
+    ClusterCore core({world.address_of(1), Uid{2}}, settings, [] { return std::uint64_t{1}; });
+    const Now now{world.network.now(), world.network.wall_now()};
+    Effects out;
+    core.join_by_discovery("scripted", now, out);
+    core.on_discovered({proposer.address(), core.self().address()}, {}, now, out);
+    core.on_message(BootstrapRequest{proposer, 1}, now.monotonic, now, out);
+    for (int i = 0; i < 100; ++i) core.on_message(InitJoin{world.address_of(2), {}}, now.monotonic, now, out);
+    const auto is_commit = [](const Effect& effect) {
+        const auto* sent = std::get_if<effect::Send>(&effect);
+        return sent != nullptr && std::holds_alternative<BootstrapCommit>(sent->message);
+    };
+    EXPECT_EQ(std::ranges::count_if(out, is_commit), 2);
 }
 
 TEST_F(Discovered, NeedsBootstrapExpectAndExcludesSeeds) {

@@ -15,7 +15,7 @@ constexpr Duration objection_lasts = std::chrono::minutes{1};
 constexpr Duration lookup_hold = std::chrono::seconds{30};
 /// Listed seeds and nodes found under their names, plus two per discovered seed. Further nodes are ignored.
 constexpr std::size_t seeds_found_max = 256;
-/// A round asks this many of the lowest discovered seeds that answer, and as many others in turn.
+/// A round asks this many of the lowest discovered seeds that answer or are new, and as many others in turn.
 constexpr std::size_t discovered_fanout = 8;
 /// A discovered seed counts as answering for this long after an answer.
 constexpr Duration answer_lasts = std::chrono::seconds{3};
@@ -132,7 +132,7 @@ SeedProcess::Step SeedProcess::ask_some(Instant now) {
     for (std::size_t i = 0; i < count; ++i) {
         Seed& seed = seeds_[i];
         const bool answers = !seed.leads_to && seed.answered_at && now - *seed.answered_at < answer_lasts;
-        const bool is_lowest = answers && answering++ < discovered_fanout;
+        const bool is_lowest = (answers || !seed.is_asked) && answering++ < discovered_fanout;
         const bool has_turn = (i + count - turn_ % count) % count < discovered_fanout;
         const bool is_needed =
             (is_permitted_ && !seed.is_absent) || seed.is_terminating || hold_of(seed, now);

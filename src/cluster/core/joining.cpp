@@ -18,6 +18,8 @@ constexpr Duration first_link_time = std::chrono::seconds{2};
 constexpr Duration invitation_interval = std::chrono::milliseconds{50};
 /// Longer than a commit counts, so that one partial answer does not end a commitment.
 constexpr Duration proposer_unlisted_max = std::chrono::seconds{10};
+/// Every joiner asks the lowest addresses. A commit for each InitJoin would trip the proposer's flood limit.
+constexpr Duration commit_repeat_interval = std::chrono::milliseconds{100};
 
 } // namespace
 
@@ -354,8 +356,11 @@ void Joining::on_init_join(const InitJoin& m, const Now& now, Effects& out) {
     if (!process_ || !needs_quorum() || process_->kind() != SeedChoice::FirstSeed ||
         m.from == core_.self().address() || discovery_veto() != nullptr)
         return;
-    // A supporter repeats its commit here, which must not outlast a hold that began after the first one.
-    if (discovered_ && quorum_.proposer() != nullptr && !process_->objections(now.monotonic).empty()) return;
+    // A supporter repeats its commit here, but not during a hold that began after the first one.
+    if (discovered_ && quorum_.proposer() != nullptr) {
+        if (now.monotonic < discovered_->next_commit || !process_->objections(now.monotonic).empty()) return;
+        discovered_->next_commit = now.monotonic + commit_repeat_interval;
+    }
     quorum_.on_candidate(m.from, out);
 }
 

@@ -76,6 +76,7 @@ private:
         std::vector<Address> terminating;
         bool is_current = false; ///< the last lookup succeeded
         std::optional<Instant> proposer_unlisted_since;
+        Instant next_commit{};
     };
 
     /// Why discovery forbids this node to propose or commit, or null.
