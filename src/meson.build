@@ -150,7 +150,7 @@ if toml.found()
                            muster_config_text_lib.extract_all_objects(recursive: false)]
   if with_shared
     muster_config_shared = shared_library('muster-config', objects: muster_config_objects,
-      link_with: [muster_management_shared, muster_shared], dependencies: [muster_dependencies, toml],
+      link_with: [muster_management_shared, muster_platform_shared, muster_shared], dependencies: [muster_dependencies, toml],
       soversion: soversion, link_args: link_script, link_depends: version_script, install: true)
   endif
   if with_static
@@ -158,11 +158,11 @@ if toml.found()
   endif
   meson.override_dependency('muster-config', declare_dependency(version: meson.project_version(),
     link_with: with_shared ? muster_config_shared : muster_config_static,
-    dependencies: with_shared ? [muster_management_dep] : [muster_management_dep, toml]))
+    dependencies: with_shared ? [muster_management_dep, muster_platform_dep] : [muster_management_dep, muster_platform_dep, toml]))
   pkgconfig.generate(name: 'muster-config', filebase: 'muster-config',
     description: 'Runs a muster node from flags, environment and a TOML file',
     version: meson.project_version(),
-    requires: ['muster-management = ' + meson.project_version()],
+    requires: ['muster-management = ' + meson.project_version(), 'muster-platform = ' + meson.project_version()],
     libraries: ['-L${libraries_at}', '-lmuster-config'], libraries_private: [toml], kwargs: pc_places)
 endif
 subdir('cmake')

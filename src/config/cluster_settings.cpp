@@ -375,6 +375,9 @@ void add_lease(Settings& s, Draft& d) {
     const std::string prefix = "split-brain-resolver.lease-majority.";
     auto& r = d.sbr;
     s.group("Lease", Level::Expert, with_strategy(r, {"lease-majority"}, Unread::Refuse));
+    s.add("lease-backend", choice(d.lease_backend, {"file", "kubernetes", "etcd"}), "Store of the lease.");
+    s.add("lease-time-to-live", duration(d.lease_time_to_live, 1s),
+          "Time after which a lease that is not renewed expires. Use the same on all nodes.");
     s.add("lease-file", text(d.lease_file, "FILE"), "File that all nodes can lock, for lease-majority.")
         .needs(with_strategy(r, {"lease-majority"}, Unread::RefuseUnlessOff))
         .known_as(prefix + "lease-implementation");
@@ -402,6 +405,7 @@ void add_cluster_settings(Settings& settings, Draft& draft) {
     add_resolver(settings, draft);
     add_strategies(settings, draft);
     add_lease(settings, draft);
+    add_store_settings(settings, draft);
 }
 
 } // namespace muster::config

@@ -3,6 +3,7 @@
 /// The fields of the node's settings, their descriptors, and the steps that turn them into a Config.
 #include "given.hpp"
 #include <muster/config/config.hpp>
+#include <muster/platform/lease.hpp>
 
 namespace muster::config {
 
@@ -15,7 +16,11 @@ struct Draft {
     management::ManagementOptions management; ///< its host is empty for "off"
     Items seeds;
     Items referee; ///< at most one
+    std::string lease_backend = "file";
     std::string lease_file;
+    std::chrono::milliseconds lease_time_to_live = platform::LeaseOptions{}.time_to_live;
+    platform::KubernetesOptions kubernetes;
+    platform::EtcdOptions etcd;
     std::string failure_detection;    ///< empty: follows from `classic`
     std::string indirectly_connected; ///< empty: follows from `classic`
     std::string tls_mode;             ///< empty: require with credentials, otherwise off
@@ -28,6 +33,7 @@ struct Draft {
 
 // The descriptors refer to `draft`, which must stay where it is.
 void add_cluster_settings(Settings& settings, Draft& draft);
+void add_store_settings(Settings& settings, Draft& draft);
 void add_transport_settings(Settings& settings, Draft& draft);
 void add_security_settings(Settings& settings, Draft& draft);
 void add_process_settings(Settings& settings, Draft& draft);
@@ -38,6 +44,8 @@ void add_process_settings(Settings& settings, Draft& draft);
 void apply_presets(Draft& draft);
 /// Reads certificates, secrets and tokens, and completes the options of TLS and management. Blocks.
 result<void> resolve_security(Draft& draft, const GivenSettings& given);
+/// The lease that --lease-backend selects; a part of resolve_node(). Blocks while it reads files.
+result<std::shared_ptr<Lease>> make_lease(const Draft& draft, std::string owner);
 /// Derives what follows from several settings.
 result<void> resolve_node(Draft& draft, const GivenSettings& given);
 

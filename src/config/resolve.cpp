@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/net/endpoint.hpp>
-#include <muster/node/file_lease.hpp>
 
 namespace muster::config {
 namespace {
@@ -55,18 +54,22 @@ void apply_detection(Draft& draft, const GivenSettings& given) {
 /// The owner is the advertised address, so that a restarted node still has its lease.
 result<void> apply_lease(Draft& draft, SbrSettings& sbr) {
     if (sbr.strategy != "lease-majority") return {};
-    if (draft.lease_file.empty()) return refusal("strategy", "lease-majority needs --lease-file");
+    const bool in_file = draft.lease_backend == "file";
+    if (in_file && draft.lease_file.empty())
+        return refusal("strategy", "lease-majority needs --lease-file, or another --lease-backend");
     const auto& transport = draft.config.node.transport;
     const std::uint16_t port =
         transport.advertised_port != 0 ? transport.advertised_port : transport.listen_port;
     if (port == 0)
-        return refusal("lease-file", "it needs a fixed port in --listen, which names the lease's owner");
+        return refusal(in_file ? "lease-file" : "lease-backend",
+                       "it needs a fixed port in --listen, which names the lease's owner");
     const auto self = Address::remote(
         transport.protocol, transport.cluster_name,
         transport.advertised_host.empty() ? transport.listen_host : transport.advertised_host, port);
-    sbr.lease_implementation = "file";
-    draft.config.node.daemon.lease =
-        std::make_shared<FileLease>(draft.lease_file, lease_owner(self.host_port()));
+    auto lease = make_lease(draft, lease_owner(self.host_port()));
+    if (!lease) return lease.error();
+    sbr.lease_implementation = draft.lease_backend;
+    draft.config.node.daemon.lease = std::move(*lease);
     return {};
 }
 

@@ -59,7 +59,7 @@ ALLOWED = {
     'node': BELOW_TRANSPORT | {'transport'},
     'management': BELOW_TRANSPORT | {'tls', 'transport', 'node'},
     'platform': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'net/asio'},
-    'config': BELOW_TRANSPORT | {'tls', 'transport', 'transport/common', 'node', 'management', 'runtime'},
+    'config': BELOW_TRANSPORT | {'tls', 'transport', 'transport/common', 'node', 'management', 'platform', 'runtime'},
     'sim/world': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'sim/runtime'},
     'testing': {'base'},
     'runtime': {'base', 'net', 'uring', 'net/asio'},

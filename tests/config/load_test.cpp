@@ -214,5 +214,26 @@ TEST(CheckConfig, FindsWhatWouldStopAStart) {
     EXPECT_EQ(output_of(ExitCode::Stopped, {"--check-config"}), "the settings are good\n");
 }
 
+TEST(LeaseBackend, SelectsTheStoreOrNamesWhatIsMissing) {
+    const auto with = [](Items flags) {
+        flags.insert(flags.end(), {"--strategy=lease-majority", "--listen=127.0.0.1:1"});
+        return flags;
+    };
+    const Config config =
+        loaded(with({"--lease-backend=etcd", "--etcd-endpoint=127.0.0.1:1", "--lease-time-to-live=9s"}));
+    EXPECT_EQ(config.node.daemon.sbr->lease_implementation, "etcd");
+    EXPECT_EQ(config.node.daemon.lease->time_to_live(), 9s);
+
+    const std::vector<std::pair<Items, std::string>> refusals = {
+        {{"--lease-backend=etcd"}, "needs --etcd-endpoint"},
+        {{"--lease-backend=etcd", "--etcd-endpoint=127.0.0.1:70000"}, "1 to 65535"},
+        {{"--lease-backend=etcd", "--lease-file=lease"}, "goes with --lease-backend file"},
+        {{"--lease-backend=kubernetes", "--kubernetes-api-url=http://127.0.0.1:1",
+          "--kubernetes-namespace=test", "--kubernetes-token-file=/no/such"},
+         "token file /no/such"}};
+    for (const auto& [flags, cause] : refusals)
+        EXPECT_THAT(output_of(ExitCode::Usage, with(flags)), HasSubstr(cause));
+}
+
 } // namespace
 } // namespace muster::config

@@ -297,6 +297,26 @@ def tokens_and_permissions(options, folder):
             cluster.wait_until_lease_works(1)
 
 
+@case("file")
+def a_lease_file_on_nfs_with_local_locks_gets_a_warning(options, folder):
+    device = folder.stat().st_dev
+    mountinfo, log = folder / "mountinfo", folder / "log"
+    # The node gets a mount namespace of its own, in which this file replaces its mount table.
+    mocked = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/$$/mountinfo && exec "$@"', str(mountinfo)]
+    mountinfo.touch()
+    if subprocess.run([*mocked, "true"], capture_output=True, check=False).returncode != 0:
+        raise servers.NotRun("unshare --mount or a bind mount in /proc is forbidden; run as root")
+    for mount_option, warnings in (("local_lock=none", 0), ("nolock", 1)):
+        mountinfo.write_text(f"2 1 {os.major(device)}:{os.minor(device)} / /mnt rw - nfs h:/x rw,{mount_option}\n")
+        command = node_command(options, f"127.0.0.1:{mp.free_ports(1)[0]}", ["--lease-file", folder / "lease"])
+        with contextlib.closing(mp.Node(mocked + command, log_path=log)) as node:
+            node.wait_event("MemberUp")
+            node.send("leave")
+            node.wait_exit(60)
+        assert log.read_text().count("node.lease.unsafe") == warnings, log.read_text()
+    assert "mounted with nolock" in log.read_text()
+
+
 if __name__ == "__main__":
     mp.clean_up_on_exit()
     sys.exit(cases.main(__doc__))

@@ -22,7 +22,7 @@ from muster_process import Timeout, free_ports  # noqa: E402
 MANIFESTS = ROOT / "src/deploy/kubernetes"
 # Where `src/tools/setup` unpacks etcd, and where kube-apiserver is installed on first use.
 PROGRAMS = pathlib.Path(os.environ.get("MUSTER_TEST_SERVERS", ROOT / "build-servers"))
-INSIDE = "MUSTER_TEST_NAMESPACE"
+INSIDE = "IN_TEST_NAMESPACE"
 
 
 def run(*command):

@@ -4,6 +4,7 @@
 
 stage_stores() {
     need default || return
+    counted leases-file tests/platform/leases.py --build "$root/build-test" --group file
     counted leases-etcd tests/platform/leases.py --build "$root/build-test" --group etcd
     counted discovery-dns tests/platform/discovery.py --build "$root/build-test" --group dns
 }
