@@ -132,10 +132,11 @@ void add_membership(Settings& s, Draft& d) {
           "Address at which other nodes reach this one, if it differs from --listen.")
         .known_as("advertised_host");
     s.add("seed", node_names(d.seeds, Value::Shape::CommaList),
-          "Seed nodes, the same list on every node. Without seeds the node forms its own cluster.")
+          "Seed nodes, the same list on every node. Without seeds or discovery the node forms its own "
+          "cluster.")
         .known_as("seed-nodes");
     s.add("bootstrap-expect", integer(c.bootstrap_expect, 0, 1000),
-          "Nodes that must agree before the first seed forms a cluster. Use a majority of all nodes; 0 is "
+          "Nodes that must agree before one of them forms a cluster. Use a majority of all nodes; 0 is "
           "off.");
     s.add("no-bootstrap", negated(c.bootstrap), "Only joins an existing cluster and never forms one.");
     s.add("role", list(c.roles, "NAME"), "Roles of this node. The prefix dc- is reserved.").known_as("roles");
@@ -398,6 +399,7 @@ void add_lease(Settings& s, Draft& d) {
 
 void add_cluster_settings(Settings& settings, Draft& draft) {
     add_membership(settings, draft);
+    add_discovery_settings(settings, draft);
     add_joining(settings, draft);
     add_gossip(settings, draft);
     add_failure_detection(settings, draft);

@@ -3,6 +3,7 @@
 /// The fields of the node's settings, their descriptors, and the steps that turn them into a Config.
 #include "given.hpp"
 #include <muster/config/config.hpp>
+#include <muster/platform/discovery.hpp>
 #include <muster/platform/lease.hpp>
 
 namespace muster::config {
@@ -10,12 +11,15 @@ namespace muster::config {
 /// A Config under construction, with the settings that only mean something together with others.
 struct Draft {
     Draft();
+    bool discovers_pods() const noexcept { return discovery.starts_with("kubernetes:"); }
 
     Config config;
     SbrSettings sbr;                          ///< its strategy may be "off"
     management::ManagementOptions management; ///< its host is empty for "off"
     Items seeds;
-    Items referee; ///< at most one
+    std::string discovery;
+    platform::DiscoveryOptions discovery_options; ///< without its `kubernetes`
+    Items referee;                                ///< at most one
     std::string lease_backend = "file";
     std::string lease_file;
     std::chrono::milliseconds lease_time_to_live = platform::LeaseOptions{}.time_to_live;
@@ -34,6 +38,7 @@ struct Draft {
 // The descriptors refer to `draft`, which must stay where it is.
 void add_cluster_settings(Settings& settings, Draft& draft);
 void add_store_settings(Settings& settings, Draft& draft);
+void add_discovery_settings(Settings& settings, Draft& draft);
 void add_transport_settings(Settings& settings, Draft& draft);
 void add_security_settings(Settings& settings, Draft& draft);
 void add_process_settings(Settings& settings, Draft& draft);
@@ -46,6 +51,8 @@ void apply_presets(Draft& draft);
 result<void> resolve_security(Draft& draft, const GivenSettings& given);
 /// The lease that --lease-backend selects; a part of resolve_node(). Blocks while it reads files.
 result<std::shared_ptr<Lease>> make_lease(const Draft& draft, std::string owner);
+/// Makes the source that --discovery names; a part of resolve_node(). Blocks while it reads files.
+result<void> apply_discovery(Draft& draft);
 /// Derives what follows from several settings.
 result<void> resolve_node(Draft& draft, const GivenSettings& given);
 

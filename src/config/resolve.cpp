@@ -31,10 +31,10 @@ result<void> apply_joining(Draft& draft) {
     if (!seeds) return seeds.error();
     cluster.seed_nodes = std::move(*seeds);
     if (draft.no_join && !draft.seeds.empty()) return refusal("no-join", "it cannot be combined with --seed");
-    draft.config.bootstraps_alone = draft.seeds.empty() && !draft.no_join;
+    draft.config.bootstraps_alone = draft.seeds.empty() && draft.discovery.empty() && !draft.no_join;
     if (!cluster.bootstrap && draft.config.bootstraps_alone)
         return refusal("no-bootstrap", "it needs --seed, or --no-join and a join command");
-    return {};
+    return apply_discovery(draft);
 }
 
 /// Two settings follow the others unless they are given.

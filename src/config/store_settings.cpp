@@ -11,7 +11,9 @@ void add_store_settings(Settings& s, Draft& d) {
     const auto with_backend = [&d](const std::string& name) {
         return Requirement{"--lease-backend " + name, [&d, name] { return d.lease_backend == name; }};
     };
-    s.group("Kubernetes", Level::Expert, with_backend("kubernetes"));
+    s.group("Kubernetes", Level::Expert, {"--lease-backend kubernetes or --discovery kubernetes:", [&d] {
+                                              return d.lease_backend == "kubernetes" || d.discovers_pods();
+                                          }});
     s.add(
         "kubernetes-api-url", text(d.kubernetes.api_url, "URL"),
         "URL of the API server. The default comes from KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT.");

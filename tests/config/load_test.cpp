@@ -165,6 +165,28 @@ TEST(Load, WarnsOfASettingWithoutEffect) {
         << "that is its default";
 }
 
+TEST(Load, TakesDiscoveryInPlaceOfSeeds) {
+    const ScratchFile token("token");
+    const Config config =
+        loaded({"--discovery", "kubernetes:app in (a,b)", "--no-bootstrap", "--kubernetes-api-url",
+                "http://127.0.0.1:1", "--kubernetes-token-file", token.path(), "--kubernetes-ca-file",
+                "unused", "--kubernetes-namespace", "shop"});
+    EXPECT_EQ(config.node.daemon.discovery->name(), "kubernetes:shop/app in (a,b)");
+    EXPECT_FALSE(config.bootstraps_alone);
+    EXPECT_THAT(config.warnings, IsEmpty());
+}
+
+TEST(Load, RefusesDiscoveryThatCannotWork) {
+    for (const auto& [arguments, text] : std::vector<std::pair<Items, std::string>>{
+             {{"--discovery", "srv:a.test"}, "--discovery: set bootstrap-expect"},
+             {{"--discovery", "a.test"}, "--discovery: use dns:NAME:PORT"},
+             {{"--discovery", "srv:a.test", "--seed", "127.0.0.1:1"}, "combined with --seed"},
+             {{"--discovery", "srv:a.test", "--no-join"}, "combined with --no-join"},
+             {{"--discovery", "srv:a.test", "--discovery-dns-server", "ns"},
+              "--discovery-dns-server: use IP:PORT"}})
+        EXPECT_THAT(output_of(ExitCode::Usage, arguments), HasSubstr(text));
+}
+
 TEST(Load, GivesAProgramItsSettingsAndItsArguments) {
     std::size_t cache_bytes = 1024;
     Program program{.name = "shop", .takes_arguments = true};
