@@ -43,13 +43,19 @@ void add_tls(Settings& s, Draft& d) {
           "Encryption between nodes. Accept and prefer are migration steps. The default is require with "
           "credentials, otherwise off.");
     s.add("insecure", boolean(options.insecure), "Silences the warning about listening without TLS.").basic();
+    s.add("credentials-reload-interval", duration(files.reload_interval),
+          "Time between checks for changed certificate, secret and token files. With 0, only SIGHUP reloads "
+          "them.");
     s.group("TLS", Level::Basic, encrypts);
     s.add("tls-ca", text(files.certificates.authorities, "FILE"),
-          "CA certificates that all nodes trust (PEM).");
-    s.add("tls-cert", text(files.certificates.chain, "FILE"), "This node's certificate chain (PEM).");
-    s.add("tls-key", text(files.certificates.key, "FILE"), "This node's private key (PEM).");
+          "CA certificates that all nodes trust (PEM).")
+        .reloadable();
+    s.add("tls-cert", text(files.certificates.chain, "FILE"), "This node's certificate chain (PEM).")
+        .reloadable();
+    s.add("tls-key", text(files.certificates.key, "FILE"), "This node's private key (PEM).").reloadable();
     s.add("tls-secret", text(files.secret, "FILE"),
-          "Shared secrets, one 'ID SECRET' per line, instead of certificates.");
+          "Shared secrets, one 'ID SECRET' per line, instead of certificates.")
+        .reloadable();
     s.group("TLS", Level::Expert, encrypts);
     s.add("tls-also-takes", choice(files.also_takes, {"certificates", "secret"}),
           "During a migration, the kind of credentials that is accepted but not presented.");
@@ -68,6 +74,11 @@ void add_tls(Settings& s, Draft& d) {
     s.add("tls-dc-uri", text(options.data_center_uri, "PATTERN"),
           "URI that a joiner's certificate needs for its data center, such as muster-dc:{dc}.")
         .known_as("tls.data_center_uri");
+    s.add("tls-crl", text(files.trust.crl, "FILE"), "Certificate revocation lists (PEM, or one in DER).")
+        .reloadable();
+    s.add("tls-wildcards", boolean(files.trust.wildcards),
+          "Lets *.example.org in a certificate cover a.example.org.")
+        .reloadable();
     s.add("tls-any-name", boolean(options.any_name), "Accepts any certificate of the CAs for any node.");
 }
 
@@ -101,6 +112,10 @@ void add_management_access(Settings& s, Draft& d) {
     s.add("management-tls-client-ca", text(files.management_certificates.authorities, "FILE"),
           "Requires client certificates from these CAs (PEM).")
         .reloadable();
+    s.add("management-tls-client-crl", text(files.management_trust.crl, "FILE"),
+          "Revocation lists for client certificates (PEM, or one in DER).")
+        .reloadable()
+        .needs({"--management-tls-cert", [&files] { return has_any(files.management_certificates); }});
     s.add("management-cleartext", boolean(m.cleartext), "Allows plain HTTP beyond loopback.");
     s.add("management-host-names", comma_list(m.access.host_names, "NAME"),
           "Names accepted in the Host header, besides IP addresses.");
@@ -150,7 +165,7 @@ result<void> load_node_credentials(const CredentialFiles& files, TlsOptions& opt
              {std::pair{"tls-ca", &named.authorities}, {"tls-cert", &named.chain}, {"tls-key", &named.key}})
             if (file->empty())
                 return refusal(name, "it is missing; certificates need a CA, a chain and a key");
-        auto certificates = tls::Credentials::load(named);
+        auto certificates = tls::load_certificates(named, files.trust);
         if (!certificates) return refusal("tls-cert", certificates.error().message());
         options.credentials = std::move(*certificates);
     }
@@ -195,7 +210,7 @@ result<void> load_management_credentials(const CredentialFiles& files,
     if (named.chain.empty() || named.key.empty())
         return refusal(named.chain.empty() ? "management-tls-cert" : "management-tls-key",
                        "it is missing; HTTPS needs a certificate and a key");
-    auto certificates = tls::Credentials::load_https(named);
+    auto certificates = tls::load_https(named, files.management_trust);
     if (!certificates) return refusal("management-tls-cert", certificates.error().message());
     options.tls = std::move(*certificates);
     return {};

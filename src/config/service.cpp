@@ -57,6 +57,7 @@ void wait_for_port(const std::string& host, std::uint16_t port) {
 
 Service::Impl::~Impl() {
     signals.stop(); // its thread posts to the Runtime
+    credentials.reset();
     server.reset();
     node.reset();
     runtime.reset();
@@ -111,6 +112,7 @@ result<void> Service::Impl::start() {
         node->on_member_up([this] { log_output->set_node(node->unique_address()); });
     }
     if (auto ok = start_management(); !ok) return ok;
+    credentials.emplace(*runtime, config, server ? &*server : nullptr);
     return signals.start(options.handles_signals, [this](int signal) {
         if (signal == SIGHUP) return reload();
         runtime->post([this] { stop_gracefully(); });

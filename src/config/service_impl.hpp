@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The state of a Service. Runtime's thread, unless a member says otherwise.
+#include "credential_reloader.hpp"
 #include "log_output.hpp"
 #include "signal_thread.hpp"
 #include <muster/config/service.hpp>
@@ -25,7 +26,6 @@ struct Service::Impl {
 
     void reload(); ///< signal thread; blocks
     void take_over(const Loaded& loaded);
-    void take_over_secrets(const management::ManagementOptions& now);
     /// False if the setting needs a restart.
     bool take_over_setting(const EffectiveSetting& setting, const Config& now);
 
@@ -36,6 +36,7 @@ struct Service::Impl {
     std::unique_ptr<net::Runtime> runtime;
     std::optional<ClusterRemoteAdapter> node;
     std::optional<management::ManagementServer> server;
+    std::optional<CredentialReloader> credentials; ///< signal thread
     SignalThread signals;
     ExitCode exit_code = ExitCode::Stopped;
     bool stopping = false;

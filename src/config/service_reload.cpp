@@ -25,8 +25,13 @@ bool store_own(const Setting& setting, Items values) {
 void Service::Impl::reload() {
     if (log_output)
         if (auto reopened = log_output->reopen(); !reopened) say(reopened.error().message());
+    credentials->reload(); // even if the configuration has become invalid
     if (!sources) return;
-    runtime->post([this, loaded = load_again(sources)] { take_over(loaded); });
+    Loaded loaded = load_again(sources);
+    if (const auto* now = std::get_if<Config>(&loaded))
+        if (auto ok = credentials->adopt(*now); !ok)
+            loaded = EarlyExit{ok.error().message(), ExitCode::Usage};
+    runtime->post([this, loaded = std::move(loaded)] { take_over(loaded); });
 }
 
 void Service::Impl::take_over(const Loaded& loaded) {
@@ -38,7 +43,6 @@ void Service::Impl::take_over(const Loaded& loaded) {
     for (const std::string& warning : now.warnings)
         if (std::ranges::count(config.warnings, warning) == 0) say("warning: " + warning);
     config.warnings = now.warnings;
-    if (server && now.management) take_over_secrets(*now.management);
     const auto changed = changed_settings(config.settings, now.settings);
     for (const std::string& name : changed) {
         const auto& setting = *std::ranges::find(now.settings, name, &EffectiveSetting::name);
@@ -52,16 +56,6 @@ void Service::Impl::take_over(const Loaded& loaded) {
                 {{"signal", "SIGHUP"}, {"changed", fmt::to_string(changed.size())}});
 }
 
-/// Tokens and certificates may have changed in files of the same name.
-void Service::Impl::take_over_secrets(const management::ManagementOptions& now) {
-    if (now.probes_only || config.management->probes_only) return;
-    auto taken = server->set_tokens(now.access.tokens);
-    if (taken && now.tls && has_https(config)) taken = server->set_tls(now.tls);
-    if (!taken)
-        runtime->log().error("muster_node.config.refused", {},
-                             {{"signal", "SIGHUP"}, {"error", taken.error().message()}});
-}
-
 bool Service::Impl::take_over_setting(const EffectiveSetting& setting, const Config& now) {
     if (!is_reloadable(*sources, setting.name)) return false;
     if (const Setting* const own = sources->program.settings.find(setting.name)) {
@@ -70,6 +64,8 @@ bool Service::Impl::take_over_setting(const EffectiveSetting& setting, const Con
     } else if (setting.name == "log-level") {
         config.runtime.log.level = now.runtime.log.level;
         runtime->log().set_level(now.runtime.log.level);
+    } else if (setting.name.starts_with("tls-")) {
+        return have_same_kinds(config.node.transport.tls, now.node.transport.tls);
     } else if (setting.name.starts_with("management-tls")) {
         return has_https(config) && has_https(now); // only a restart turns HTTPS on or off
     }

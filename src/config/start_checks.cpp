@@ -50,7 +50,13 @@ result<void> check_start(const Config& config) {
     if (!runtime) return runtime.error();
     const TcpTransportOptions& options = config.node.transport;
     if (auto ok = check_socket_directory(options); !ok) return ok;
-    if (const auto guard = transport::Guard::make(**runtime, options); !guard) return guard.error();
+    const auto guard = transport::Guard::make(**runtime, options);
+    if (!guard) return guard.error();
+    const std::string& host = options.advertised_host.empty() ? options.listen_host : options.advertised_host;
+    const std::uint16_t port = options.advertised_port != 0 ? options.advertised_port : options.listen_port;
+    // A URI may contain the port, which is unknown if the system chooses it.
+    if (*guard && (port != 0 || options.tls.certificate_uri.empty()))
+        (*guard)->check_own_name(Address::remote(options.protocol, options.cluster_name, host, port));
     if (auto ok = check_congestion_control(options.congestion_control); !ok) return ok;
     return check_lease(config.node.daemon);
 }

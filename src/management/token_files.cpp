@@ -29,6 +29,8 @@ void watch_tokens(tls::CredentialWatcher& watcher, ManagementServer& server, con
         auto tokens = files.load();
         if (!tokens) return tokens.error();
         const Tokens present = server.tokens();
+        if (files.read.empty()) tokens->read = present.read;
+        if (files.write.empty()) tokens->write = present.write;
         if (present.read == tokens->read && present.write == tokens->write) return false;
         if (auto ok = server.set_tokens(std::move(*tokens)); !ok) return ok.error();
         return true;

@@ -17,10 +17,8 @@ namespace muster::tls {
 
 class CredentialWatcher::Impl {
 public:
-    Impl(net::Runtime& runtime, std::chrono::milliseconds interval) : runtime_(runtime) {
-        interval = std::min<std::chrono::milliseconds>(interval, setting_duration_max);
-        if (interval.count() > 0) thread_ = own_thread("muster-reload", [this, interval] { run(interval); });
-    }
+    Impl(net::Runtime& runtime, std::chrono::milliseconds interval)
+        : runtime_(runtime), interval_(std::min<std::chrono::milliseconds>(interval, setting_duration_max)) {}
     ~Impl() {
         {
             const std::scoped_lock lock{mutex_};
@@ -35,8 +33,12 @@ public:
     net::Runtime& runtime() const noexcept { return runtime_; }
 
     void add(std::string name, WatchedFiles::Paths paths, Reload reload, bool replaces) {
+        const bool has_files = !paths().empty();
         const std::scoped_lock lock{mutex_};
         if (replaces) sets_.remove_if([&name](const WatchedFiles& set) { return set.name() == name; });
+        if (!has_files) return;
+        if (interval_.count() > 0 && !thread_.joinable())
+            thread_ = own_thread("muster-reload", [this] { run(); });
         sets_.emplace_back(std::move(name), std::move(paths), std::move(reload), runtime_.log(),
                            runtime_.metrics());
     }
@@ -50,9 +52,9 @@ public:
     }
 
 private:
-    void run(std::chrono::milliseconds interval) {
+    void run() {
         std::unique_lock lock{mutex_};
-        while (!wake_.wait_for(lock, interval, [this] { return stops_; })) {
+        while (!wake_.wait_for(lock, interval_, [this] { return stops_; })) {
             try {
                 for (WatchedFiles& set : sets_) set.poll();
             } catch (const std::bad_alloc&) { // the next poll tries again
@@ -61,6 +63,7 @@ private:
     }
 
     net::Runtime& runtime_;
+    const std::chrono::milliseconds interval_;
     std::mutex mutex_;
     std::condition_variable wake_;
     std::list<WatchedFiles> sets_;
@@ -74,7 +77,7 @@ CredentialWatcher::CredentialWatcher(net::Runtime& runtime, std::chrono::millise
 CredentialWatcher::~CredentialWatcher() = default;
 
 void CredentialWatcher::watch(std::shared_ptr<const Credentials> in_use) {
-    if (!in_use || latest(in_use)->impl().paths().empty()) return;
+    if (!in_use) return;
     const Credentials::Kind kind = in_use->kind();
     const char* const name = kind == Credentials::Kind::Certificates ? "certificates"
                              : kind == Credentials::Kind::Secrets    ? "secrets"

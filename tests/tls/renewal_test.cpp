@@ -148,7 +148,7 @@ TEST_F(MountedSecret, TheWatcherReadsOnItsOwnThread) {
 
 TEST_F(MountedSecret, OneFailingSetDoesNotHoldBackTheOthers) {
     tls::CredentialWatcher watcher{*runtime_, 0ms};
-    watcher.watch("other", {}, [] { return Error{Errc::io, "other", {}, {}}; });
+    watcher.watch("other", {files_.key}, [] { return Error{Errc::io, "other", {}, {}}; });
     watcher.watch(nullptr);
     watcher.watch(in_use_);
     publish("second", {.until = second_end});

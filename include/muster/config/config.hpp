@@ -11,7 +11,7 @@
 #include <muster/management/options.hpp>
 #include <muster/node/remote_adapter.hpp>
 #include <muster/runtime.hpp>
-#include <muster/tls/credentials.hpp>
+#include <muster/tls/renewal.hpp>
 #include <optional>
 #include <string>
 #include <variant>
@@ -64,11 +64,14 @@ struct LogOutputOptions {
 /// The files from which credentials were read. An empty name means none.
 struct CredentialFiles {
     tls::CertificateFiles certificates;
+    tls::TrustOptions trust;
     std::string secret;
     std::string also_takes; ///< "certificates" or "secret" during a migration, otherwise empty
     tls::CertificateFiles management_certificates;
+    tls::TrustOptions management_trust;
     std::string read_token;
     std::string write_token;
+    std::chrono::milliseconds reload_interval{1000}; ///< between checks for changes; 0: none
 };
 
 struct Sources; ///< what load() was given; internal

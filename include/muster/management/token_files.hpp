@@ -7,7 +7,7 @@
 
 namespace muster::management {
 
-/// Files in the format of Tokens::from_file(). An empty name stands for no token of that kind.
+/// Files in the format of Tokens::from_file(). An empty name means no file.
 struct TokenFiles {
     std::string read;
     std::string write;
@@ -17,7 +17,7 @@ struct TokenFiles {
 };
 
 /// Has `watcher` give `server` the tokens of `files` whenever these change, in place of any earlier token
-/// files. `server` stays where it is and outlives `watcher`.
+/// files. A kind without a file keeps its tokens. `server` stays where it is and outlives `watcher`.
 void watch_tokens(tls::CredentialWatcher& watcher, ManagementServer& server, const TokenFiles& files);
 
 } // namespace muster::management

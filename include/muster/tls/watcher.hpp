@@ -26,7 +26,7 @@ public:
     /// Returns whether the contents had changed. Must not throw or call the watcher.
     using Reload = std::function<result<bool>()>;
 
-    /// An `interval` of 0 starts no thread: only reload() reads the files.
+    /// The thread starts with the first file. With an `interval` of 0 there is none: only reload() reads.
     explicit CredentialWatcher(net::Runtime& runtime,
                                std::chrono::milliseconds interval = std::chrono::seconds{1});
     ~CredentialWatcher();
@@ -37,6 +37,7 @@ public:
     /// credentials that do not come from files.
     void watch(std::shared_ptr<const Credentials> in_use);
     /// Calls `reload` for other files. Replaces an earlier set of this `name`, which appears in the log.
+    /// Without `files` it only removes that set.
     void watch(std::string name, std::vector<std::string> files, Reload reload);
 
     /// Reloads every set now, on the calling thread, for example at SIGHUP. Errors: the first set's that
