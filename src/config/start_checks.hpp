@@ -5,7 +5,7 @@
 
 namespace muster::config {
 
-/// Checks the log file, the event loop, the socket directory, the certificates' dates, the congestion control
+/// Checks the log file, the event loop, the socket directory, the certificates, the congestion control
 /// and the lease. Binds no port. Blocks, for the lease at most its operation timeout.
 result<void> check_start(const Config& config);
 

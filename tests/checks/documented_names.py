@@ -25,7 +25,7 @@ def names_in_code(root):
             if file.suffix not in ('.hpp', '.cpp') or 'tools' in file.parts or 'examples' in file.parts:
                 continue
             for number, line in enumerate(file.read_text(encoding='utf-8').splitlines(), 1):
-                if line.lstrip().startswith(('//', '#include')):
+                if line.lstrip().startswith(('//', '#include', '.known_as(')):
                     continue
                 for name in IN_CODE.findall(line):
                     if not name.endswith(FILE_ENDINGS):

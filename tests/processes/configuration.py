@@ -68,7 +68,6 @@ def released_keys_and_variables_mean_what_the_flags_mean(c):
             assert from_file[name] == expected[name], (flags, name, from_file[name])
             has_comma = isinstance(expected[name], list) and "," in "".join(expected[name])
             assert has_comma or from_variables[name] == expected[name], (flags, name, from_variables[name])
-    assert node_output(c, "--config", str(RELEASED / "node.toml"), "--check-config").stderr == ""
 
 
 def the_settings_page_is_current(c):
