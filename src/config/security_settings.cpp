@@ -155,8 +155,9 @@ void add_management_limits(Settings& s, management::ManagementOptions& m) {
 result<void> load_node_credentials(const CredentialFiles& files, TlsOptions& options) {
     const bool has_certificates = has_any(files.certificates);
     if (has_certificates && !files.secret.empty() && files.also_takes.empty())
-        return refusal("tls-secret", "a cluster uses either a secret or certificates; to migrate, name the "
-                                     "kind that is only accepted with --tls-also-takes");
+        return refusal("tls-secret",
+                       "a cluster uses one kind of credentials, a secret or certificates; to migrate, "
+                       "name the kind that is only accepted with --tls-also-takes");
     if (!files.also_takes.empty() && (!has_certificates || files.secret.empty()))
         return refusal("tls-also-takes", "it needs both certificates and --tls-secret");
     if (has_certificates) {
