@@ -84,6 +84,21 @@ TEST_F(TypedAllocations, AreNoneForATellAndItsReply) {
     EXPECT_LE(least(1), 1U);
 }
 
+TEST_F(TypedAllocations, AreNoneForEncodingALargeValue) {
+    wire::Codec codec;
+    codec.add<Payment>("payment").value();
+    for (const std::size_t bytes : {40'000, 200'000, 1'000'000}) {
+        const Payment large{1, std::string(bytes, 'x'), {}};
+        const auto is_shared = [&] {
+            return detail::TypedTell{codec, large, {}}.tell().payload_owner != nullptr;
+        };
+        EXPECT_TRUE(is_shared());
+        const std::uint64_t before = bench::allocations();
+        for (int i = 0; i < 5; ++i) is_shared();
+        EXPECT_EQ(bench::allocations(), before) << bytes;
+    }
+}
+
 TEST_F(TypedAllocations, AreOneForAnAskWithACallback) {
     send = [&] {
         client->async_ask<std::uint64_t>(to, payment, 10s, [this](const result<std::uint64_t>& cents) {

@@ -10,6 +10,7 @@
 #include <memory>
 #include <muster/node/daemon.hpp>
 #include <muster/wire/codec.hpp>
+#include <muster/wire/payload_sink.hpp>
 #include <optional>
 #include <span>
 #include <string>
@@ -19,7 +20,7 @@
 
 namespace muster::detail {
 
-/// A thread keeps the memory of values up to this encoded size for its next tell.
+/// A thread keeps the memory of received values up to this encoded size for the next one.
 inline constexpr std::size_t reused_bytes_max = std::size_t{64} << 10;
 
 /// Borrows the calling thread's T. Empty in a nested call, and once the thread has destroyed its T.
@@ -51,17 +52,17 @@ private:
     T* value_ = nullptr;
 };
 
-/// A value as a Tell, encoded into the thread's buffer.
+/// A value as a Tell, encoded by the thread's PayloadSink.
 class TypedTell {
 public:
     template <class T>
     TypedTell(const wire::Codec& codec, const T& value, const Tell& options) : tell_(options) {
-        wire::BufferSink& sink = spare_.get() ? *spare_.get() : own_.emplace();
-        sink.clear();
+        wire::PayloadSink& sink = spare_.get() ? *spare_.get() : own_.emplace();
+        sink.truncate(0);
         auto manifest = codec.encode(value, sink);
-        tell_.payload = sink.bytes();
-        if (!manifest || sink.size() > reused_bytes_max) large_ = sink.take();
-        tell_.payload_owner = large_.owner();
+        payload_ = sink.finish();
+        tell_.payload = payload_.bytes();
+        tell_.payload_owner = payload_.owner();
         if (manifest)
             tell_.manifest = *manifest;
         else
@@ -73,9 +74,9 @@ public:
     Tell& tell() noexcept { return tell_; }
 
 private:
-    ThreadSpare<wire::BufferSink> spare_;
-    std::optional<wire::BufferSink> own_;
-    Slice large_;
+    ThreadSpare<wire::PayloadSink> spare_;
+    std::optional<wire::PayloadSink> own_;
+    Slice payload_;
     Tell tell_;
     std::optional<Error> error_;
 };
