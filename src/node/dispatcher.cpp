@@ -6,6 +6,7 @@
 #include "forwarding.hpp"
 #include "handler_table.hpp"
 #include "mailbox.hpp"
+#include "service_path.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
 #include <array>
@@ -104,7 +105,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             return Error{Errc::invalid_argument, "handler of " + path, advice, {}};
         };
         if (!handler) return bad("give one that can be called");
-        if (is_reserved(path)) return bad("use another path: answers come to these");
+        if (!may_have_handler(path)) return bad("use another path: answers come to these");
         if (match == Match::Prefix && !path.ends_with('/'))
             return bad(R"(end a prefix with '/', as in "/user/account/")");
         auto entry = std::make_shared<Entry>();
@@ -129,8 +130,11 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         if (hook) (*hook)(lost);
     }
 
-    /// The paths of answers, forwards and watches.
+    /// The paths of answers, forwards, watches and services.
     static bool is_reserved(std::string_view path) noexcept { return path.starts_with(wire::ask_path_front); }
+    static bool may_have_handler(std::string_view path) noexcept {
+        return !is_reserved(path) || is_service_path(path);
+    }
     std::string_view own_path(std::string_view target) const noexcept {
         return port ? port->own_path(target) : target;
     }
@@ -168,15 +172,21 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         for (std::size_t i = 0; i < tells.size(); ++i) {
             if (found[i].slot) continue;
             const std::string_view path = own_path(tells[i].target_path);
-            if (!is_reserved(path)) queries[count++] = {path, &found[i]};
+            if (may_have_handler(path)) queries[count++] = {path, &found[i]};
         }
         if (count == 0) return;
         table.find(std::span{queries}.first(count));
         for (std::size_t i = 0; i < tells.size(); ++i) {
+            if (found[i].slot && is_foreign_prefix(*found[i].slot, tells[i])) found[i] = {};
             if (!found[i].slot) continue;
             prefetch_closure(found[i].slot->handler);
             if (!rest && tells[i].target_tag) *tells[i].target_tag = table.tag_of(found[i]);
         }
+    }
+    /// An application's prefix, such as "/", does not cover the paths of services.
+    bool is_foreign_prefix(const HandlerTable::Slot& slot, const ReceivedTell& tell) const noexcept {
+        return slot.path.match() == Match::Prefix && is_service_path(own_path(tell.target_path)) &&
+               !is_service_path(slot.path.text());
     }
     /// Repeats a look-up that was made at `additions`, if handlers have changed so that it may be wrong.
     void refresh(const ReceivedTell& tell, Found& found, std::uint64_t additions) const {
@@ -206,7 +216,8 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     /// Whether the node itself is the recipient.
     bool is_for_node(std::string_view path) const noexcept {
         return port != nullptr && is_reserved(path) &&
-               (path == watch_path || path.starts_with(via_path_front) || wire::ask_number(path));
+               (path == watch_path || path.starts_with(via_path_front) || wire::ask_number(path) ||
+                is_service_path(path));
     }
     /// False if the node refuses the tell.
     bool give_to_node(std::string_view path, const ReceivedTell& tell) const {
@@ -219,14 +230,15 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     }
     void bury(std::string_view path, const ReceivedTell& tell, Failures& failures) {
         const Delivery delivery{tell, path, port};
-        if (port) port->unhandled.add();
+        const bool is_probe = is_service_path(path);
+        if (port && !is_probe) port->unhandled.add();
         // The watch of a node that is not yet known as a member is repeated, so it must not fail.
         if (delivery.is_question() && path != watch_path) {
             constexpr char nobody = static_cast<char>(AskFailure::NoRecipient);
             static_cast<void>(delivery.reply(ask_failed_manifest, payload_of({&nobody, 1})));
         }
         try {
-            show_dead_letter(delivery);
+            if (!is_probe) show_dead_letter(delivery);
         } catch (...) {
             failures.note(path);
         }

@@ -6,7 +6,7 @@ node_tests = executable('muster-node-tests',
         'cluster_test.cpp', 'coordinated_shutdown_test.cpp', 'daemon_config_test.cpp', 'daemon_test.cpp',
         'dispatcher_test.cpp', 'downing_test.cpp', 'event_bus_test.cpp', 'file_lease_test.cpp',
         'lease_backends_test.cpp', 'lease_test.cpp', 'mailbox_test.cpp', 'questions_test.cpp', 'reference_names_test.cpp', 'replay.cpp',
-        'replies_test.cpp', 'sessions_test.cpp', 'shards_test.cpp', 'two_clusters_test.cpp', 'versions_test.cpp',
+        'replies_test.cpp', 'service_paths_test.cpp', 'sessions_test.cpp', 'shards_test.cpp', 'two_clusters_test.cpp', 'versions_test.cpp',
         'atomr_receive_test.cpp', 'atomr_send_test.cpp'),
   cpp_args: test_args + ['-DMUSTER_GOLDEN_DIR="@0@"'.format(meson.project_source_root() / 'tests/wire/golden')],
   override_options: test_units, dependencies: [muster_node, muster_sim, boost_json, gtest, gmock, threads])

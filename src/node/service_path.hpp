@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The paths of muster's optional services, such as sharding and topics.
+#include <string_view>
+
+namespace muster {
+
+/// Services probe members that may not run them. So a tell below this prefix that has no handler reaches
+/// neither the node's sink nor the dead letters, and an ask fails with not_found. The prefix is below
+/// wire::ask_path_front, where no earlier release lets a program register a handler.
+inline constexpr std::string_view service_path_front = "/temp/ask/muster/";
+
+inline bool is_service_path(std::string_view path) noexcept { return path.starts_with(service_path_front); }
+
+} // namespace muster
