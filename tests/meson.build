@@ -15,7 +15,7 @@ is_sanitized = get_option('b_sanitize') != 'none'
 if get_option('b_sanitize').contains('address')
   test_args += ['-DMUSTER_ADDRESS_SANITIZER']
 endif
-foreach layer : ['base', 'cluster', 'wire', 'net', 'tls', 'transport', 'node', 'management', 'tools', 'sim', 'threads', 'conformance']
+foreach layer : ['base', 'cluster', 'wire', 'net', 'tls', 'transport', 'node', 'sharding', 'management', 'tools', 'sim', 'threads', 'conformance']
   subdir(layer)
 endforeach
 subdir('faults')

@@ -213,7 +213,7 @@ void shut_down(ClusterDaemonHandle::Daemon& daemon, UniqueFunction<void(Shutdown
 }
 
 /// Whether a node that ended for this reason has left.
-result<void> has_left(ShutdownReason reason) {
+result<void> has_left(ShutdownReason reason, ServiceState& services) {
     if (reason == ShutdownReason::LeaveUnfinished)
         return Error{Errc::timed_out,
                      "leave",
@@ -221,6 +221,8 @@ result<void> has_left(ShutdownReason reason) {
                      {}};
     if (reason == ShutdownReason::Downed)
         return Error{Errc::closed, "leave", "the node was downed before it had left", {}};
+    const std::scoped_lock lock{services.mutex};
+    if (services.leave_error) return *services.leave_error;
     return {};
 }
 
@@ -229,7 +231,10 @@ result<void> has_left(ShutdownReason reason) {
 void ClusterDaemonHandle::start_leave(const std::shared_ptr<Daemon>& daemon, Done done) {
     // Coordinated shutdown includes the leave; starting it instead of a leave command runs the application's
     // phases, too.
-    shut_down(*daemon, [done = std::move(done)](ShutdownReason reason) mutable { done(has_left(reason)); });
+    shut_down(*daemon,
+              [&services = daemon->services(), done = std::move(done)](ShutdownReason reason) mutable {
+                  done(has_left(reason, services)); // the daemon calls this, and so lives
+              });
 }
 
 void ClusterDaemonHandle::start_shutdown(const std::shared_ptr<Daemon>& daemon, Done done) {

@@ -8,6 +8,7 @@
 #include "delivery_port.hpp"
 #include "later_calls.hpp"
 #include "runtime_gate.hpp"
+#include "service_state.hpp"
 #include "session_observers.hpp"
 #include "watches.hpp"
 #include <deque>
@@ -47,6 +48,9 @@ public:
     ~Daemon() override;
 
     // --- any thread
+    static const std::shared_ptr<Daemon>& of(const ClusterDaemonHandle& node) noexcept {
+        return node.daemon_;
+    }
     /// Runs `action(*this)` on the Runtime's thread while the daemon runs. False, and nothing happens, once
     /// it has ended or its Runtime is gone.
     template <class Action>
@@ -66,6 +70,10 @@ public:
     bool with_transport(Use use) {
         return gate_->pass([&](net::Runtime&) { use(*transport_); });
     }
+    template <class Use>
+    bool with_runtime(const Use& use) {
+        return gate_->pass(use);
+    }
     /// A callback of the application in a form that throws nothing: what it throws goes to note_thrown().
     template <class Callback>
     auto guarded(Callback callback) const {
@@ -80,6 +88,8 @@ public:
     boost::asio::any_io_executor executor() const noexcept { return executor_; }
     Dispatcher& dispatcher() const noexcept { return *dispatcher_; }
     const std::shared_ptr<Replies>& replies() const noexcept { return port_->replies; }
+    Delivery::Port* port() const noexcept { return port_.get(); }
+    ServiceState& services() noexcept { return services_; }
     SessionObservers& session_observers() noexcept { return session_observers_; }
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asker asker);
     bool are_removals_settled();
@@ -293,6 +303,7 @@ private:
     std::shared_ptr<Delivery::Port> port_; ///< of dispatcher_, while it belongs to this node
     net::TimerId ask_timer_ = net::TimerId::None;
     SessionObservers session_observers_;
+    ServiceState services_;
     Watches watches_;
     net::TimerId watch_timer_ = net::TimerId::None;
     ActorWatches actor_watches_;

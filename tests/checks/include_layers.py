@@ -37,6 +37,7 @@ TRANSPORT_PARTS = {
     'transport/association': {'transport/common', 'transport/sending', 'transport/receiving', 'transport/connecting'},
 }
 BELOW_TRANSPORT_PARTS = BELOW_TRANSPORT | TRANSPORT_VALUES | {'tls', 'transport'}
+SHARDING = {'sharding', 'sharding/values'}
 # What each layer may include of muster, itself aside.
 ALLOWED = {
     'base': set(),
@@ -57,19 +58,23 @@ ALLOWED = {
     'transport': BELOW_TRANSPORT | {'tls'},
     'transport/wiring': BELOW_TRANSPORT_PARTS | set(TRANSPORT_PARTS),
     'node': BELOW_TRANSPORT | {'transport'},
-    'management': BELOW_TRANSPORT | {'tls', 'transport', 'node'},
-    'sim/world': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'sim/runtime'},
+    # The protocol of a shard group as values.
+    'sharding/protocol': CLUSTER | {'base', 'wire', 'sharding/values'},
+    'sharding/values': {'base'},
+    'sharding': BELOW_TRANSPORT | {'transport', 'node', 'sharding/protocol', 'sharding/values'},
+    'management': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node'},
+    'sim/world': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'sim/runtime'},
     'testing': {'base'},
     'runtime': {'base', 'net', 'uring', 'net/asio'},
-    'umbrella': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'runtime'},
+    'umbrella': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'runtime'},
     # Headers at their old paths, kept until 1.0 for programs outside.
     'moved': CLUSTER | {'node'},
 }
 # Tools, examples, benchmarks and tests are users: they may include everything.
 USERS = {'user'}
-WITHOUT_ASIO = CLUSTER | TRANSPORT_VALUES | {'base', 'wire'}
+WITHOUT_ASIO = CLUSTER | TRANSPORT_VALUES | {'base', 'wire', 'sharding/protocol', 'sharding/values'}
 # Same seed, same run: no clock of its own, and nothing whose results differ between standard libraries.
-PURE = CLUSTER | TRANSPORT_VALUES | {'sim/runtime', 'sim/world'}
+PURE = CLUSTER | TRANSPORT_VALUES | {'sim/runtime', 'sim/world', 'sharding/protocol'}
 IMPURE = re.compile(r'\b(?:steady_clock|system_clock|high_resolution_clock)::now\b|'
                     r'\bstd::(?:\w+_distribution|shuffle|sample|random_device|default_random_engine)\b')
 
@@ -110,6 +115,9 @@ def layer_of(path):
         if len(rest) == 2:
             return 'moved' if parts[0] == 'include' else None
         return f'cluster/{rest[1]}' if rest[1] in {room.split('/')[1] for room in ROOMS} else None
+    if rest[0] == 'sharding':
+        return {'protocol': 'sharding/protocol', 'fencing_token.hpp': 'sharding/values',
+                'shard_types.hpp': 'sharding/values'}.get(rest[1], 'sharding')
     if parts[:2] == ('src', 'transport'):
         return 'transport/wiring' if len(rest) == 2 else f'transport/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// NodeServices: what a layer above the node, such as sharding, needs beyond ClusterDaemonHandle.
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <muster/log.hpp>
+#include <muster/node/daemon.hpp>
+#include <string_view>
+
+namespace muster {
+
+/// A reference to a node. Copyable, for any thread. It may outlive the node, its handle and its Runtime, and
+/// does not keep the node running.
+class NodeServices {
+public:
+    using Asker = std::shared_ptr<detail::Completable<result<Answer>>>;
+
+    explicit NodeServices(const ClusterDaemonHandle& node);
+
+    /// Calls `use` inside this call, unless the node has ended; says whether it did. The Runtime and its
+    /// metrics stay valid until `use` returns. `use` must not block.
+    bool with_runtime(const std::function<void(net::Runtime&)>& use) const;
+    /// Runs `action` on the Runtime's thread, never inside this call. False once the node has ended.
+    bool post(UniqueFunction<void()> action) const;
+    /// Nothing once the node has ended.
+    void log(LogLevel level, std::string_view code, LogFields fields) const;
+    /// Adds to a counter, which it looks up by name. Nothing once the node has ended.
+    void count(std::string_view counter, std::uint64_t amount = 1) const;
+    /// Valid while the Runtime lives.
+    boost::asio::any_io_executor executor() const;
+    const DaemonConfig& config() const noexcept;
+
+    // As the functions of ClusterDaemonHandle.
+    DaemonSnapshot snapshot() const;
+    TellRoute route(const Address& to) const;
+    void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds timeout,
+             Asker asker) const;
+    void remove_shutdown_task(ShutdownPhase phase, std::string name) const;
+
+    /// A Delivery for a tell that was kept beyond its handler's call. It can reply, fail and forward.
+    /// `tell`, `path` and this object must outlive it.
+    Delivery delivery(const ReceivedTell& tell, std::string_view path) const noexcept;
+    /// Makes async_leave() complete with `why` although the node leaves. The first call counts.
+    void fail_leave(Error why) const;
+    /// 1, 2, 3 and so on, per node.
+    std::uint64_t next_number() const;
+
+    /// The node's object of this name, which `make` creates if none exists. The node holds it weakly.
+    /// Use one type per name. `make` may ask for other names.
+    template <class T, class Make>
+    std::shared_ptr<T> shared(std::string_view name, Make make) const {
+        return std::static_pointer_cast<T>(find_or_make(name, [&] { return std::shared_ptr<T>{make()}; }));
+    }
+    /// Null if none exists.
+    template <class T>
+    std::shared_ptr<T> find(std::string_view name) const {
+        return std::static_pointer_cast<T>(find_or_make(name, {}));
+    }
+
+private:
+    std::shared_ptr<void> find_or_make(std::string_view name,
+                                       const std::function<std::shared_ptr<void>()>& make) const;
+
+    std::shared_ptr<ClusterDaemonHandle::Daemon> daemon_;
+};
+
+} // namespace muster

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// FencingToken: lets a store refuse the writes of a shard's former owner.
+#include <muster/language.hpp> // first
+
+#include <compare>
+#include <cstdint>
+
+namespace muster {
+
+/// Rises strictly with every begin of a shard. Compared by epoch, then by counter. A takeover raises the
+/// epoch. Both parts stay below 2^63, so they fit signed 64-bit columns.
+struct FencingToken {
+    std::uint64_t epoch = 0;
+    std::uint64_t counter = 0;
+    auto operator<=>(const FencingToken&) const = default;
+};
+
+} // namespace muster

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ShardGroup: numbered shards with one owner each, and messages that find the owner. Shards, Entities and
+/// Singleton are built on it. The protocol is in internals/sharding.md.
+#include <boost/asio/awaitable.hpp>
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <muster/node/daemon.hpp>
+#include <muster/sharding/shard_types.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace muster {
+
+/// What a host does with its shards. All functions run on `executor`, one at a time; a suspended coroutine
+/// lets others run. A shard gets messages only between the completion of its begin and the call of its end.
+/// Give one form of begin and one form of end.
+struct ShardHost {
+    /// If it throws or times out, the group keeps the state and tries again after a pause, with a new token.
+    std::function<void(ShardStart)> begin{};
+    /// Returns the state for the next owner. If it throws or times out, that one gets StateOrigin::Lost.
+    /// It is also called when the node or the group stops; then the state may go nowhere.
+    std::function<std::string(std::size_t shard)> end{};
+    /// The same as coroutines. At call_timeout they get terminal cancellation.
+    std::function<boost::asio::awaitable<void>(ShardStart)> async_begin{};
+    std::function<boost::asio::awaitable<std::string>(std::size_t shard)> async_end{};
+    /// Handles a message. The Delivery replies to the original sender. An exception is counted, and fails the
+    /// ask. Optional.
+    std::function<void(std::size_t shard, std::string_view key, const Delivery&)> receive{};
+    /// For ShardGroupStatus::entities. Optional. Called on any thread, at any time.
+    std::function<std::size_t()> entities{};
+    /// Absent: the Runtime's thread. It may be a thread pool. Its context must outlive the group and the
+    /// node.
+    boost::asio::any_io_executor executor{};
+};
+
+struct ShardGroupOptions {
+    std::string name{};      ///< 1 to 200 bytes
+    std::size_t count = 100; ///< 1 to ShardGroup::count_max; the same on all nodes
+    std::string role{};      ///< a node without it is a proxy; empty: any node may host
+    ShardPlacement placement = ShardPlacement::Spread; ///< the same on all nodes
+    /// Every token is higher. Read it from the store, so that tokens also rise across a restart of the whole
+    /// cluster. The epoch must be below 2^62.
+    FencingToken token_floor{};
+    /// A shard with a larger state begins again on its host and stays there. When that host leaves, the state
+    /// is lost and the leave fails. At most 1 GiB.
+    std::size_t state_bytes_max = std::size_t{64} << 20;
+    /// Messages that wait on this node for an owner, with about 200 bytes of overhead each. Beyond it
+    /// tell() answers Full.
+    std::size_t buffer_bytes_max = std::size_t{64} << 20;
+    /// The longest time for a begin or an end.
+    std::chrono::milliseconds call_timeout{10'000};
+    /// How long a leaving host works off the messages that were sent before its shards were paused. Then it
+    /// hands over anyway, drops the rest, and its leave fails.
+    std::chrono::milliseconds drain_timeout{15'000};
+    /// States that this host brings along, by shard, for a migration from another mechanism. Each is handed
+    /// over unless the group already has that shard.
+    std::vector<std::pair<std::size_t, std::string>> initial_states{};
+    /// For the same purpose: while it answers false, this node as the coordinator begins no shard that no
+    /// host holds. Polled on the Runtime's thread. Optional.
+    std::function<bool()> may_create{};
+};
+
+/// One node's part of a group. Every data center has its own shards. Only members that have started the group
+/// as hosts get shards, and only while they are Up. Every function may be called from any thread, also inside
+/// the functions of ShardHost.
+///
+/// Messages of one node to one shard keep their order. Graceful joins and leaves lose and duplicate none.
+/// After a crash delivery is at most once.
+class ShardGroup {
+public:
+    static constexpr std::size_t count_max = 65'536;
+    static constexpr std::size_t key_bytes_max = 1024;
+
+    /// Errors: invalid_argument for an option outside its range, a host without begin or end, and a name that
+    /// is in use on this node; closed if the node has ended. A mismatch with other nodes shows later, in
+    /// ShardGroupStatus::refusal and in the log.
+    static result<ShardGroup> start(ClusterDaemonHandle& node, ShardGroupOptions options, ShardHost host);
+    /// Starts a part that only sends messages.
+    static result<ShardGroup> start_proxy(ClusterDaemonHandle& node, ShardGroupOptions options);
+    /// The groups of this node, by name.
+    static std::vector<ShardGroupStatus> statuses(const ClusterDaemonHandle& node);
+
+    ShardGroup(ShardGroup&&) noexcept = default;
+    ShardGroup& operator=(ShardGroup&&) noexcept;
+    /// Waits for a call on another thread, then calls ShardHost::end on this thread for the shards that have
+    /// begun. Their states and the buffered messages are lost, unless the node has left. No call starts
+    /// later, not even async_end. A suspended coroutine is cancelled, and may resume afterwards.
+    ~ShardGroup();
+
+    /// Whether the shard has begun here and the node's lease holds. Takes no lock, and turns false by itself
+    /// while the loop is blocked. Inside a plain begin it is already true for that thread.
+    bool runs(std::size_t shard) const noexcept;
+    /// The token of the shard's begin while runs(shard). Takes no lock.
+    std::optional<FencingToken> token(std::size_t shard) const noexcept;
+    std::size_t count() const noexcept;
+    /// The same on every node, release and platform.
+    std::size_t shard_of(std::string_view key) const noexcept;
+    ShardGroupStatus status() const;
+
+    /// Sends a message to the shard's owner, or buffers it while there is none. Ignores the target and the
+    /// priority of `message`. Full: the buffer or the queue to the owner is full. TooLarge: the key or the
+    /// message. NoRoute: no such shard, the group was refused, or the node has left.
+    TellResult tell(std::size_t shard, std::string_view key, const Tell& message) const;
+    /// As ClusterDaemonHandle::async_ask, in order with tell(). `timeout` includes the time in the buffer.
+    /// Further errors: mismatch (the group was refused), invalid_argument (no such shard).
+    template <boost::asio::completion_token_for<void(result<Answer>)> Token>
+    auto async_ask(std::size_t shard, std::string_view key, const Tell& question,
+                   std::chrono::milliseconds timeout, Token&& token) const {
+        return boost::asio::async_initiate<Token, void(result<Answer>)>(
+            asks(), token, shard, std::string{key}, KeptTell{question}, timeout);
+    }
+
+    /// Runs `action` on the host's executor, one at a time with the functions of ShardHost and never inside
+    /// this call. An exception is counted. Nothing happens on a proxy, or once the group has stopped.
+    void post(UniqueFunction<void()> action) const;
+
+    class Impl; ///< internal
+    /// The initiation of async_ask, for wrappers that decode the answer. It may outlive the group.
+    struct StartAsk {
+        boost::asio::any_io_executor fallback;
+        std::shared_ptr<Impl> impl;
+        template <class Handler>
+        void operator()(Handler handler, std::size_t shard, std::string_view key, const KeptTell& question,
+                        std::chrono::milliseconds timeout) const {
+            start(shard, key, question.view(), timeout,
+                  detail::pending_completion<result<Answer>>(std::move(handler), fallback));
+        }
+        void start(std::size_t shard, std::string_view key, const Tell& question,
+                   std::chrono::milliseconds timeout,
+                   std::shared_ptr<detail::Completable<result<Answer>>> asker) const;
+    };
+    StartAsk asks() const;
+
+private:
+    explicit ShardGroup(std::shared_ptr<Impl> impl) noexcept;
+    std::shared_ptr<Impl> impl_;
+};
+
+} // namespace muster

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The values that a ShardGroup shows to the application.
+#include <cstddef>
+#include <cstdint>
+#include <muster/error.hpp>
+#include <muster/sharding/fencing_token.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace muster {
+
+/// Where the state of a beginning shard comes from.
+enum class StateOrigin : std::uint8_t {
+    First,      ///< no running group remembers that the shard has existed; the state is empty
+    HandedOver, ///< the state is what the last end() returned, and no begin() has succeeded since
+    Lost,       ///< the holder crashed, was downed or stopped, or its end() failed; the state is empty
+};
+std::string_view to_string(StateOrigin origin) noexcept;
+
+/// The argument of begin().
+struct ShardStart {
+    std::size_t shard = 0;
+    std::string state;
+    StateOrigin origin = StateOrigin::First;
+    FencingToken token;
+};
+
+enum class ShardPlacement : std::uint8_t {
+    Spread, ///< owner_of("/shards/NAME/SHARD") among the hosts; a join moves the newcomer's share
+    Sticky, ///< a shard stays until its host leaves, and then goes to the oldest host
+};
+
+/// One node's part of a group.
+struct ShardGroupStatus {
+    std::string name;
+    std::size_t count = 0;
+    bool is_host = false; ///< false: a proxy
+    bool is_coordinator = false;
+    std::uint64_t epoch = 0;
+    std::vector<std::size_t> running; ///< ascending; includes suspended shards
+    bool is_suspended = false;        ///< shards have begun here, but the node's lease has expired
+    std::size_t unrouted = 0;         ///< shards for which this node buffers messages
+    std::size_t buffered_bytes = 0;
+    std::size_t entities = 0;          ///< ShardHost::entities
+    std::optional<Error> refusal;      ///< why this node takes no part: its count or placement differs
+    std::optional<Error> last_failure; ///< of a begin(), an end() or a hand-over on this node
+};
+
+} // namespace muster

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What a node keeps for NodeServices.
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <muster/error.hpp>
+#include <mutex>
+#include <optional>
+#include <string>
+
+namespace muster {
+
+struct ServiceState {
+    std::recursive_mutex mutex; ///< of everything below; making an object may ask for another
+    std::map<std::string, std::weak_ptr<void>, std::less<>> objects;
+    std::optional<Error> leave_error;
+    std::uint64_t last_number = 0;
+};
+
+} // namespace muster

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/node/services.hpp>
+
+#include "daemon_impl.hpp"
+#include <muster/net/runtime.hpp>
+#include <utility>
+
+namespace muster {
+
+NodeServices::NodeServices(const ClusterDaemonHandle& node)
+    : daemon_(ClusterDaemonHandle::Daemon::of(node)) {}
+
+bool NodeServices::with_runtime(const std::function<void(net::Runtime&)>& use) const {
+    return daemon_->with_runtime(use);
+}
+
+bool NodeServices::post(UniqueFunction<void()> action) const {
+    return daemon_->with_runtime([&](net::Runtime& runtime) { runtime.post(std::move(action)); });
+}
+
+void NodeServices::log(LogLevel level, std::string_view code, LogFields fields) const {
+    daemon_->with_runtime(
+        [&](net::Runtime& runtime) { runtime.log().write(level, code, {}, std::move(fields)); });
+}
+
+void NodeServices::count(std::string_view counter, std::uint64_t amount) const {
+    daemon_->with_runtime([&](net::Runtime& runtime) { runtime.metrics().counter(counter).add(amount); });
+}
+
+boost::asio::any_io_executor NodeServices::executor() const { return daemon_->executor(); }
+
+const DaemonConfig& NodeServices::config() const noexcept { return daemon_->config(); }
+
+DaemonSnapshot NodeServices::snapshot() const { return daemon_->snapshot(); }
+
+TellRoute NodeServices::route(const Address& to) const {
+    TellRoute route;
+    daemon_->with_transport([&](ClusterTransport& transport) { route = transport.route(to); });
+    return route;
+}
+
+void NodeServices::ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds timeout,
+                       Asker asker) const {
+    daemon_->ask(to, question, timeout, std::move(asker));
+}
+
+void NodeServices::remove_shutdown_task(ShutdownPhase phase, std::string name) const {
+    daemon_->post([phase, name = std::move(name)](ClusterDaemonHandle::Daemon& daemon) {
+        daemon.remove_shutdown_task(phase, name);
+    });
+}
+
+Delivery NodeServices::delivery(const ReceivedTell& tell, std::string_view path) const noexcept {
+    return {tell, path, daemon_->port()};
+}
+
+void NodeServices::fail_leave(Error why) const {
+    ServiceState& state = daemon_->services();
+    const std::scoped_lock lock{state.mutex};
+    if (!state.leave_error) state.leave_error = std::move(why);
+}
+
+std::uint64_t NodeServices::next_number() const {
+    ServiceState& state = daemon_->services();
+    const std::scoped_lock lock{state.mutex};
+    return ++state.last_number;
+}
+
+std::shared_ptr<void> NodeServices::find_or_make(std::string_view name,
+                                                 const std::function<std::shared_ptr<void>()>& make) const {
+    ServiceState& state = daemon_->services();
+    const std::scoped_lock lock{state.mutex};
+    const auto known = state.objects.find(name);
+    std::shared_ptr<void> object = known == state.objects.end() ? nullptr : known->second.lock();
+    if (object || !make) return object;
+    object = make();
+    state.objects.insert_or_assign(std::string{name}, object);
+    return object;
+}
+
+} // namespace muster
