@@ -4,6 +4,7 @@
 #include "base/what_of.hpp"
 #include "daemon_impl.hpp"
 #include "downing.hpp"
+#include "ownership/service.hpp"
 #include <algorithm>
 #include <array>
 #include <exception>
@@ -174,6 +175,7 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (config_.expect_app_version) core_.expect_app_version();
     if (config_.sbr && config_.sbr->fast_failover) core_.report_failures();
     make_resolver();
+    ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
     snapshot_.state = core_.state();
 }
 
@@ -352,6 +354,7 @@ void Daemon::carry_out(effect::Publish& e) {
     expect_newcomers(e.events);
     update_departed();
     tell_resolver(e);
+    ownership_->on_published(e, snapshot_.converged, resolver_ ? &resolver_->model() : nullptr);
     on_published(e);
     publications_.push_back({std::move(e.state), std::move(e.events)});
     published_.notify();

@@ -31,6 +31,9 @@
 namespace muster {
 
 class ProviderStrategy;
+namespace ownership {
+class Service;
+}
 
 /// Why a tell was not accepted.
 Error tell_error(TellResult answer, const std::string& to);
@@ -89,6 +92,8 @@ public:
     Dispatcher& dispatcher() const noexcept { return *dispatcher_; }
     const std::shared_ptr<Replies>& replies() const noexcept { return port_->replies; }
     Delivery::Port* port() const noexcept { return port_.get(); }
+    const std::shared_ptr<ownership::Service>& ownership() const noexcept { return ownership_; }
+    const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
     SessionObservers& session_observers() noexcept { return session_observers_; }
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asker asker);
@@ -304,6 +309,7 @@ private:
     net::TimerId ask_timer_ = net::TimerId::None;
     SessionObservers session_observers_;
     ServiceState services_;
+    std::shared_ptr<ownership::Service> ownership_; ///< never null
     Watches watches_;
     net::TimerId watch_timer_ = net::TimerId::None;
     ActorWatches actor_watches_;

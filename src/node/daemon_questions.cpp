@@ -2,6 +2,7 @@
 /// Questions to other nodes (async_ask), and who wants to know of a node's end (watch_node).
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
+#include "ownership/service.hpp"
 #include "via_path.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
@@ -91,6 +92,7 @@ void Daemon::ask(const ActorAddress& to, const Tell& question, std::chrono::mill
 }
 
 void Daemon::on_answer(std::uint64_t number, const ReceivedTell& tell) {
+    if (number == 0 && tell.manifest == ownership::manifest) return ownership_->on_tell(tell);
     if (number == 0 && tell.manifest == ask_failed_manifest && on_watch_tell(tell)) return;
     if ((number & forwarded_ask_bit) != 0 && tell.from && port_->may_forward(*tell.from))
         return asks_.answer(number & ~forwarded_ask_bit, tell, Asks::From::AnyNode);
@@ -183,6 +185,7 @@ bool Daemon::are_removals_settled() {
 }
 
 void Daemon::end_questions() {
+    ownership_->close();
     asks_.close();
     if (port_) dispatcher_->bind(nullptr); // other threads may still read port_
 }

@@ -3,6 +3,7 @@
 /// §15).
 #include "daemon_impl.hpp"
 #include "downing.hpp"
+#include "ownership/service.hpp"
 #include <algorithm>
 #include <muster/wire/handshake.hpp>
 
@@ -68,6 +69,7 @@ bool Daemon::pass_to_resolver(const ClusterMessage& message) {
 
 void Daemon::on_features_missing(const UniqueAddress& peer, std::uint64_t features) {
     if (resolver_ && (features & wire::feature_votes) != 0) resolver_->note_without_votes(peer);
+    if ((features & wire::feature_sessions) != 0) ownership_->on_older_node(peer);
 }
 
 void Daemon::update_departed() {

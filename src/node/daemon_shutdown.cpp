@@ -3,6 +3,7 @@
 /// membership's part.
 #include "base/what_of.hpp"
 #include "daemon_impl.hpp"
+#include "ownership/service.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 
@@ -24,6 +25,7 @@ void Daemon::add_membership_tasks() {
     add_shutdown_task(ShutdownPhase::ClusterExiting, membership_task,
                       [this](TaskDone done) { exit_then(std::move(done)); });
     add_shutdown_task(ShutdownPhase::ClusterExitingDone, membership_task, [this](TaskDone done) {
+        ownership_->release();
         const bool is_member = !core_.is_stopped() && core_.is_joined();
         const MemberStatus status = core_.state()->self_status();
         const bool gives_up = config_.cluster.patient_leave && !core_.exiting_tasks_in_progress();

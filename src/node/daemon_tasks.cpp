@@ -2,6 +2,7 @@
 /// The daemon's coroutines, which sleep and feed the core and resolver.
 #include "daemon_impl.hpp"
 #include "downing.hpp"
+#include "ownership/service.hpp"
 #include <algorithm>
 
 namespace muster {
@@ -47,6 +48,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     co_await finished_.wait();
 
     deliver_publications();
+    ownership_->stop();
     bus_.close();
     tasks_.cancel();
     co_await tasks_.join();

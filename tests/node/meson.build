@@ -16,3 +16,4 @@ ask_allocation_tests = executable('muster-ask-allocation-tests',
   cpp_args: test_args, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
+subdir('ownership')

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The ownership lease: a node's time-limited right to do exclusive work (protocol.md §23).
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <muster/node/daemon.hpp>
+
+namespace muster {
+
+/// A share in the one ownership lease of a node. The node renews the lease while a share exists. Every member
+/// grants leases, whether it holds one or not. Each data center has its own leases and epochs.
+///
+/// Exclusive work checks is_valid() before each step. A successor calls take_over() before it restarts the
+/// work of a removed member. The two never overlap if the resolver has a quorum. Without a resolver, with
+/// down-all or a custom one, and while a member runs 5f064bc, take_over() only waits for down-removal-margin.
+///
+/// Copyable, usable from any thread, and may outlive the node. Callbacks run on the Runtime's thread, never
+/// inside the call that registers them, and not after their Registration or the node has ended.
+class OwnershipLease {
+public:
+    /// Rises strictly within a data center. No two calls get the same one.
+    using Epoch = std::uint64_t;
+    /// The highest floor that counts.
+    static constexpr Epoch floor_max = Epoch{1} << 62U;
+
+    explicit OwnershipLease(const ClusterDaemonHandle& node);
+
+    /// Whether the lease holds now, by a clock that counts suspension. It takes no lock, and turns false
+    /// without the help of the node's loop. False for good once the node is Down or has run its exit tasks.
+    bool is_valid() const noexcept;
+    /// Calls back with each change of is_valid(), and soon if it is true already. An expiry during a stall is
+    /// reported after the stall.
+    Registration on_change(std::function<void(bool is_valid)> callback) const;
+
+    /// Calls back once, with an epoch above `floor` and above all earlier ones, when every member has
+    /// recorded it. That takes one round trip, or lasts until an unreachable member is removed. It waits
+    /// while this node is joining.
+    Registration raise_epoch(Epoch floor, std::function<void(Epoch)> callback) const;
+    /// As raise_epoch(), but also waits until no removed member has a valid lease. That covers every removal
+    /// in the snapshot at the time of the callback, including those before this node joined.
+    Registration take_over(Epoch floor, std::function<void(Epoch)> callback) const;
+    /// Whether `member` is known to run 5f064bc. When raise_epoch() or take_over() calls back, that is known
+    /// of all members that had joined before the call. On the Runtime's thread only.
+    bool runs_older_release(const UniqueAddress& member) const;
+
+private:
+    class Share;
+    std::shared_ptr<const Share> share_;
+};
+
+} // namespace muster

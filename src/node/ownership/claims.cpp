@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "claims.hpp"
+
+#include <algorithm>
+
+namespace muster::ownership {
+namespace {
+
+/// Seconds since 2020, below 2^30. It orders two epochs if no member that knew the first one is left.
+std::uint64_t epoch_by_clock(WallTime now) noexcept {
+    constexpr std::int64_t year_2020 = 1'577'836'800;
+    constexpr std::int64_t seconds_max = std::int64_t{1} << 30U;
+    return static_cast<std::uint64_t>(std::clamp<std::int64_t>(now.ms / 1000 - year_2020, 0, seconds_max));
+}
+
+/// This node's place among the members.
+std::uint64_t rank_in(const View& view) {
+    const std::vector<Member> peers = view.peers();
+    return static_cast<std::uint64_t>(std::ranges::count_if(
+        peers, [&](const Member& peer) { return peer.unique_address() < view.self(); }));
+}
+
+} // namespace
+
+void Claims::cancel(std::uint64_t call) {
+    calls_.remove_if([call](const Call& one) { return one.id == call; });
+    if (round_ && round_->call == call) round_.reset();
+}
+
+void Claims::on_released() noexcept {
+    for (Call& call : calls_) call.not_before = Instant::min();
+}
+
+void Claims::on_members_changed(bool has_removals, const View& view, const Ledger& ledger, Instant now,
+                                Outbox& out) {
+    std::erase_if(accepted_, [&](const auto& claim) { return view.find(claim.first) == nullptr; });
+    answer_waiting(view, ledger, now, out);
+    if (has_removals) round_.reset(); // the answers so far do not cover them
+    if (!round_) return;
+    std::erase_if(round_->missing, [&](const UniqueAddress& node) { return view.is_older(node); });
+    round_->repeat_at = Instant::min(); // with the new digest
+}
+
+void Claims::on_claim(const UniqueAddress& from, const Message& claim, const View& view, const Ledger& ledger,
+                      Instant now, Outbox& out) {
+    Accepted& accepted = accepted_[from];
+    if (claim.epoch <= epoch_max_ && claim.epoch != accepted.epoch)
+        return out.push_back({from, {.kind = Message::Kind::ClaimRefused, .epoch = claim.epoch}});
+    note_epoch(claim.epoch);
+    accepted = {claim.epoch, claim.members};
+    if (claim.members == 0)
+        out.push_back({from, {.kind = Message::Kind::ClaimGranted, .epoch = claim.epoch}});
+    else
+        answer_waiting(view, ledger, now, out);
+}
+
+/// A member that has not seen a removal may still grant to that node, and has no record of it.
+void Claims::answer_waiting(const View& view, const Ledger& ledger, Instant now, Outbox& out) {
+    std::uint64_t digest = 0;
+    for (auto& [claimant, claim] : accepted_) {
+        if (claim.members == 0) continue;
+        if (digest == 0) digest = view.digest();
+        if (claim.members != digest) continue;
+        claim.members = 0;
+        out.push_back({claimant,
+                       {.kind = Message::Kind::ClaimGranted,
+                        .epoch = claim.epoch,
+                        .formers = ledger.former_leases(view, now)}});
+    }
+}
+
+void Claims::on_answer(const UniqueAddress& from, const Message& answer) {
+    if (!round_ || round_->epoch != answer.epoch || round_->missing.erase(from) == 0) return;
+    round_->is_refused = round_->is_refused || answer.kind == Message::Kind::ClaimRefused;
+    round_->add(answer.formers);
+}
+
+void Claims::Round::add(std::span<const FormerLease> leases) {
+    for (const FormerLease& lease : leases) {
+        FormerLease& known = formers[lease.node];
+        known.is_over = known.is_over || lease.is_over;
+        known.remaining = known.is_over ? Duration{} : std::max(known.remaining, lease.remaining);
+    }
+}
+
+void Claims::start_round(const Call& call, std::uint64_t spread, const View& view, WallTime now) {
+    epoch_max_ = std::max({epoch_max_, call.floor, epoch_by_clock(now)}) + 1 + spread;
+    round_ = Round{.call = call.id, .epoch = epoch_max_};
+    // The members that have joined intersect every quorum, and a joiner that never answers must not block.
+    for (const Member& peer : view.peers())
+        if (has_joined(peer)) round_->missing.insert(peer.unique_address());
+}
+
+std::optional<Claims::Progress> Claims::advance(const View& view, const Ledger& ledger, const Now& now,
+                                                Outbox& out) {
+    if (calls_.empty() || !view.has_self_joined()) return std::nullopt;
+    const auto call = std::ranges::find_if(calls_, [&](const Call& one) {
+        return round_ ? one.id == round_->call : one.not_before <= now.monotonic;
+    });
+    if (call == calls_.end()) return std::nullopt;
+    // Two members that refuse each other's claim would otherwise do so again.
+    if (!round_ || round_->is_refused) start_round(*call, round_ ? rank_in(view) : 0, view, now.wall);
+    if (!round_->missing.empty()) {
+        if (now.monotonic < round_->repeat_at) return std::nullopt;
+        round_->repeat_at = now.monotonic + renewal_interval;
+        const std::uint64_t members = call->takes_over ? view.digest() : 0;
+        for (const UniqueAddress& node : round_->missing)
+            out.push_back({node, {.kind = Message::Kind::Claim, .epoch = round_->epoch, .members = members}});
+        return std::nullopt;
+    }
+    Progress progress{.call = call->id};
+    if (call->takes_over) round_->add(ledger.former_leases(view, now.monotonic));
+    for (const auto& [node, former] : round_->formers)
+        progress.remaining = std::max(progress.remaining, former.remaining);
+    if (progress.remaining > Duration{}) {
+        call->not_before = now.monotonic + progress.remaining; // then a new round confirms it
+    } else {
+        progress.epoch = round_->epoch;
+        calls_.erase(call);
+    }
+    round_.reset();
+    return progress;
+}
+
+Instant Claims::due(const View& view) const noexcept {
+    if (calls_.empty() || !view.has_self_joined()) return Instant::max();
+    if (round_) return round_->missing.empty() ? Instant::min() : round_->repeat_at;
+    return std::ranges::min(calls_, {}, &Call::not_before).not_before;
+}
+
+} // namespace muster::ownership

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Claims of epochs, and the takeover barrier on top of them, for both sides (protocol.md §23.3).
+#include "ledger.hpp"
+#include <list>
+
+namespace muster::ownership {
+
+/// A value; time is passed in. Senders are members.
+class Claims {
+public:
+    struct Call {
+        std::uint64_t id = 0;
+        std::uint64_t floor = 0;
+        bool takes_over = false; ///< waits for the leases of removed members
+        Instant not_before = Instant::min();
+    };
+    struct Progress {
+        std::uint64_t call = 0;
+        std::uint64_t epoch = 0; ///< 0: the call waits for `remaining`
+        Duration remaining{};
+    };
+
+    void add(Call call) { calls_.push_back(call); }
+    void cancel(std::uint64_t call);
+    void note_epoch(std::uint64_t epoch) noexcept { epoch_max_ = std::max(epoch_max_, epoch); }
+    /// A wait may have become shorter.
+    void on_released() noexcept;
+    void on_members_changed(bool has_removals, const View& view, const Ledger& ledger, Instant now,
+                            Outbox& out);
+    void on_claim(const UniqueAddress& from, const Message& claim, const View& view, const Ledger& ledger,
+                  Instant now, Outbox& out);
+    void on_answer(const UniqueAddress& from, const Message& answer);
+    /// Starts, repeats and ends rounds. Call it after every input, until it returns nothing.
+    std::optional<Progress> advance(const View& view, const Ledger& ledger, const Now& now, Outbox& out);
+
+    std::uint64_t epoch_max() const noexcept { return epoch_max_; }
+    /// When advance() has work without another input; Instant::max() if never.
+    Instant due(const View& view) const noexcept;
+
+private:
+    /// One attempt of one call.
+    struct Round {
+        std::uint64_t call = 0;
+        std::uint64_t epoch = 0;
+        Instant repeat_at = Instant::min();
+        bool is_refused = false;
+        std::set<UniqueAddress> missing{};
+        std::map<Hash128, FormerLease> formers{};
+
+        void add(std::span<const FormerLease> leases);
+    };
+    /// The latest claim of another member that this node has accepted.
+    struct Accepted {
+        std::uint64_t epoch = 0;
+        std::uint64_t members = 0; ///< not 0: the answer waits for this digest
+    };
+    void start_round(const Call& call, std::uint64_t spread, const View& view, WallTime now);
+    void answer_waiting(const View& view, const Ledger& ledger, Instant now, Outbox& out);
+
+    std::uint64_t epoch_max_ = 0;
+    std::list<Call> calls_;
+    std::optional<Round> round_;
+    std::map<UniqueAddress, Accepted> accepted_;
+};
+
+} // namespace muster::ownership

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Renewal of this node's lease, for itself and as a relay (protocol.md §23.1).
+#include "message.hpp"
+#include "view.hpp"
+#include <map>
+
+namespace muster::ownership {
+
+/// A value; time is passed in. Senders are live members.
+class Holder {
+public:
+    void set_wanted(bool is_wanted, const View& view, Instant now, Outbox& out);
+    /// Ends the lease for good.
+    void release() noexcept;
+    void on_members_changed(const View& view, Instant now, Outbox& out);
+    void on_time(const View& view, Instant now, Outbox& out);
+    void on_grant(const UniqueAddress& from, Instant asked_at, const View& view, Instant now, Outbox& out);
+    void on_relay_renew(const UniqueAddress& from, Instant asked_at, const View& view, Instant now,
+                        Outbox& out);
+    void on_relay_grant(Instant asked_at, Duration length, Instant now) noexcept;
+
+    /// Instant::min() if there is no lease.
+    Instant valid_until() const noexcept { return std::max(direct_until_, relayed_until_); }
+    /// When on_time() has work; Instant::max() if never.
+    Instant due() const noexcept { return due_; }
+
+private:
+    bool is_relaying(Instant now) const noexcept { return now < relays_until_; }
+    void renew(const View& view, Instant now, Outbox& out);
+    void grant_self(const View& view, Instant now);
+    void ask_everybody(const View& view, Instant now, Outbox& out);
+    void count_grants(const View& view, Instant now, Outbox& out);
+
+    bool is_wanted_ = false;
+    bool is_released_ = false;
+    bool was_lagging_ = false; ///< at the last tick
+    Instant due_ = Instant::max();
+    Instant direct_until_ = Instant::min();
+    Instant relayed_until_ = Instant::min();
+    Instant relays_until_ = Instant::min();    ///< others have asked this node to relay
+    Instant next_round_at_ = Instant::min();   ///< before it, a request to relay starts no round
+    Instant distrusts_until_ = Instant::min(); ///< after a stall, its own grant alone does not count
+    std::size_t uncounted_ = 0;                ///< grants since count_grants()
+    std::map<UniqueAddress, Instant> grants_;  ///< by grantor: when its latest grant was asked for
+    std::map<UniqueAddress, Instant> waiting_; ///< requests to relay, until the own lease is renewed
+};
+
+} // namespace muster::ownership

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The messages of the ownership lease (wire.md, Ownership lease).
+#include <cstdint>
+#include <muster/address.hpp>
+#include <muster/hash.hpp>
+#include <muster/time.hpp>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace muster::ownership {
+
+/// What one member knows about the lease of a removed one.
+struct FormerLease {
+    Hash128 node;         ///< UniqueAddress::key(); zero stands for members removed before the sender joined
+    Duration remaining{}; ///< at most; 0 if `is_over`
+    bool is_over = false; ///< it released its lease, or its process has ended: one witness is enough
+    bool operator==(const FormerLease&) const = default;
+};
+
+struct Message {
+    enum class Kind : std::uint8_t {
+        Renew = 1,        ///< asks for one grant
+        Grant = 2,        ///< answers Renew
+        RelayRenew = 3,   ///< asks a relay for a lease within the relay's own
+        RelayGrant = 4,   ///< answers RelayRenew
+        Release = 5,      ///< the sender never uses its lease again
+        Claim = 6,        ///< asks a member to record an epoch
+        ClaimGranted = 7, ///< answers Claim
+        ClaimRefused = 8, ///< answers Claim: the epoch is not above all that the sender knew
+    };
+    Kind kind{};
+    Uid to{};                           ///< a restarted process must not use its predecessor's grants
+    std::uint64_t epoch_max = 0;        ///< the highest epoch that the sender knows
+    Instant asked_at{};                 ///< of a renewal, by the holder's clock; a grant echoes it
+    Duration length{};                  ///< RelayGrant: the lease lasts so long from `asked_at`
+    std::uint64_t epoch = 0;            ///< of a claim and its answer
+    std::uint64_t members = 0;          ///< Claim: View::digest() to wait for; 0: answer at once
+    std::vector<FormerLease> formers{}; ///< ClaimGranted
+
+    bool operator==(const Message&) const = default;
+    std::string encode() const;
+    /// Nothing for an unknown kind, too few bytes or a number out of range. Bytes at the end are ignored.
+    static std::optional<Message> decode(std::span<const std::byte> bytes);
+};
+
+struct Outgoing {
+    UniqueAddress to;
+    Message message;
+};
+using Outbox = std::vector<Outgoing>;
+
+} // namespace muster::ownership

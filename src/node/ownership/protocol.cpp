@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "protocol.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace muster::ownership {
+
+void Protocol::release() {
+    holder_.release();
+    if (!is_in_use_ || !view_.is_live(view_.self())) return;
+    for (const Member& peer : view_.peers())
+        out_.push_back({peer.unique_address(), {.kind = Message::Kind::Release}});
+}
+
+void Protocol::on_published(std::shared_ptr<const MembershipState> state,
+                            std::span<const ClusterEvent> events, bool has_converged, const SbrModel* model,
+                            Instant now) {
+    if (state->self_status() != MemberStatus::Removed) ledger_.on_events(view_, *state, events, now);
+    if (has_converged) ledger_.on_converged(now);
+    view_.set(std::move(state), model);
+    bool has_changed = false;
+    bool has_removals = false;
+    for (const ClusterEvent& event : events) {
+        const Member* const member = member_of(event);
+        const bool is_removal = std::holds_alternative<MemberRemoved>(event);
+        if (is_removal) view_.forget(member->unique_address());
+        if (member == nullptr || !view_.state().is_own_dc(*member)) continue;
+        has_changed = true;
+        has_removals = has_removals || is_removal;
+    }
+    if (!has_changed) return;
+    holder_.on_members_changed(view_, now, out_);
+    claims_.on_members_changed(has_removals, view_, ledger_, now, out_);
+}
+
+void Protocol::on_older_node(const UniqueAddress& node, Instant now) {
+    if (!view_.note_older(node) || view_.find(node) == nullptr) return;
+    holder_.on_members_changed(view_, now, out_);
+    claims_.on_members_changed(false, view_, ledger_, now, out_);
+}
+
+bool Protocol::on_message(const UniqueAddress& from, const Message& message, Instant now) {
+    using Kind = Message::Kind;
+    if (message.to != view_.self().uid() || !view_.is_live(view_.self()) || from == view_.self())
+        return false;
+    // The removal of a member that leaves may overtake its release.
+    if (message.kind == Kind::Release ? !ledger_.on_released(from, view_) : !view_.is_live(from))
+        return false;
+    is_in_use_ = true;
+    switch (message.kind) {
+    case Kind::Renew: out_.push_back({from, {.kind = Kind::Grant, .asked_at = message.asked_at}}); break;
+    case Kind::Grant: holder_.on_grant(from, message.asked_at, view_, now, out_); break;
+    case Kind::RelayRenew: holder_.on_relay_renew(from, message.asked_at, view_, now, out_); break;
+    case Kind::RelayGrant: holder_.on_relay_grant(message.asked_at, message.length, now); break;
+    case Kind::Release: claims_.on_released(); break;
+    case Kind::Claim: claims_.on_claim(from, message, view_, ledger_, now, out_); break;
+    case Kind::ClaimGranted:
+    case Kind::ClaimRefused: claims_.on_answer(from, message); break;
+    }
+    claims_.note_epoch(message.epoch_max); // last: a claim carries its own epoch here
+    return true;
+}
+
+std::optional<Claims::Progress> Protocol::advance(const Now& now) {
+    holder_.on_time(view_, now.monotonic, out_);
+    return claims_.advance(view_, ledger_, now, out_);
+}
+
+Outbox Protocol::take_outbox(Instant now) {
+    for (auto& [to, message] : out_) {
+        is_in_use_ = true;
+        message.to = to.uid();
+        message.epoch_max = claims_.epoch_max();
+        if (message.kind == Message::Kind::Grant || message.kind == Message::Kind::RelayGrant)
+            ledger_.on_granted(to, now);
+    }
+    return std::exchange(out_, {});
+}
+
+} // namespace muster::ownership

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The ownership lease of one node, without I/O (protocol.md §23).
+#include "claims.hpp"
+#include "holder.hpp"
+#include "ledger.hpp"
+
+namespace muster::ownership {
+
+/// A value. After each input its driver sends take_outbox(), publishes valid_until(), and sets a timer for
+/// due(). Monotonic time must count suspension.
+class Protocol {
+public:
+    /// `strategy` defines the quorums. Null: the margin rule applies.
+    Protocol(std::shared_ptr<const DowningStrategy> strategy, Duration removal_margin)
+        : view_(std::move(strategy)), ledger_(removal_margin) {}
+
+    void set_wanted(bool is_wanted, Instant now) { holder_.set_wanted(is_wanted, view_, now, out_); }
+    /// Ends the lease for good, and tells the members, so that no successor waits for it.
+    void release();
+    void add_call(Claims::Call call) { claims_.add(call); }
+    void cancel_call(std::uint64_t call) { claims_.cancel(call); }
+    /// For every published state. `model` is the resolver's after these events, null without one.
+    void on_published(std::shared_ptr<const MembershipState> state, std::span<const ClusterEvent> events,
+                      bool has_converged, const SbrModel* model, Instant now);
+    void on_older_node(const UniqueAddress& node, Instant now);
+    /// False if the message is ignored: it is for another incarnation, or its sender has no say.
+    bool on_message(const UniqueAddress& from, const Message& message, Instant now);
+    /// Does what is due, and returns the next result of a call. Call it until it returns nothing.
+    std::optional<Claims::Progress> advance(const Now& now);
+    /// Records the grants among the messages, so `now` must not be before the input that made them.
+    Outbox take_outbox(Instant now);
+
+    const View& view() const noexcept { return view_; }
+    Instant valid_until() const noexcept { return holder_.valid_until(); }
+    Instant due() const noexcept { return std::min(holder_.due(), claims_.due(view_)); }
+
+private:
+    View view_;
+    Holder holder_;
+    Ledger ledger_;
+    Claims claims_;
+    Outbox out_;
+    bool is_in_use_ = false; ///< in this data center; otherwise a leave sends nothing
+};
+
+} // namespace muster::ownership

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "service.hpp"
+
+#include "cluster/sbr/electorate.hpp"
+#include "node/downing.hpp"
+#include <ctime>
+#include <utility>
+
+namespace muster::ownership {
+namespace {
+
+constexpr std::string_view message_path = "/temp/ask/0";
+
+/// The strategy whose quorums renew leases; null if there is none.
+std::shared_ptr<const DowningStrategy> quorum_strategy(const DaemonConfig& config) {
+    if (!config.sbr || config.downing_strategy || config.sbr->dry_run) return nullptr;
+    // Any side may win the external lease. If a minority does, the successor waits for the margin.
+    if (asks_lease(config)) return std::make_shared<const KeepMajorityStrategy>(config.sbr->role);
+    auto strategy = resolver_strategy(config);
+    return is_decided_by_vote(*strategy) ? strategy : nullptr;
+}
+
+/// CLOCK_MONOTONIC stands still while the machine is suspended.
+Instant boot_time() noexcept {
+    timespec time{};
+    clock_gettime(CLOCK_BOOTTIME, &time);
+    return Instant{std::chrono::seconds{time.tv_sec} + Duration{time.tv_nsec}};
+}
+
+} // namespace
+
+Service::Service(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
+                 const DaemonConfig& config)
+    : runtime_(runtime), gate_(std::move(gate)), transport_(transport),
+      has_real_time_(runtime.backend() == "uring" || runtime.backend() == "epoll"),
+      protocol_(quorum_strategy(config), removal_margin(config)) {}
+
+Instant Service::now() const noexcept { return has_real_time_ ? boot_time() : runtime_.monotonic_now(); }
+
+bool Service::is_valid() const noexcept {
+    // The clock is read last: a thread that stalls in between must not compare an old time.
+    const Instant until = valid_until_.load(std::memory_order_acquire);
+    if (has_real_time_) return boot_time() < until;
+    bool is_valid = false;
+    gate_->pass([&](net::Runtime& runtime) { is_valid = runtime.monotonic_now() < until; });
+    return is_valid;
+}
+
+void Service::post(std::function<void(Service&)> action) {
+    gate_->pass([&](net::Runtime& runtime) {
+        runtime.post([self = shared_from_this(), action = std::move(action)] {
+            if (!self->is_closed_) action(*self);
+        });
+    });
+}
+
+void Service::add_share() {
+    ++shares_;
+    protocol_.set_wanted(true, now());
+    flush();
+}
+
+void Service::remove_share() {
+    protocol_.set_wanted(--shares_ != 0, now());
+    std::erase_if(observers_, [](const auto& observer) { return observer->is_over.load(); });
+    flush();
+}
+
+void Service::add_observer(std::shared_ptr<Callback<bool>> observer) {
+    std::erase_if(observers_, [](const auto& other) { return other->is_over.load(); });
+    observers_.push_back(observer);
+    // The lease may have begun between the caller's last check and now.
+    if (was_valid_)
+        post([observer = std::move(observer)](Service&) {
+            if (!observer->is_over) observer->call(true);
+        });
+}
+
+void Service::add_call(std::uint64_t floor, bool takes_over,
+                       std::shared_ptr<Callback<std::uint64_t>> callback) {
+    std::erase_if(calls_, [this](const auto& call) {
+        const bool is_over = call.second->is_over;
+        if (is_over) protocol_.cancel_call(call.first);
+        return is_over;
+    });
+    calls_.emplace(++last_call_, std::move(callback));
+    protocol_.add_call({.id = last_call_, .floor = floor, .takes_over = takes_over});
+    advance();
+}
+
+void Service::on_published(const effect::Publish& published, bool has_converged, const SbrModel* model) {
+    if (is_closed_) return;
+    protocol_.on_published(published.state, published.events, has_converged, model, now());
+    flush();
+}
+
+void Service::on_older_node(const UniqueAddress& node) {
+    if (is_closed_ || is_older(node)) return;
+    protocol_.on_older_node(node, now());
+    post([](Service& self) { self.flush(); }); // the transport is calling
+}
+
+void Service::on_tell(const ReceivedTell& tell) {
+    if (is_closed_) return;
+    const std::optional<Message> message = Message::decode(tell.payload);
+    if (message && tell.from != nullptr && protocol_.on_message(*tell.from, *message, now()))
+        return advance();
+    runtime_.metrics().counter("node.ownership.messages.ignored").add();
+}
+
+void Service::release() {
+    if (is_closed_) return;
+    protocol_.release();
+    flush();
+}
+
+void Service::stop() {
+    if (timer_ != net::TimerId::None) runtime_.cancel(timer_);
+    close();
+}
+
+void Service::close() noexcept {
+    is_closed_ = true;
+    valid_until_.store(Instant::min(), std::memory_order_release);
+    observers_.clear();
+    calls_.clear();
+}
+
+void Service::advance() {
+    while (const auto progress = protocol_.advance({now(), runtime_.wall_now()})) {
+        const auto callback = calls_.at(progress->call);
+        if (progress->epoch == 0) {
+            const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(progress->remaining);
+            runtime_.log().info("node.ownership.takeover_waits", {},
+                                {{"remaining_ms", std::to_string(remaining.count())}});
+            continue;
+        }
+        calls_.erase(progress->call);
+        if (!callback->is_over.exchange(true)) callback->call(progress->epoch);
+    }
+    flush();
+}
+
+void Service::flush() {
+    const Instant at = now();
+    publish_validity(at); // before a Release is sent
+    for (const auto& [to, message] : protocol_.take_outbox(at)) {
+        const std::string payload = message.encode();
+        const Tell tell{.target_path = message_path,
+                        .manifest = manifest,
+                        .payload = payload_of(payload),
+                        .priority = true};
+        // Renewals and claims are repeated.
+        if (transport_.tell(to.address(), tell) != TellResult::Queued)
+            runtime_.metrics().counter("node.ownership.messages.dropped").add();
+    }
+    const Instant due =
+        std::max(at, std::min(protocol_.due(), was_valid_ ? protocol_.valid_until() : Instant::max()));
+    if (due >= timer_due_) return;
+    if (timer_ != net::TimerId::None) runtime_.cancel(timer_);
+    timer_due_ = due;
+    timer_ = runtime_.schedule(runtime_.monotonic_now() + (due - at), [weak = weak_from_this()] {
+        const auto self = weak.lock();
+        if (!self || self->is_closed_) return;
+        self->timer_ = net::TimerId::None;
+        self->timer_due_ = Instant::max();
+        self->advance();
+    });
+}
+
+void Service::publish_validity(Instant at) {
+    const Instant until = protocol_.valid_until();
+    const Instant before = valid_until_.exchange(until, std::memory_order_acq_rel);
+    // The clock is read again, because a reader may have seen the old lease expire just before the exchange.
+    const bool has_run_out = was_valid_ && before <= now();
+    if (has_run_out && shares_ != 0) {
+        has_expired_ = true;
+        runtime_.metrics().counter("node.ownership.expiries").add();
+        runtime_.log().warning("node.ownership.expired", {}, {});
+    }
+    if (has_run_out || (was_valid_ && until <= at)) notify(false);
+    if (was_valid_ || until <= at) return;
+    if (std::exchange(has_expired_, false)) runtime_.log().info("node.ownership.renewed", {}, {});
+    notify(true);
+}
+
+void Service::notify(bool is_valid) {
+    was_valid_ = is_valid;
+    if (observers_.empty()) return;
+    post([observers = observers_, is_valid](Service&) {
+        for (const auto& observer : observers)
+            if (!observer->is_over) observer->call(is_valid);
+    });
+}
+
+} // namespace muster::ownership

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Connects a node's ownership::Protocol to its clock, transport and users.
+#include "node/node_access.hpp"
+#include "protocol.hpp"
+#include <atomic>
+#include <functional>
+#include <muster/node/daemon.hpp>
+
+namespace muster::ownership {
+
+/// The manifest of every Message. They go to the ask number 0, which no release passes to the application.
+inline constexpr std::string_view manifest = "muster.ownership";
+
+/// A callback of the application, which its Registration may end on any thread.
+template <class Argument>
+struct Callback final : Registration::Entry {
+    explicit Callback(std::function<void(Argument)> function) : call(std::move(function)) {}
+    void end() noexcept override { is_over = true; }
+    const std::function<void(Argument)> call;
+    std::atomic<bool> is_over{false};
+};
+
+/// Every daemon has one. It belongs to the Runtime's thread, except where it says otherwise.
+class Service : public std::enable_shared_from_this<Service> {
+public:
+    /// `runtime` and `transport` must live until close().
+    Service(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
+            const DaemonConfig& config);
+
+    /// Any thread, also after the node.
+    bool is_valid() const noexcept;
+    /// Runs `action` on the Runtime's thread, unless the node has ended by then. Any thread.
+    void post(std::function<void(Service&)> action);
+
+    void add_share();
+    void remove_share();
+    void add_observer(std::shared_ptr<Callback<bool>> observer);
+    void add_call(std::uint64_t floor, bool takes_over, std::shared_ptr<Callback<std::uint64_t>> callback);
+    bool is_older(const UniqueAddress& node) const { return protocol_.view().is_older(node); }
+
+    void on_published(const effect::Publish& published, bool has_converged, const SbrModel* model);
+    void on_older_node(const UniqueAddress& node);
+    void on_tell(const ReceivedTell& tell);
+    void release();
+    /// The node has ended.
+    void stop();
+    /// As stop(), for a Runtime that is being destroyed.
+    void close() noexcept;
+
+private:
+    Instant now() const noexcept;
+    /// Carries out the effects of an input. It calls nothing of the application.
+    void flush();
+    void publish_validity(Instant at);
+    void notify(bool is_valid);
+    /// Also completes calls.
+    void advance();
+
+    net::Runtime& runtime_;
+    const std::shared_ptr<RuntimeGate> gate_;
+    ClusterTransport& transport_;
+    const bool has_real_time_;
+    std::atomic<Instant> valid_until_{Instant::min()};
+
+    Protocol protocol_;
+    bool is_closed_ = false;
+    bool was_valid_ = false; ///< as the observers were told
+    bool has_expired_ = false;
+    std::size_t shares_ = 0;
+    std::vector<std::shared_ptr<Callback<bool>>> observers_;
+    std::map<std::uint64_t, std::shared_ptr<Callback<std::uint64_t>>> calls_;
+    std::uint64_t last_call_ = 0;
+    net::TimerId timer_ = net::TimerId::None;
+    Instant timer_due_ = Instant::max();
+};
+
+} // namespace muster::ownership

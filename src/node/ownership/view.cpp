@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "view.hpp"
+
+#include "base/sorted_vector.hpp"
+#include "cluster/sbr/electorate.hpp"
+#include <algorithm>
+
+namespace muster::ownership {
+namespace {
+
+constexpr std::size_t relays_max = 2;
+/// Older nodes that are remembered although they are not members.
+constexpr std::size_t older_non_members_max = 1024;
+
+} // namespace
+
+void View::set(std::shared_ptr<const MembershipState> state, const SbrModel* model) noexcept {
+    state_ = std::move(state);
+    model_ = model;
+}
+
+bool View::note_older(const UniqueAddress& node) {
+    if (older_.size() >= state_->member_count() + older_non_members_max)
+        std::erase_if(older_, [this](const UniqueAddress& other) { return find(other) == nullptr; });
+    return older_.insert(node).second;
+}
+
+const Member* View::find(const UniqueAddress& node) const noexcept {
+    const Member* const member = state_->latest().find(node);
+    return member != nullptr && state_->is_own_dc(*member) ? member : nullptr;
+}
+
+bool View::is_live(const UniqueAddress& node) const noexcept {
+    const Member* const member = find(node);
+    return member != nullptr && member->status() != MemberStatus::Down;
+}
+
+bool View::has_self_joined() const noexcept { return is_live(self()) && has_joined(*find(self())); }
+
+std::vector<Member> View::peers() const {
+    std::vector<Member> peers;
+    for (const Member& member : state_->latest().members())
+        if (state_->is_own_dc(member) && member.unique_address() != self() &&
+            !is_older(member.unique_address()))
+            peers.push_back(member);
+    return peers;
+}
+
+std::vector<UniqueAddress> View::relays() const {
+    std::vector<UniqueAddress> relays;
+    for (const Member& member : state_->latest().members()) {
+        const UniqueAddress& node = member.unique_address();
+        if (!state_->is_own_dc(member) || member.status() != MemberStatus::Up || is_older(node)) continue;
+        if (state_->is_reachable_excluding_downed_observers(node)) relays.push_back(node);
+        if (relays.size() == relays_max) break;
+    }
+    return relays;
+}
+
+std::uint64_t View::digest() const {
+    Hasher hasher{"ownership members"};
+    for (const Member& member : state_->latest().members())
+        if (state_->is_own_dc(member) && has_joined(member)) hasher.add(member.unique_address().key());
+    return hasher.finish().low | 1U;
+}
+
+bool View::suffice(std::span<const UniqueAddress> grantors) const {
+    // An older member's removal may go unnoticed here, so the margin rule ends before it.
+    const auto stays = [this](const UniqueAddress& node) {
+        return is_live(node) && find(node)->status() != MemberStatus::Exiting;
+    };
+    if (!strategy_ || model_ == nullptr || std::ranges::any_of(older_, stays)) return true;
+    if (!has_self_joined()) return false;
+    // All members together intersect every side, even if the strategy would keep none.
+    const bool is_everybody =
+        grantors.size() == model_->all_members().size() && model_->removed_members().empty();
+    return is_everybody || is_quorum(*strategy_, *model_, grantors);
+}
+
+bool View::is_margin_rule() const {
+    return !strategy_ ||
+           std::ranges::any_of(older_, [this](const UniqueAddress& node) { return find(node) != nullptr; });
+}
+
+bool View::keeps_quorum_without(std::span<const UniqueAddress> removed) const {
+    std::vector<Member> members;
+    std::vector<UniqueAddress> staying;
+    std::optional<UniqueAddress> judge; // a joiner has no quorum, so any other member judges
+    for (const Member& member : state_->latest().members()) {
+        if (!state_->is_own_dc(member)) continue;
+        const UniqueAddress& node = member.unique_address();
+        const bool goes = member.status() == MemberStatus::Down || sorted_contains(removed, node);
+        const bool is_downed = goes && member.status() != MemberStatus::Exiting;
+        members.push_back(is_downed ? member.with_same_identity(node, MemberStatus::Down, member.up_number())
+                                    : member);
+        if (!goes) staying.push_back(node);
+        if (!goes && !judge && has_joined(member)) judge = node;
+    }
+    if (!strategy_ || !judge) return false;
+    SbrModel model{*judge, state_->self_data_center};
+    model.count_downed();
+    model.add_new(members);
+    return is_quorum(*strategy_, model, staying);
+}
+
+} // namespace muster::ownership

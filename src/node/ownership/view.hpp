@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The ownership lease's times, and the membership of one data center as the lease needs it (protocol.md
+/// §23).
+#include <memory>
+#include <muster/cluster/sbr/strategy.hpp>
+#include <muster/cluster/state/membership.hpp>
+#include <muster/time.hpp>
+#include <set>
+#include <vector>
+
+namespace muster::ownership {
+
+// These are constants, because members that disagreed on them would be unsafe.
+inline constexpr Duration lease_length = std::chrono::seconds{5};
+inline constexpr Duration renewal_interval = std::chrono::milliseconds{500};
+/// How long a grantor takes a grant to last. Each clock may run 5 % fast or slow.
+inline constexpr Duration grant_length = lease_length * 9 / 8;
+
+inline bool has_joined(const Member& member) noexcept {
+    return member.status() != MemberStatus::Joining && member.status() != MemberStatus::WeaklyUp;
+}
+
+class View {
+public:
+    /// `strategy` defines the quorums. Null: there are none, and the margin rule applies.
+    explicit View(std::shared_ptr<const DowningStrategy> strategy) : strategy_(std::move(strategy)) {}
+
+    /// `model` is the resolver's, null without one. It must live until the next call.
+    void set(std::shared_ptr<const MembershipState> state, const SbrModel* model) noexcept;
+    /// Notes that `node` runs 5f064bc, and so grants nothing. It need not be a member yet. False if known.
+    bool note_older(const UniqueAddress& node);
+    void forget(const UniqueAddress& node) { older_.erase(node); }
+
+    const MembershipState& state() const noexcept { return *state_; }
+    const UniqueAddress& self() const noexcept { return state_->self; }
+    /// Null unless `node` is a member of this data center.
+    const Member* find(const UniqueAddress& node) const noexcept;
+    /// Whether `node` is a member of this data center and not Down.
+    bool is_live(const UniqueAddress& node) const noexcept;
+    bool has_self_joined() const noexcept;
+    bool is_older(const UniqueAddress& node) const { return older_.contains(node); }
+    /// The members of this data center that speak the protocol, in order, without this node.
+    std::vector<Member> peers() const;
+    /// The two members that renew at a quorum on behalf of the others; fewer if fewer are Up and reachable.
+    std::vector<UniqueAddress> relays() const;
+    /// Equal on two nodes if they know the same members, joiners aside. Never 0.
+    std::uint64_t digest() const;
+
+    /// Whether grants of `grantors` (sorted, live) give this node a lease. Under the margin rule any do.
+    bool suffice(std::span<const UniqueAddress> grantors) const;
+    /// Whether a member may have renewed its lease without a quorum.
+    bool is_margin_rule() const;
+    /// Whether the members that stay after these removals intersect every quorum of this view.
+    bool keeps_quorum_without(std::span<const UniqueAddress> removed) const;
+
+private:
+    std::shared_ptr<const DowningStrategy> strategy_;
+    std::shared_ptr<const MembershipState> state_ = std::make_shared<const MembershipState>();
+    const SbrModel* model_ = nullptr;
+    std::set<UniqueAddress> older_;
+};
+
+} // namespace muster::ownership

@@ -1,0 +1,389 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The ownership lease on whole nodes, in virtual time.
+#include <algorithm>
+#include <cstdlib>
+#include <gtest/gtest.h>
+#include <muster/node/ownership_lease.hpp>
+#include <muster/sim/world.hpp>
+#include <set>
+
+namespace muster::test {
+namespace {
+
+using namespace std::chrono_literals;
+using Nodes = std::vector<std::size_t>;
+
+/// A cluster whose nodes hold leases. It fails the test if a lease is valid after its takeover.
+class LeaseCluster {
+public:
+    using Configure = std::function<void(std::size_t, RemoteAdapterConfig&)>;
+    struct Lease {
+        std::size_t node;
+        UniqueAddress identity;
+        OwnershipLease lease;
+        std::vector<bool> changes{};
+        Registration observer{};
+        bool is_taken_over = false;
+    };
+
+    explicit LeaseCluster(std::size_t nodes, Configure configure = {}, std::uint64_t seed = 1)
+        : world({.seed = seed,
+                 .nodes = nodes,
+                 .configure = std::move(configure),
+                 .log_level = LogLevel::Info,
+                 .check = false}) {
+        world.start_all();
+        EXPECT_TRUE(world.run_until_agreed(60s)) << world.disagreement();
+    }
+    void hold(const Nodes& nodes) {
+        for (const std::size_t node : nodes) {
+            ClusterDaemonHandle& daemon = world[node].daemon();
+            auto& added = *leases_.emplace_back(
+                std::make_unique<Lease>(Lease{node, daemon.unique_address(), OwnershipLease{daemon}}));
+            added.observer = added.lease.on_change([&added](bool valid) { added.changes.push_back(valid); });
+        }
+        EXPECT_TRUE(run_until([&] { return are_valid(nodes); }, 100ms));
+    }
+    /// Also outlasts the wait that follows the joins.
+    void hold_all() {
+        hold(world.running());
+        run_for(7s);
+    }
+    Lease& operator[](std::size_t node) {
+        return **std::find_if(leases_.rbegin(), leases_.rend(), [&](auto& one) { return one->node == node; });
+    }
+    bool are_valid(const Nodes& nodes) {
+        return std::ranges::all_of(nodes, [&](std::size_t node) { return (*this)[node].lease.is_valid(); });
+    }
+    bool run_until(const std::function<bool()>& done, Duration limit = 60s) {
+        return world.run_until(
+            [&] {
+                for (const auto& one : leases_)
+                    if (one->is_taken_over && one->lease.is_valid()) {
+                        ADD_FAILURE() << "node " << one->node << " has a lease after its takeover";
+                        one->is_taken_over = false;
+                    }
+                return done();
+            },
+            limit);
+    }
+    void run_for(Duration duration) {
+        run_until([] { return false; }, duration);
+    }
+    bool stay_valid(const Nodes& nodes, Duration duration) {
+        return !run_until([&] { return !are_valid(nodes); }, duration);
+    }
+    bool run_until_removed(std::size_t at, std::size_t node) {
+        const UniqueAddress gone = *world[node].identity;
+        return run_until([&] { return !world[at].snapshot().state->latest().has_member(gone); });
+    }
+    /// Starts a takeover at a node, whose epoch is added to `epochs`.
+    void start_takeover(std::size_t at, OwnershipLease::Epoch floor = 0) {
+        const auto done = [this, at](OwnershipLease::Epoch epoch) {
+            epochs.push_back(epoch);
+            const auto state = world[at].snapshot().state;
+            for (const auto& one : leases_)
+                one->is_taken_over = one->is_taken_over || !state->latest().has_member(one->identity);
+        };
+        (*this)[at].lease.take_over(floor, done).detach();
+    }
+    /// How long it takes.
+    Duration take_over(std::size_t at, OwnershipLease::Epoch floor = 0) {
+        const Instant began = world.now();
+        const std::size_t before = epochs.size();
+        start_takeover(at, floor);
+        EXPECT_TRUE(run_until([&] { return epochs.size() > before; }));
+        return world.now() - began;
+    }
+    std::size_t add_holder() {
+        const std::size_t node = world.add_node();
+        world.start(node);
+        EXPECT_TRUE(world.run_until_agreed(60s)) << world.disagreement();
+        hold({node});
+        return node;
+    }
+    std::int64_t tells_delivered() {
+        std::int64_t sum = 0;
+        for (const std::size_t node : world.running())
+            sum += world[node].runtime->metrics().value("transport.tells.delivered");
+        return sum;
+    }
+
+    std::vector<OwnershipLease::Epoch> epochs;
+
+private:
+    std::vector<std::unique_ptr<Lease>> leases_; ///< they outlive their nodes
+
+public:
+    sim::World world;
+};
+
+void with_slow_resolver(std::size_t /*node*/, RemoteAdapterConfig& config) {
+    config.daemon.sbr->stable_after = 20s;
+}
+
+TEST(OwnershipLease, IsGrantedByMembersThatHoldNone) {
+    LeaseCluster cluster{5};
+    cluster.hold({4});
+    EXPECT_TRUE(cluster.stay_valid({4}, 12s));
+    EXPECT_EQ(cluster[4].changes, std::vector{true});
+    EXPECT_TRUE(cluster.world[0].received->empty()) << "the application sees none of it";
+}
+
+TEST(OwnershipLease, CostsNothingUnusedAndFewMessagesPerMemberInUse) {
+    constexpr std::int64_t nodes = 20;
+    LeaseCluster cluster{nodes};
+    cluster.world.leave(nodes - 1);
+    cluster.run_for(2s);
+    EXPECT_EQ(cluster.tells_delivered(), 0);
+    cluster.hold(cluster.world.running());
+    const std::int64_t before = cluster.tells_delivered();
+    cluster.run_for(2s);
+    const std::int64_t per_round = (cluster.tells_delivered() - before) / 4;
+    EXPECT_GT(per_round, nodes);
+    EXPECT_LE(per_round, 9 * nodes);
+}
+
+TEST(OwnershipLease, SurvivesAStallOfTwoSecondsOfAnyNodeOrAll) {
+    LeaseCluster cluster{3, with_slow_resolver};
+    cluster.hold_all();
+    for (const Nodes& stalled : {Nodes{0}, Nodes{1}, Nodes{2}, Nodes{0, 1, 2}}) {
+        for (const std::size_t node : stalled) cluster.world.pause(node, 2s);
+        EXPECT_TRUE(cluster.stay_valid({0, 1, 2}, 6123ms));
+    }
+}
+
+TEST(OwnershipLease, SurvivesTheDeathOfBothRelaysBeforeItIsDetected) {
+    LeaseCluster cluster{5, [](std::size_t node, RemoteAdapterConfig& config) {
+                             with_slow_resolver(node, config);
+                             config.daemon.cluster.failure_detector = FailureDetectorSettings::classic();
+                             config.daemon.cluster.failure_detector.acceptable_heartbeat_pause = 10s;
+                         }};
+    cluster.hold_all();
+    cluster.world.power_off(0);
+    cluster.world.power_off(1);
+    EXPECT_TRUE(cluster.stay_valid({2, 3, 4}, 40s));
+}
+
+TEST(OwnershipLease, ExpiresWhileTheNodeIsFrozenAndComesBack) {
+    LeaseCluster cluster{3, with_slow_resolver};
+    cluster.hold_all();
+    cluster.world.pause(2, 8s);
+    cluster.run_for(5s);
+    EXPECT_FALSE(cluster.are_valid({2}));
+    EXPECT_TRUE(cluster.run_until([&] { return cluster.are_valid({2}); }, 3100ms));
+    cluster.run_for(1s);
+    EXPECT_EQ(cluster[2].changes, (std::vector{true, false, true}));
+    EXPECT_EQ(cluster.world[2].log->count("node.ownership.expired"), 1U);
+}
+
+TEST(OwnershipLease, IsRenewedOnlyOnTheSideThatTheStrategyKeeps) {
+    struct Case {
+        std::string strategy;
+        Nodes kept, lost;
+    };
+    const std::vector<Case> cases{{"keep-majority", {2, 3, 4}, {0, 1}},
+                                  {"static-quorum", {0, 3, 4}, {1, 2}},
+                                  {"keep-oldest", {0, 4}, {1, 2, 3}},
+                                  {"keep-referee", {4}, {0, 1, 2, 3}},
+                                  {"role-weighted-quorum", {3, 4}, {0, 1, 2}}};
+    const Address referee = sim::World{{.nodes = 5}}[4].address;
+    for (const Case& one : cases) {
+        SCOPED_TRACE(one.strategy);
+        LeaseCluster cluster{5, [&](std::size_t node, RemoteAdapterConfig& config) {
+                                 with_slow_resolver(node, config);
+                                 SbrSettings& sbr = *config.daemon.sbr;
+                                 sbr.strategy = one.strategy;
+                                 if (one.strategy == "static-quorum") sbr.quorum_size = 3;
+                                 if (one.strategy == "keep-referee") sbr.referee = referee;
+                                 if (one.strategy == "role-weighted-quorum") sbr.weights = {{"heavy", 3}};
+                                 if (node == 4) config.daemon.cluster.roles = {"heavy"};
+                             }};
+        cluster.hold(cluster.world.running());
+        cluster.world.partition(one.kept);
+        EXPECT_TRUE(cluster.stay_valid(one.kept, 5100ms));
+        for (const std::size_t node : one.lost) EXPECT_FALSE(cluster.are_valid({node})) << node;
+        EXPECT_TRUE(cluster.stay_valid(one.kept, 5s));
+    }
+}
+
+TEST(OwnershipLease, IsGrantedByAllMembersWhereTheyAreNoQuorum) {
+    LeaseCluster cluster{2, [](std::size_t, RemoteAdapterConfig& config) {
+                             config.daemon.sbr->strategy = "static-quorum";
+                             config.daemon.sbr->quorum_size = 3;
+                         }};
+    cluster.hold({0, 1});
+    EXPECT_TRUE(cluster.stay_valid({0, 1}, 6s));
+}
+
+TEST(OwnershipLease, NeedsOnlyItsOwnDataCenter) {
+    LeaseCluster cluster{5, [](std::size_t node, RemoteAdapterConfig& config) {
+                             config.daemon.cluster.multi_dc.self_data_center = node < 3 ? "east" : "west";
+                         }};
+    cluster.hold_all();
+    cluster.world.partition({3, 4});
+    EXPECT_TRUE(cluster.stay_valid({0, 1, 2, 3, 4}, 8s));
+    EXPECT_LT(cluster.take_over(4), 100ms);
+}
+
+TEST(OwnershipLease, StaysValidWhileEveryOtherMemberIsReplaced) {
+    LeaseCluster cluster{3};
+    cluster.hold_all();
+    cluster.world.start(cluster.world.add_node());
+    for (std::size_t node = 0; node < 2; ++node) {
+        cluster.world.leave(node);
+        EXPECT_TRUE(cluster.stay_valid({2}, 3s));
+        EXPECT_FALSE(cluster.are_valid({node}));
+        cluster.world.start(node);
+        EXPECT_TRUE(cluster.stay_valid({2}, 3s));
+    }
+    EXPECT_TRUE(cluster.stay_valid({2}, 6s));
+}
+
+TEST(Takeover, WaitsOutTheLastGrantAfterAnOperatorsDown) {
+    for (const std::size_t victim : {0, 2}) { // a relay, and a node that uses one
+        LeaseCluster cluster{3, with_slow_resolver};
+        for (std::size_t node = 0; node < 3; ++node)
+            cluster.world.set_clock(node, {.drift_ppb = node == victim ? -50'000'000 : 50'000'000});
+        cluster.hold_all();
+        cluster.world.partition({victim});
+        cluster.world[1].daemon().down(cluster.world[victim].address);
+        ASSERT_TRUE(cluster.run_until_removed(1, victim));
+        ASSERT_TRUE(cluster.are_valid({victim})) << "or this tests nothing";
+        EXPECT_LT(cluster.take_over(1), 5700ms);
+        EXPECT_GT(cluster.world[1].log->count("node.ownership.takeover_waits"), 0U);
+        cluster.run_for(5s);
+    }
+}
+
+TEST(Takeover, AddsNoWaitToTheResolversDecision) {
+    LeaseCluster cluster{3, with_slow_resolver};
+    cluster.hold_all();
+    cluster.world.power_off(0);
+    ASSERT_TRUE(cluster.run_until_removed(2, 0));
+    EXPECT_LT(cluster.take_over(2), 100ms);
+}
+
+TEST(Takeover, DoesNotWaitForAMemberThatLeftGracefully) {
+    LeaseCluster cluster{3};
+    cluster.hold_all();
+    cluster.world.leave(0);
+    ASSERT_TRUE(cluster.run_until_removed(2, 0));
+    EXPECT_LT(cluster.take_over(2), 100ms);
+}
+
+TEST(Takeover, WaitsForAnExitingMemberThatIsCutOff) {
+    LeaseCluster cluster{3};
+    cluster.hold_all();
+    const auto never_done = [](UniqueFunction<void()> /*done*/) {};
+    cluster.world[2].daemon().add_shutdown_task(ShutdownPhase::ClusterExiting, "hand-over", never_done);
+    cluster.world.leave(2);
+    EXPECT_TRUE(cluster.stay_valid({2}, 7s));
+    ASSERT_EQ(cluster.world[2].snapshot().self_status(), MemberStatus::Exiting);
+    cluster.world.partition({2});
+    ASSERT_TRUE(cluster.run_until_removed(0, 2));
+    ASSERT_TRUE(cluster.are_valid({2})) << "or this tests nothing";
+    cluster.take_over(0);
+    cluster.run_for(5s);
+}
+
+TEST(Takeover, WaitsForTheMarginWithoutAResolverAlsoOnANodeThatJoinedLater) {
+    for (const bool witnesses_leave : {false, true}) {
+        LeaseCluster cluster{2, [](std::size_t, RemoteAdapterConfig& config) {
+                                 config.daemon.sbr.reset();
+                                 config.daemon.cluster.down_removal_margin = 30s;
+                             }};
+        cluster.hold_all();
+        cluster.world.power_off(1);
+        EXPECT_TRUE(cluster.stay_valid({0}, 6s));
+        cluster.world[0].daemon().down(cluster.world[1].address);
+        ASSERT_TRUE(cluster.run_until_removed(0, 1));
+        const Instant removed = cluster.world.now();
+        const std::size_t joiner = cluster.add_holder();
+        if (witnesses_leave) cluster.world.leave(0);
+        cluster.run_for(3s);
+        cluster.take_over(joiner);
+        EXPECT_GE(cluster.world.now() - removed, 30s);
+        EXPECT_LT(cluster.world.now() - removed, 35s);
+    }
+}
+
+TEST(Takeover, IsSafeFromAFrozenNodeThatIsAQuorumByItself) {
+    LeaseCluster cluster{2, [](std::size_t, RemoteAdapterConfig& config) {
+                             config.daemon.sbr->stable_after = 20s;
+                             config.daemon.cluster.down_removal_margin = 7s;
+                         }};
+    cluster.hold_all();
+    cluster.world.pause(0, 14s);
+    cluster.world[1].daemon().down(cluster.world[0].address);
+    ASSERT_TRUE(cluster.run_until_removed(1, 0));
+    EXPECT_GE(cluster.take_over(1), 7s) << "the survivor was no quorum";
+    EXPECT_TRUE(cluster.run_until([&] { return !cluster.world[0].running(); }));
+}
+
+TEST(Epochs, AreUniqueAndRiseAcrossNodesAndCrashes) {
+    LeaseCluster cluster{4};
+    cluster.hold_all();
+    constexpr OwnershipLease::Epoch floor = 1'000'000'000'000;
+    cluster.take_over(0, floor);
+    EXPECT_GT(cluster.epochs.back(), floor);
+    cluster.world.crash(0);
+    ASSERT_TRUE(cluster.run_until_removed(3, 0));
+    for (const std::size_t node : {1, 2, 3, 1, 2, 3}) cluster.start_takeover(node);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.epochs.size() == 7; }, 10s));
+    const std::set<OwnershipLease::Epoch> distinct(cluster.epochs.begin(), cluster.epochs.end());
+    EXPECT_EQ(distinct.size(), 7U);
+    EXPECT_EQ(*distinct.begin(), cluster.epochs.front());
+
+    const std::size_t joiner = cluster.add_holder();
+    for (const std::size_t node : {1, 2, 3}) cluster.world.leave(node);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.world.running() == Nodes{joiner}; }));
+    cluster.take_over(joiner);
+    EXPECT_GT(cluster.epochs.back(), *distinct.rbegin());
+}
+
+TEST(Epochs, ComeWithoutAWaitFromRaiseEpochAndNotToAnEndedCall) {
+    LeaseCluster cluster{3, with_slow_resolver};
+    cluster.hold_all();
+    cluster.world.power_off(2);
+    cluster.world[0].daemon().down(cluster.world[2].address);
+    ASSERT_TRUE(cluster.run_until_removed(0, 2));
+    int calls = 0;
+    cluster[0].lease.take_over(0, [&](OwnershipLease::Epoch) { calls += 100; }).end();
+    const Registration raising = cluster[0].lease.raise_epoch(0, [&](OwnershipLease::Epoch) { ++calls; });
+    EXPECT_TRUE(cluster.run_until([&] { return calls != 0; }, 100ms));
+    cluster.run_for(7s);
+    EXPECT_EQ(calls, 1);
+}
+
+/// Joins and leaves race with the isolation and the Down of one member. MUSTER_OWNERSHIP_SEEDS runs more.
+TEST(Takeover, NeverOverlapsALeaseWhileTheQuorumChanges) {
+    const char* const given = std::getenv("MUSTER_OWNERSHIP_SEEDS");
+    const std::uint64_t seeds = given != nullptr ? std::stoull(given) : 10;
+    for (std::uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
+        SCOPED_TRACE(seed);
+        sim::Random random{seed};
+        const std::size_t nodes = 4 + random.below(3);
+        LeaseCluster cluster{nodes, {}, seed};
+        cluster.hold(cluster.world.running());
+        cluster.run_for(random.below(7000) * 1ms);
+        const std::size_t victim = random.below(nodes);
+        const std::size_t successor = (victim + 1) % nodes;
+        if (random.below(2) == 0) cluster.world.start(cluster.world.add_node());
+        if (random.below(2) == 0) cluster.world.leave((victim + 2) % nodes);
+        cluster.run_for(random.below(3000) * 1us);
+        random.below(2) == 0 ? cluster.world.partition({victim}) : cluster.world.pause(victim, 12s);
+        if (random.below(3) != 0) cluster.world[successor].daemon().down(cluster.world[victim].address);
+        const UniqueAddress gone = cluster[victim].identity;
+        const auto has_ended = [&] { return !cluster.world[successor].running(); };
+        cluster.run_until([&] {
+            return has_ended() || !cluster.world[successor].snapshot().state->latest().has_member(gone);
+        });
+        cluster.start_takeover(successor);
+        EXPECT_TRUE(cluster.run_until([&] { return has_ended() || !cluster.epochs.empty(); }));
+        cluster.run_for(10s);
+    }
+}
+
+} // namespace
+} // namespace muster::test
