@@ -11,7 +11,7 @@ import pathlib
 import re
 import sys
 
-LAYERS = ('base', 'cluster', 'net', 'runtime', 'transport', 'node', 'wire', 'sim', 'management')
+LAYERS = ('base', 'cluster', 'net', 'runtime', 'transport', 'node', 'wire', 'sim', 'management', 'sharding')
 NAME = r'(?:' + '|'.join(LAYERS) + r')(?:\.[a-z0-9_]+)+'
 IN_CODE = re.compile(r'"(' + NAME + r'\.?)"')
 IN_DOCUMENT = re.compile(r'`(' + NAME + r')`')

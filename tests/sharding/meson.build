@@ -1,2 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of sharding: its protocols as values, and whole nodes in the simulated world.
+test('entities', executable('muster-entity-tests',
+    files('topics_test.cpp'),
+    cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
+  protocol: 'gtest', timeout: 120)

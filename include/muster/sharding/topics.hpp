@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Topics: publish and subscribe by name, across the cluster.
+#include <cstddef>
+#include <memory>
+#include <muster/node/daemon.hpp>
+#include <optional>
+#include <string_view>
+
+namespace muster {
+
+/// The topics of one node. Every node that publishes or subscribes starts one. Movable; any thread; the node
+/// must outlive it.
+///
+/// A message travels once to each member that has subscribers, in any data center. It is an ordinary tell:
+/// it arrives once, and in order per publisher, while the session lasts. Nothing is stored for later
+/// subscribers.
+///
+///     auto topics = muster::Topics::start(node).value();
+///     const auto news = topics.subscribe("news", [](const muster::Delivery& message) { .. }).value();
+///     topics.publish("news", muster::text("hello"));
+class Topics {
+public:
+    static constexpr std::size_t name_bytes_max = 255;
+    /// Topics to which one node subscribes at a time.
+    static constexpr std::size_t subscribed_max = 16'384;
+
+    /// The outcome of publish(), in nodes.
+    struct Published {
+        std::size_t queued = 0;
+        std::size_t dropped = 0; ///< their queue is full, the message is too large, or there is no route
+    };
+
+    /// Subscribers run on the Runtime's thread, or else behind `mailbox`, which they all share. Errors:
+    /// invalid_argument if the node has a Topics already, or for a mailbox option outside its range.
+    static result<Topics> start(ClusterDaemonHandle& node, std::optional<MailboxOptions> mailbox = {});
+    Topics(Topics&&) noexcept = default;
+    Topics& operator=(Topics&&) noexcept;
+    /// Ends all subscriptions of this node.
+    ~Topics();
+
+    /// Calls `handler` with the messages of `topic` while the Registration lives. Other nodes learn of the
+    /// subscription a round trip later. An exception is counted and logged, and does not affect other
+    /// subscribers. TypedNode::handler_for makes a typed handler.
+    ///
+    /// Errors: invalid_argument or too_large for an empty handler or a name that is not 1 to name_bytes_max
+    /// bytes of UTF-8 without control characters, limit_reached beyond subscribed_max.
+    result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler);
+
+    /// Tells `message` to the nodes that subscribe to `topic`, this one included. It never waits: a node
+    /// whose queue is full misses the message. Errors: those of subscribe() for the name.
+    result<Published> publish(std::string_view topic, const Tell& message) const;
+
+    /// As publish(), but waits for room, and completes when the message is queued for every subscribing
+    /// node. To keep the order, wait for that before the next publication. Errors: those for the name, and
+    /// the first one of ClusterDaemonHandle::async_tell; the other nodes still get the message.
+    template <boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_publish(std::string_view topic, const Tell& message, Token&& token) const {
+        Tell named = message;
+        named.target_path = topic;
+        return boost::asio::async_initiate<Token, void(result<void>)>(StartPublish{impl_}, token,
+                                                                      KeptTell{named});
+    }
+
+    /// How many nodes subscribe to `topic`, as far as this node knows.
+    std::size_t subscribing_nodes(std::string_view topic) const;
+
+private:
+    class Impl;
+    struct StartPublish {
+        std::shared_ptr<Impl> impl;
+        template <class Handler>
+        void operator()(Handler handler, const KeptTell& named) const {
+            start(named.view(), detail::pending_completion<result<void>>(std::move(handler), executor()));
+        }
+        boost::asio::any_io_executor executor() const;
+        void start(const Tell& named, std::shared_ptr<detail::Completable<result<void>>> caller) const;
+    };
+
+    explicit Topics(std::shared_ptr<Impl> impl) noexcept;
+    std::shared_ptr<Impl> impl_;
+};
+
+} // namespace muster

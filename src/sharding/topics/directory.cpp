@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace muster::topics {
+
+Directory::Directory(UniqueAddress self, Instance instance, std::size_t topics_max)
+    : self_(std::move(self)), instance_(instance), topics_max_(topics_max) {}
+
+std::shared_ptr<const Directory::Nodes> Directory::subscribers(std::string_view topic) const {
+    const auto found = subscribers_.find(topic);
+    return found == subscribers_.end() ? nullptr : found->second;
+}
+
+std::vector<Directory::Send> Directory::goodbyes() const {
+    std::vector<Send> sends;
+    for (const auto& [node, peer] : peers_)
+        if (peer.instance != Instance::None && !peer.is_absent)
+            sends.push_back({node, 0, {instance_, peer.instance}});
+    return sends;
+}
+
+void Directory::set_subscribed(const std::string& topic, bool is_subscribed) {
+    const bool has_changed = is_subscribed ? own_.insert(topic).second : own_.erase(topic) != 0;
+    if (!has_changed) return;
+    set_subscriber(topic, self_, is_subscribed);
+    for (auto& [node, peer] : peers_) {
+        if (peer.instance == Instance::None || peer.is_absent) continue;
+        auto& unsent = is_subscribed ? peer.unsent_subscribed : peer.unsent_unsubscribed;
+        auto& reverse = is_subscribed ? peer.unsent_unsubscribed : peer.unsent_subscribed;
+        if (reverse.erase(topic) == 0) unsent.insert(topic);
+    }
+}
+
+void Directory::add_member(const UniqueAddress& node) {
+    if (node != self_) peers_.try_emplace(node);
+}
+
+void Directory::remove_member(const UniqueAddress& node) {
+    const auto found = peers_.find(node);
+    if (found == peers_.end()) return;
+    reset(node, found->second);
+    peers_.erase(found);
+}
+
+bool Directory::on_update(const UniqueAddress& from, const Update& update) {
+    const auto found = peers_.find(from);
+    if (found == peers_.end()) return false;
+    Peer& peer = found->second;
+    meet(from, peer, update.from);
+    // The acknowledgement tells a sender that addressed an earlier instance to start over.
+    if (update.from != peer.instance || update.to != instance_ || peer.is_absent) return true;
+    for (const Change& change : update.changes) {
+        if (change.is_subscribed == peer.topics.contains(change.topic)) continue;
+        if (!change.is_subscribed)
+            peer.topics.erase(change.topic);
+        else if (peer.topics.size() < topics_max_)
+            peer.topics.insert(change.topic);
+        else
+            return false;
+        set_subscriber(change.topic, from, change.is_subscribed);
+    }
+    return true;
+}
+
+void Directory::on_goodbye(const UniqueAddress& from, Instance instance) {
+    const auto found = peers_.find(from);
+    if (found == peers_.end() || instance < found->second.instance) return;
+    reset(from, found->second);
+    found->second.instance = instance;
+    found->second.is_absent = true;
+}
+
+void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance) {
+    Peer* const peer = awaited(by, id);
+    if (!peer) return;
+    peer->unacknowledged.clear();
+    peer->backoff = backoff_min;
+    meet(by, *peer, instance);
+}
+
+void Directory::on_absent(const UniqueAddress& node, std::uint64_t id) {
+    Peer* const peer = awaited(node, id);
+    if (!peer) return;
+    reset(node, *peer);
+    peer->is_absent = true;
+}
+
+void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant now) {
+    Peer* const peer = awaited(node, id);
+    if (!peer) return;
+    peer->retry_at = now + peer->backoff;
+    peer->backoff = std::min(2 * peer->backoff, backoff_max);
+}
+
+std::vector<Directory::Send> Directory::take_sends(Instant now) {
+    std::vector<Send> sends;
+    for (auto& [node, peer] : peers_) {
+        if (peer.is_absent || peer.in_flight != 0 || (peer.retry_at && now < *peer.retry_at)) continue;
+        peer.retry_at.reset();
+        if (peer.unacknowledged.empty()) fill_update(peer);
+        if (peer.unacknowledged.empty() && peer.instance != Instance::None) continue;
+        peer.in_flight = ++last_id_;
+        sends.push_back({node, peer.in_flight, {instance_, peer.instance, peer.unacknowledged}});
+    }
+    return sends;
+}
+
+std::optional<Instant> Directory::next_retry() const {
+    std::optional<Instant> next;
+    for (const auto& [node, peer] : peers_)
+        if (peer.retry_at && (!next || *peer.retry_at < *next)) next = peer.retry_at;
+    return next;
+}
+
+void Directory::meet(const UniqueAddress& node, Peer& peer, Instance instance) {
+    if (instance <= peer.instance) return;
+    reset(node, peer);
+    peer.instance = instance;
+    peer.unsent_subscribed = own_;
+}
+
+void Directory::reset(const UniqueAddress& node, Peer& peer) {
+    for (const std::string& topic : peer.topics) set_subscriber(topic, node, false);
+    const Instance instance = peer.instance;
+    peer = Peer{};
+    peer.instance = instance;
+}
+
+void Directory::set_subscriber(const std::string& topic, const UniqueAddress& node, bool is_subscribed) {
+    const auto before = subscribers(topic);
+    Nodes nodes = before ? *before : Nodes{};
+    if (is_subscribed)
+        nodes.push_back(node);
+    else
+        std::erase(nodes, node);
+    if (nodes.empty())
+        subscribers_.erase(topic);
+    else
+        subscribers_[topic] = std::make_shared<const Nodes>(std::move(nodes));
+}
+
+Directory::Peer* Directory::awaited(const UniqueAddress& node, std::uint64_t id) {
+    const auto found = peers_.find(node);
+    if (found == peers_.end() || found->second.in_flight != id) return nullptr;
+    found->second.in_flight = 0;
+    return &found->second;
+}
+
+/// Removals go first, so the peer never holds more than topics_max.
+void Directory::fill_update(Peer& peer) {
+    for (const bool is_subscribed : {false, true}) {
+        auto& unsent = is_subscribed ? peer.unsent_subscribed : peer.unsent_unsubscribed;
+        while (!unsent.empty() && peer.unacknowledged.size() < changes_per_update_max)
+            peer.unacknowledged.push_back({std::move(unsent.extract(unsent.begin()).value()), is_subscribed});
+    }
+}
+
+} // namespace muster::topics

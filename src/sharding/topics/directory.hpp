@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Which members subscribe to which topics. No I/O and no clock.
+#include "update.hpp"
+#include <chrono>
+#include <map>
+#include <memory>
+#include <muster/address.hpp>
+#include <muster/time.hpp>
+#include <set>
+#include <span>
+
+namespace muster::topics {
+
+/// Each node sends its own subscriptions to every member: first a greeting, whose acknowledgement names the
+/// peer's instance, then changes addressed to that instance. One update per peer is in flight, and it is
+/// repeated until it is acknowledged. An idle directory sends nothing.
+///
+/// After each input, send what take_sends() returns, and call it again at next_retry().
+class Directory {
+public:
+    using Nodes = std::vector<UniqueAddress>;
+    struct Send {
+        UniqueAddress to;
+        std::uint64_t id = 0; ///< for on_acknowledged, on_absent or on_failed
+        Update update;
+    };
+
+    /// At most `topics_max` subscriptions of one peer are stored.
+    Directory(UniqueAddress self, Instance instance, std::size_t topics_max);
+
+    Instance instance() const noexcept { return instance_; }
+    /// Null if nobody subscribes. The list is immutable.
+    std::shared_ptr<const Nodes> subscribers(std::string_view topic) const;
+    /// The peers that are known to run a directory, each with the goodbye for it.
+    std::vector<Send> goodbyes() const;
+
+    /// This node's own subscription.
+    void set_subscribed(const std::string& topic, bool is_subscribed);
+    void add_member(const UniqueAddress& node);
+    void remove_member(const UniqueAddress& node);
+
+    /// False if `from` is not a member, or exceeds topics_max: the update must not be acknowledged.
+    bool on_update(const UniqueAddress& from, const Update& update);
+    void on_goodbye(const UniqueAddress& from, Instance instance);
+    void on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance);
+    /// The peer runs no directory. It greets this node when it starts one.
+    void on_absent(const UniqueAddress& node, std::uint64_t id);
+    void on_failed(const UniqueAddress& node, std::uint64_t id, Instant now);
+
+    std::vector<Send> take_sends(Instant now);
+    std::optional<Instant> next_retry() const;
+
+private:
+    static constexpr std::chrono::milliseconds backoff_min{50};
+    static constexpr std::chrono::milliseconds backoff_max{5000};
+
+    struct Peer {
+        Instance instance{};
+        bool is_absent = false;
+        std::set<std::string> topics; ///< the peer's subscriptions
+        /// Topics whose state here differs from what was sent. A change and its reversal cancel out, so this
+        /// holds at most twice topics_max.
+        std::set<std::string> unsent_subscribed, unsent_unsubscribed;
+        std::vector<Change> unacknowledged;
+        std::uint64_t in_flight = 0; ///< the id of a Send, or 0
+        std::optional<Instant> retry_at;
+        std::chrono::milliseconds backoff = backoff_min;
+    };
+
+    /// Starts over if `instance` is newer than the known one.
+    void meet(const UniqueAddress& node, Peer& peer, Instance instance);
+    /// Forgets everything but the instance.
+    void reset(const UniqueAddress& node, Peer& peer);
+    void set_subscriber(const std::string& topic, const UniqueAddress& node, bool is_subscribed);
+    Peer* awaited(const UniqueAddress& node, std::uint64_t id);
+    static void fill_update(Peer& peer);
+
+    UniqueAddress self_;
+    Instance instance_;
+    std::size_t topics_max_;
+    std::uint64_t last_id_ = 0;
+    std::set<std::string> own_;
+    std::map<UniqueAddress, Peer> peers_;
+    std::map<std::string, std::shared_ptr<const Nodes>, std::less<>> subscribers_;
+};
+
+} // namespace muster::topics
