@@ -7,7 +7,8 @@ metric_table = custom_target('metric_table',
   depend_files: files('embed_metrics.py'))
 muster_management_lib = static_library('muster_management', metric_table,
   files('access.cpp', 'cluster_json.cpp', 'cluster_routes.cpp', 'codec.cpp', 'event_stream.cpp', 'http_server.cpp', 'metric_names.cpp',
-        'metrics_text.cpp', 'node_routes.cpp', 'options.cpp', 'probes.cpp', 'router.cpp', 'schemas.cpp', 'server.cpp', 'target.cpp'),
-  include_directories: includes, cpp_args: layer_args, dependencies: [muster_node, boost_json, fmt], pic: true, override_options: tool_options)
+        'metrics_text.cpp', 'node_routes.cpp', 'options.cpp', 'probes.cpp', 'router.cpp', 'schemas.cpp', 'server.cpp', 'target.cpp',
+        'shard_routes.cpp'),
+  include_directories: includes, cpp_args: layer_args, dependencies: [muster_sharding, boost_json, fmt], pic: true, override_options: tool_options)
 muster_management = declare_dependency(link_with: muster_management_lib, include_directories: includes,
-  dependencies: [muster_node, boost_json, fmt])
+  dependencies: [muster_sharding, boost_json, fmt])

@@ -23,4 +23,7 @@ void add_cluster_routes(Router& router, ClusterDaemonHandle& daemon, const Manag
 void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon,
                      const ManagementOptions& options);
 
+/// /cluster/shards.
+void add_shard_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon);
+
 } // namespace muster::management

@@ -59,6 +59,7 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
           turns(std::make_shared<net::TurnQueue>(r)), probes(std::make_shared<Probes>(r, daemon, options)) {
         add_cluster_routes(router, daemon, options);
         add_node_routes(router, r, daemon, options);
+        add_shard_routes(router, r, daemon);
         for (Router* const with_probes : {&router, &probe_router})
             probes->add_to(*with_probes,
                            [this](const Request& request) { return access.may_see_names(request); });

@@ -16,7 +16,7 @@ muster_sim_exe = executable('muster-sim',
 
 # The command line of a cluster: a client of management, which it does not link.
 muster_exe = executable('muster', files('manual.cpp', 'muster/answers.cpp', 'muster/channel.cpp', 'muster/client.cpp', 'muster/main.cpp', 'muster/options.cpp', 'muster/table.cpp', 'muster/top.cpp', 'muster/views.cpp',
-        'muster/waiting.cpp'),
+        'muster/shards_view.cpp', 'muster/waiting.cpp'),
   cpp_args: layer_args, dependencies: [muster_base, muster_tls, openssl, boost_json, fmt, cli11, threads], override_options: tool_options, install: true)
 
 # Manual pages and completion, made by the programs themselves.

@@ -17,7 +17,7 @@ using testing::HasSubstr;
 
 constexpr std::string_view read_routes[] = {"/cluster/members",      "/cluster/why",   "/cluster/decisions",
                                             "/cluster/reachability", "/cluster/peers", "/log-level",
-                                            "/openapi.json"};
+                                            "/openapi.json",         "/cluster/shards"};
 
 TEST(ManagementServer, ShowsMembersInPekkosForm) {
     ManagedWorld world(3);

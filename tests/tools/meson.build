@@ -2,6 +2,7 @@
 # The parts of muster-node, muster and muster-sim that are values. The programs themselves are tested by tests/processes.
 tools_tests = executable('muster-tools-tests',
   files('config_file_test.cpp', 'log_output_test.cpp', 'sim_options_test.cpp', 'views_test.cpp',
+        'shards_view_test.cpp', '../../src/tools/muster/shards_view.cpp',
         '../../src/tools/manual.cpp', '../../src/tools/muster/answers.cpp', '../../src/tools/muster/channel.cpp',
         '../../src/tools/muster/client.cpp', '../../src/tools/muster/options.cpp', '../../src/tools/muster/table.cpp',
         '../../src/tools/muster/views.cpp', '../../src/tools/muster/waiting.cpp', '../../src/tools/muster_node/config_file.cpp',

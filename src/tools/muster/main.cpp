@@ -2,6 +2,7 @@
 /// muster: shows and changes a cluster from the command line. src/doc/muster.md describes it.
 #include "answers.hpp"
 #include "options.hpp"
+#include "shards_view.hpp"
 #include "table.hpp"
 #include "top.hpp"
 #include "views.hpp"
@@ -26,6 +27,7 @@ constexpr Shown shown[] = {
     {"why", "/cluster/why", why_view},
     {"reachability", "/cluster/reachability", reachability_view},
     {"peers", "/cluster/peers", peers_view},
+    {"shards", "/cluster/shards", shards_view},
     {"decisions", "/cluster/decisions", decisions_view},
     {"config", "/config", config_view},
 };

@@ -26,6 +26,7 @@ constexpr Command commands[] = {
     {"why", "why the cluster has not converged"},
     {"reachability", "who cannot reach whom"},
     {"peers", "the nodes that this one monitors"},
+    {"shards", "how shards and entities are spread over the members"},
     {"decisions", "the split-brain resolver's latest decisions"},
     {"events", "the current state and every change, until interrupted"},
     {"metrics", "the metrics, in Prometheus' text format", "FILTER", "only lines that contain this"},

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "shards_view.hpp"
+
+#include "answers.hpp"
+#include "table.hpp"
+#include "views.hpp"
+#include <fmt/format.h>
+
+namespace muster::tools {
+namespace {
+
+Cell warning_unless_zero(const std::string& number) {
+    return {number, number == "0" ? Colour::None : Colour::Yellow};
+}
+
+std::string shard_type_view(const boost::json::value& type, bool coloured) {
+    const std::string count = text_at(type, "count");
+    const std::string running = text_at(type, "running");
+    const std::string data_center = text_at(type, "dataCenter");
+    const std::string title =
+        fmt::format("{}{}: {} of {} shards running", text_at(type, "name"),
+                    data_center == "default" ? "" : " in " + data_center, running, count);
+    Table table({"NODE", "SHARDS", "SUSPENDED", "ENTITIES", "BUFFERED BYTES", "KIND"});
+    for (const boost::json::value& node : list_at(type, "nodes")) {
+        Cell kind = flag_at(node, "host") ? "host" : "proxy";
+        if (const std::string own = text_at(node, "count"); own != count)
+            kind = {"started with " + own + " shards", Colour::Red};
+        table.add({std::string{short_address(text_at(node, "node"))}, text_at(node, "shards"),
+                   warning_unless_zero(text_at(node, "suspended")), text_at(node, "entities"),
+                   warning_unless_zero(text_at(node, "bufferedBytes")), kind});
+    }
+    return in_colour(for_terminal(title), running == count ? Colour::Green : Colour::Yellow, coloured) +
+           '\n' + table.text(coloured);
+}
+
+} // namespace
+
+std::string shards_view(const boost::json::value& shards, bool coloured) {
+    std::string text;
+    for (const boost::json::value& type : list_at(shards, "types"))
+        text += (text.empty() ? "" : "\n") + shard_type_view(type, coloured);
+    if (text.empty()) text = "no member reports shards\n";
+    for (const boost::json::value& node : list_at(shards, "unanswered"))
+        text +=
+            in_colour("no answer from " + for_terminal(short_address(text_of(node))), Colour::Red, coloured) +
+            '\n';
+    return text;
+}
+
+} // namespace muster::tools
