@@ -34,8 +34,7 @@ struct ShardHost {
     std::function<void(std::size_t shard, std::string_view key, const Delivery&)> receive{};
     /// For ShardGroupStatus::entities. Optional. Called on any thread, at any time.
     std::function<std::size_t()> entities{};
-    /// Absent: the Runtime's thread. It may be a thread pool. Its context must outlive the group and the
-    /// node.
+    /// Absent: the Runtime's thread. It may be a thread pool. Its context must outlive the group.
     boost::asio::any_io_executor executor{};
 };
 

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "group_impl.hpp"
+
+#include "node/service_path.hpp"
+#include <algorithm>
+#include <iterator>
+#include <muster/net/runtime.hpp>
+
+namespace muster {
+namespace {
+
+/// For call timeouts, an expired lease and the gauge of buffered bytes. An idle group does not poll.
+constexpr std::chrono::milliseconds group_poll_interval{50};
+
+} // namespace
+
+ShardGroup::Impl::Impl(ClusterDaemonHandle& node, ShardGroupOptions options)
+    : node_(node), options_(std::move(options)),
+      control_path_(std::string{service_path_front} + "shards/" + options_.name),
+      message_path_("/sharding/" + options_.name), instance_(node_.next_number()) {}
+
+result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<ShardHost> host) {
+    const auto& roles = node_.config().cluster.roles;
+    const bool has_role = options_.role.empty() || std::ranges::find(roles, options_.role) != roles.end() ||
+                          options_.role == dc_role(node_.snapshot().state->self_data_center);
+    if (host && has_role) lease_.emplace(node);
+    const auto wake_later = [weak = weak_from_this()] {
+        if (const auto self = weak.lock()) self->wake();
+    };
+    const auto on_returned = [weak = weak_from_this()](Shard shard, sharding::Returned returned) {
+        const auto group = weak.lock();
+        if (!group) return;
+        group->node_.post(group->input([shard, returned = std::move(returned)](Impl& self) mutable {
+            --self.calls_;
+            self.core_->on_returned(shard, std::move(returned), self.now());
+        }));
+    };
+    router_.emplace(node_, options_, message_path_, instance_, wake_later);
+    worker_ = std::make_shared<sharding::Worker>(node_, options_, message_path_,
+                                                 is_host() ? *std::move(host) : ShardHost{}, lease_,
+                                                 sharding::Worker::Listener{on_returned, wake_later});
+    is_woken_ = true; // no tend() before the group is sure to start
+    if (auto ok = listen(node); !ok) return ok;
+    registry_ = sharding::GroupRegistry::of(node);
+    registry_->add(options_.name, weak_from_this());
+    add_shutdown_tasks(node);
+    is_woken_ = false;
+    wake();
+    return {};
+}
+
+result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
+    // The handlers own the group until stop() ends them. That spares each message a weak_ptr::lock().
+    auto messages =
+        node.receive(message_path_, [self = shared_from_this()](const Delivery& d) { self->on_message(d); });
+    if (!messages) return std::move(messages).error();
+    auto control =
+        node.receive(control_path_, [self = shared_from_this()](const Delivery& d) { self->on_control(d); });
+    if (!control) return std::move(control).error();
+    registrations_.push_back(*std::move(control));
+    registrations_.push_back(*std::move(messages));
+    if (lease_)
+        registrations_.push_back(lease_->on_change(input([](Impl& self, bool) { self.worker_->wake(); })));
+    member_events_ = node.events().subscribe(EventCategory::Member, input([](Impl&, const ClusterEvent&) {}));
+    return {};
+}
+
+void ShardGroup::Impl::stop() {
+    {
+        const std::scoped_lock lock{may_create_mutex_};
+        is_stopped_ = true;
+    }
+    router_->close({Errc::closed, "shard group " + options_.name, "it was stopped on this node"});
+    worker_->stop();
+    router_->drop_buffered();
+    member_events_.unsubscribe();
+    remove_shutdown_tasks();
+    registry_->remove(options_.name);
+    registry_.reset();
+    // Without a handler the others conclude that the shards have ended, and the name is free again.
+    registrations_.clear();
+    node_.post([self = shared_from_this()] { self->release_loop_state(); });
+}
+
+void ShardGroup::Impl::release_loop_state() {
+    if (core_) core_->quit();
+    takeover_.end();
+    set_timer(Instant::max());
+    running_ = 0;
+    publish_status();
+    core_.reset();
+    for (auto& done : std::exchange(shutdown_waiters_, {})) done();
+}
+
+Instant ShardGroup::Impl::now() const {
+    Instant time = polled_at_;
+    node_.with_runtime([&](net::Runtime& runtime) { time = runtime.monotonic_now(); });
+    return time;
+}
+
+void ShardGroup::Impl::wake() {
+    if (is_woken_.exchange(true)) return;
+    node_.post([weak = weak_from_this()] {
+        const auto self = weak.lock();
+        if (self && !self->is_stopped_) self->tend();
+    });
+}
+
+void ShardGroup::Impl::tend() {
+    is_woken_ = false;
+    update_members();
+    const Instant time = now();
+    poll(time);
+    Instant due = core_ ? core_->tend(time) : Instant::max();
+    due = std::min(due, router_->tend(time));
+    due = std::min(due, tend_leave(time));
+    if (calls_ > 0 || lacks_lease_ || worker_->is_stalled() || router_->buffered_bytes() > 0)
+        due = std::min(due, polled_at_ + group_poll_interval);
+    publish_status();
+    set_timer(is_finished_ ? Instant::max() : due);
+}
+
+void ShardGroup::Impl::poll(Instant now) {
+    lacks_lease_ = false;
+    if (now < polled_at_ + group_poll_interval) return;
+    // A stall of the whole process does not count against a call.
+    const Duration elapsed =
+        std::min<Duration>(now - std::exchange(polled_at_, now), 2 * group_poll_interval);
+    for (const Shard shard : worker_->age_calls(elapsed)) core_->on_overdue(shard, now);
+    if (worker_->is_stalled()) worker_->wake();
+}
+
+void ShardGroup::Impl::set_timer(Instant due) {
+    if (due == timer_due_) return;
+    timer_due_ = due;
+    node_.with_runtime([&](net::Runtime& runtime) {
+        if (timer_ != net::TimerId::None) runtime.cancel(std::exchange(timer_, net::TimerId::None));
+        if (due == Instant::max()) return;
+        timer_ = runtime.schedule(due, input([](Impl& self) {
+                                      self.timer_ = net::TimerId::None;
+                                      self.timer_due_ = Instant::max();
+                                  }));
+    });
+}
+
+void ShardGroup::Impl::update_members() {
+    auto state = node_.snapshot().state;
+    const auto members = state->latest().members();
+    const bool is_same = membership_ && membership_->latest().members().data() == members.data();
+    if (is_same || is_finished_ || (!core_ && !state->latest().has_member(state->self))) return;
+    if (!core_) {
+        sharding::GroupSettings settings{.name = options_.name,
+                                         .count = static_cast<std::uint32_t>(options_.count),
+                                         .placement = options_.placement,
+                                         .is_host = is_host(),
+                                         .instance = instance_,
+                                         .epoch_floor = options_.token_floor.epoch,
+                                         .state_bytes_max = options_.state_bytes_max,
+                                         .drain_timeout = options_.drain_timeout};
+        core_.emplace(std::move(settings), options_.role, state->self, *this);
+        for (auto& [shard, brought] : std::exchange(options_.initial_states, {}))
+            if (is_host()) core_->bring(static_cast<Shard>(shard), std::move(brought));
+    }
+    std::vector<Member> own;
+    std::ranges::copy_if(members, std::back_inserter(own),
+                         [&](const Member& m) { return state->is_own_dc(m); });
+    membership_ = std::move(state);
+    core_->on_members(own, now());
+}
+
+void ShardGroup::Impl::on_control(const Delivery& delivery) {
+    if (is_stopped_ || !delivery.from()) return delivery.fail("the group is stopping");
+    wake();
+    if (delivery.manifest() == sharding::segment_manifest) {
+        if (core_) core_->on_segment(*delivery.from(), delivery.text(), now());
+        return;
+    }
+    const auto theirs = sharding::decode_profile(delivery.text());
+    if (delivery.manifest() != sharding::greeting_manifest || !theirs)
+        return delivery.fail("this is no greeting of a shard group");
+    update_members();
+    const auto reply = core_ ? core_->on_greeting(*delivery.from(), *theirs) : sharding::Greeted{true};
+    if (!reply.has_replied) return delivery.fail("the sender is not yet known as a member");
+    const std::string profile = reply.profile ? sharding::encode(*reply.profile) : std::string{};
+    static_cast<void>(delivery.reply(
+        {.manifest = sharding::greeting_manifest, .payload = payload_of(profile), .priority = true}));
+}
+
+void ShardGroup::Impl::on_message(const Delivery& delivery) {
+    const auto sender = delivery.from() ? handled_.find(sharding::id_of(*delivery.from())) : handled_.end();
+    if (sender == handled_.end()) return worker_->receive(delivery, nullptr);
+    worker_->receive(delivery, sender->second);
+}
+
+void ShardGroup::Impl::publish_status() {
+    const auto bytes = static_cast<std::int64_t>(router_->buffered_bytes());
+    if (bytes != gauged_bytes_ || running_ != gauged_running_)
+        node_.with_runtime([&](net::Runtime& runtime) {
+            runtime.metrics()
+                .gauge("sharding.buffered_bytes")
+                .add(bytes - std::exchange(gauged_bytes_, bytes));
+            runtime.metrics()
+                .gauge("sharding.shards.running")
+                .add(running_ - std::exchange(gauged_running_, running_));
+        });
+    if (!core_) return;
+    const std::scoped_lock lock{status_mutex_};
+    status_.is_coordinator = core_->is_coordinator();
+    status_.epoch = core_->epoch();
+    status_.refusal = core_->refusal();
+}
+
+ShardGroupStatus ShardGroup::Impl::status() const {
+    std::unique_lock lock{status_mutex_};
+    ShardGroupStatus status = status_;
+    lock.unlock();
+    status.name = options_.name;
+    status.count = options_.count;
+    status.is_host = is_host();
+    for (std::size_t shard = 0; shard < options_.count; ++shard)
+        if (worker_->table().has(shard)) status.running.push_back(shard);
+    status.is_suspended = !status.running.empty() && !worker_->has_lease();
+    status.unrouted = router_->unrouted();
+    status.buffered_bytes = router_->buffered_bytes();
+    status.entities = worker_->entities();
+    return status;
+}
+
+} // namespace muster

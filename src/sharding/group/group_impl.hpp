@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// A running shard group: it feeds GroupCore on the Runtime's thread, and connects it to the node, the Router
+/// and the Worker.
+#include "../protocol/group_core.hpp"
+#include "registry.hpp"
+#include "router.hpp"
+#include "worker.hpp"
+
+namespace muster {
+
+namespace net {
+enum class TimerId : std::uint64_t;
+}
+
+class ShardGroup::Impl final : public std::enable_shared_from_this<Impl>, public sharding::Port {
+public:
+    Impl(ClusterDaemonHandle& node, ShardGroupOptions options);
+
+    // Any thread.
+    result<void> start(ClusterDaemonHandle& node, std::optional<ShardHost> host);
+    void stop();
+    ShardGroupStatus status() const;
+    const NodeServices& node() const noexcept { return node_; }
+    sharding::Router& router() noexcept { return *router_; }
+    sharding::Worker& worker() noexcept { return *worker_; }
+    bool is_host() const noexcept { return lease_.has_value(); }
+
+private:
+    using NodeId = sharding::NodeId;
+    using Shard = sharding::Shard;
+    class Greeting;
+
+    /// For what is called back on the Runtime's thread: `call(*this, ..)` and then a tend(), unless the group
+    /// has stopped.
+    template <class Call>
+    auto input(Call call) {
+        return [weak = weak_from_this(), call = std::move(call)](auto&&... told) mutable {
+            const auto self = weak.lock();
+            if (!self || self->is_stopped_) return;
+            call(*self, std::forward<decltype(told)>(told)...);
+            self->wake();
+        };
+    }
+
+    // group_impl.cpp: inputs and timers
+    result<void> listen(ClusterDaemonHandle& node);
+    void wake();
+    void tend();
+    void poll(Instant now);
+    void set_timer(Instant due);
+    void update_members();
+    void on_control(const Delivery& delivery);
+    void on_message(const Delivery& delivery);
+    void publish_status();
+    void release_loop_state();
+    Instant now() const;
+
+    // group_leave.cpp: coordinated shutdown
+    void add_shutdown_tasks(ClusterDaemonHandle& node);
+    void remove_shutdown_tasks();
+    void on_shutdown(ShutdownPhase phase, UniqueFunction<void()> done);
+    Instant tend_leave(Instant now);
+    void finish();
+
+    // group_port.cpp: sharding::Port
+    bool send(const UniqueAddress& to, const std::string& segment) override;
+    void greet(const UniqueAddress& to, const sharding::Profile& own) override;
+    void add_peer(const UniqueAddress& peer) override;
+    void remove_peer(NodeId peer) override;
+    void route(Shard shard, NodeId owner) override { router_->route(shard, owner); }
+    std::uint64_t last_sent(NodeId host) override { return router_->last_sent(host); }
+    std::uint64_t last_handled(NodeId sender) override;
+    void send_marker(NodeId host) override { router_->send_marker(host); }
+    bool has_lease() override;
+    bool may_create() override;
+    void take_over(sharding::Epoch floor) override;
+    void call_begin(ShardStart start) override;
+    void call_end(Shard shard) override;
+    void set_running(Shard shard, std::optional<FencingToken> token) override;
+    void report(sharding::Incident incident, const Error& error) override;
+    void count_move(Duration took) override;
+
+    const NodeServices node_;
+    ShardGroupOptions options_; ///< initial_states go to the core
+    const std::string control_path_;
+    const std::string message_path_;
+    const std::uint64_t instance_;
+    std::atomic<bool> is_stopped_{false};
+    std::atomic<bool> is_woken_{false}; ///< a tend() is posted
+
+    // Set by start().
+    std::optional<OwnershipLease> lease_; ///< of a host
+    std::optional<sharding::Router> router_;
+    std::shared_ptr<sharding::Worker> worker_;
+
+    // Only start() and stop() use these.
+    std::shared_ptr<sharding::GroupRegistry> registry_;
+    std::vector<Registration> registrations_;
+    SubscriptionHandle member_events_;
+
+    std::recursive_mutex may_create_mutex_; ///< so that no call runs after stop()
+    mutable std::mutex status_mutex_;
+    ShardGroupStatus status_; ///< the fields that only the Runtime's thread knows
+
+    // The Runtime's thread.
+    std::optional<sharding::GroupCore> core_; ///< once the node is a member; its uid may change before
+    std::shared_ptr<const MembershipState> membership_;
+    std::map<NodeId, sharding::Handled> handled_;
+    Registration takeover_;
+    net::TimerId timer_{};
+    Instant timer_due_ = Instant::max();
+    Instant polled_at_{};
+    std::size_t calls_ = 0; ///< of begin and end that have not returned
+    bool lacks_lease_ = false;
+    std::int64_t running_ = 0;
+    std::int64_t gauged_running_ = 0;
+    std::int64_t gauged_bytes_ = 0;
+    std::vector<UniqueFunction<void()>> shutdown_waiters_;
+    std::optional<Instant> flush_deadline_; ///< of a leave that has handed over
+    bool is_finished_ = false;
+};
+
+namespace sharding {
+inline constexpr std::string_view greeting_manifest = "greeting";
+inline constexpr std::string_view segment_manifest = "segment";
+} // namespace sharding
+
+} // namespace muster

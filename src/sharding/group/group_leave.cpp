@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/// A shard group in coordinated shutdown: it hands its shards over, delivers its last messages, and then says
+/// goodbye.
+#include "group_impl.hpp"
+#include <array>
+
+namespace muster {
+namespace {
+
+/// The first starts the hand-over, the second gives it the time of a leave, and the third ends what is left.
+constexpr std::array group_shutdown_phases = {ShutdownPhase::ClusterShardingShutdownRegion,
+                                              ShutdownPhase::ClusterExiting, ShutdownPhase::ClusterShutdown};
+constexpr std::chrono::milliseconds confirm_poll_interval{2};
+
+} // namespace
+
+void ShardGroup::Impl::add_shutdown_tasks(ClusterDaemonHandle& node) {
+    // The node also destroys its callbacks if the Runtime goes first. No ask may outlive its executor.
+    const std::shared_ptr<void> at_end{nullptr, [weak = weak_from_this()](void*) {
+                                           const auto self = weak.lock();
+                                           if (!self) return;
+                                           self->router_->close({Errc::closed,
+                                                                 "shard group " + self->options_.name,
+                                                                 "this node has stopped"});
+                                           self->router_->drop_buffered();
+                                       }};
+    node.on_stopped([at_end](ShutdownReason) {});
+    for (const ShutdownPhase phase : group_shutdown_phases)
+        node.add_shutdown_task(phase, message_path_,
+                               [weak = weak_from_this(), phase](UniqueFunction<void()> done) {
+                                   const auto self = weak.lock();
+                                   if (!self || self->is_stopped_) return done();
+                                   self->on_shutdown(phase, std::move(done));
+                               });
+}
+
+void ShardGroup::Impl::remove_shutdown_tasks() {
+    for (const ShutdownPhase phase : group_shutdown_phases) node_.remove_shutdown_task(phase, message_path_);
+}
+
+void ShardGroup::Impl::on_shutdown(ShutdownPhase phase, UniqueFunction<void()> done) {
+    if (is_finished_) return done();
+    shutdown_waiters_.push_back(std::move(done));
+    update_members();
+    if (!core_) return finish();
+    const auto reason = node_.snapshot().shutdown_reason;
+    const bool leaves = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
+    if (leaves && phase != ShutdownPhase::ClusterShutdown)
+        core_->leave(now());
+    else
+        core_->halt();
+    wake();
+}
+
+Instant ShardGroup::Impl::tend_leave(Instant now) {
+    if (is_finished_ || !core_) return Instant::max();
+    if (core_->has_ended()) finish();
+    if (shutdown_waiters_.empty() || core_->is_halted() || !core_->has_handed_over(now))
+        return Instant::max();
+    if (!flush_deadline_) {
+        flush_deadline_ = now + options_.drain_timeout;
+        router_->close({Errc::closed, "shard group " + options_.name, "this node has left it"});
+    }
+    // The node still takes part in rounds, so no shard moves away from under its last messages.
+    const bool is_flushed = router_->buffered_bytes() == 0 || !core_->has_remaining_host();
+    if (now < *flush_deadline_ && !(is_flushed && router_->confirm())) return now + confirm_poll_interval;
+    core_->halt();
+    return now;
+}
+
+void ShardGroup::Impl::finish() {
+    is_finished_ = true;
+    takeover_.end();
+    const std::string subject = "shard group " + options_.name;
+    const bool is_refused = core_ && core_->refusal();
+    router_->close(is_refused ? *core_->refusal() : Error{Errc::closed, subject, "this node has stopped"});
+    std::optional<Error> failure = core_ ? core_->leave_failure() : std::nullopt;
+    if (const std::size_t dropped = router_->drop_buffered(); dropped > 0 && flush_deadline_ && !failure)
+        failure = Error{Errc::unreachable, subject,
+                        std::to_string(dropped) + " buffered messages found no owner, and are dropped"};
+    if (failure) {
+        node_.log(LogLevel::Error, "sharding.leave.incomplete",
+                  {{"group", options_.name}, {"cause", failure->message()}});
+        node_.fail_leave(*std::move(failure));
+    }
+    worker_->wake(); // drops what waits for the lease
+    for (auto& done : std::exchange(shutdown_waiters_, {})) done();
+}
+
+} // namespace muster

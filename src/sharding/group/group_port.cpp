@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What a shard group does for its protocol.
+#include "group_impl.hpp"
+#include <muster/net/runtime.hpp>
+
+namespace muster {
+namespace {
+
+constexpr std::chrono::seconds greeting_timeout{2};
+
+struct IncidentNames {
+    LogLevel level{};
+    std::string_view code; ///< of the log record and of the counter
+};
+
+IncidentNames names_of(sharding::Incident incident) noexcept {
+    using enum sharding::Incident;
+    switch (incident) {
+    case BeginFailed: return {LogLevel::Error, "sharding.begin.failed"};
+    case EndFailed: return {LogLevel::Error, "sharding.end.failed"};
+    case StateTooLarge: return {LogLevel::Error, "sharding.state.too_large"};
+    case HandOverRefused: return {LogLevel::Info, "sharding.handover.refused"};
+    case DrainTimedOut: return {LogLevel::Error, "sharding.drain.timed_out"};
+    case Mismatch: return {LogLevel::Error, "sharding.group.refused"};
+    case Malformed: break;
+    }
+    return {LogLevel::Warning, "sharding.protocol.malformed"};
+}
+
+} // namespace
+
+/// Takes the outcome of a greeting to the protocol.
+class ShardGroup::Impl::Greeting final : public detail::Completable<result<Answer>> {
+public:
+    Greeting(std::weak_ptr<Impl> group, UniqueAddress to) : group_(std::move(group)), to_(std::move(to)) {}
+
+    /// A failure on this node. Even not_found says nothing about the member then.
+    void complete(result<Answer>) override {
+        if (const auto group = group_.lock()) group->node_.post(step(*group, {}));
+    }
+    /// The member has replied. Segments that follow the reply must find their sender admitted.
+    void complete_at_once(result<Answer> answer) override {
+        sharding::Greeted outcome{.has_replied = !answer && answer.error() == Errc::not_found};
+        if (answer) {
+            outcome.profile = sharding::decode_profile(answer->payload.text());
+            outcome.has_replied = outcome.profile || answer->payload.empty();
+        }
+        if (const auto group = group_.lock()) step(*group, outcome)();
+    }
+    bool is_over() const noexcept override { return group_.expired(); }
+
+private:
+    UniqueFunction<void()> step(Impl& group, const sharding::Greeted& outcome) const {
+        return group.input(
+            [to = to_, outcome](Impl& self) { self.core_->on_greeted(to, outcome, self.now()); });
+    }
+
+    const std::weak_ptr<Impl> group_;
+    const UniqueAddress to_;
+};
+
+bool ShardGroup::Impl::send(const UniqueAddress& to, const std::string& segment) {
+    return node_.route(to.address())
+               .tell({.target_path = control_path_,
+                      .manifest = sharding::segment_manifest,
+                      .payload = payload_of(segment),
+                      .priority = true}) != TellResult::Full;
+}
+
+void ShardGroup::Impl::greet(const UniqueAddress& to, const sharding::Profile& own) {
+    const std::string profile = sharding::encode(own);
+    node_.ask(ActorAddress::of(to.address(), control_path_).value(),
+              {.manifest = sharding::greeting_manifest, .payload = payload_of(profile), .priority = true},
+              greeting_timeout, std::make_shared<Greeting>(weak_from_this(), to));
+}
+
+void ShardGroup::Impl::add_peer(const UniqueAddress& peer) {
+    router_->add_host(peer);
+    handled_[sharding::id_of(peer)] = std::make_shared<std::atomic<std::uint64_t>>(0);
+}
+
+void ShardGroup::Impl::remove_peer(NodeId peer) {
+    router_->remove_host(peer);
+    handled_.erase(peer);
+}
+
+std::uint64_t ShardGroup::Impl::last_handled(NodeId sender) {
+    const auto found = handled_.find(sender);
+    // A sender that is gone starts another round, in which nobody waits for it.
+    return found == handled_.end() ? 0 : found->second->load(std::memory_order_acquire);
+}
+
+bool ShardGroup::Impl::has_lease() {
+    lacks_lease_ = !worker_->has_lease();
+    return !lacks_lease_;
+}
+
+bool ShardGroup::Impl::may_create() {
+    const std::scoped_lock lock{may_create_mutex_};
+    return !is_stopped_ && (!options_.may_create || options_.may_create());
+}
+
+void ShardGroup::Impl::take_over(sharding::Epoch floor) {
+    takeover_ = lease_->take_over(floor, input([](Impl& self, OwnershipLease::Epoch epoch) {
+                                      self.update_members();
+                                      self.core_->on_takeover(epoch);
+                                  }));
+}
+
+void ShardGroup::Impl::call_begin(ShardStart start) {
+    ++calls_;
+    if (start.origin == StateOrigin::Lost) node_.count("sharding.shards.lost");
+    worker_->call_begin(std::move(start));
+}
+
+void ShardGroup::Impl::call_end(Shard shard) {
+    ++calls_;
+    worker_->call_end(shard);
+}
+
+void ShardGroup::Impl::set_running(Shard shard, std::optional<FencingToken> token) {
+    running_ += (token ? 1 : 0) - (worker_->table().has(shard) ? 1 : 0);
+    worker_->set_running(shard, token);
+}
+
+void ShardGroup::Impl::report(sharding::Incident incident, const Error& error) {
+    const IncidentNames names = names_of(incident);
+    node_.count(names.code);
+    node_.log(names.level, names.code, {{"group", options_.name}, {"cause", error.message()}});
+    if (names.level != LogLevel::Error) return;
+    const std::scoped_lock lock{status_mutex_};
+    status_.last_failure = error;
+}
+
+void ShardGroup::Impl::count_move(Duration took) {
+    const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(took).count();
+    node_.with_runtime([&](net::Runtime& runtime) {
+        runtime.metrics().counter("sharding.moves").add();
+        runtime.metrics()
+            .histogram("sharding.handover.duration_us")
+            .record(static_cast<std::uint64_t>(micros));
+    });
+}
+
+} // namespace muster

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Inbox: received messages that wait for the host's executor or for the lease. Thread-safe.
+#include "kept_message.hpp"
+#include <algorithm>
+#include <atomic>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+namespace muster::sharding {
+
+/// The sequence number of a sender's last handled message.
+using Handled = std::shared_ptr<std::atomic<std::uint64_t>>;
+
+class Inbox {
+public:
+    /// From here on a sender's lane is paused, until half has been handled.
+    static constexpr std::size_t pause_bytes = std::size_t{1} << 20;
+    /// For senders that cannot be paused at once.
+    static constexpr std::size_t bytes_max = std::size_t{256} << 20;
+
+    struct Item {
+        KeptMessage message;
+        std::optional<UniqueAddress> from;
+        std::shared_ptr<DeliveryGate> gate;
+        Handled handled; ///< null if the sender is no participant
+    };
+
+    /// False if it is full.
+    bool put(const ReceivedTell& tell, Handled handled) {
+        Item item{{tell, std::string{Slice{tell.payload}.text()}},
+                  tell.from ? std::optional{*tell.from} : std::nullopt,
+                  tell.gate ? *tell.gate : nullptr,
+                  std::move(handled)};
+        const std::scoped_lock lock{mutex_};
+        if (bytes_ >= bytes_max) return false;
+        bytes_ += item.message.bytes();
+        const auto is_paused = [&](const Pause& pause) { return pause.first == item.gate; };
+        if (bytes_ >= pause_bytes && item.gate && std::none_of(pauses_.begin(), pauses_.end(), is_paused))
+            pauses_.emplace_back(item.gate, item.gate->hold());
+        items_.push_back(std::move(item));
+        return true;
+    }
+    /// Null if it is empty. Valid until pop(); both are for one thread at a time.
+    const Item* front() {
+        const std::scoped_lock lock{mutex_};
+        return items_.empty() ? nullptr : &items_.front();
+    }
+    void pop() {
+        std::vector<Pause> ended; // without the lock
+        const std::scoped_lock lock{mutex_};
+        bytes_ -= items_.front().message.bytes();
+        items_.pop_front();
+        if (bytes_ <= pause_bytes / 2) ended.swap(pauses_);
+    }
+    bool is_empty() const noexcept { return bytes_ == 0; }
+
+private:
+    using Pause = std::pair<std::shared_ptr<DeliveryGate>, std::shared_ptr<void>>;
+
+    std::mutex mutex_;
+    std::deque<Item> items_;
+    std::atomic<std::size_t> bytes_{0};
+    std::vector<Pause> pauses_;
+};
+
+} // namespace muster::sharding

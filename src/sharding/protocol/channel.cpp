@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "channel.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <cstring>
+
+namespace muster::sharding {
+namespace {
+
+using MessageLength = std::uint32_t;
+static_assert(std::endian::native == std::endian::little);
+constexpr std::chrono::seconds resend_after_max{8};
+/// An acknowledgement waits this long for a message that can carry it.
+constexpr std::chrono::milliseconds acknowledge_after{50};
+constexpr std::chrono::milliseconds full_retry_after{2};
+
+} // namespace
+
+void Channel::put(std::string_view message) {
+    const auto length = static_cast<MessageLength>(message.size());
+    unacknowledged_.append(reinterpret_cast<const char*>(&length), sizeof length).append(message);
+}
+
+std::vector<std::string> Channel::receive(const Segment& segment, Instant now) {
+    if (segment.acknowledged > acknowledged_ &&
+        segment.acknowledged - acknowledged_ <= unacknowledged_.size()) {
+        unacknowledged_.erase(0, segment.acknowledged - acknowledged_);
+        acknowledged_ = segment.acknowledged;
+        sent_ = std::max(sent_, acknowledged_);
+        resend_after_ = resend_after_min;
+        resend_at_ = never;
+    }
+    std::vector<std::string> messages;
+    if (segment.bytes.empty() || is_corrupt_) return messages;
+    if (segment.offset <= received_ && received_ - segment.offset < segment.bytes.size()) {
+        partial_.append(segment.bytes, received_ - segment.offset);
+        received_ = segment.offset + segment.bytes.size();
+    }
+    const bool is_urgent = received_ - reported_ >= window_bytes / 4;
+    report_at_ = std::min(report_at_, is_urgent ? now : now + acknowledge_after);
+
+    std::string_view rest = partial_;
+    for (MessageLength length = 0; rest.size() >= sizeof length;) {
+        std::memcpy(&length, rest.data(), sizeof length);
+        is_corrupt_ = length > message_bytes_max;
+        if (is_corrupt_) messages.emplace_back();
+        if (is_corrupt_ || rest.size() - sizeof length < length) break;
+        messages.emplace_back(rest.substr(sizeof length, length));
+        rest.remove_prefix(sizeof length + length);
+    }
+    partial_.erase(0, partial_.size() - rest.size());
+    return messages;
+}
+
+bool Channel::flush(Instant now, const std::function<bool(Segment)>& send) {
+    const bool is_stalled = now >= resend_at_;
+    if (is_stalled) {
+        sent_ = acknowledged_;
+        resend_after_ = std::min<Duration>(2 * resend_after_, resend_after_max);
+        resend_at_ = never;
+    }
+    if (resend_at_ == never && !is_idle()) resend_at_ = now + resend_after_;
+    if (retry_at_ != never && now < retry_at_) return is_stalled;
+    retry_at_ = never;
+    const std::size_t sendable = std::min(unacknowledged_.size(), window_bytes);
+    while (sent_ - acknowledged_ < sendable || now >= report_at_) {
+        const std::size_t from = std::min<std::size_t>(sent_ - acknowledged_, sendable);
+        const std::size_t size = std::min(sendable - from, segment_bytes_max);
+        if (!send(
+                {.offset = sent_, .acknowledged = received_, .bytes = unacknowledged_.substr(from, size)})) {
+            // The longer the peer is silent, the less often it is tried.
+            retry_at_ = now + (resend_after_ == resend_after_min ? full_retry_after : resend_after_ / 16);
+            break;
+        }
+        sent_ += size;
+        reported_ = received_;
+        report_at_ = never;
+    }
+    return is_stalled;
+}
+
+Instant Channel::next_due() const noexcept {
+    return std::min(resend_at_, retry_at_ == never ? report_at_ : retry_at_);
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Channel: reliable, ordered messages between two instances of a group. Sessions rarely lose a tell, so
+/// go-back-N suffices. The window keeps large states from filling the priority lane.
+#include "messages.hpp"
+#include <chrono>
+#include <functional>
+#include <muster/time.hpp>
+
+namespace muster::sharding {
+
+class Channel {
+public:
+    static constexpr std::size_t segment_bytes_max = std::size_t{32} << 10;
+    static constexpr std::size_t window_bytes = std::size_t{256} << 10;
+    /// Above the Report of a host with ShardGroup::count_max shards.
+    static constexpr std::size_t message_bytes_max = std::size_t{4} << 20;
+    static constexpr std::chrono::seconds resend_after_min{1};
+
+    void put(std::string_view message);
+    /// Whether less than a window is unacknowledged.
+    bool has_room() const noexcept { return unacknowledged_.size() < window_bytes; }
+    bool is_idle() const noexcept { return unacknowledged_.empty(); }
+
+    /// Returns the messages that the segment completes. A stream that announces a message above the limit
+    /// yields one empty message, and nothing afterwards.
+    std::vector<std::string> receive(const Segment& segment, Instant now);
+    /// Sends what is due. `send` answers false if the transport is full. True if the peer has acknowledged
+    /// nothing for so long that the bytes are sent again.
+    bool flush(Instant now, const std::function<bool(Segment)>& send);
+    Instant next_due() const noexcept;
+
+private:
+    static constexpr Instant never = Instant::max();
+
+    std::string unacknowledged_;
+    std::uint64_t acknowledged_ = 0; ///< the offset of unacknowledged_
+    std::uint64_t sent_ = 0;
+    Instant resend_at_ = never;
+    Duration resend_after_ = resend_after_min;
+    Instant retry_at_ = never; ///< after the transport was full
+
+    std::string partial_;
+    std::uint64_t received_ = 0;
+    std::uint64_t reported_ = 0; ///< the last `received_` that the peer was told
+    Instant report_at_ = never;
+    bool is_corrupt_ = false;
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "messages.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <tuple>
+#include <type_traits>
+#include <utility>
+
+namespace muster::sharding {
+namespace {
+
+/// The fields of each type, in their order on the wire.
+template <class Value>
+auto fields_of(Value& v) {
+    using T = std::remove_const_t<Value>;
+    if constexpr (std::is_same_v<T, Profile>)
+        return std::tie(v.instance, v.count, v.placement, v.is_host, v.promised);
+    else if constexpr (std::is_same_v<T, Segment>)
+        return std::tie(v.from_instance, v.to_instance, v.is_goodbye, v.offset, v.acknowledged, v.bytes);
+    else if constexpr (std::is_same_v<T, Holding>)
+        return std::tie(v.shard, v.copy, v.is_pinned);
+    else if constexpr (std::is_same_v<T, ShardAt>)
+        return std::tie(v.shard, v.node);
+    else if constexpr (std::is_same_v<T, Mark>)
+        return std::tie(v.node, v.sequence);
+    else if constexpr (std::is_same_v<T, Claim>)
+        return std::tie(v.epoch);
+    else if constexpr (std::is_same_v<T, Plan>)
+        return std::tie(v.epoch, v.owners, v.routes, v.sources, v.discard, v.create, v.created_as,
+                        v.has_existed, v.remaining);
+    else if constexpr (std::is_same_v<T, Release>)
+        return std::tie(v.epoch, v.moves, v.marks);
+    else if constexpr (std::is_same_v<T, Begin>)
+        return std::tie(v.epoch, v.shard, v.counter);
+    else if constexpr (std::is_same_v<T, Routes>)
+        return std::tie(v.epoch, v.running);
+    else if constexpr (std::is_same_v<T, Reject>)
+        return std::tie(v.promised);
+    else if constexpr (std::is_same_v<T, Report>)
+        return std::tie(v.epoch, v.is_leaving, v.has_existed, v.holdings);
+    else if constexpr (std::is_same_v<T, Paused>)
+        return std::tie(v.epoch, v.marks);
+    else if constexpr (std::is_same_v<T, Progress>)
+        return std::tie(v.epoch, v.shard, v.step);
+    else if constexpr (std::is_same_v<T, Chunk>)
+        return std::tie(v.epoch, v.shard, v.origin, v.is_last, v.bytes);
+    else if constexpr (std::is_same_v<T, Accepted>)
+        return std::tie(v.epoch, v.shard);
+    else {
+        static_assert(std::is_empty_v<T>);
+        return std::tuple{};
+    }
+}
+
+template <class T>
+constexpr std::uint64_t highest_of() {
+    if constexpr (std::is_same_v<T, ShardPlacement>)
+        return static_cast<std::uint64_t>(T::Sticky);
+    else if constexpr (std::is_same_v<T, StateOrigin>)
+        return static_cast<std::uint64_t>(T::Lost);
+    else if constexpr (std::is_same_v<T, Copy>)
+        return static_cast<std::uint64_t>(T::Running);
+    else if constexpr (std::is_same_v<T, Remaining>)
+        return static_cast<std::uint64_t>(T::Hosts);
+    else if constexpr (std::is_same_v<T, Step>)
+        return static_cast<std::uint64_t>(T::Pinned);
+    else if constexpr (std::is_same_v<T, NodeId>)
+        return std::numeric_limits<std::uint64_t>::max();
+    else
+        return std::numeric_limits<T>::max();
+}
+
+/// Numbers are LEB128. Texts and lists have their length in front.
+struct FieldWriter {
+    template <class T>
+    void put(const T& value) {
+        if constexpr (std::is_scalar_v<T>) {
+            auto number = static_cast<std::uint64_t>(value);
+            for (; number >= 0x80; number >>= 7U) out.push_back(static_cast<char>(number | 0x80U));
+            out.push_back(static_cast<char>(number));
+        } else if constexpr (std::is_same_v<T, std::string>) {
+            put(value.size());
+            out += value;
+        } else if constexpr (requires { value.size(); }) {
+            put(value.size());
+            for (const auto& element : value) put(element);
+        } else {
+            std::apply([&](const auto&... field) { (put(field), ...); }, fields_of(value));
+        }
+    }
+    std::string out;
+};
+
+struct FieldReader {
+    bool get_number(std::uint64_t& number) {
+        number = 0;
+        for (unsigned shift = 0; shift < 64 && !in.empty(); shift += 7) {
+            const auto byte = static_cast<unsigned char>(in.front());
+            in.remove_prefix(1);
+            number |= std::uint64_t{byte & 0x7fU} << shift;
+            if (byte < 0x80) return true;
+        }
+        return false;
+    }
+    template <class T>
+    bool get(T& value) {
+        [[maybe_unused]] std::uint64_t number = 0;
+        if constexpr (std::is_scalar_v<T>) {
+            if (!get_number(number) || number > highest_of<T>()) return false;
+            value = static_cast<T>(number);
+            return true;
+        } else if constexpr (std::is_same_v<T, std::string>) {
+            if (!get_number(number) || number > in.size()) return false;
+            value = in.substr(0, number);
+            in.remove_prefix(number);
+            return true;
+        } else if constexpr (requires { value.size(); }) {
+            if (!get_number(number) || number > in.size()) return false; // an element takes a byte or more
+            value.resize(number);
+            return std::ranges::all_of(value, [&](auto& element) { return get(element); });
+        } else {
+            return std::apply([&](auto&... field) { return (get(field) && ...); }, fields_of(value));
+        }
+    }
+    std::string_view in;
+};
+
+template <class T>
+std::string write_fields(const T& value) {
+    FieldWriter writer;
+    writer.put(value);
+    return std::move(writer.out);
+}
+
+template <class T>
+std::optional<T> read_fields(std::string_view bytes) {
+    T value;
+    if (!FieldReader{bytes}.get(value)) return std::nullopt;
+    return value;
+}
+
+template <class T>
+bool has_valid_shards(const T& message, std::uint32_t count) {
+    const auto exists = [count](Shard shard) { return shard < count; };
+    if constexpr (std::is_same_v<T, Plan>)
+        return message.routes.size() == count && std::ranges::max(message.routes) <= message.owners.size() &&
+               std::ranges::all_of(message.discard, exists) && std::ranges::all_of(message.create, exists);
+    else if constexpr (std::is_same_v<T, Release>)
+        return std::ranges::all_of(message.moves, exists, &ShardAt::shard);
+    else if constexpr (std::is_same_v<T, Routes>)
+        return std::ranges::all_of(message.running, exists, &ShardAt::shard);
+    else if constexpr (std::is_same_v<T, Report>)
+        return std::ranges::all_of(message.holdings, exists, &Holding::shard);
+    else if constexpr (requires { message.shard; })
+        return exists(message.shard);
+    else
+        return true;
+}
+
+template <std::size_t index = 0>
+std::optional<Message> read_message(std::size_t kind, std::string_view bytes, std::uint32_t count) {
+    if constexpr (index == std::variant_size_v<Message>) {
+        return std::nullopt;
+    } else {
+        if (kind != index) return read_message<index + 1>(kind, bytes, count);
+        auto message = read_fields<std::variant_alternative_t<index, Message>>(bytes);
+        if (!message || !has_valid_shards(*message, count)) return std::nullopt;
+        return Message{*std::move(message)};
+    }
+}
+
+} // namespace
+
+std::string encode(const Profile& profile) { return write_fields(profile); }
+std::string encode(const Segment& segment) { return write_fields(segment); }
+
+std::string encode(const Message& message) {
+    FieldWriter writer;
+    writer.put(message.index());
+    std::visit([&](const auto& one) { writer.put(one); }, message);
+    return std::move(writer.out);
+}
+
+std::optional<Profile> decode_profile(std::string_view bytes) { return read_fields<Profile>(bytes); }
+std::optional<Segment> decode_segment(std::string_view bytes) { return read_fields<Segment>(bytes); }
+
+std::optional<Message> decode_message(std::string_view bytes, std::uint32_t count) {
+    if (bytes.empty()) return std::nullopt;
+    return read_message(static_cast<unsigned char>(bytes.front()), bytes.substr(1), count);
+}
+
+} // namespace muster::sharding

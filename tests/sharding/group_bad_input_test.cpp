@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Wrong options, and applications that throw, hang or exceed a limit.
+#include "group_fixture.hpp"
+
+#include <boost/asio/use_awaitable.hpp>
+#include <gmock/gmock.h>
+#include <stdexcept>
+
+namespace muster::test {
+namespace {
+
+using testing::HasSubstr;
+
+class GroupBadInput : public GroupedNodes {
+protected:
+    std::string last_failure(std::size_t node) {
+        return groups.at(node).status().last_failure.value().message();
+    }
+
+    /// The fixture's host as coroutines, which first wait for `begin_takes` or `end_takes` on shard 0.
+    ShardHost slow_host_of(std::size_t node) {
+        ShardHost host = host_of(node);
+        host.async_begin = [this, node,
+                            begin = std::exchange(host.begin, {})](ShardStart start) -> net::Task<> {
+            if (start.shard == 0) co_await wait(node, begin_takes);
+            begin(std::move(start));
+        };
+        host.async_end = [this, node,
+                          end = std::exchange(host.end, {})](std::size_t shard) -> net::Task<std::string> {
+            if (shard == 0) co_await wait(node, end_takes);
+            co_return end(shard);
+        };
+        return host;
+    }
+    net::Task<> wait(std::size_t node, Duration time) {
+        const auto slept = co_await world[node].runtime->sleep_for(time);
+        if (!slept && obeys_cancellation) throw std::runtime_error{"cancelled"};
+    }
+
+    Duration begin_takes = 10ms;
+    Duration end_takes = 10ms;
+    bool obeys_cancellation = true;
+};
+
+TEST_F(GroupBadInput, OptionsOutsideTheirRangeAndANameInUseAreRefused) {
+    form(1, 1);
+    const auto error_of = [&](const ShardGroupOptions& bad, const ShardHost& host) {
+        return ShardGroup::start(world[0].daemon(), bad, host).error().message();
+    };
+    const ShardHost host = host_of(0);
+    EXPECT_THAT(error_of(options, host), HasSubstr("already has a group"));
+    EXPECT_THAT(error_of({.name = ""}, host), HasSubstr("name"));
+    EXPECT_THAT(error_of({.name = "\n"}, host), HasSubstr("name"));
+    EXPECT_THAT(error_of({.name = "x", .count = 0}, host), HasSubstr("count"));
+    EXPECT_THAT(error_of({.name = "x", .count = ShardGroup::count_max + 1}, host), HasSubstr("count"));
+    EXPECT_THAT(error_of({.name = "x", .token_floor = {~std::uint64_t{0}, 0}}, host),
+                HasSubstr("token_floor"));
+    EXPECT_THAT(error_of({.name = "x", .call_timeout = 0s}, host), HasSubstr("call_timeout"));
+    EXPECT_THAT(error_of({.name = "x"}, {.begin = host.begin}), HasSubstr("async_end"));
+    EXPECT_TRUE(ask(0, 0));
+}
+
+TEST_F(GroupBadInput, ANodeWithAnotherCountIsRefusedByNameAndDisturbsNobody) {
+    form(2, 1);
+    options.count = count + 1;
+    start(1);
+    const Error refusal = ask(1, 0).error();
+    EXPECT_EQ(refusal, Errc::mismatch);
+    EXPECT_THAT(refusal.message(), testing::AllOf(HasSubstr("test"), HasSubstr("13"), HasSubstr("12")));
+    EXPECT_EQ(groups.at(1).tell(0, "", text("")), TellResult::NoRoute);
+    EXPECT_EQ(world[1].log->count("sharding.group.refused"), 1U);
+    EXPECT_EQ(shards_on(0).size(), count);
+}
+
+TEST_F(GroupBadInput, OfTwoNodesThatStartWithDifferentCountsExactlyOneIsRefused) {
+    form(2, 0);
+    start(0);
+    options.count = count + 1;
+    start(1);
+    run_for(2s);
+    EXPECT_NE(groups.at(0).status().refusal.has_value(), groups.at(1).status().refusal.has_value());
+}
+
+TEST_F(GroupBadInput, AKeyOrShardBeyondItsLimitIsRefused) {
+    form(1, 1);
+    const std::string key(ShardGroup::key_bytes_max + 1, 'k');
+    EXPECT_EQ(groups.at(0).tell(0, key, text("")), TellResult::TooLarge);
+    EXPECT_EQ(groups.at(0).tell(count, "", text("")), TellResult::NoRoute);
+    EXPECT_EQ(ask(0, 0, key).error(), Errc::too_large);
+    EXPECT_EQ(ask(0, count).error(), Errc::invalid_argument);
+    EXPECT_EQ(ask(0, 0, key.substr(1)).value().payload.text(), key.substr(1));
+}
+
+TEST_F(GroupBadInput, ABeginThatThrowsIsRepeatedWithItsStateWhileTheOtherShardsRun) {
+    form(2, 1);
+    for (std::size_t shard = 0; shard < count; ++shard) state(shard) = "kept";
+    bool throws = true;
+    ShardHost host = host_of(1);
+    host.begin = [&, begin = host.begin](ShardStart start) {
+        if (start.shard == 0 && throws) throw std::runtime_error{"no database"};
+        begin(std::move(start));
+    };
+    start(1, host);
+    run_for(100ms);
+    EXPECT_TRUE(leave(0));
+    run_for(1s);
+    EXPECT_EQ(running(), count - 1);
+    EXPECT_THAT(last_failure(1), testing::AllOf(HasSubstr("shard 0 of test"), HasSubstr("no database")));
+    throws = false;
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(state(0), "kept");
+}
+
+TEST_F(GroupBadInput, AnEndThatThrowsLosesOnlyItsStateAndFailsTheLeave) {
+    form(2, 0);
+    ShardHost host = host_of(0);
+    bool throws = false;
+    host.end = [&, end = host.end](std::size_t shard) {
+        if (shard == 0 && throws) throw std::runtime_error{"disk full"};
+        return end(shard);
+    };
+    start(0, host);
+    ASSERT_TRUE(settle());
+    throws = true;
+    start(1);
+    EXPECT_THAT(leave(0).error().message(), HasSubstr("disk full"));
+    ASSERT_TRUE(settle());
+    for (std::size_t shard = 0; shard < count; ++shard)
+        EXPECT_EQ(begins[shard].back().start.origin,
+                  shard == 0 ? StateOrigin::Lost : StateOrigin::HandedOver);
+}
+
+TEST_F(GroupBadInput, ABeginThatNeverCompletesIsCancelledAndRepeated) {
+    form(1, 0);
+    begin_takes = 1000h;
+    start(0, slow_host_of(0));
+    run_for(options.call_timeout - 1s);
+    EXPECT_EQ(running(), count - 1);
+    EXPECT_FALSE(groups.at(0).status().last_failure);
+    begin_takes = 10ms;
+    ASSERT_TRUE(settle());
+    EXPECT_THAT(last_failure(0), HasSubstr("call_timeout"));
+}
+
+TEST_F(GroupBadInput, ABeginThatSucceedsAfterItsTimeoutIsEndedBeforeTheNextOne) {
+    form(1, 0);
+    begin_takes = 1000h;
+    obeys_cancellation = false;
+    ShardHost host = host_of(0);
+    std::string calls;
+    host.async_begin = slow_host_of(0).async_begin;
+    host.begin = {};
+    host.end = [&](std::size_t) { return calls += "end after " + std::to_string(begins[0].size()); };
+    start(0, host);
+    run_for(1s);
+    begin_takes = 10ms;
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(calls, "end after 1");
+    EXPECT_EQ(begins[0].size(), 2U);
+    EXPECT_EQ(state(0), "");
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, AnEndThatNeverCompletesDelaysOnlyItsShard) {
+    form(2, 0);
+    start(0, slow_host_of(0));
+    ASSERT_TRUE(settle());
+    end_takes = 1000h;
+    start(1);
+    start_leave(0);
+    run_for(2s);
+    EXPECT_EQ(shards_on(1).size(), count - 1);
+    EXPECT_TRUE(ask(1, 1, "", 10ms));
+    ASSERT_TRUE(world.run_until([&] { return leaves.contains(0); }));
+    EXPECT_THAT(leaves.at(0).error().message(), HasSubstr("call_timeout"));
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(begins[0].back().start.origin, StateOrigin::Lost);
+}
+
+TEST_F(GroupBadInput, AStateAboveTheLimitStaysOnItsHostUntilThatOneLeaves) {
+    options.state_bytes_max = 10;
+    form(2, 1);
+    for (std::size_t shard = 0; shard < count; ++shard) state(shard) = "eleven byte";
+    start(1);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(shards_on(0).size(), count);
+    for (std::size_t shard = 0; shard < count; ++shard) EXPECT_EQ(state(shard), "eleven byte");
+    EXPECT_THAT(last_failure(0), HasSubstr("state_bytes_max"));
+    state(1).pop_back();
+    EXPECT_EQ(leave(0).error(), Errc::too_large);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(begins[0].back().start.origin, StateOrigin::Lost);
+    EXPECT_EQ(state(1), "eleven byt");
+}
+
+TEST_F(GroupBadInput, AHandlerThatThrowsFailsItsAskAndNothingElse) {
+    form(1, 0);
+    ShardHost host = host_of(0);
+    host.receive = [receive = host.receive](std::size_t shard, std::string_view key,
+                                            const Delivery& message) {
+        if (key == "bad") throw std::runtime_error{"overdrawn"};
+        receive(shard, key, message);
+    };
+    start(0, host);
+    EXPECT_THAT(ask(0, 0, "bad").error().message(), HasSubstr("overdrawn"));
+    EXPECT_TRUE(ask(0, 0));
+    EXPECT_EQ(metric(0, "sharding.handler.failed"), 1);
+}
+
+TEST_F(GroupBadInput, MalformedTellsToItsPathsAreCountedAndDropped) {
+    form(2, 1);
+    for (const char* const path : {"/sharding/test", "/temp/ask/muster/shards/test"})
+        world[1].daemon().tell(world[0].address(),
+                               {.target_path = path, .manifest = "segment", .payload = payload_of("\xff")});
+    run_for(1s);
+    EXPECT_EQ(metric(0, "sharding.messages.dropped.malformed"), 1);
+    EXPECT_EQ(metric(0, "sharding.protocol.malformed"), 1);
+    EXPECT_TRUE(ask(0, 0));
+}
+
+TEST_F(GroupBadInput, ABlockedLaneDelaysTheHandOverOfALeaveOnlyUntilTheDrainTimeout) {
+    options.drain_timeout = 2s;
+    form(2, 2);
+    std::shared_ptr<void> paused;
+    const auto blocker =
+        world[1].daemon().receive("/user/slow", [&](const Delivery& d) { paused = (*d.raw().gate)->hold(); });
+    world[0].daemon().tell(world[1].address(), {.target_path = "/user/slow"});
+    ASSERT_TRUE(world.run_until([&] { return paused != nullptr; }));
+    const std::size_t shard = shards_on(1).at(0);
+    state(shard) = "kept";
+    groups.at(0).tell(shard, "", text(" and late"));
+    EXPECT_THAT(leave(1).error().message(), HasSubstr("drain_timeout"));
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(state(shard), "kept");
+}
+
+TEST_F(GroupBadInput, ABeginMayAskAndDestroyItsOwnGroup) {
+    form(1, 0);
+    ShardHost host = host_of(0);
+    host.begin = [&, begin = host.begin](const ShardStart& start) {
+        begin(start);
+        EXPECT_EQ(groups.at(0).token(start.shard), start.token);
+        groups.clear();
+    };
+    start(0, host);
+    run_for(2s);
+    EXPECT_EQ(begins.size(), 1U);
+    EXPECT_TRUE(states.empty());
+}
+
+} // namespace
+} // namespace muster::test

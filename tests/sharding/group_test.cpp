@@ -1,0 +1,282 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Where the shards of a group run, what they take along, and how messages reach them.
+#include "group_fixture.hpp"
+
+#include <muster/cluster/state/questions.hpp>
+
+namespace muster::test {
+namespace {
+
+using ShardMoves = GroupedNodes;
+using ShardMessages = GroupedNodes;
+
+TEST_F(ShardMoves, PlaceEachShardOnItsOwnerAmongTheMembersThatHostTheGroup) {
+    form(4, 2);
+    start_proxy(2);
+    ASSERT_TRUE(settle());
+    const auto view = world[0].snapshot();
+    const std::vector hosts{*view.find(world[0].address()), *view.find(world[1].address())};
+    for (std::size_t shard = 0; shard < count; ++shard) {
+        const Member* const expected = owner_of("/shards/test/" + std::to_string(shard), hosts);
+        EXPECT_EQ(world[*owner(shard)].address(), expected->address());
+        EXPECT_EQ(begins[shard].front().start.origin, StateOrigin::First);
+        EXPECT_EQ(groups.at(*owner(shard)).token(shard), begins[shard].back().start.token);
+        EXPECT_FALSE(groups.at(2).token(shard));
+    }
+    EXPECT_FALSE(ShardGroup::statuses(world[2].daemon()).at(0).is_host);
+    EXPECT_TRUE(ShardGroup::statuses(world[3].daemon()).empty());
+}
+
+TEST_F(ShardMoves, KeepAHostWithoutTheRoleAsAProxy) {
+    form(1, 0);
+    options.role = "bank";
+    start(0);
+    run_for(2s);
+    EXPECT_FALSE(groups.at(0).status().is_host);
+    EXPECT_TRUE(begins.empty());
+}
+
+TEST_F(ShardMoves, HandOverStatesThatExceedEveryQueueBeforeALeaveCompletes) {
+    form(2, 2);
+    const std::vector moving = shards_on(0);
+    ASSERT_GE(moving.size(), 3U);
+    const auto large = [](std::size_t shard) {
+        return std::string(3'000'000, static_cast<char>('a' + shard));
+    };
+    for (const std::size_t shard : moving) state(shard) = large(shard);
+    EXPECT_TRUE(leave(0));
+    ASSERT_TRUE(settle());
+    for (const std::size_t shard : moving) {
+        EXPECT_TRUE(state(shard) == large(shard));
+        EXPECT_EQ(begins[shard].back().start.origin, StateOrigin::HandedOver);
+    }
+    EXPECT_GE(metric(0, "sharding.moves"), static_cast<std::int64_t>(moving.size()));
+    EXPECT_EQ(metric(0, "sharding.shards.running"), 0);
+    EXPECT_EQ(metric(1, "sharding.shards.running"), static_cast<std::int64_t>(count));
+}
+
+TEST_F(ShardMoves, KeepAllStatesWhenTheCoordinatorAndItsSuccessorLeaveTogether) {
+    form(3, 3);
+    for (std::size_t shard = 0; shard < count; ++shard) state(shard) = std::to_string(shard);
+    start_leave(1);
+    EXPECT_TRUE(leave(0));
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(shards_on(2).size(), count);
+    for (std::size_t shard = 0; shard < count; ++shard) EXPECT_EQ(state(shard), std::to_string(shard));
+}
+
+TEST_F(ShardMoves, RestartTheShardsOfACrashedHostAsLostInAHigherEpoch) {
+    form(3, 3);
+    const std::vector lost = shards_on(0);
+    const std::vector kept = shards_on(1);
+    const std::size_t begins_of_kept = begins[kept.at(0)].size();
+    const std::uint64_t epoch = groups.at(0).status().epoch;
+    crash(0);
+    ASSERT_TRUE(settle());
+    for (const std::size_t shard : lost) {
+        EXPECT_EQ(begins[shard].back().start.origin, StateOrigin::Lost);
+        EXPECT_GT(begins[shard].back().start.token.epoch, epoch);
+    }
+    EXPECT_EQ(begins[kept.at(0)].size(), begins_of_kept);
+}
+
+TEST_F(ShardMoves, RaiseTokensAlthoughEveryParticipantHasCrashed) {
+    form(3, 1);
+    crash(0);
+    start(1);
+    ASSERT_TRUE(settle()); // the fixture compares the tokens
+    EXPECT_EQ(begins[0].size(), 2U);
+}
+
+TEST_F(ShardMoves, BeginNothingElsewhereWhileACutOffHostStillRuns) {
+    form(3, 3);
+    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
+    world[0].daemon().down(world[2].address());
+    ASSERT_TRUE(world.run_until([&] { return shards_on(0).size() + shards_on(1).size() == count; }));
+    for (std::size_t shard = 0; shard < count; ++shard) EXPECT_FALSE(groups.at(2).runs(shard));
+}
+
+TEST_F(ShardMoves, IssueTokensAboveTheFloorOfAnyHost) {
+    form(2, 1);
+    options.token_floor = {std::uint64_t{1} << 60U, 7};
+    start(1);
+    ASSERT_TRUE(settle());
+    EXPECT_GT(groups.at(1).token(shards_on(1).at(0)), options.token_floor);
+}
+
+TEST_F(ShardMoves, LeaveAStickyShardWhereItIsUntilItsHostLeaves) {
+    options.placement = ShardPlacement::Sticky;
+    options.count = 1;
+    form(3, 0);
+    start(2);
+    ASSERT_TRUE(settle());
+    start(0);
+    start(1);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(begins[0].size(), 1U);
+    EXPECT_TRUE(leave(2));
+    EXPECT_EQ(world[owner(0).value()].address(), world[0].snapshot().oldest()->address());
+}
+
+TEST_F(ShardMoves, TakeTheShardsOfAGroupThatIsDestroyedAndGiveThemBackToItsSuccessor) {
+    form(2, 2);
+    const std::vector before = shards_on(0);
+    groups.erase(0);
+    EXPECT_EQ(states.size(), count - before.size()) << "the destructor ends the shards";
+    start(0);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(shards_on(0), before);
+    EXPECT_TRUE(ask(1, before.at(0)));
+}
+
+TEST_F(ShardMoves, PreferAnInitialStateAndCreateNothingBeforeTheApplicationAllowsIt) {
+    form(1, 0);
+    bool may_create = false;
+    options.initial_states = {{3, "brought"}};
+    options.may_create = [&] { return may_create; };
+    start(0);
+    run_for(2s);
+    EXPECT_EQ(shards_on(0), std::vector<std::size_t>{3});
+    EXPECT_EQ(state(3), "brought");
+    may_create = true;
+    EXPECT_TRUE(settle());
+    groups.clear();
+}
+
+TEST_F(ShardMoves, FailTheLeaveOfTheLastHostIfAStateIsLostToTheRemainingMembers) {
+    form(2, 1);
+    state(0) = "balance";
+    EXPECT_EQ(leave(0).error(), Errc::not_found);
+    EXPECT_EQ(world[0].log->count("sharding.leave.incomplete"), 1U);
+    EXPECT_TRUE(states.empty());
+}
+
+TEST_F(ShardMoves, LetTheLastMemberLeaveWithoutAnError) {
+    form(1, 1);
+    state(0) = "balance";
+    EXPECT_TRUE(leave(0));
+    EXPECT_TRUE(states.empty());
+}
+
+TEST_F(ShardMessages, ArriveOnceAndInOrderThroughJoinsAndLeaves) {
+    form(5, 2);
+    start_proxy(4);
+    std::map<std::size_t, std::string> sent;
+    for (int step = 0; step < 1500; ++step) {
+        if (step == 100) start(2);
+        if (step == 300) start_leave(0);
+        if (step == 302) start(3);
+        if (step == 900) start_leave(1);
+        for (std::size_t shard = 0; shard < count; ++shard) {
+            const std::string message = std::to_string(step) + ' ';
+            ASSERT_EQ(groups.at(4).tell(shard, "key", text(message)), TellResult::Queued);
+            sent[shard] += message;
+        }
+        run_for(200us);
+    }
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(shards_on(2).size() + shards_on(3).size(), count);
+    for (std::size_t shard = 0; shard < count; ++shard) EXPECT_TRUE(state(shard) == sent[shard]) << shard;
+}
+
+TEST_F(ShardMessages, ThatWereSentBeforeAMoveAreHandledBeforeItsEnd) {
+    form(3, 2);
+    start_proxy(2);
+    ASSERT_TRUE(settle());
+    const std::size_t shard = shards_on(1).at(0);
+    const std::string message(1000, 'm');
+    for (int i = 0; i < 4000; ++i) ASSERT_EQ(groups.at(2).tell(shard, "", text(message)), TellResult::Queued);
+    EXPECT_TRUE(leave(1));
+    EXPECT_EQ(state(shard).size(), 4000 * message.size());
+}
+
+TEST_F(ShardMessages, OfALeavingSenderAllArriveAndLaterOnesAreRefused) {
+    form(3, 3);
+    start_leave(2);
+    std::size_t queued = 0;
+    for (; groups.at(2).tell(queued % count, "", text("m")) == TellResult::Queued; ++queued) run_for(50us);
+    ASSERT_TRUE(settle());
+    EXPECT_GT(queued, count);
+    EXPECT_EQ(handled, queued);
+    EXPECT_TRUE(leaves.at(2));
+}
+
+TEST_F(ShardMessages, WaitForAnOwnerWithinTheBufferLimit) {
+    form(2, 0);
+    options.buffer_bytes_max = 10'000;
+    start_proxy(1);
+    std::size_t queued = 0;
+    while (groups.at(1).tell(0, "", text("m")) == TellResult::Queued) ++queued;
+    EXPECT_EQ(groups.at(1).tell(1, "", text("m")), TellResult::Full);
+    EXPECT_EQ(ask(1, 0).error(), Errc::limit_reached);
+    run_for(100ms);
+    EXPECT_GT(metric(1, "sharding.buffered_bytes"), 9'000);
+    start(0);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(state(0), std::string(queued, 'm'));
+    EXPECT_EQ(metric(1, "sharding.buffered_bytes"), 0);
+}
+
+TEST_F(ShardMessages, ThatExceedTheQueueToTheOwnerLeaveTheBufferInOrder) {
+    form(2, 0);
+    start_proxy(1);
+    std::string sent;
+    for (char letter = 'a'; letter <= 'l'; ++letter) {
+        const std::string message(1'000'000, letter);
+        ASSERT_EQ(groups.at(1).tell(0, "", text(message)), TellResult::Queued);
+        sent += message;
+    }
+    start(0);
+    ASSERT_TRUE(world.run_until([&] { return handled == 12; }));
+    EXPECT_TRUE(state(0) == sent);
+    EXPECT_TRUE(ask(1, 0));
+}
+
+TEST_F(ShardMessages, AsksAreAnsweredByTheOwnerOrFailWithTheCause) {
+    form(3, 0);
+    start_proxy(0);
+    EXPECT_EQ(ask(0, 0, "key", 50ms).error(), Errc::timed_out);
+    EXPECT_EQ(groups.at(0).status().buffered_bytes, 0U);
+    start(2);
+    EXPECT_EQ(ask(0, 0, "ada").value().payload.text(), "ada");
+    EXPECT_EQ(ask(2, 0, "bob").value().payload.text(), "bob");
+    crash(2);
+    EXPECT_EQ(ask(0, 0).error(), Errc::reset);
+}
+
+TEST_F(ShardMessages, ABufferedAskCompletesWhenItsGroupIsDestroyed) {
+    form(1, 0);
+    start_proxy(0);
+    std::optional<result<Answer>> answer;
+    groups.at(0).async_ask(0, "", text(""), 1h, [&](result<Answer> a) { answer = std::move(a); });
+    groups.clear();
+    ASSERT_TRUE(world.run_until([&] { return answer.has_value(); }));
+    EXPECT_EQ(answer->error(), Errc::closed);
+}
+
+TEST_F(ShardMessages, WaitAtAHostWhoseLeaseHasExpired) {
+    world.add_host(), world.add_host(), world.add_host();
+    for (std::size_t node = 0; node < 3; ++node) {
+        auto config = world.config(node);
+        config.daemon.sbr->stable_after = 60s;
+        world.start(node, config);
+        start(node);
+    }
+    ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+    ASSERT_TRUE(settle());
+    const std::size_t shard = shards_on(2).at(0);
+    const std::size_t begun = begins[shard].size();
+    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
+    ASSERT_TRUE(world.run_until([&] { return !groups.at(2).runs(shard); }));
+    EXPECT_TRUE(groups.at(2).status().is_suspended);
+    for (const char* const message : {"a", "b"}) groups.at(2).tell(shard, "", text(message));
+    run_for(1s);
+    EXPECT_EQ(handled, 0U);
+    world.links->heal();
+    ASSERT_TRUE(world.run_until([&] { return handled == 2; }));
+    EXPECT_EQ(state(shard), "ab");
+    EXPECT_EQ(begins[shard].size(), begun);
+}
+
+} // namespace
+} // namespace muster::test
