@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A node with Shards for shards_upgrade.py, which builds it against 5f064bc and against this tree. A shard's
-/// state is the number of its begins. It prints "begin|end SHARD NUMBER NAME", and leaves at the end of input.
+/// state is the number of its begins. It prints "begin|end SHARD NUMBER NAME", and leaves at the end of
+/// input.
 ///
 ///     shards_node NAME PORT SEED_PORT
 #include <array>
@@ -24,7 +25,8 @@ int main(int argc, char** argv) {
     std::array<int, 100> begins{};
     const auto print = [&](const std::string& what, std::size_t shard) {
         // One write, because all nodes append to one file.
-        std::cout << what + ' ' + std::to_string(shard) + ' ' + std::to_string(begins[shard]) + ' ' + name + '\n'
+        std::cout << what + ' ' + std::to_string(shard) + ' ' + std::to_string(begins[shard]) + ' ' + name +
+                         '\n'
                   << std::flush;
     };
     const auto begin = [&](std::size_t shard, const std::string& state) {

@@ -175,7 +175,8 @@ TEST_F(ShardsOnGroup, RepeatABeginThatThrowsAndGoOnAfterAnEndThatThrows) {
         if (shard == 7) throw std::runtime_error("no database");
     };
     world.leave(owner);
-    ASSERT_TRUE(world.run_until([&] { return !world[owner].running() && at(1 - owner).running == count; }, 30s));
+    ASSERT_TRUE(
+        world.run_until([&] { return !world[owner].running() && at(1 - owner).running == count; }, 30s));
     EXPECT_EQ(losses, 1);
 }
 

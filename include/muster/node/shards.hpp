@@ -45,8 +45,8 @@ public:
     /// later. Their states are lost, unless the node has left.
     ~Shards();
 
-    /// Takes no lock. Other threads see true once `begin` has returned. It is false while the lease has expired,
-    /// as after a stall of 4 to 5 s; the shard then keeps its state, and `end` is not called.
+    /// Takes no lock. Other threads see true once `begin` has returned. It is false while the lease has
+    /// expired, as after a stall of 4 to 5 s; the shard then keeps its state, and `end` is not called.
     bool runs(std::size_t shard) const noexcept;
     std::size_t count() const noexcept;
 

@@ -2,7 +2,6 @@
 #pragma once
 /// Inbox: received messages that wait for the host's executor or for the lease. Thread-safe.
 #include "kept_message.hpp"
-#include <algorithm>
 #include <atomic>
 #include <deque>
 #include <memory>
@@ -29,32 +28,10 @@ public:
     };
 
     /// False if it is full.
-    bool put(const ReceivedTell& tell, Handled handled) {
-        Item item{{tell, std::string{Slice{tell.payload}.text()}},
-                  tell.from ? std::optional{*tell.from} : std::nullopt,
-                  tell.gate ? *tell.gate : nullptr,
-                  std::move(handled)};
-        const std::scoped_lock lock{mutex_};
-        if (bytes_ >= bytes_max) return false;
-        bytes_ += item.message.bytes();
-        const auto is_paused = [&](const Pause& pause) { return pause.first == item.gate; };
-        if (bytes_ >= pause_bytes && item.gate && std::none_of(pauses_.begin(), pauses_.end(), is_paused))
-            pauses_.emplace_back(item.gate, item.gate->hold());
-        items_.push_back(std::move(item));
-        return true;
-    }
+    bool put(const ReceivedTell& tell, Handled handled);
     /// Null if it is empty. Valid until pop(); both are for one thread at a time.
-    const Item* front() {
-        const std::scoped_lock lock{mutex_};
-        return items_.empty() ? nullptr : &items_.front();
-    }
-    void pop() {
-        std::vector<Pause> ended; // without the lock
-        const std::scoped_lock lock{mutex_};
-        bytes_ -= items_.front().message.bytes();
-        items_.pop_front();
-        if (bytes_ <= pause_bytes / 2) ended.swap(pauses_);
-    }
+    const Item* front();
+    void pop();
     bool is_empty() const noexcept { return bytes_ == 0; }
 
 private:

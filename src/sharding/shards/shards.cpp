@@ -17,7 +17,8 @@ constexpr std::size_t shards_state_bytes_max = std::size_t{1} << 30U;
 constexpr std::chrono::seconds failed_begin_pause{1};
 
 std::string upgrade_path_of(std::string_view name) {
-    return std::string{service_path_front} + "shards-upgrade/" + std::to_string(Hasher{"shards"}.add(name).finish().low);
+    return std::string{service_path_front} + "shards-upgrade/" +
+           std::to_string(Hasher{"shards"}.add(name).finish().low);
 }
 
 } // namespace

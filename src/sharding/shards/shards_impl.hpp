@@ -18,7 +18,8 @@ namespace muster {
 /// mutex, which is recursive because the program's ShardWork may destroy the Shards that call it.
 class Shards::Impl : public std::enable_shared_from_this<Impl> {
 public:
-    Impl(ClusterDaemonHandle& node, std::string_view name, std::size_t count, ShardWork work, std::string role);
+    Impl(ClusterDaemonHandle& node, std::string_view name, std::size_t count, ShardWork work,
+         std::string role);
 
     result<void> start();
     void stop() noexcept;

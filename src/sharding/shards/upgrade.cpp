@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The protocol of 5f064bc, and the poll that finds out whether it is needed.
 ///
-/// A member replies to an ask for a shard once it neither runs it nor asks for it itself. So of two nodes that
-/// want it, neither begins before the other gives in. An ask is the shard's number. The reply is the version
-/// of the member's copy, a blank, and the state. The newest state counts.
+/// A member replies to an ask for a shard once it neither runs it nor asks for it itself. So of two nodes
+/// that want it, neither begins before the other gives in. An ask is the shard's number. The reply is the
+/// version of the member's copy, a blank, and the state. The newest state counts.
 #include "shards_impl.hpp"
 
 #include "base/sorted_vector.hpp"
@@ -50,8 +50,8 @@ void Shards::Impl::note_members(const DaemonSnapshot& now) {
     others_ = std::move(others);
     const Member* const self = now.state->latest().find(now.self());
     has_joined_ = self != nullptr && self->up_number() != Member::never_up;
-    has_older_member_ =
-        std::ranges::any_of(others_, [this](const UniqueAddress& node) { return lease_.runs_older_release(node); });
+    has_older_member_ = std::ranges::any_of(
+        others_, [this](const UniqueAddress& node) { return lease_.runs_older_release(node); });
     if (has_older_member_) use_asks();
 }
 
@@ -85,10 +85,10 @@ void Shards::Impl::poll() {
     poll_.missing = others_.size();
     if (others_.empty()) return end_poll();
     for (const UniqueAddress& other : others_)
-        node_.async_ask(other.address(),
-                        {.target_path = service_path_, .manifest = poll_manifest, .priority = true},
-                        shard_reply_timeout,
-                        unless_stopped([](Impl& self, const result<Answer>& reply) { self.on_polled(reply); }));
+        node_.async_ask(
+            other.address(), {.target_path = service_path_, .manifest = poll_manifest, .priority = true},
+            shard_reply_timeout,
+            unless_stopped([](Impl& self, const result<Answer>& reply) { self.on_polled(reply); }));
     look_later(again_, ask_again_after);
 }
 
@@ -148,10 +148,11 @@ void Shards::Impl::ask_for(std::size_t shard) {
                                                                              const result<Answer>& reply) {
             self.on_reply(shard, round, is_older == self.lease_.runs_older_release(other), reply);
         };
-        node_.async_ask(
-            other.address(),
-            {.target_path = is_older ? path_ : service_path_, .manifest = "shard", .payload = payload_of(number)},
-            shard_reply_timeout, unless_stopped(on_reply));
+        node_.async_ask(other.address(),
+                        {.target_path = is_older ? path_ : service_path_,
+                         .manifest = "shard",
+                         .payload = payload_of(number)},
+                        shard_reply_timeout, unless_stopped(on_reply));
     }
 }
 

@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// GroupCores under a seeded scheduler. Protocol segments are delayed, reordered, duplicated and lost, calls
+/// take any time, and each node learns of membership changes on its own. The world checks every begin and
+/// every delivery.
+#include "sharding/protocol/group_core.hpp"
+#include <algorithm>
+#include <functional>
+#include <gtest/gtest.h>
+#include <memory>
+#include <random>
+
+namespace muster::sharding::test {
+
+using namespace std::chrono_literals;
+
+class ProtocolWorld {
+public:
+    /// What the application has seen of a shard.
+    struct History {
+        std::optional<std::size_t> active; ///< the node between the call of begin and the return of end
+        FencingToken token;
+        std::optional<std::string> ended_with;
+        std::size_t begins = 0;
+        std::map<std::size_t, std::uint64_t> last_message; ///< by sender
+    };
+
+    class Node final : public Port {
+    public:
+        Node(ProtocolWorld& world, std::size_t index, bool is_host)
+            : world_(world), index_(index), routes_(world.count), buffers_(world.count),
+              address(Address::remote("akka.tcp", "t", "h" + std::to_string(index), 1), Uid{1}),
+              core({"t", world.count, ShardPlacement::Spread, is_host, 1, 0, 1U << 20U, 1h}, "", address,
+                   *this) {}
+
+        /// Runs `input` after a random delay, unless this node has stopped by then.
+        void later(std::function<void()> input) { at(world_.now + world_.delay(), std::move(input)); }
+        void at(Instant when, std::function<void()> input) {
+            world_.events_.emplace(when, [this, input = std::move(input)] {
+                if (is_stopped) return;
+                input();
+                tend();
+            });
+        }
+        void tell(Shard shard) {
+            if (is_leaving) return;
+            ++world_.told;
+            buffers_[shard].push_back(++told_);
+            route(shard, routes_[shard]);
+        }
+
+        bool send(const UniqueAddress& to, const std::string& segment) override {
+            ++world_.segments;
+            Node& other = world_.node(id_of(to));
+            const int copies =
+                world_.chance(world_.loss_percent) ? 0 : 1 + world_.chance(world_.loss_percent);
+            for (int i = 0; i < copies; ++i)
+                post(other, [this, &other, segment] { other.core.on_segment(address, segment, world_.now); });
+            return true;
+        }
+        void greet(const UniqueAddress& to, const Profile& own) override {
+            later([this, &other = world_.node(id_of(to)), own] {
+                Greeted outcome{.has_replied = other.core.has_ended()};
+                if (!other.is_stopped) outcome = other.core.on_greeting(address, own);
+                other.later([] {});
+                other.post(*this,
+                           [this, &other, outcome] { core.on_greeted(other.address, outcome, world_.now); });
+            });
+        }
+        void add_peer(const UniqueAddress& peer) override { peers_.insert(id_of(peer)); }
+        void remove_peer(NodeId peer) override {
+            peers_.erase(peer);
+            std::ranges::replace(routes_, peer, NodeId::None);
+        }
+        void route(Shard shard, NodeId owner) override {
+            routes_[shard] = peers_.contains(owner) ? owner : NodeId::None;
+            if (routes_[shard] == NodeId::None) return;
+            for (const std::uint64_t message : std::exchange(buffers_[shard], {}))
+                transmit(owner, shard, message);
+        }
+        std::uint64_t last_sent(NodeId host) override { return sent_[host]; }
+        std::uint64_t last_handled(NodeId sender) override { return handled_[sender]; }
+        void send_marker(NodeId) override {} // no routed message is lost here
+        bool has_lease() override { return true; }
+        bool may_create() override { return true; }
+        void take_over(Epoch floor) override {
+            later([this, floor] {
+                update_members();
+                core.on_takeover(world_.lease_epoch_ = std::max(world_.lease_epoch_, floor) + 1);
+            });
+        }
+        void call_begin(ShardStart start) override {
+            world_.check_begin(index_, start);
+            const auto shard = static_cast<Shard>(start.shard);
+            const bool throws = world_.chance(world_.failure_percent);
+            later([this, shard, throws] {
+                History& history = world_.shards[shard];
+                if (throws) history.active.reset();
+                if (!throws) ++history.begins, history.ended_with.reset();
+                core.on_returned(shard, {throws ? Returned::Kind::Threw : Returned::Kind::Succeeded},
+                                 world_.now);
+            });
+        }
+        void call_end(Shard shard) override {
+            later([this, shard] {
+                History& history = world_.shards[shard];
+                EXPECT_EQ(std::exchange(history.active, std::nullopt), index_);
+                history.ended_with = std::to_string(history.begins);
+                if (world_.chance(world_.large_percent)) history.ended_with->resize(100'000, 's');
+                core.on_returned(shard, {Returned::Kind::Succeeded, *history.ended_with}, world_.now);
+            });
+        }
+        void set_running(Shard shard, std::optional<FencingToken> token) override {
+            if (token)
+                running.insert(shard);
+            else
+                running.erase(shard);
+        }
+        void report(Incident incident, const Error&) override { ++incidents[incident]; }
+        void count_move(Duration) override { ++world_.moves; }
+
+        void update_members() { core.on_members(world_.members_, world_.now); }
+
+    private:
+        void post(Node& to, std::function<void()> input) {
+            Instant& arrival = control_arrivals_[to.index_];
+            arrival = std::max(world_.reorders ? Instant{} : arrival, world_.now + world_.delay());
+            to.at(arrival, std::move(input));
+        }
+        /// In order per pair of nodes.
+        void transmit(NodeId host, Shard shard, std::uint64_t message) {
+            Node& other = world_.node(host);
+            Instant& arrival = arrivals_[host];
+            arrival = std::max(arrival, world_.now + 4 * world_.delay());
+            other.at(arrival, [this, &other, shard, message, sequence = ++sent_[host]] {
+                other.handled_[id_of(address)] = sequence;
+                if (!other.running.contains(shard)) return;
+                ++world_.delivered;
+                EXPECT_LT(std::exchange(world_.shards[shard].last_message[index_], message), message);
+            });
+        }
+        bool has_unhandled_messages() {
+            return std::ranges::any_of(buffers_, [](const auto& buffer) { return !buffer.empty(); }) ||
+                   std::ranges::any_of(peers_, [&](NodeId peer) { return arrivals_[peer] >= world_.now; });
+        }
+        void tend() {
+            Instant due = core.tend(world_.now);
+            if (is_leaving && core.has_handed_over(world_.now) && !core.is_halted()) {
+                if (!has_unhandled_messages()) core.halt();
+                due = std::min(due, world_.now + (core.is_halted() ? 0ms : 20ms));
+            }
+            if (core.has_ended()) return world_.stop(index_);
+            if (due >= timer_ && timer_ > world_.now) return;
+            timer_ = due;
+            at(due, [] {});
+        }
+
+        ProtocolWorld& world_;
+        const std::size_t index_;
+        std::set<NodeId> peers_;
+        std::vector<NodeId> routes_;
+        std::vector<std::vector<std::uint64_t>> buffers_;
+        std::map<NodeId, std::uint64_t> sent_;
+        std::map<NodeId, std::uint64_t> handled_;
+        std::map<NodeId, Instant> arrivals_;
+        std::map<std::size_t, Instant> control_arrivals_;
+        std::uint64_t told_ = 0;
+        Instant timer_{};
+
+    public:
+        const UniqueAddress address;
+        GroupCore core;
+        std::set<Shard> running;
+        std::map<Incident, std::size_t> incidents;
+        bool is_leaving = false;
+        bool is_stopped = false;
+    };
+
+    ProtocolWorld(std::uint64_t seed, std::uint32_t shard_count)
+        : count(shard_count), shards(shard_count), random_(seed) {}
+
+    std::size_t below(std::size_t bound) { return random_() % bound; }
+    bool chance(std::size_t percent) { return below(100) < percent; }
+
+    /// `age`: lower is older, so a newcomer can displace the coordinator.
+    void join(bool is_host, std::int32_t age) {
+        Node& added = *nodes.emplace_back(std::make_unique<Node>(*this, nodes.size(), is_host));
+        members_.emplace_back(added.address, MemberStatus::Up, std::vector<std::string>{}, age);
+        spread_members();
+    }
+    void leave(std::size_t index) {
+        nodes[index]->is_leaving = true;
+        nodes[index]->at(now, [this, index] { nodes[index]->core.leave(now); });
+    }
+    void crash(std::size_t index) {
+        has_crashed = true;
+        for (History& history : shards)
+            if (history.active == index) history.active.reset();
+        stop(index);
+    }
+    void run_for(Duration time) {
+        const Instant end = now + time;
+        while (!events_.empty() && events_.begin()->first <= end) {
+            auto event = events_.extract(events_.begin());
+            now = std::max(now, event.key());
+            event.mapped()();
+        }
+        now = end;
+    }
+    std::size_t running() const {
+        std::size_t all = 0;
+        for (const auto& one : nodes) all += one->is_stopped ? 0 : one->running.size();
+        return all;
+    }
+
+    const std::uint32_t count;
+    std::size_t loss_percent = 0;    ///< of segments; as many are duplicated
+    std::size_t failure_percent = 0; ///< of begins
+    std::size_t large_percent = 0;   ///< of states
+    std::size_t slow_percent = 0;    ///< of delays
+    bool reorders = false;           ///< segments
+    Instant now{};
+    std::vector<std::unique_ptr<Node>> nodes;
+    std::vector<History> shards;
+    bool has_crashed = false;
+    std::size_t told = 0;
+    std::size_t delivered = 0;
+    std::size_t segments = 0;
+    std::size_t moves = 0;
+
+private:
+    Duration delay() {
+        const std::size_t bound = chance(slow_percent) ? 50'000 : 500;
+        return std::chrono::microseconds{1 + below(bound)};
+    }
+    Node& node(NodeId id) {
+        return **std::ranges::find(nodes, id, [](const auto& one) { return id_of(one->address); });
+    }
+    void spread_members() {
+        for (const auto& one : nodes) one->later([&target = *one] { target.update_members(); });
+    }
+    void stop(std::size_t index) {
+        nodes[index]->is_stopped = true;
+        events_.emplace(now + 20 * delay(), [this, index] {
+            std::erase_if(members_,
+                          [&](const Member& m) { return m.unique_address() == nodes[index]->address; });
+            spread_members();
+        });
+    }
+    void check_begin(std::size_t index, const ShardStart& start) {
+        History& history = shards[start.shard];
+        EXPECT_EQ(std::exchange(history.active, index), std::nullopt) << "two owners of " << start.shard;
+        EXPECT_LT(std::exchange(history.token, start.token), start.token);
+        if (start.origin == StateOrigin::HandedOver) {
+            EXPECT_TRUE(history.ended_with == start.state) << "a stale state of " << start.shard;
+        } else {
+            EXPECT_TRUE(start.state.empty());
+            EXPECT_TRUE(has_crashed || (start.origin == StateOrigin::First && history.begins == 0));
+        }
+    }
+
+    std::mt19937_64 random_;
+    std::multimap<Instant, std::function<void()>> events_;
+    std::vector<Member> members_;
+    Epoch lease_epoch_ = 0;
+};
+
+} // namespace muster::sharding::test
