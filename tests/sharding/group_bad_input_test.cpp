@@ -234,6 +234,26 @@ TEST_F(GroupBadInput, ABlockedLaneDelaysTheHandOverOfALeaveOnlyUntilTheDrainTime
     EXPECT_EQ(state(shard), "kept");
 }
 
+TEST_F(GroupBadInput, ABlockedLanePostponesTheMovesOfAJoinAndLosesNothing) {
+    options.drain_timeout = 2s;
+    form(3, 1);
+    start_proxy(1);
+    std::shared_ptr<void> paused;
+    const auto blocker =
+        world[0].daemon().receive("/user/slow", [&](const Delivery& d) { paused = (*d.raw().gate)->hold(); });
+    world[1].daemon().tell(world[0].address(), {.target_path = "/user/slow"});
+    ASSERT_TRUE(world.run_until([&] { return paused != nullptr; }));
+    for (std::size_t shard = 0; shard < count; ++shard) groups.at(1).tell(shard, "", text("late"));
+    run_for(100ms);
+    start(2);
+    for (std::size_t shard = 0; shard < count; ++shard) EXPECT_TRUE(ask(2, shard, "", 3s));
+    EXPECT_THAT(last_failure(0), HasSubstr("postponed"));
+    paused.reset();
+    ASSERT_TRUE(world.run_until([&] { return !shards_on(2).empty(); }, 70s));
+    ASSERT_TRUE(settle());
+    for (std::size_t shard = 0; shard < count; ++shard) EXPECT_EQ(state(shard), "late");
+}
+
 TEST_F(GroupBadInput, ABeginMayAskAndDestroyItsOwnGroup) {
     form(1, 0);
     ShardHost host = host_of(0);

@@ -128,6 +128,25 @@ TEST(ShardHostRules, RefusesAHandOverFromAFormerOwner) {
     EXPECT_EQ(world.shards[0].active, 0U);
 }
 
+TEST(ShardRosterRules, TakesNoReplyAsTheWordOfAMemberWhoseAddressHasASuccessor) {
+    ProtocolWorld world{1, 2};
+    world.join(true, 1);
+    ProtocolWorld::Node& port = *world.nodes[0];
+    const GroupSettings settings{.name = "t", .count = 2, .is_host = true, .instance = 1};
+    const Address address = Address::remote("akka.tcp", "t", "other", 1);
+    const std::vector<Member> members{{port.address, MemberStatus::Up, {}, 1},
+                                      {{address, Uid{1}}, MemberStatus::Down, {}, 2},
+                                      {{address, Uid{2}}, MemberStatus::Joining}};
+    Roster roster{settings, port.address, port};
+    roster.on_members(members, world.now);
+    for (const Uid uid : {Uid{1}, Uid{2}})
+        roster.on_greeted({address, uid}, {.has_replied = true}, world.now);
+    EXPECT_FALSE(roster.is_ready());
+    roster.on_members(std::vector{members[0], members[2]}, world.now);
+    roster.on_greeted({address, Uid{2}}, {.has_replied = true}, world.now);
+    EXPECT_TRUE(roster.is_ready());
+}
+
 TEST(ShardPlacementRules, EqualsOwnerOfAfterAnySequenceOfChanges) {
     std::mt19937_64 random{1};
     Placement placement{"t", 50};

@@ -54,14 +54,14 @@ struct ShardGroupOptions {
     std::size_t buffer_bytes_max = std::size_t{64} << 20;
     /// The longest time for a begin or an end.
     std::chrono::milliseconds call_timeout{10'000};
-    /// How long a leaving host works off the messages that were sent before its shards were paused. Then it
-    /// hands over anyway, drops the rest, and its leave fails.
+    /// How long a move waits for the messages that were sent before it. Then it is postponed. A leaving host
+    /// hands over anyway, drops those messages, and its leave fails.
     std::chrono::milliseconds drain_timeout{15'000};
     /// States that this host brings along, by shard, for a migration from another mechanism. Each is handed
     /// over unless the group already has that shard.
     std::vector<std::pair<std::size_t, std::string>> initial_states{};
     /// For the same purpose: while it answers false, this node as the coordinator begins no shard that no
-    /// host holds. Polled on the Runtime's thread. Optional.
+    /// host holds. Polled on the Runtime's thread; must not throw. Optional.
     std::function<bool()> may_create{};
 };
 

@@ -6,7 +6,7 @@
 namespace muster::sharding {
 namespace {
 
-constexpr std::string_view registry_name = "sharding.groups";
+constexpr std::string_view registry_name = "shard groups";
 
 } // namespace
 

@@ -33,7 +33,7 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
 void GroupCore::leave(Instant now) {
     if (leaving_since_) return;
     leaving_since_ = now;
-    host_.leave(now);
+    host_.leave();
     if (may_get_shards_) roster_.send(followed_, Leaving{});
 }
 

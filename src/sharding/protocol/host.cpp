@@ -10,6 +10,7 @@ constexpr std::size_t chunk_bytes_max = std::size_t{64} << 10;
 /// The sender enforces its own limit. This is the highest that it can have.
 constexpr std::size_t received_state_bytes_max = std::size_t{1} << 30;
 constexpr std::chrono::milliseconds drain_poll_interval{1};
+constexpr std::chrono::milliseconds first_nudge_after{100};
 constexpr std::chrono::milliseconds nudge_interval{500};
 /// A round that starts late in a leave still gets this long to drain.
 constexpr std::chrono::seconds drain_time_min{1};
@@ -27,7 +28,7 @@ Error Host::error_of(Shard shard, Errc code, std::string advice) const {
 
 void Host::report_loss(Incident incident, const Error& error) {
     port_.report(incident, error);
-    if (leaving_since_ && !loss_) loss_ = error;
+    if (is_leaving_ && !loss_) loss_ = error;
 }
 
 void Host::progress(Shard shard, Step step) { outbox_.send(coordinator_, Progress{epoch_, shard, step}); }
@@ -67,7 +68,12 @@ void Host::on(const Plan& plan) {
 
 void Host::on(const Release& release, Instant now) {
     released_at_ = now;
-    drain_ = Drain{release.moves, release.marks, now + nudge_interval / 5};
+    Instant deadline = now + settings_.drain_timeout;
+    if (is_leaving_) { // further rounds do not prolong a leave
+        last_drain_deadline_ = std::min(last_drain_deadline_, deadline);
+        deadline = std::max(last_drain_deadline_, now + drain_time_min);
+    }
+    drain_ = Drain{release.moves, release.marks, now + first_nudge_after, deadline};
 }
 
 void Host::on(const Begin& begin) {
@@ -132,8 +138,8 @@ void Host::park(Shard shard, Held& held) {
                                   std::to_string(settings_.state_bytes_max);
         report_loss(Incident::StateTooLarge,
                     error_of(shard, Errc::too_large,
-                             cause + (leaving_since_ ? "; the state is lost" : "; it stays on this node")));
-        if (!leaving_since_) {
+                             cause + (is_leaving_ ? "; the state is lost" : "; it stays on this node")));
+        if (!is_leaving_) {
             held.is_pinned = true;
             held.peer = NodeId::None;
             return progress(shard, Step::Pinned);
@@ -200,10 +206,6 @@ void Host::on_late_return(Shard shard, const Returned& returned) {
         begins_.emplace(at->second.begin_at, shard);
 }
 
-void Host::leave(Instant now) {
-    if (!leaving_since_) leaving_since_ = now;
-}
-
 void Host::halt() {
     is_halted_ = true;
     follow(NodeId::None, 0);
@@ -224,27 +226,31 @@ void Host::tend(Instant now) {
 /// Moving shards run until the messages that were sent before the pause are handled.
 void Host::tend_drain(Instant now) {
     std::erase_if(drain_->marks, [&](const Mark& m) { return port_.last_handled(m.node) >= m.sequence; });
-    if (!drain_->marks.empty()) {
+    const bool is_drained = drain_->marks.empty();
+    if (!is_drained && now < drain_->deadline) {
         if (now >= drain_->nudge_at) {
             drain_->nudge_at = now + nudge_interval;
             for (const Mark& mark : drain_->marks)
                 if (outbox_.has_room(mark.node)) outbox_.send(mark.node, Nudge{});
         }
-        due_ = now + std::max<Duration>(drain_poll_interval,
-                                        std::min<Duration>((now - released_at_) / 16, nudge_interval));
-        if (!leaving_since_ || now < *leaving_since_ + settings_.drain_timeout ||
-            now < released_at_ + drain_time_min)
-            return;
+        due_ = now + std::clamp<Duration>((now - released_at_) / 16, drain_poll_interval, nudge_interval);
+        return;
+    }
+    if (!is_drained)
         report_loss(Incident::DrainTimedOut,
                     {Errc::timed_out, "shard group " + settings_.name,
-                     "messages were still waiting after drain_timeout; those to moving shards are dropped"});
-    }
+                     std::string{"earlier messages are still waiting after drain_timeout; "} +
+                         (is_leaving_ ? "those to moving shards are dropped" : "the move is postponed")});
     const std::vector<ShardAt> moves = std::move(drain_->moves);
     drain_.reset();
     for (const ShardAt& move : moves) {
         const auto at = shards_.find(move.shard);
         if (at == shards_.end() || at->second.peer != NodeId::None) continue;
         Held& held = at->second;
+        if (!is_drained && !is_leaving_ && held.phase == Phase::Running) {
+            progress(move.shard, Step::Postponed);
+            continue;
+        }
         held.peer = move.node;
         if (held.phase == Phase::Running) end(move.shard, held);
         if (held.phase == Phase::Parked) park(move.shard, held);

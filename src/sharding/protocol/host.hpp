@@ -37,8 +37,8 @@ public:
     void on_returned(Shard shard, Returned returned, Instant now);
     /// The call counts as failed. The shard does not begin here again before the call has returned.
     void on_overdue(Shard shard, Instant now);
-    /// From now on a drain has a deadline, and a state above the limit is lost.
-    void leave(Instant now);
+    /// From now on neither a slow drain nor a state above the limit keeps a shard here.
+    void leave() noexcept { is_leaving_ = true; }
     /// Ends all shards and drops their states.
     void halt();
 
@@ -68,6 +68,7 @@ private:
         std::vector<ShardAt> moves;
         std::vector<Mark> marks; ///< not yet reached
         Instant nudge_at;
+        Instant deadline;
     };
 
     void tend_drain(Instant now);
@@ -93,7 +94,8 @@ private:
     std::map<NodeId, std::deque<Shard>> transfers_;
     std::optional<Drain> drain_;
     Instant released_at_{};
-    std::optional<Instant> leaving_since_;
+    Instant last_drain_deadline_ = Instant::max(); ///< of a leave
+    bool is_leaving_ = false;
     bool is_halted_ = false;
     bool has_dropped_state_ = false;
     std::optional<Error> loss_;

@@ -64,7 +64,7 @@ constexpr std::uint64_t highest_of() {
     else if constexpr (std::is_same_v<T, Remaining>)
         return static_cast<std::uint64_t>(T::Hosts);
     else if constexpr (std::is_same_v<T, Step>)
-        return static_cast<std::uint64_t>(T::Pinned);
+        return static_cast<std::uint64_t>(T::Postponed);
     else if constexpr (std::is_same_v<T, NodeId>)
         return std::numeric_limits<std::uint64_t>::max();
     else

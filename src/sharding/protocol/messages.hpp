@@ -102,6 +102,7 @@ enum class Step : std::uint8_t {
     Parked,     ///< a begin() has failed, or an end() without a move has completed
     HandedOver, ///< the target has the state, and the sender no longer
     Pinned,     ///< the move is refused
+    Postponed,  ///< the drain has taken too long, and the shard still runs
 };
 struct Progress {
     Epoch epoch = 0;

@@ -117,7 +117,9 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
     Entry* const entry = find(by);
     if (!entry || has_ended()) return;
     const auto greeted_instance = std::exchange(entry->greeted_instance, std::nullopt);
-    if (!outcome.has_replied) {
+    // While two incarnations are members, the reply may be the other one's.
+    const auto has_address = [&](const auto& one) { return one.second.member.address() == by.address(); };
+    if (!outcome.has_replied || std::ranges::count_if(entries_, has_address) > 1) {
         if (entry->must_reply) entry->greet_at = now + greet_again_after;
         return;
     }

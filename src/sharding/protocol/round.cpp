@@ -8,6 +8,7 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::seconds pause_timeout{1};
+constexpr std::chrono::minutes postponed_for{1};
 /// Owners are published together, so that a round costs few messages per participant. The wait doubles.
 constexpr std::chrono::milliseconds publish_after_min{10};
 constexpr std::chrono::milliseconds publish_after_max{320};
@@ -136,7 +137,11 @@ void Round::order_begin(Shard shard) {
 void Round::on(NodeId from, const Progress& progress) {
     Entry& entry = shards_[progress.shard];
     if (entry.holder != from || entry.is_published) return;
-    if (progress.step == Step::Running) {
+    if (progress.step == Step::Postponed) {
+        entry.target = entry.holder;
+        has_postponed_ = true;
+    }
+    if (progress.step == Step::Running || progress.step == Step::Postponed) {
         entry.copy = Copy::Running;
         if (entry.target != entry.holder) return; // it moves, or the plan is yet to be made
         entry.is_published = true;
@@ -151,6 +156,8 @@ void Round::on(NodeId from, const Progress& progress) {
 }
 
 void Round::tend(Instant now) {
+    if (std::exchange(has_postponed_, false)) retry_at_ = now + postponed_for;
+    if (now >= retry_at_) phase_ = Phase::Failed;
     if (now >= pause_deadline_) { // nothing was released, so the shards can go on where they are
         phase_ = Phase::Failed;
         pause_deadline_ = Instant::max();
@@ -170,6 +177,6 @@ void Round::publish() {
     publish_after_ = std::min<Duration>(2 * publish_after_, publish_after_max);
 }
 
-Instant Round::next_due() const noexcept { return std::min(pause_deadline_, publish_at_); }
+Instant Round::next_due() const noexcept { return std::min({pause_deadline_, publish_at_, retry_at_}); }
 
 } // namespace muster::sharding

@@ -30,7 +30,7 @@ public:
 
     Epoch epoch() const noexcept { return epoch_; }
     bool has_planned() const noexcept { return phase_ != Phase::Claiming; }
-    /// A participant has not paused in time, so the paused shards were resumed.
+    /// Shards were resumed instead of moved, and it is time for another round.
     bool has_failed() const noexcept { return phase_ == Phase::Failed; }
 
 private:
@@ -64,6 +64,8 @@ private:
     std::map<NodeId, Release> releases_; ///< by source
     std::uint64_t counter_ = 0;          ///< of the last token
     Instant pause_deadline_ = Instant::max();
+    bool has_postponed_ = false; ///< since the last tend()
+    Instant retry_at_ = Instant::max();
 
     std::size_t unsettled_ = 0; ///< held shards that do not yet run at their target
     std::vector<ShardAt> unpublished_;
