@@ -3,14 +3,14 @@
 example_gtest = dependency('gtest_main', version: '>= 1.12')
 foreach example : ['chat_test', 'registry_test', 'shards_test', 'singleton_test']
   test('example-' + example.split('_')[0], executable(example, files(example + '.cpp'), cpp_args: layer_args,
-    dependencies: [muster_sim_world, example_gtest, threads]), protocol: 'gtest', timeout: 120)
+    dependencies: [muster_sharding, muster_sim_world, example_gtest, threads]), protocol: 'gtest', timeout: 120)
 endforeach
 
 # The programs of somebody's first hour, and their test with real processes. It looks for them beside itself.
 programs = []
 foreach program : ['chat.cpp', 'own_loop.cpp', 'registry.cpp', 'shards.cpp']
   programs += executable(program.split('.')[0], files('programs' / program), cpp_args: layer_args,
-    dependencies: [muster_node, muster_runtime, threads])
+    dependencies: [muster_sharding, muster_runtime, threads])
 endforeach
 test('example-programs', executable('programs_test', files('programs/partition_test.cpp', 'programs/programs_test.cpp'),
     cpp_args: layer_args, dependencies: [muster_sim_world, example_gtest, threads]),

@@ -64,8 +64,4 @@ Registration OwnershipLease::take_over(Epoch floor, std::function<void(Epoch)> c
     return share_->claim(floor, true, std::move(callback));
 }
 
-bool OwnershipLease::runs_older_release(const UniqueAddress& member) const {
-    return share_->service().is_older(member);
-}
-
 } // namespace muster

@@ -2,6 +2,7 @@
 #include <muster/node/services.hpp>
 
 #include "daemon_impl.hpp"
+#include "ownership/service.hpp"
 #include <muster/net/runtime.hpp>
 #include <utility>
 
@@ -30,6 +31,10 @@ void NodeServices::count(std::string_view counter, std::uint64_t amount) const {
 boost::asio::any_io_executor NodeServices::executor() const { return daemon_->executor(); }
 
 const DaemonConfig& NodeServices::config() const noexcept { return daemon_->config(); }
+
+bool NodeServices::runs_older_release(const UniqueAddress& member) const {
+    return daemon_->ownership()->is_older(member);
+}
 
 DaemonSnapshot NodeServices::snapshot() const { return daemon_->snapshot(); }
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds the programs of tests/compat/run against the installation in PKG_CONFIG_PATH.
 OUT ?= .
-objects = $(addprefix $(OUT)/,release_0f72c34.o release_5f064bc.o current.o)
+objects = $(addprefix $(OUT)/,release_0f72c34.o release_5f064bc.o current.o shards_node.o)
 
 all: $(basename $(objects))
 

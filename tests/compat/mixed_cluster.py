@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 from harness import HERE, Report, mp, parse_arguments, using
+from shards_upgrade import ShardsCluster, upgrade_shards
 
 RELEASE = '5f064bc'
 
@@ -79,6 +80,18 @@ def upgrade(report, name, cluster, old, new):
     mp.stop_all()
 
 
+def shards(out, old, new):
+    commands = {}
+    for release, prefix in (('old', old), ('new', new)):
+        program = out / release / 'shards_node'
+        program.parent.mkdir(exist_ok=True)
+        subprocess.check_call([*using(prefix), 'make', '-B', '-C', HERE,
+                               f'OUT={program.parent}', program])
+        commands[release] = [*using(prefix), str(program)]
+    upgrade_shards(ShardsCluster(out / 'shards.log', mp.free_ports(3),
+                                 commands))
+
+
 def main():
     new, out = parse_arguments(__doc__)
     mp.clean_up_on_exit()
@@ -93,6 +106,7 @@ def main():
                             ('TCP', ['--same-host', 'off']),
                             ('TLS', ['--tls-secret', secrets])):
             upgrade(report, name, Cluster(out, flags), old, new)
+        report.case('Shards: upgrade and roll back', shards, out, old, new)
     return report.finish()
 
 

@@ -40,9 +40,6 @@ public:
     /// As raise_epoch(), but also waits until no removed member has a valid lease. That covers every removal
     /// in the snapshot at the time of the callback, including those before this node joined.
     Registration take_over(Epoch floor, std::function<void(Epoch)> callback) const;
-    /// Whether `member` is known to run 5f064bc. When raise_epoch() or take_over() calls back, that is known
-    /// of all members that had joined before the call. On the Runtime's thread only.
-    bool runs_older_release(const UniqueAddress& member) const;
 
 private:
     class Share;

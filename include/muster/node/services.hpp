@@ -31,6 +31,9 @@ public:
     /// Valid while the Runtime lives.
     boost::asio::any_io_executor executor() const;
     const DaemonConfig& config() const noexcept;
+    /// Whether `member` runs 5f064bc, which has no services and may never answer. That is known from the
+    /// first connection with it. On the Runtime's thread only.
+    bool runs_older_release(const UniqueAddress& member) const;
 
     // As the functions of ClusterDaemonHandle.
     DaemonSnapshot snapshot() const;

@@ -14,28 +14,29 @@ namespace muster {
 /// `end` come from the destructor of Shards, on its thread.
 struct ShardWork {
     /// `shard` is this node's from now on. `state` is what end() said on the node that had it before, and
-    /// empty for the first one. After a crash it is what the lost node began with, or older.
+    /// empty for the first one. After a crash it is what the lost node began with, older, or empty. If this
+    /// throws, it is logged and called again after a pause.
     std::function<void(std::size_t shard, std::string state)> begin;
-    /// `shard` is no longer this node's. What this returns goes to the next one.
+    /// `shard` is no longer this node's. What this returns goes to the next one. If it throws, that one
+    /// begins as after a crash.
     std::function<std::string(std::size_t shard)> end;
 };
 
 /// The work of a cluster in numbered shards, each of which belongs to one member: to owner_of(), so they are
 /// spread evenly, and only those of members that come or go move. Every data center has shards of its own.
 ///
-/// Whoever is to run a shard first asks the other members to let go of it, and begins when all have answered,
-/// and when removed members have certainly stopped (protocol.md §15.7). A node that leaves hands its shards
-/// over first. So a shard never runs twice, however the network splits, as long as the split-brain resolver
-/// decides.
+/// It runs on a ShardGroup of the same name, which also offers fencing tokens, coroutines and messages. A
+/// shard runs only while its node holds the ownership lease (protocol.md §23), and a hand-over is
+/// acknowledged. While a member runs 5f064bc, that release's weaker protocol applies.
 ///
-/// Any thread may make, ask and destroy it; the node must live longer. All members (with `role`) need one of
-/// the same name and count. A singleton is a Shards with one shard.
+/// Any thread may make, ask and destroy it; the node must live longer. Only members (with `role`) that have
+/// started it get shards. All need the same count.
 class Shards {
 public:
-    static constexpr std::size_t count_max = 4096;
+    static constexpr std::size_t count_max = 65'536;
 
     /// Errors: invalid_argument for a count that is not 1 to count_max, and those of Dispatcher::receive for
-    /// the path "/shards/NAME".
+    /// the path "/shards/NAME" and of ShardGroup::start.
     static result<Shards> start(ClusterDaemonHandle& node, std::string_view name, std::size_t count,
                                 ShardWork work, std::string role = {});
     Shards(Shards&&) noexcept = default;
@@ -44,6 +45,8 @@ public:
     /// later. Their states are lost, unless the node has left.
     ~Shards();
 
+    /// Takes no lock. Other threads see true once `begin` has returned. It is false while the lease has
+    /// expired, as after a stall of 4 to 5 s; the shard then keeps its state, and `end` is not called.
     bool runs(std::size_t shard) const noexcept;
     std::size_t count() const noexcept;
 

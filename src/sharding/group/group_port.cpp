@@ -51,8 +51,11 @@ public:
 
 private:
     UniqueFunction<void()> step(Impl& group, const sharding::Greeted& outcome) const {
-        return group.input(
-            [to = to_, outcome](Impl& self) { self.core_->on_greeted(to, outcome, self.now()); });
+        return group.input([to = to_, outcome](Impl& self) {
+            // An older member runs no group, and its sink may swallow the greeting.
+            const bool is_older = self.node_.runs_older_release(to);
+            self.core_->on_greeted(to, is_older ? sharding::Greeted{true} : outcome, self.now());
+        });
     }
 
     const std::weak_ptr<Impl> group_;

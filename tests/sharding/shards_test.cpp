@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What Shards gains from its shard group and the ownership lease. tests/node/shards_test.cpp has its
+/// interface, and tests/compat/shards_upgrade.py the protocol of 5f064bc.
+#include <gtest/gtest.h>
+#include <muster/node/shards.hpp>
+#include <muster/sim/world.hpp>
+#include <optional>
+#include <stdexcept>
+#include <thread>
+
+namespace muster::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A shard's state is the number of its begins, and padding.
+class ShardsOnGroup : public testing::Test {
+protected:
+    struct Program {
+        std::vector<int> begins;
+        std::size_t running = 0;
+        std::optional<Shards> shards{};
+    };
+
+    void start_cluster(std::size_t nodes) {
+        for (std::size_t node = 0; node < nodes; ++node) world.add_node();
+        world.start_all();
+        ASSERT_TRUE(world.run_until_agreed(30s));
+    }
+    void start_shards(std::size_t node) {
+        const auto made = std::make_shared<Program>(Program{std::vector<int>(count)});
+        Program* const program = made.get();
+        const auto begin = [this, program](std::size_t shard, const std::string& state) {
+            if (on_begin) on_begin(shard);
+            program->begins[shard] = state.empty() ? 1 : std::stoi(state.substr(0, 10)) + 1;
+            all_begins.resize(program->begins.size());
+            losses += program->begins[shard] != ++all_begins[shard] ? 1 : 0;
+            all_begins[shard] = program->begins[shard];
+            ++program->running;
+        };
+        const auto end = [this, program](std::size_t shard) {
+            --program->running;
+            if (on_end) on_end(shard);
+            return std::to_string(program->begins[shard]) + std::string(padding, ' ');
+        };
+        program->shards = Shards::start(*world[node].node, "test", count, {begin, end}).value();
+        world[node].application = made;
+    }
+    void start_all(std::size_t nodes) {
+        start_cluster(nodes);
+        for (std::size_t node = 0; node < nodes; ++node) start_shards(node);
+        world.run_for(1s);
+    }
+    Program& at(std::size_t node) { return world[node].program<Program>(); }
+    std::size_t running_on(const std::vector<std::size_t>& nodes) {
+        std::size_t sum = 0;
+        for (const std::size_t node : nodes) sum += at(node).running;
+        return sum;
+    }
+    std::size_t runs_on(std::size_t node) {
+        std::size_t sum = 0;
+        for (std::size_t shard = 0; shard < count; ++shard) sum += at(node).shards->runs(shard) ? 1 : 0;
+        return sum;
+    }
+    std::int64_t sum_of(std::string_view metric) {
+        std::int64_t sum = 0;
+        for (const std::size_t node : world.running()) sum += world[node].runtime->metrics().value(metric);
+        return sum;
+    }
+
+    std::size_t count = 40;
+    std::size_t padding = 0;
+    std::function<void(std::size_t)> on_begin, on_end;
+    std::vector<int> all_begins;
+    int losses = 0;
+    sim::World world{{.configure = [](std::size_t, RemoteAdapterConfig& config) {
+        config.daemon.sbr->stable_after = 10s;
+    }}};
+};
+
+TEST_F(ShardsOnGroup, PlaceTenThousandAsBeforeWithoutAskingEveryMember) {
+    count = 10'000;
+    start_all(3);
+    ASSERT_EQ(running_on({0, 1, 2}), count);
+    const std::vector<Member> up = world[0].snapshot().up_members();
+    for (std::size_t shard = 0; shard < count; ++shard) {
+        const Member* const owner = owner_of("/shards/test/" + std::to_string(shard), up);
+        ASSERT_TRUE(at(*world.find(owner->address())).shards->runs(shard)) << shard;
+    }
+    EXPECT_LT(sum_of("node.asks"), 100);
+    EXPECT_EQ(losses, 0);
+}
+
+TEST_F(ShardsOnGroup, KeepLargeStatesWhenTwoNodesLeaveTogether) {
+    padding = 1'000'000;
+    count = 12;
+    start_all(3);
+    world.leave(0);
+    world.leave(1);
+    ASSERT_TRUE(world.run_until([&] { return world.running().size() == 1; }, 30s));
+    EXPECT_EQ(runs_on(2), count);
+    EXPECT_EQ(losses, 0);
+}
+
+TEST_F(ShardsOnGroup, StopRunningOnAFrozenNodeBeforeTheyBeginElsewhere) {
+    start_all(3);
+    on_begin = [&](std::size_t shard) { EXPECT_FALSE(at(0).shards->runs(shard)); };
+    world.pause(0, 30s);
+    EXPECT_TRUE(world.run_until([&] { return running_on({1, 2}) == count; }, 15s)) << "stable-after + 5 s";
+    EXPECT_TRUE(world.run_until([&] { return !world[0].running() || runs_on(0) != 0; }, 60s));
+    EXPECT_FALSE(world[0].running());
+}
+
+TEST_F(ShardsOnGroup, AreSuspendedByALongStallAndKeepTheirState) {
+    start_all(3);
+    const std::size_t own = runs_on(2);
+    const std::vector<int> before = all_begins;
+    world.pause(2, 6s);
+    world.run_for(5500ms);
+    EXPECT_EQ(runs_on(2), 0U);
+    world.run_for(1s);
+    EXPECT_EQ(runs_on(2), own);
+    EXPECT_EQ(all_begins, before);
+}
+
+TEST_F(ShardsOnGroup, RunOnlyOnMembersThatHaveStartedThem) {
+    start_cluster(3);
+    start_shards(1);
+    world.run_for(1s);
+    EXPECT_EQ(runs_on(1), count);
+    start_shards(2);
+    world.run_for(1s);
+    EXPECT_GT(runs_on(2), 0U);
+    EXPECT_EQ(running_on({1, 2}), count);
+    EXPECT_EQ(losses, 0);
+}
+
+TEST_F(ShardsOnGroup, RunNothingOnANodeWithAnotherCount) {
+    start_cluster(2);
+    start_shards(0);
+    world.run_for(1s);
+    ++count;
+    start_shards(1);
+    world.run_for(1s);
+    EXPECT_EQ(at(0).running, count - 1);
+    EXPECT_EQ(at(1).running, 0U);
+}
+
+TEST_F(ShardsOnGroup, AreRunningInsideBeginOnlyForItsThread) {
+    start_cluster(1);
+    on_begin = [&](std::size_t shard) {
+        EXPECT_TRUE(at(0).shards->runs(shard));
+        std::thread{[&] { EXPECT_FALSE(at(0).shards->runs(shard)); }}.join(); // a lock would never let it end
+    };
+    count = 2;
+    start_shards(0);
+    world.run_for(1s);
+    EXPECT_EQ(runs_on(0), count);
+}
+
+TEST_F(ShardsOnGroup, RepeatABeginThatThrowsAndGoOnAfterAnEndThatThrows) {
+    bool throws = true;
+    on_begin = [&](std::size_t shard) {
+        if (throws && shard == 7) throw std::runtime_error("no database");
+    };
+    start_all(2);
+    EXPECT_EQ(running_on({0, 1}), count - 1);
+    throws = false;
+    on_begin = {};
+    ASSERT_TRUE(world.run_until([&] { return running_on({0, 1}) == count; }, 30s));
+    EXPECT_EQ(losses, 0);
+
+    const std::size_t owner = at(0).shards->runs(7) ? 0 : 1;
+    on_end = [](std::size_t shard) {
+        if (shard == 7) throw std::runtime_error("no database");
+    };
+    world.leave(owner);
+    ASSERT_TRUE(
+        world.run_until([&] { return !world[owner].running() && at(1 - owner).running == count; }, 30s));
+    EXPECT_EQ(losses, 1);
+}
+
+TEST_F(ShardsOnGroup, BeginAfterACrashWithTheCopyThatTheNodeStillHas) {
+    start_cluster(3);
+    for (std::size_t node = 0; node < 3; ++node) {
+        start_shards(node);
+        world.run_for(1s);
+    }
+    const std::vector<int> before = all_begins;
+    world.crash(2);
+    ASSERT_TRUE(world.run_until([&] { return running_on({0, 1}) == count; }, 30s));
+    EXPECT_EQ(all_begins, before) << "each began as it did on the lost node";
+}
+
+} // namespace
+} // namespace muster::test
