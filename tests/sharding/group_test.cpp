@@ -151,6 +151,18 @@ TEST_F(ShardMoves, FailTheLeaveOfTheLastHostIfAStateIsLostToTheRemainingMembers)
     EXPECT_TRUE(states.empty());
 }
 
+TEST_F(ShardMoves, WaitForAMemberThatIsStillJoiningWhenTheLastHostLeaves) {
+    form(1, 1);
+    state(0) = "balance";
+    world.add_host();
+    world.start(1);
+    start(1);
+    ASSERT_TRUE(world.run_until([&] { return world[0].snapshot().members().size() == 2; }));
+    EXPECT_TRUE(leave(0));
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(state(0), "balance");
+}
+
 TEST_F(ShardMoves, LetTheLastMemberLeaveWithoutAnError) {
     form(1, 1);
     state(0) = "balance";

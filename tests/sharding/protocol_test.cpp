@@ -99,6 +99,46 @@ TEST(ShardProtocol, ResumesPausedShardsIfAParticipantFallsSilentDuringThePause) 
     EXPECT_TRUE(has_paused);
 }
 
+/// A coordinator, a second host, and a proxy in whose name the test sends to that host.
+class ShardRival : public testing::Test {
+protected:
+    void SetUp() override {
+        for (const std::int32_t age : {1, 2, 3}) world.join(age < 3, age);
+        world.run_for(1s);
+    }
+    void send(const Message& message) {
+        channel.put(encode(message));
+        channel.flush(world.now, [&](Segment segment) {
+            segment.from_instance = segment.to_instance = 1;
+            host().later([this, bytes = encode(segment)] {
+                host().core.on_segment(world.nodes[2]->address, bytes, world.now);
+            });
+            return true;
+        });
+        world.run_for(100ms);
+    }
+    ProtocolWorld::Node& host() { return *world.nodes[1]; }
+
+    ProtocolWorld world{1, 8};
+    Channel channel;
+};
+
+TEST_F(ShardRival, GivesNoOrdersWithoutAnAcceptedClaim) {
+    ASSERT_FALSE(host().running.empty());
+    const Shard shard = *host().running.begin();
+    const Epoch epoch = host().core.epoch();
+    send(Claim{epoch});
+    send(Release{epoch, {{shard, id_of(world.nodes[0]->address)}}});
+    EXPECT_TRUE(host().running.contains(shard));
+}
+
+TEST_F(ShardRival, WhoseClaimReachesOnlyOneHostMakesTheCoordinatorRaiseItsEpoch) {
+    const Epoch claimed = host().core.epoch() + 10;
+    send(Claim{claimed});
+    EXPECT_GT(host().core.epoch(), claimed);
+    EXPECT_EQ(host().core.epoch(), world.nodes[0]->core.epoch());
+}
+
 /// Records what a Host sends.
 struct RecordedOutbox final : Outbox {
     void send(NodeId, const Message& message) override { sent.push_back(message); }
@@ -166,7 +206,7 @@ TEST(ShardPlacementRules, EqualsOwnerOfAfterAnySequenceOfChanges) {
 
 TEST(ShardMessageCodec, KeepsItsBytes) {
     using namespace std::string_literals;
-    EXPECT_EQ(encode(Profile{1, 300, ShardPlacement::Sticky, true, 5}), "\x01\xac\x02\x01\x01\x05"s);
+    EXPECT_EQ(encode(Profile{1, 300, ShardPlacement::Sticky, true, 5}), "\x01\xac\x02\x01\x01\x05\x00"s);
     EXPECT_EQ(encode(Segment{1, 2, false, 3, 4, "x"}), "\x01\x02\x00\x03\x04\x01x"s);
     EXPECT_EQ(encode(Message{Release{7, {{1, NodeId{9}}}, {{NodeId{3}, 4}}}}),
               "\x02\x07\x01\x01\x09\x01\x03\x04"s);

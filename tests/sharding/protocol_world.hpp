@@ -190,7 +190,7 @@ public:
     }
     void leave(std::size_t index) {
         nodes[index]->is_leaving = true;
-        nodes[index]->at(now, [this, index] { nodes[index]->core.leave(now); });
+        nodes[index]->at(now, [this, index] { nodes[index]->core.leave(); });
     }
     void crash(std::size_t index) {
         has_crashed = true;

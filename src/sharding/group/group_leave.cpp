@@ -46,7 +46,7 @@ void ShardGroup::Impl::on_shutdown(ShutdownPhase phase, UniqueFunction<void()> d
     const auto reason = node_.snapshot().shutdown_reason;
     const bool leaves = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
     if (leaves && phase != ShutdownPhase::ClusterShutdown)
-        core_->leave(now());
+        core_->leave();
     else
         core_->halt();
     wake();

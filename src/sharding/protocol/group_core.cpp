@@ -8,8 +8,8 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::seconds ping_interval{5};
-/// The last host waits this long for a member that is Up and may be about to start the group.
-constexpr std::chrono::seconds successor_wait{1};
+/// The last host waits this long for a member that may be about to start the group.
+constexpr std::chrono::seconds successor_wait{3};
 
 template <class T, class... Types>
 constexpr bool is_any_of = (std::is_same_v<T, Types> || ...);
@@ -25,14 +25,13 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
     const auto own = roster_.entries().find(roster_.self());
     const MemberStatus status =
         own == roster_.entries().end() ? MemberStatus::Removed : own->second.member.status();
-    if (status == MemberStatus::Leaving || status == MemberStatus::Exiting) leave(now);
+    if (status == MemberStatus::Leaving || status == MemberStatus::Exiting) leave();
     if (status == MemberStatus::Down || (status == MemberStatus::Removed && was_member_)) halt();
     was_member_ = was_member_ || status != MemberStatus::Removed;
 }
 
-void GroupCore::leave(Instant now) {
-    if (leaving_since_) return;
-    leaving_since_ = now;
+void GroupCore::leave() {
+    if (std::exchange(is_leaving_, true)) return;
     host_.leave();
     if (may_get_shards_) roster_.send(followed_, Leaving{});
 }
@@ -59,8 +58,7 @@ Instant GroupCore::tend(Instant now) {
 
     Instant due = std::min({roster_.next_due(), host_.next_due(), ping_at_});
     if (!is_halted_) due = std::min(due, coordinator_.next_due());
-    if (leaving_since_ && now < *leaving_since_ + successor_wait)
-        due = std::min(due, *leaving_since_ + successor_wait);
+    if (successor_deadline_ > now) due = std::min(due, *successor_deadline_);
     return due;
 }
 
@@ -79,7 +77,7 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
         if constexpr (std::is_same_v<T, Claim>)
             on_claim(from, m);
         else if constexpr (std::is_same_v<T, Plan>)
-            on_plan(m);
+            on_plan(m, now);
         else if constexpr (std::is_same_v<T, Release>)
             host_.on(m, now);
         else if constexpr (std::is_same_v<T, Begin>)
@@ -106,12 +104,16 @@ void GroupCore::on_claim(NodeId from, const Claim& claim) {
     followed_ = from;
     epoch_ = claim.epoch;
     remaining_.reset();
-    may_get_shards_ = settings_.is_host && !leaving_since_;
-    roster_.send(from, Report{epoch_, leaving_since_.has_value(), has_existed_, host_.follow(from, epoch_)});
+    may_get_shards_ = settings_.is_host && !is_leaving_;
+    roster_.send(from, Report{epoch_, is_leaving_, roster_.has_existed(), host_.follow(from, epoch_)});
 }
 
-void GroupCore::on_plan(const Plan& plan) {
-    has_existed_ = has_existed_ || plan.has_existed;
+void GroupCore::on_plan(const Plan& plan, Instant now) {
+    if (plan.has_existed) roster_.note_existence();
+    if (plan.remaining == Remaining::Hosts)
+        successor_deadline_.reset();
+    else if (is_leaving_ && !successor_deadline_)
+        successor_deadline_ = now + successor_wait;
     remaining_ = plan.remaining;
     planned_ = plan.owners;
     host_.on(plan);
@@ -125,9 +127,11 @@ void GroupCore::on_plan(const Plan& plan) {
 }
 
 bool GroupCore::has_bystander(bool could_host) const {
+    static constexpr StatusSet staying =
+        status_set(MemberStatus::Joining, MemberStatus::WeaklyUp, MemberStatus::Up);
     return std::ranges::any_of(roster_.entries(), [&](const auto& one) {
         const Roster::Entry& entry = one.second;
-        return !entry.profile && entry.ended_instance == 0 && entry.member.status() == MemberStatus::Up &&
+        return !entry.profile && entry.ended_instance == 0 && staying.contains(entry.member.status()) &&
                (!could_host || role_.empty() || entry.member.has_role(role_));
     });
 }
@@ -142,10 +146,10 @@ bool GroupCore::may_have_successor() const {
 }
 
 bool GroupCore::has_handed_over(Instant now) const {
-    if (!leaving_since_ || may_get_shards_) return false;
+    if (!is_leaving_ || may_get_shards_) return false;
     if (host_.is_empty()) return true;
     if (may_have_successor()) return false;
-    return !has_bystander(true) || now >= *leaving_since_ + successor_wait;
+    return !has_bystander(true) || now >= successor_deadline_.value_or(now);
 }
 
 bool GroupCore::has_remaining_host() const {
@@ -153,7 +157,7 @@ bool GroupCore::has_remaining_host() const {
 }
 
 std::optional<Error> GroupCore::leave_failure() const {
-    if (!leaving_since_ || host_.loss()) return host_.loss();
+    if (!is_leaving_ || host_.loss()) return host_.loss();
     if (!host_.has_dropped_state() || !was_cut_short_) return std::nullopt;
     const bool had_successor = !remaining_ || remaining_ == Remaining::Hosts;
     return Error{had_successor ? Errc::timed_out : Errc::not_found, "shard group " + settings_.name,

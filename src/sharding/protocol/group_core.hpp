@@ -34,7 +34,7 @@ public:
     void on_overdue(Shard shard, Instant now) { host_.on_overdue(shard, now); }
 
     /// Starts to give this node's shards away.
-    void leave(Instant now);
+    void leave();
     /// Ends the shards that are still here, then says goodbye.
     void halt();
     /// Says goodbye at once. The caller has ended the shards.
@@ -57,10 +57,10 @@ public:
 private:
     void dispatch(NodeId from, Message& message, Instant now);
     void on_claim(NodeId from, const Claim& claim);
-    void on_plan(const Plan& plan);
+    void on_plan(const Plan& plan, Instant now);
     void ping(Instant now);
     bool may_have_successor() const;
-    /// Whether a member is Up that has never taken part; with `could_host`, one that has the role.
+    /// Whether a member is joining or Up that has never taken part; with `could_host`, one that has the role.
     bool has_bystander(bool could_host) const;
 
     const GroupSettings settings_;
@@ -72,11 +72,11 @@ private:
 
     NodeId followed_{}; ///< the coordinator of epoch_
     Epoch epoch_ = 0;
-    bool has_existed_ = false;
     bool may_get_shards_ = false;        ///< it has reported as a staying host in epoch_
     std::optional<Remaining> remaining_; ///< by the plan of epoch_
     std::vector<NodeId> planned_;        ///< its participants, sorted
-    std::optional<Instant> leaving_since_;
+    bool is_leaving_ = false;
+    std::optional<Instant> successor_deadline_;
     bool was_member_ = false;
     bool is_halted_ = false;
     bool was_cut_short_ = false; ///< halted although the shards had somewhere to go

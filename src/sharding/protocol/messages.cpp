@@ -15,7 +15,7 @@ template <class Value>
 auto fields_of(Value& v) {
     using T = std::remove_const_t<Value>;
     if constexpr (std::is_same_v<T, Profile>)
-        return std::tie(v.instance, v.count, v.placement, v.is_host, v.promised);
+        return std::tie(v.instance, v.count, v.placement, v.is_host, v.promised, v.has_existed);
     else if constexpr (std::is_same_v<T, Segment>)
         return std::tie(v.from_instance, v.to_instance, v.is_goodbye, v.offset, v.acknowledged, v.bytes);
     else if constexpr (std::is_same_v<T, Holding>)

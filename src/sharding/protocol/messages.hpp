@@ -26,6 +26,7 @@ struct Profile {
     ShardPlacement placement{};
     bool is_host = false;
     Epoch promised = 0;
+    bool has_existed = false; ///< the node knows that shards have been created
 };
 
 /// What a host has of a shard. Of two copies the higher one counts.

@@ -26,7 +26,8 @@ Roster::Entry* Roster::find(const UniqueAddress& node) {
 }
 
 Profile Roster::own_profile() const {
-    return {settings_.instance, settings_.count, settings_.placement, settings_.is_host, promised_};
+    return {settings_.instance, settings_.count, settings_.placement,
+            settings_.is_host,  promised_,       has_existed_};
 }
 
 bool Roster::matches(const Profile& theirs) const noexcept {
@@ -69,6 +70,7 @@ void Roster::check_ready() {
 
 void Roster::admit(Entry& entry, const Profile& profile) {
     if (phase_ == Phase::Greeting) promised_ = std::max(promised_, profile.promised);
+    has_existed_ = has_existed_ || profile.has_existed;
     if (profile.instance <= (entry.profile ? entry.profile->instance : entry.ended_instance)) return;
     dismiss(entry);
     entry.profile = profile;

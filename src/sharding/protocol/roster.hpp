@@ -70,6 +70,9 @@ public:
     /// The highest epoch that this node has accepted, or had heard of before it was ready.
     Epoch promised() const noexcept { return promised_; }
     void promise(Epoch epoch) noexcept { promised_ = epoch; }
+    /// Whether this node has heard that shards were created. A missing one is lost then.
+    bool has_existed() const noexcept { return has_existed_; }
+    void note_existence() noexcept { has_existed_ = true; }
 
 private:
     enum class Phase : std::uint8_t { Joining, Greeting, Ready, Ended };
@@ -91,6 +94,7 @@ private:
     std::deque<Received> inbox_;
     std::uint64_t version_ = 0;
     Epoch promised_;
+    bool has_existed_ = false;
     std::optional<Error> refusal_;
 };
 
