@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 muster_sharding_lib = static_library('muster_sharding',
   files(
+    'entities/entities.cpp',
+    'entities/entity_table.cpp',
+    'entities/hosted_entities.cpp',
     'group/group_impl.cpp',
     'group/group_leave.cpp',
     'group/group_port.cpp',
@@ -22,6 +25,7 @@ muster_sharding_lib = static_library('muster_sharding',
     'shards/local_shards.cpp',
     'shards/shards.cpp',
     'shards/upgrade.cpp',
+    'singleton.cpp',
     'topics/directory.cpp',
     'topics/topics.cpp',
     'topics/update.cpp',

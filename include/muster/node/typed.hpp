@@ -262,6 +262,9 @@ public:
     }
 
 private:
+    template <class Self, class... Messages>
+    friend class TypedEntity;
+
     template <class Reply>
     struct Start {
         boost::asio::any_io_executor fallback;

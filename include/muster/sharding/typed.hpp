@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Values instead of bytes for Entities, Singleton and Topics, as TypedNode has them for a node.
+#include <chrono>
+#include <concepts>
+#include <memory>
+#include <muster/node/typed.hpp>
+#include <muster/sharding/entities.hpp>
+#include <muster/sharding/singleton.hpp>
+#include <muster/sharding/topics.hpp>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace muster {
+
+/// An Entity that receives values. `Self` has a public `on(const M&)` or `on(const M&, const Delivery&)` for
+/// each of `Messages`. What that returns, if anything, goes to the sender. Any other message throws.
+///
+///     struct Account : muster::TypedEntity<Account, Deposit> {
+///         using TypedEntity::TypedEntity;
+///         Balance on(const Deposit& deposit) { return {cents += deposit.cents}; }
+///         long cents = 0;
+///     };
+template <class Self, class... Messages>
+class TypedEntity : public Entity {
+public:
+    /// `codec` must outlive the entity.
+    explicit TypedEntity(const wire::Codec& codec) noexcept : codec_(codec) {}
+
+    void receive(const Delivery& message) override {
+        if (!(receive_as<Messages>(message) || ...))
+            throw ErrorException{TypedNode::unhandled(codec_, message.manifest())};
+    }
+
+private:
+    template <class Message>
+    bool receive_as(const Delivery& message) {
+        if (codec_.manifest_of<Message>().value() != message.manifest()) return false;
+        const auto call = [&self = static_cast<Self&>(*this)](const Message& value,
+                                                              const Delivery& delivery) {
+            if constexpr (requires { self.on(value, delivery); })
+                return self.on(value, delivery);
+            else
+                return self.on(value);
+        };
+        return TypedNode::handle<Message>(codec_, message, call, false);
+    }
+
+    const wire::Codec& codec_;
+};
+
+/// Sends values through an Entities, a Singleton or a Topics, which must outlive it. The functions are those
+/// of the target, with the errors of Codec::encode and Codec::decode added. Copyable; any thread.
+/// TypedNode::handler_for makes the handler of a singleton or a subscriber.
+///
+///     const muster::Typed typed{accounts, codec};
+///     typed.async_ask<Balance>("alice", Deposit{5}, 2s, [](muster::result<Balance> balance) { .. });
+template <class Target>
+class Typed {
+public:
+    Typed(const Target& target, std::shared_ptr<const wire::Codec> codec) noexcept
+        : target_(&target), codec_(std::move(codec)) {}
+
+    template <class T>
+        requires std::same_as<Target, Entities>
+    result<TellResult> tell(std::string_view key, const T& value) const {
+        detail::TypedTell encoded{*codec_, value, {}};
+        if (!encoded) return encoded.error();
+        return target_->tell(key, encoded.tell());
+    }
+    template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
+        requires std::same_as<Target, Entities>
+    auto async_ask(std::string_view key, const T& question, std::chrono::milliseconds timeout,
+                   Token&& token) const {
+        return ask<Reply>(target_->asks(), question, timeout, std::forward<Token>(token), std::string{key});
+    }
+
+    template <class T>
+        requires std::same_as<Target, Singleton>
+    result<TellResult> tell(const T& value) const {
+        detail::TypedTell encoded{*codec_, value, {}};
+        if (!encoded) return encoded.error();
+        return target_->tell(encoded.tell());
+    }
+    template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
+        requires std::same_as<Target, Singleton>
+    auto async_ask(const T& question, std::chrono::milliseconds timeout, Token&& token) const {
+        return ask<Reply>(target_->group().asks(), question, timeout, std::forward<Token>(token),
+                          std::size_t{0}, std::string_view{});
+    }
+
+    template <class T>
+        requires std::same_as<Target, Topics>
+    result<Topics::Published> publish(std::string_view topic, const T& value) const {
+        detail::TypedTell encoded{*codec_, value, {}};
+        if (!encoded) return encoded.error();
+        return target_->publish(topic, encoded.tell());
+    }
+
+private:
+    /// `to` is what the target's initiation takes before the question.
+    template <class Reply, class StartAsk, class T, class Token, class... To>
+    auto ask(StartAsk asks, const T& question, std::chrono::milliseconds timeout, Token&& token,
+             To... to) const {
+        auto start = [asks = std::move(asks), codec = codec_, timeout,
+                      ... to = std::move(to)](auto handler, const KeptTell& kept, const Error& error) {
+            auto asker = detail::pending_completion<result<Answer>>(
+                detail::DecodingHandler<Reply, decltype(handler)>{std::move(handler), codec}, asks.fallback);
+            if (error.code != Errc{}) return asker->complete(error);
+            asks.start(to..., kept.view(), timeout, std::move(asker));
+        };
+        detail::TypedTell encoded{*codec_, question, {}};
+        return boost::asio::async_initiate<Token, void(result<Reply>)>(
+            std::move(start), token, KeptTell{encoded.tell()}, encoded.error());
+    }
+
+    const Target* target_;
+    std::shared_ptr<const wire::Codec> codec_;
+};
+
+} // namespace muster

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/sharding/entities.hpp>
+
+#include "base/setting_limits.hpp"
+#include "hosted_entities.hpp"
+#include <boost/asio/this_coro.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <mutex>
+#include <utility>
+
+namespace muster {
+namespace {
+
+result<void> check_entity_host(const std::string& name, const EntityHost& host) {
+    const auto bad = [&](const char* advice) {
+        return Error{Errc::invalid_argument, "entities " + name, advice};
+    };
+    constexpr std::chrono::milliseconds idle_timeout_min{sharding::HostedEntities::sweeps_per_timeout};
+    if (!host.create) return bad("set EntityHost::create, or use start_proxy");
+    if (host.entities_max == 0) return bad("set entities_max to 1 or more");
+    if (host.idle_timeout &&
+        (*host.idle_timeout < idle_timeout_min || *host.idle_timeout > setting_duration_max))
+        return bad("use an idle_timeout of 4 ms to a year");
+    return {};
+}
+
+} // namespace
+
+/// Connects HostedEntities to a ShardGroup. The group's functions own this object, and stop() ends the group.
+class Entities::Impl : public std::enable_shared_from_this<Impl> {
+public:
+    Impl(ClusterDaemonHandle& node, EntityHost host)
+        : executor(NodeServices{node}.executor()), node_(node), host_(std::move(host)) {}
+
+    result<void> start(ShardGroupOptions options) {
+        // No shard begins before the group is known.
+        const std::scoped_lock lock{shards_mutex_};
+        if (host_.create) hosted_.emplace(NodeServices{node_}, view_, options.name, host_);
+        auto started = hosted_ ? ShardGroup::start(node_, std::move(options), shard_host())
+                               : ShardGroup::start_proxy(node_, std::move(options));
+        if (!started) return std::move(started).error();
+        group_address = &group_.emplace(*std::move(started));
+        is_running = true;
+        if (host_.idle_timeout) sweep_after(sweep_period());
+        return {};
+    }
+
+    void stop() noexcept {
+        {
+            const std::scoped_lock lock{timer_mutex_};
+            is_running = false;
+            timer_.end();
+        }
+        group_.reset();
+        const std::scoped_lock lock{shards_mutex_};
+        has_stopped_ = true;
+        if (hosted_) hosted_->discard_all();
+    }
+
+    const boost::asio::any_io_executor executor;
+    /// Entities may send while stop() waits for them, and from their destructors after it. So they check
+    /// `is_running`, and do not read the optional that stop() resets.
+    std::atomic<bool> is_running{false};
+    const ShardGroup* group_address = nullptr;
+
+private:
+    ShardHost shard_host() {
+        const auto self = shared_from_this();
+        ShardHost host{
+            .receive = [self](std::size_t shard, std::string_view key,
+                              const Delivery& message) { self->hosted_->receive(shard, key, message); },
+            .entities = [self] { return self->hosted_->size(); },
+            .executor = std::exchange(host_.executor, {})};
+        if (host_.before_begin)
+            host.async_begin = [self](ShardStart start) { return async_begin(self, std::move(start)); };
+        else
+            host.begin = [self](ShardStart start) { self->begin(std::move(start)); };
+        if (host_.before_end)
+            host.async_end = [self](std::size_t shard) { return async_end(self, shard); };
+        else
+            host.end = [self](std::size_t shard) { return self->end(shard); };
+        return host;
+    }
+
+    void begin(ShardStart start) {
+        const std::scoped_lock lock{shards_mutex_};
+        if (!has_stopped_) hosted_->begin(std::move(start));
+    }
+
+    std::string end(std::size_t shard) {
+        const std::scoped_lock lock{shards_mutex_};
+        return hosted_->end(shard);
+    }
+
+    static boost::asio::awaitable<void> async_begin(std::shared_ptr<Impl> self, ShardStart start) {
+        co_await self->host_.before_begin(start.shard, start.token);
+        // A hook that ignores its cancellation may return after the next attempt has begun the shard.
+        const auto cancellation = co_await boost::asio::this_coro::cancellation_state;
+        if (cancellation.cancelled() != boost::asio::cancellation_type::none)
+            throw ErrorException{Error{Errc::cancelled, "before_begin"}};
+        self->begin(std::move(start));
+    }
+
+    static boost::asio::awaitable<std::string> async_end(std::shared_ptr<Impl> self, std::size_t shard) {
+        const FencingToken token = self->hosted_->token(shard);
+        std::exception_ptr failure;
+        try {
+            co_await self->host_.before_end(shard);
+        } catch (...) {
+            failure = std::current_exception();
+        }
+        co_return self->finish_end(shard, token, failure);
+    }
+
+    std::string finish_end(std::size_t shard, FencingToken token, const std::exception_ptr& failure) {
+        const std::scoped_lock lock{shards_mutex_};
+        if (has_stopped_ || hosted_->token(shard) != token) // the group has given up on this call
+            throw ErrorException{Error{Errc::cancelled, "before_end"}};
+        if (!failure) return hosted_->end(shard);
+        hosted_->discard(shard);
+        std::rethrow_exception(failure);
+    }
+
+    std::chrono::milliseconds sweep_period() const {
+        constexpr auto sweeps = sharding::HostedEntities::sweeps_per_timeout;
+        return (*host_.idle_timeout + std::chrono::milliseconds{sweeps - 1}) / sweeps;
+    }
+    void sweep_after(std::chrono::milliseconds delay) {
+        const std::scoped_lock lock{timer_mutex_};
+        if (!is_running) return;
+        timer_ = node_.call_after(delay, [weak = weak_from_this()] {
+            if (const auto self = weak.lock()) self->post_sweep();
+        });
+    }
+    /// Posted actions overtake messages, so the parts of a sweep are not posted one from the other.
+    void post_sweep() {
+        const std::scoped_lock lock{timer_mutex_};
+        if (!is_running) return;
+        group_address->post([self = shared_from_this()] {
+            const bool is_over = self->hosted_->sweep_some(*self->group_address);
+            self->sweep_after(is_over ? self->sweep_period() : std::chrono::milliseconds{0});
+        });
+    }
+
+    ClusterDaemonHandle& node_;
+    EntityHost host_; ///< its executor goes to the group
+    const Entities view_{this, nullptr};
+    std::optional<sharding::HostedEntities> hosted_; ///< absent on a proxy
+    std::optional<ShardGroup> group_;
+    std::mutex shards_mutex_; ///< between start(), stop() and the coroutines that resume meanwhile
+    bool has_stopped_ = false;
+    std::mutex timer_mutex_;
+    Registration timer_;
+};
+
+Entities::Entities(Impl* impl, std::shared_ptr<Impl> owned) noexcept
+    : impl_(impl), owned_(std::move(owned)) {}
+
+result<Entities> Entities::start(ClusterDaemonHandle& node, ShardGroupOptions options, EntityHost host) {
+    if (auto ok = check_entity_host(options.name, host); !ok) return std::move(ok).error();
+    const auto impl = std::make_shared<Impl>(node, std::move(host));
+    if (auto ok = impl->start(std::move(options)); !ok) return std::move(ok).error();
+    return Entities{impl.get(), impl};
+}
+
+result<Entities> Entities::start_proxy(ClusterDaemonHandle& node, ShardGroupOptions options) {
+    const auto impl = std::make_shared<Impl>(node, EntityHost{});
+    if (auto ok = impl->start(std::move(options)); !ok) return std::move(ok).error();
+    return Entities{impl.get(), impl};
+}
+
+Entities& Entities::operator=(Entities&& other) noexcept {
+    if (this != &other) {
+        if (owned_) owned_->stop();
+        impl_ = other.impl_;
+        owned_ = std::move(other.owned_);
+    }
+    return *this;
+}
+
+Entities::~Entities() {
+    if (owned_) owned_->stop();
+}
+
+TellResult Entities::tell(std::string_view key, const Tell& message) const {
+    if (!impl_->is_running) return TellResult::NoRoute;
+    return group().tell(group().shard_of(key), key, message);
+}
+
+const ShardGroup& Entities::group() const noexcept { return *impl_->group_address; }
+
+Entities::StartAsk Entities::asks() const { return {impl_->executor, impl_->shared_from_this()}; }
+
+void Entities::StartAsk::start(std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
+                               std::shared_ptr<detail::Completable<result<Answer>>> asker) const {
+    if (!impl->is_running)
+        return asker->complete(Error{Errc::closed, "entities", "they have been destroyed"});
+    const ShardGroup& group = *impl->group_address;
+    group.asks().start(group.shard_of(key), key, question, timeout, std::move(asker));
+}
+
+} // namespace muster

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The entities of one shard by key, and their states while the shard moves.
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <muster/sharding/entities.hpp>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace muster::sharding {
+
+/// Open addressing with linear probing. A look-up reads one slot and the entity, which holds the key.
+///
+/// A handed-over state stays in the bytes that it arrived in until its entity is needed. So a move creates no
+/// entity, and the next move copies such a dormant state unparsed.
+///
+/// The state of a shard is empty, or: the format (1), whether states were lost (0 or 1), the number of
+/// records (4 bytes), and for each the lengths of key and state (4 bytes each), the key and the state.
+/// Numbers are little endian. Not thread-safe.
+class EntityTable {
+public:
+    struct Slot {
+        bool is_used() const noexcept { return entity || mark != 0; }
+
+        std::unique_ptr<Entity> entity; ///< null: dormant or unused
+        std::uint32_t hash = 0;
+        /// With an entity: the caller's time of its last use. Dormant: the offset of its record.
+        std::uint32_t mark = 0;
+    };
+    using SaveFailed = std::function<void(std::string_view key, const std::string& why)>;
+
+    /// `seed` keys the hash, so that clients cannot choose keys that collide. Errors: malformed.
+    static result<std::unique_ptr<EntityTable>> load(std::uint64_t seed, std::string state, bool is_lost);
+    /// Saves and destroys every entity, and leaves the table empty.
+    std::string unload(const SaveFailed& failed);
+
+    /// Entities and dormant states.
+    std::size_t size() const noexcept { return size_; }
+    /// Whether the shard has ever lost a state.
+    bool has_lost_states() const noexcept { return has_lost_states_; }
+
+    /// Null for an unknown key. Valid until the next insert, erase or shrink.
+    Slot* find(std::string_view key) noexcept;
+    /// The key must be unknown.
+    Slot& insert(std::string_view key, std::unique_ptr<Entity> entity);
+    void erase(Slot& slot) noexcept;
+    /// Gives a dormant slot its entity.
+    void wake(Slot& slot, std::unique_ptr<Entity> entity);
+    std::string_view key_of(const Slot& slot) const noexcept;
+    std::string_view state_of(const Slot& dormant) const noexcept;
+    static bool is_passivating(const Entity& entity) noexcept { return entity.is_passivating_; }
+
+    /// For scans. An erase may move a later slot into the erased one.
+    std::span<Slot> slots() noexcept { return slots_; }
+    /// Frees memory if few slots are used.
+    void shrink();
+
+private:
+    explicit EntityTable(std::uint64_t seed) noexcept : seed_(seed) {}
+    bool index_records();
+    std::uint32_t hash_of(std::string_view key) const noexcept;
+    std::size_t home(std::size_t hash) const noexcept { return hash & (slots_.size() - 1); }
+    Slot& place(Slot slot) noexcept;
+    void resize_for(std::size_t keys);
+
+    std::vector<Slot> slots_; ///< none or a power of two, at most three quarters used
+    std::uint64_t seed_;
+    std::size_t size_ = 0;
+    std::size_t dormant_ = 0;
+    std::string records_; ///< freed when the last dormant state wakes
+    bool has_lost_states_ = false;
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hosted_entities.hpp"
+
+#include "base/what_of.hpp"
+#include <muster/net/runtime.hpp>
+
+namespace muster::sharding {
+
+HostedEntities::HostedEntities(NodeServices node, const Entities& entities, std::string name,
+                               const EntityHost& host)
+    : node_(std::move(node)), entities_(entities), name_(std::move(name)), create_(host.create),
+      entities_max_(host.entities_max) {
+    node_.with_runtime([this](net::Runtime& runtime) {
+        runtime.fill_entropy(std::as_writable_bytes(std::span{&seed_, 1}));
+        started_ = &runtime.metrics().counter("sharding.entities.started");
+        passivated_ = &runtime.metrics().counter("sharding.entities.passivated");
+        held_ = &runtime.metrics().gauge("sharding.entities.held");
+    });
+}
+
+void HostedEntities::begin(ShardStart start) {
+    auto table = EntityTable::load(seed_, std::move(start.state), start.origin == StateOrigin::Lost).value();
+    if (start.shard >= shards_.size()) shards_.resize(start.shard + 1);
+    discard(start.shard); // its end may have timed out
+    add_to_size(static_cast<std::int64_t>(table->size()));
+    shards_[start.shard] = {std::move(table), start.token, sweeps_};
+}
+
+std::string HostedEntities::end(std::size_t shard) {
+    const auto table = std::move(shards_[shard].table);
+    add_to_size(-static_cast<std::int64_t>(table->size()));
+    return table->unload(
+        [this](std::string_view key, const std::string& why) { note_thrown("save", key, why); });
+}
+
+void HostedEntities::discard(std::size_t shard) noexcept {
+    if (const auto table = std::move(shards_[shard].table))
+        add_to_size(-static_cast<std::int64_t>(table->size()));
+}
+
+void HostedEntities::discard_all() noexcept {
+    for (std::size_t shard = 0; shard < shards_.size(); ++shard) discard(shard);
+}
+
+void HostedEntities::receive(std::size_t shard, std::string_view key, const Delivery& message) {
+    EntityTable& table = *shards_[shard].table;
+    EntityTable::Slot* slot = table.find(key);
+    if (!slot) [[unlikely]] {
+        if (size() >= entities_max_) {
+            node_.count("sharding.entities.refused");
+            return message.fail("this node holds " + std::to_string(entities_max_) + " entities of " + name_ +
+                                "; raise entities_max or set idle_timeout");
+        }
+        slot = &table.insert(key, create(shard, key, nullptr));
+        add_to_size(1);
+    } else if (!slot->entity) [[unlikely]] {
+        table.wake(*slot, create(shard, key, slot));
+    }
+    slot->mark = sweeps_;
+    try {
+        slot->entity->receive(message);
+    } catch (...) {
+        if (EntityTable::is_passivating(*slot->entity)) passivate(table, *slot);
+        throw;
+    }
+    if (EntityTable::is_passivating(*slot->entity)) passivate(table, *slot);
+}
+
+bool HostedEntities::sweep_some(const ShardGroup& group) {
+    constexpr std::size_t steps_max = 1024;
+    if (!std::exchange(is_sweeping_, true)) ++sweeps_;
+    for (std::size_t step = 0; step < steps_max && sweep_shard_ < shards_.size(); ++step) {
+        // A shard that is suspended or ending may belong to another node soon, so its entities do nothing.
+        EntityTable* const table = shards_[sweep_shard_].table.get();
+        if (table && sweep_slot_ < table->slots().size() && group.runs(sweep_shard_)) {
+            if (!passivate_if_idle(sweep_shard_, table->slots()[sweep_slot_])) ++sweep_slot_;
+            continue;
+        }
+        if (table) table->shrink();
+        ++sweep_shard_;
+        sweep_slot_ = 0;
+    }
+    if (sweep_shard_ < shards_.size()) return false;
+    sweep_shard_ = 0;
+    is_sweeping_ = false;
+    return true;
+}
+
+std::unique_ptr<Entity> HostedEntities::create(std::size_t shard, std::string_view key,
+                                               const EntityTable::Slot* dormant) {
+    const EntityTable& table = *shards_[shard].table;
+    const StateOrigin without_state = table.has_lost_states() ? StateOrigin::Lost : StateOrigin::First;
+    auto entity = create_({.key = key,
+                           .state = dormant ? table.state_of(*dormant) : std::string_view{},
+                           .origin = dormant ? StateOrigin::HandedOver : without_state,
+                           .shard = shard,
+                           .token = shards_[shard].token,
+                           .entities = entities_});
+    if (!entity) throw std::runtime_error{"EntityHost::create of " + name_ + " returned null"};
+    add(started_);
+    return entity;
+}
+
+void HostedEntities::passivate(EntityTable& table, EntityTable::Slot& slot) {
+    table.erase(slot);
+    add_to_size(-1);
+    add(passivated_);
+}
+
+bool HostedEntities::passivate_if_idle(std::size_t shard, EntityTable::Slot& slot) {
+    const std::uint32_t used_at = slot.entity ? slot.mark : shards_[shard].begun_at;
+    if (!slot.is_used() || sweeps_ - used_at <= sweeps_per_timeout) return false;
+    EntityTable& table = *shards_[shard].table;
+    try {
+        // Only the entity knows whether its state may be dropped.
+        if (!slot.entity) table.wake(slot, create(shard, table.key_of(slot), &slot));
+        slot.mark = sweeps_;
+        if (!slot.entity->on_idle()) return false;
+    } catch (...) {
+        note_thrown(slot.entity ? "on_idle" : "create", table.key_of(slot),
+                    what_of(std::current_exception()));
+        return false;
+    }
+    passivate(table, slot);
+    return true;
+}
+
+void HostedEntities::note_thrown(std::string_view call, std::string_view key, const std::string& why) const {
+    node_.count("sharding.entities.failed");
+    node_.log(LogLevel::Error, "sharding.entity.threw",
+              {{"name", name_}, {"key", std::string{key}}, {"call", std::string{call}}, {"error", why}});
+}
+
+void HostedEntities::add(Counter* counter) const {
+    node_.with_runtime([counter](net::Runtime&) { counter->add(); });
+}
+
+void HostedEntities::add_to_size(std::int64_t keys) noexcept {
+    size_.fetch_add(static_cast<std::size_t>(keys), std::memory_order_relaxed);
+    node_.with_runtime([this, keys](net::Runtime&) { held_->add(keys); });
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The entities of one type on one node: their creation, passivation and hand-over.
+#include "entity_table.hpp"
+#include <atomic>
+#include <muster/node/services.hpp>
+
+namespace muster::sharding {
+
+/// One call at a time, as a ShardGroup calls its host. size() is for any thread.
+class HostedEntities {
+public:
+    /// An entity is idle once this many whole sweep periods have passed without a message.
+    static constexpr std::uint32_t sweeps_per_timeout = 4;
+
+    /// `entities` must outlive this object.
+    HostedEntities(NodeServices node, const Entities& entities, std::string name, const EntityHost& host);
+
+    /// Throws ErrorException for a malformed state.
+    void begin(ShardStart start);
+    /// The token of the shard's last begin.
+    FencingToken token(std::size_t shard) const noexcept { return shards_[shard].token; }
+    std::string end(std::size_t shard);
+    /// Destroys the shard's entities without saving them.
+    void discard(std::size_t shard) noexcept;
+    void discard_all() noexcept;
+    /// Throws what the entity or its creation throws.
+    void receive(std::size_t shard, std::string_view key, const Delivery& message);
+    /// Passivates idle entities in a bounded part of the running shards. True when a whole sweep is over.
+    bool sweep_some(const ShardGroup& group);
+
+    std::size_t size() const noexcept { return size_.load(std::memory_order_relaxed); }
+
+private:
+    struct Shard {
+        std::unique_ptr<EntityTable> table; ///< null unless the shard has begun
+        FencingToken token;
+        std::uint32_t begun_at = 0; ///< in sweeps; the last use of its dormant states
+    };
+
+    std::unique_ptr<Entity> create(std::size_t shard, std::string_view key, const EntityTable::Slot* dormant);
+    void passivate(EntityTable& table, EntityTable::Slot& slot);
+    /// True if it has erased the slot.
+    bool passivate_if_idle(std::size_t shard, EntityTable::Slot& slot);
+    void note_thrown(std::string_view call, std::string_view key, const std::string& why) const;
+    void add(Counter* counter) const;
+    void add_to_size(std::int64_t keys) noexcept;
+
+    const NodeServices node_;
+    const Entities& entities_;
+    const std::string name_;
+    const decltype(EntityHost::create) create_;
+    const std::size_t entities_max_;
+    std::uint64_t seed_ = 0;
+    // Valid inside NodeServices::with_runtime.
+    Counter* started_ = nullptr;
+    Counter* passivated_ = nullptr;
+    Gauge* held_ = nullptr;
+
+    std::vector<Shard> shards_; ///< grows to the highest shard that has begun
+    std::atomic<std::size_t> size_{0};
+    std::uint32_t sweeps_ = 0; ///< how many have started; wraps
+    bool is_sweeping_ = false;
+    std::size_t sweep_shard_ = 0;
+    std::size_t sweep_slot_ = 0;
+};
+
+} // namespace muster::sharding

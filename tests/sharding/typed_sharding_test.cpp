@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/sharding/typed.hpp>
+
+#include "entity_fixture.hpp"
+#include <boost/asio/deferred.hpp>
+
+namespace muster::test {
+namespace {
+
+struct TypedTally final : TypedEntity<TypedTally, int, std::string> {
+    using TypedEntity::TypedEntity;
+    int on(int amount) { return sum += amount; }
+    void on(const std::string& word, const Delivery& message) {
+        if (!message.is_question()) sum += static_cast<int>(word.size());
+    }
+    int sum = 0;
+};
+
+class TypedSharding : public EntityNodes {
+protected:
+    void SetUp() override {
+        codec->add<int>("number").value();
+        codec->add<std::string>("word").value();
+        codec->add<double>("real").value();
+        host.create = [this](const EntityStart&) { return std::make_unique<TypedTally>(*codec); };
+        form(2);
+    }
+    auto keep() {
+        return [this](result<int> r) { reply = std::move(r); };
+    }
+    result<int> wait() {
+        world.run_until([&] { return reply.has_value(); });
+        return std::exchange(reply, {}).value();
+    }
+
+    std::shared_ptr<wire::Codec> codec = std::make_shared<wire::Codec>();
+    std::optional<result<int>> reply;
+};
+
+TEST_F(TypedSharding, EntitiesReceiveAndAnswerValues) {
+    const Typed typed{types.at(0), codec};
+    EXPECT_EQ(typed.tell("alice", 5).value(), TellResult::Queued);
+    EXPECT_EQ(typed.tell("alice", std::string{"four"}).value(), TellResult::Queued);
+    auto later = typed.async_ask<int>(std::string{"alice"}, 100, 5s, boost::asio::deferred);
+    typed.async_ask<int>("alice", 1, 5s, keep());
+    EXPECT_EQ(wait().value(), 10);
+    std::move(later)(keep());
+    EXPECT_EQ(wait().value(), 110);
+}
+
+TEST_F(TypedSharding, AWrongTypeFailsTheAsk) {
+    const Typed typed{types.at(0), codec};
+    EXPECT_EQ(typed.tell("alice", 'c').error(), Errc::not_found);
+    typed.async_ask<int>("alice", 'c', 5s, keep());
+    EXPECT_EQ(wait().error(), Errc::not_found);
+    typed.async_ask<int>("alice", 1.5, 5s, keep());
+    EXPECT_NE(wait().error().message().find("\"real\""), std::string::npos);
+}
+
+TEST_F(TypedSharding, SingletonsAndTopicsCarryValues) {
+    ClusterDaemonHandle& node = world[0].daemon();
+    int sum = 0;
+    const auto add =
+        TypedNode{node, codec}.handler_for<int>([&](int amount) { return sum += amount; }).value();
+    const SingletonHost work{
+        .begin = [](const ShardStart&) {}, .end = [] { return std::string{}; }, .receive = add};
+    const auto singleton = Singleton::start(node, {.name = "adder"}, work).value();
+    const Typed adder{singleton, codec};
+    EXPECT_EQ(adder.tell(1).value(), TellResult::Queued);
+    adder.async_ask<int>(2, 5s, keep());
+    EXPECT_EQ(wait().value(), 3);
+
+    auto topics = Topics::start(node).value();
+    const auto subscription = topics.subscribe("amounts", add).value();
+    const Typed publisher{topics, codec};
+    EXPECT_EQ(publisher.publish("amounts", 4).value().queued, 1U);
+    EXPECT_TRUE(world.run_until([&] { return sum == 7; }));
+}
+
+} // namespace
+} // namespace muster::test
