@@ -2,10 +2,8 @@
 // How a user tests an application on muster: whole nodes of it in a simulated world, in virtual time. A
 // minute with a partition takes some milliseconds, needs no network, and is the same in every run.
 #include "singleton.hpp"
-#include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world.hpp>
-#include <optional>
 #include <vector>
 
 using namespace std::chrono_literals;
@@ -15,6 +13,7 @@ protected:
     void SetUp() override {
         world.start_all();
         ASSERT_TRUE(world.run_until_agreed(30s)) << world.disagreement();
+        ASSERT_TRUE(world.run_until([&] { return !workers().empty(); }, 5s));
     }
     example::Singleton& singleton(std::size_t node) const {
         return world[node].program<example::Singleton>();
@@ -39,29 +38,14 @@ TEST_F(ClusterOfFive, WorksOnOneNodeAlthoughTheNetworkSplits) {
     EXPECT_NE(workers(), before) << "the majority has taken over";
 }
 
-TEST_F(ClusterOfFive, TakesTheWorkOverNoSoonerThanTheWorkersRemovalHasSettled) {
+TEST_F(ClusterOfFive, TakesTheWorkOverOnlyAfterTheWorkersLeaseHasExpiredAndItIsRemoved) {
     const std::size_t worker = workers().at(0);
     world.partition({worker});
-    // From here on no node has the worker as a member, but the worker may not know it yet.
-    std::vector<muster::Instant> settled;
-    ASSERT_TRUE(world.run_until(
-        [&] {
-            settled.clear();
-            for (std::size_t node = 0; node < 5; ++node)
-                if (const auto at =
-                        world[node].running() ? world[node].snapshot().removals_settled_at : std::nullopt;
-                    at && node != worker)
-                    settled.push_back(*at);
-            return settled.size() == 4;
-        },
-        60s));
-    const muster::Instant first = std::ranges::min(settled), last = std::ranges::max(settled);
-    const auto somebody_else_works = [&] {
-        const auto now = workers();
-        return std::ranges::any_of(now, [&](std::size_t node) { return node != worker; });
-    };
-    EXPECT_FALSE(world.run_until(somebody_else_works, first - world.network().now() - 1ms));
-    EXPECT_TRUE(world.run_until(somebody_else_works, last - world.network().now() + 1ms));
+    ASSERT_TRUE(world.run_until([&] { return workers() != std::vector{worker}; }, 5s));
+    EXPECT_TRUE(workers().empty());
+    EXPECT_TRUE(world[worker].running()) << "it stops working by its own clock, before any decision";
+    ASSERT_TRUE(world.run_until([&] { return !workers().empty(); }, 60s));
+    EXPECT_EQ(world[workers().at(0)].snapshot().members().size(), 4U);
 }
 
 TEST_F(ClusterOfFive, WorksOnAnotherNodeWhenTheWorkerDies) {

@@ -24,7 +24,7 @@ HEAD = '''\
 #include <muster/management/server.hpp>
 #include <muster/muster.hpp>
 #include <muster/node/typed.hpp>
-#include <muster/sharding/topics.hpp>
+#include <muster/sharding/typed.hpp>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/recorder.hpp>
 #include <muster/testing/process.hpp>
