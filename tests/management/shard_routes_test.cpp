@@ -3,6 +3,7 @@
 
 #include "sharding/report.hpp"
 #include <boost/json/parse.hpp>
+#include <muster/sharding/entities.hpp>
 
 namespace muster::test {
 namespace {
@@ -19,6 +20,39 @@ TEST(ShardsRoute, IsEmptyWithoutShardsAndLeavesTheSinksAlone) {
     EXPECT_TRUE(shards.at("types").as_array().empty());
     EXPECT_TRUE(shards.at("unanswered").as_array().empty());
     for (const SimNode* node : world.all()) EXPECT_TRUE(node->sink->empty());
+}
+
+TEST(ShardsRoute, ShowsTheWholeClusterOnANodeWithoutShards) {
+    struct Mute final : Entity {
+        void receive(const Delivery&) override {}
+    };
+    ManagedWorld world(4);
+    const ShardGroupOptions options{.name = "accounts", .count = 20};
+    const EntityHost host{.create = [](const EntityStart&) { return std::make_unique<Mute>(); }};
+    const std::array types{Entities::start(world[1].daemon(), options, host).value(),
+                           Entities::start(world[2].daemon(), options, host).value(),
+                           Entities::start_proxy(world[3].daemon(), options).value()};
+    const auto orphan = Entities::start_proxy(world[3].daemon(), {.name = "orphan"}).value();
+    for (int key = 0; key < 50; ++key) types[2].tell(std::to_string(key), {});
+    orphan.tell("key", {});
+    world.run_until([] { return false; }, 3s);
+
+    const auto shards = shards_of(world);
+    const auto& accounts = shards.at("types").at(0);
+    EXPECT_EQ(accounts.at("name"), "accounts");
+    EXPECT_EQ(accounts.at("count"), 20);
+    EXPECT_EQ(accounts.at("running"), 20);
+    std::int64_t entities = 0;
+    for (std::size_t i = 0; i < types.size(); ++i) {
+        const auto& node = accounts.at("nodes").at(i);
+        EXPECT_EQ(node.at("node").as_string(), world[i + 1].address().to_string());
+        EXPECT_EQ(node.at("host"), i < 2);
+        EXPECT_EQ(node.at("shards"), types[i].group().status().running.size());
+        entities += node.at("entities").as_int64();
+    }
+    EXPECT_EQ(entities, 50);
+    EXPECT_EQ(shards.at("types").at(1).at("running"), 0);
+    EXPECT_GT(shards.at("types").at(1).at("nodes").at(0).at("bufferedBytes").as_int64(), 0);
 }
 
 TEST(ShardsRoute, NamesMembersThatAreSilentOrMalformed) {

@@ -55,7 +55,7 @@ struct EntityStart {
     std::string_view key;
     std::string_view state; ///< what save() returned, if `origin` is HandedOver; else empty
     /// Lost: no state is here, and the shard has lost states at some time, so this key may have had one.
-    /// First: the key is new, was passivated, or saved nothing.
+    /// First: the key is new, was passivated or saved nothing, or no node remembers the shard.
     StateOrigin origin;
     std::size_t shard;
     FencingToken token;       ///< the shard's; constant for the entity's life

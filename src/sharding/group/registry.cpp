@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "registry.hpp"
 
+#include "../report.hpp"
 #include "group_impl.hpp"
 
 namespace muster::sharding {
@@ -8,11 +9,31 @@ namespace {
 
 constexpr std::string_view registry_name = "shard groups";
 
+std::string report_of(const NodeServices& node) {
+    std::vector<TypeReport> types;
+    for (const ShardGroupStatus& status : GroupRegistry::statuses(node))
+        types.push_back({.name = status.name,
+                         .is_host = status.is_host,
+                         .count = status.count,
+                         .running = status.is_suspended ? 0 : status.running.size(),
+                         .suspended = status.is_suspended ? status.running.size() : 0,
+                         .entities = status.entities,
+                         .buffered_bytes = status.buffered_bytes});
+    return encode_report(types);
+}
+
 } // namespace
 
+GroupRegistry::GroupRegistry(ClusterDaemonHandle& node) : node_(std::make_shared<NodeServices>(node)) {
+    auto handler = node.receive(std::string{report_path}, [weak = std::weak_ptr{node_}](const Delivery& ask) {
+        if (const auto services = weak.lock()) static_cast<void>(ask.reply(text(report_of(*services))));
+    });
+    if (handler) reports_ = *std::move(handler);
+}
+
 std::shared_ptr<GroupRegistry> GroupRegistry::of(ClusterDaemonHandle& node) {
-    return NodeServices{node}.shared<GroupRegistry>(registry_name,
-                                                    [] { return std::make_shared<GroupRegistry>(); });
+    return NodeServices{node}.shared<GroupRegistry>(
+        registry_name, [&node] { return std::make_shared<GroupRegistry>(node); });
 }
 
 std::vector<ShardGroupStatus> GroupRegistry::statuses(const NodeServices& node) {

@@ -11,6 +11,8 @@ namespace muster::sharding {
 /// Thread-safe.
 class GroupRegistry {
 public:
+    /// Answers the management's asks for a report (report.hpp).
+    explicit GroupRegistry(ClusterDaemonHandle& node);
     /// Creates it if the node has none.
     static std::shared_ptr<GroupRegistry> of(ClusterDaemonHandle& node);
     static std::vector<ShardGroupStatus> statuses(const NodeServices& node);
@@ -19,6 +21,8 @@ public:
     void remove(const std::string& name);
 
 private:
+    const std::shared_ptr<const NodeServices> node_; ///< weak in the handler, which the node owns
+    Registration reports_;
     std::mutex mutex_;
     std::map<std::string, std::weak_ptr<ShardGroup::Impl>> groups_;
 };
