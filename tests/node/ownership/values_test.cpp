@@ -152,6 +152,22 @@ TEST_F(OwnershipProtocol, UsesTheMarginRuleWhileAnOlderMemberRemains) {
     EXPECT_EQ(protocol.valid_until(), now - 1s + lease_length) << "it needs a quorum again";
 }
 
+TEST_F(OwnershipProtocol, DoesNotTrustItsOwnGrantAloneRightAfterAStall) {
+    protocol.on_older_node(node(2), now);
+    protocol.set_wanted(true, now);
+    now += 1min;
+    protocol.advance({now, {}});
+    EXPECT_LT(protocol.valid_until(), now);
+    receive(1, {.kind = Kind::Grant, .asked_at = now});
+    EXPECT_EQ(protocol.valid_until(), now + lease_length);
+
+    now += 1min;
+    protocol.advance({now, {}});
+    now += 2s;
+    protocol.advance({now, {}});
+    EXPECT_EQ(protocol.valid_until(), now + lease_length) << "nobody has objected";
+}
+
 TEST_F(OwnershipProtocol, AnswersATakeoverOnlyOnceItKnowsOfTheSameRemovals) {
     Hasher rest{"ownership members"};
     for (std::size_t i = 0; i < 4; ++i) rest.add(node(i).key());
