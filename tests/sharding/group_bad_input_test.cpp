@@ -2,7 +2,8 @@
 /// Wrong options, and applications that throw, hang or exceed a limit.
 #include "group_fixture.hpp"
 
-#include <boost/asio/use_awaitable.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
 #include <gmock/gmock.h>
 #include <stdexcept>
 
@@ -252,6 +253,22 @@ TEST_F(GroupBadInput, ABlockedLanePostponesTheMovesOfAJoinAndLosesNothing) {
     ASSERT_TRUE(world.run_until([&] { return !shards_on(2).empty(); }, 70s));
     ASSERT_TRUE(settle());
     for (std::size_t shard = 0; shard < count; ++shard) EXPECT_EQ(state(shard), "late");
+}
+
+TEST_F(GroupBadInput, AnExecutorThatStopsDoesNotKeepADownedNodeForTheTimeOfALeave) {
+    boost::asio::io_context context;
+    const auto work = boost::asio::make_work_guard(context);
+    form(2, 1);
+    ShardHost host = host_of(1);
+    host.executor = context.get_executor();
+    start(1, host);
+    EXPECT_TRUE(world.run_until([&] {
+        context.poll();
+        return !shards_on(1).empty();
+    }));
+    world[0].daemon().down(world[1].address());
+    EXPECT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }, 25s));
+    groups.clear();
 }
 
 TEST_F(GroupBadInput, ABeginMayAskAndDestroyItsOwnGroup) {

@@ -129,20 +129,6 @@ TEST_F(ShardMoves, TakeTheShardsOfAGroupThatIsDestroyedAndGiveThemBackToItsSucce
     EXPECT_TRUE(ask(1, before.at(0)));
 }
 
-TEST_F(ShardMoves, PreferAnInitialStateAndCreateNothingBeforeTheApplicationAllowsIt) {
-    form(1, 0);
-    bool may_create = false;
-    options.initial_states = {{3, "brought"}};
-    options.may_create = [&] { return may_create; };
-    start(0);
-    run_for(2s);
-    EXPECT_EQ(shards_on(0), std::vector<std::size_t>{3});
-    EXPECT_EQ(state(3), "brought");
-    may_create = true;
-    EXPECT_TRUE(settle());
-    groups.clear();
-}
-
 TEST_F(ShardMoves, FailTheLeaveOfTheLastHostIfAStateIsLostToTheRemainingMembers) {
     form(2, 1);
     state(0) = "balance";

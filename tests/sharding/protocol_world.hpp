@@ -82,7 +82,6 @@ public:
         std::uint64_t last_handled(NodeId sender) override { return handled_[sender]; }
         void send_marker(NodeId) override {} // no routed message is lost here
         bool has_lease() override { return true; }
-        bool may_create() override { return true; }
         void take_over(Epoch floor) override {
             later([this, floor] {
                 update_members();

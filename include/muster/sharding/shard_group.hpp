@@ -57,12 +57,6 @@ struct ShardGroupOptions {
     /// How long a move waits for the messages that were sent before it. Then it is postponed. A leaving host
     /// hands over anyway, drops those messages, and its leave fails.
     std::chrono::milliseconds drain_timeout{15'000};
-    /// States that this host brings along, by shard, for a migration from another mechanism. Each is handed
-    /// over unless the group already has that shard.
-    std::vector<std::pair<std::size_t, std::string>> initial_states{};
-    /// For the same purpose: while it answers false, this node as the coordinator begins no shard that no
-    /// host holds. Polled on the Runtime's thread; must not throw. Optional.
-    std::function<bool()> may_create{};
 };
 
 /// One node's part of a group. Every data center has its own shards. Only members that have started the group

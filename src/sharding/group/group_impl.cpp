@@ -66,10 +66,7 @@ result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
 }
 
 void ShardGroup::Impl::stop() {
-    {
-        const std::scoped_lock lock{may_create_mutex_};
-        is_stopped_ = true;
-    }
+    is_stopped_ = true;
     router_->close({Errc::closed, "shard group " + options_.name, "it was stopped on this node"});
     worker_->stop();
     router_->drop_buffered();
@@ -158,8 +155,6 @@ void ShardGroup::Impl::update_members() {
                                          .state_bytes_max = options_.state_bytes_max,
                                          .drain_timeout = options_.drain_timeout};
         core_.emplace(std::move(settings), options_.role, state->self, *this);
-        for (auto& [shard, brought] : std::exchange(options_.initial_states, {}))
-            if (is_host()) core_->bring(static_cast<Shard>(shard), std::move(brought));
     }
     std::vector<Member> own;
     std::ranges::copy_if(members, std::back_inserter(own),

@@ -73,7 +73,6 @@ private:
     std::uint64_t last_handled(NodeId sender) override;
     void send_marker(NodeId host) override { router_->send_marker(host); }
     bool has_lease() override;
-    bool may_create() override;
     void take_over(sharding::Epoch floor) override;
     void call_begin(ShardStart start) override;
     void call_end(Shard shard) override;
@@ -82,7 +81,7 @@ private:
     void count_move(Duration took) override;
 
     const NodeServices node_;
-    ShardGroupOptions options_; ///< initial_states go to the core
+    const ShardGroupOptions options_;
     const std::string control_path_;
     const std::string message_path_;
     const std::uint64_t instance_;
@@ -99,7 +98,6 @@ private:
     std::vector<Registration> registrations_;
     SubscriptionHandle member_events_;
 
-    std::recursive_mutex may_create_mutex_; ///< so that no call runs after stop()
     mutable std::mutex status_mutex_;
     ShardGroupStatus status_; ///< the fields that only the Runtime's thread knows
 

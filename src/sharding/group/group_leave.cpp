@@ -39,7 +39,9 @@ void ShardGroup::Impl::remove_shutdown_tasks() {
 }
 
 void ShardGroup::Impl::on_shutdown(ShutdownPhase phase, UniqueFunction<void()> done) {
-    if (is_finished_) return done();
+    // Only a hand-over is worth the long timeout of cluster-exiting, not an executor that is stuck.
+    if (is_finished_ || (phase == ShutdownPhase::ClusterExiting && core_ && core_->is_halted()))
+        return done();
     shutdown_waiters_.push_back(std::move(done));
     update_members();
     if (!core_) return finish();

@@ -98,11 +98,6 @@ bool ShardGroup::Impl::has_lease() {
     return !lacks_lease_;
 }
 
-bool ShardGroup::Impl::may_create() {
-    const std::scoped_lock lock{may_create_mutex_};
-    return !is_stopped_ && (!options_.may_create || options_.may_create());
-}
-
 void ShardGroup::Impl::take_over(sharding::Epoch floor) {
     takeover_ = lease_->take_over(floor, input([](Impl& self, OwnershipLease::Epoch epoch) {
                                       self.update_members();

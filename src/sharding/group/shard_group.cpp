@@ -27,8 +27,6 @@ result<void> validate_group(const ShardGroupOptions& options) {
     for (const auto timeout : {options.call_timeout, options.drain_timeout})
         if (timeout.count() <= 0 || timeout > setting_duration_max)
             return bad("use a call_timeout and a drain_timeout of more than 0 ms and at most a year");
-    for (const auto& [shard, state] : options.initial_states)
-        if (shard >= options.count) return bad("initial_states has a shard that is not below the count");
     return {};
 }
 

@@ -7,7 +7,6 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::milliseconds round_interval_min{5};
-constexpr std::chrono::milliseconds may_create_interval{50};
 /// A lease epoch is the upper part of a group's epoch. So tokens rise even if all participants have crashed.
 constexpr unsigned round_bits = 20;
 
@@ -37,7 +36,7 @@ bool Coordinator::can_create() {
         awaits_takeover_ = true;
         port_.take_over(highest_ >> round_bits);
     }
-    return is_cleared_ && port_.may_create();
+    return is_cleared_;
 }
 
 void Coordinator::tend(Instant now) {
@@ -46,8 +45,7 @@ void Coordinator::tend(Instant now) {
     if (is_current()) {
         if (round_->is_ready_to_plan()) round_->plan(placement_, can_create(), now);
         round_->tend(now);
-        is_outdated_ = round_->has_failed() || (round_->has_planned() && can_create());
-        if (is_cleared_ && round_->has_planned() && round_->lacks_shards()) due_ = now + may_create_interval;
+        is_outdated_ = round_->has_failed();
         if (!is_outdated_) return;
     }
     due_ = next_round_at_;

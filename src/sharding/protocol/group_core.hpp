@@ -13,8 +13,6 @@ public:
     GroupCore(const GroupCore&) = delete;
     GroupCore& operator=(const GroupCore&) = delete;
 
-    /// A state that this host has before it takes part.
-    void bring(Shard shard, std::string state) { host_.bring(shard, std::move(state)); }
     /// `members`: those of the own data center.
     void on_members(std::span<const Member> members, Instant now);
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs) {

@@ -33,10 +33,6 @@ void Host::report_loss(Incident incident, const Error& error) {
 
 void Host::progress(Shard shard, Step step) { outbox_.send(coordinator_, Progress{epoch_, shard, step}); }
 
-void Host::bring(Shard shard, std::string state) {
-    shards_[shard] = {.state = std::move(state), .origin = StateOrigin::HandedOver, .is_brought = true};
-}
-
 std::vector<Holding> Host::follow(NodeId coordinator, Epoch epoch) {
     coordinator_ = coordinator;
     epoch_ = epoch;
@@ -54,7 +50,7 @@ std::vector<Holding> Host::follow(NodeId coordinator, Epoch epoch) {
             held.token.reset();
             copy = held.origin == StateOrigin::HandedOver ? Copy::Parked : Copy::Empty;
         }
-        holdings.push_back({shard, held.is_brought ? Copy::Brought : copy, held.is_pinned});
+        holdings.push_back({shard, copy, held.is_pinned});
     }
     return holdings;
 }
@@ -266,7 +262,6 @@ void Host::tend_begins(Instant now) {
         Held& held = at->second;
         if (held.phase != Phase::Parked || !held.token) continue;
         held.phase = Phase::Beginning;
-        held.is_brought = false;
         port_.call_begin({shard, held.state, held.origin, *held.token}); // a copy, in case it fails
     }
     if (!begins_.empty()) due_ = std::min(due_, begins_.begin()->first);

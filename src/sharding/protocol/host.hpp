@@ -24,7 +24,6 @@ class Host {
 public:
     Host(const GroupSettings& settings, Outbox& outbox, Port& port);
 
-    void bring(Shard shard, std::string state);
     /// Drops the orders and transfers of the previous epoch. Returns what this host holds.
     std::vector<Holding> follow(NodeId coordinator, Epoch epoch);
     // The caller has checked sender and epoch of these orders.
@@ -56,7 +55,6 @@ private:
         Phase phase = Phase::Parked;
         std::string state{};
         StateOrigin origin{};
-        bool is_brought = false;
         bool is_pinned = false;
         NodeId peer{}; ///< the target of the move; while receiving, the source
         std::size_t sent_bytes = 0;

@@ -31,10 +31,9 @@ struct Profile {
 
 /// What a host has of a shard. Of two copies the higher one counts.
 enum class Copy : std::uint8_t {
-    Empty,   ///< created, and not yet begun
-    Brought, ///< from ShardGroupOptions::initial_states
-    Parked,  ///< a state from end()
-    Busy,    ///< begin() or end() is under way
+    Empty,  ///< created, and not yet begun
+    Parked, ///< a state from end()
+    Busy,   ///< begin() or end() is under way
     Running,
 };
 struct Holding {

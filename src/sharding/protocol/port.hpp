@@ -50,7 +50,6 @@ public:
     virtual void send_marker(NodeId host) = 0;
 
     virtual bool has_lease() = 0;
-    virtual bool may_create() = 0;
     /// Leads to GroupCore::on_takeover() with an epoch above `floor`.
     virtual void take_over(Epoch floor) = 0;
     /// Each must lead to exactly one GroupCore::on_returned().

@@ -29,7 +29,6 @@ public:
     Instant next_due() const noexcept;
 
     Epoch epoch() const noexcept { return epoch_; }
-    bool has_planned() const noexcept { return phase_ != Phase::Claiming; }
     /// Shards were resumed instead of moved, and it is time for another round.
     bool has_failed() const noexcept { return phase_ == Phase::Failed; }
 
