@@ -3,6 +3,7 @@
 #include "answers.hpp"
 #include "base/problem_text.hpp"
 #include "options.hpp"
+#include "shards_view.hpp"
 #include "table.hpp"
 #include "top.hpp"
 #include "views.hpp"
@@ -27,6 +28,7 @@ constexpr Shown shown[] = {
     {"why", "/cluster/why", why_view},
     {"reachability", "/cluster/reachability", reachability_view},
     {"peers", "/cluster/peers", peers_view},
+    {"shards", "/cluster/shards", shards_view},
     {"decisions", "/cluster/decisions", decisions_view},
     {"config", "/config", config_view},
 };

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// GroupRegistry: the shard groups of one node. It lives while the node has a group.
+#include <map>
+#include <muster/node/services.hpp>
+#include <muster/sharding/shard_group.hpp>
+#include <mutex>
+
+namespace muster::sharding {
+
+/// Thread-safe.
+class GroupRegistry {
+public:
+    /// Answers the management's asks for a report (report.hpp).
+    explicit GroupRegistry(ClusterDaemonHandle& node);
+    /// Creates it if the node has none.
+    static std::shared_ptr<GroupRegistry> of(ClusterDaemonHandle& node);
+    static std::vector<ShardGroupStatus> statuses(const NodeServices& node);
+
+    void add(const std::string& name, std::weak_ptr<ShardGroup::Impl> group);
+    void remove(const std::string& name);
+
+private:
+    const std::shared_ptr<const NodeServices> node_; ///< weak in the handler, which the node owns
+    Registration reports_;
+    std::mutex mutex_;
+    std::map<std::string, std::weak_ptr<ShardGroup::Impl>> groups_;
+};
+
+} // namespace muster::sharding
