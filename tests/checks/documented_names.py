@@ -11,7 +11,7 @@ import pathlib
 import re
 import sys
 
-LAYERS = ('base', 'cluster', 'net', 'runtime', 'transport', 'node', 'wire', 'sim', 'management')
+LAYERS = ('base', 'cluster', 'net', 'runtime', 'transport', 'node', 'wire', 'sim', 'management', 'sharding')
 NAME = r'(?:' + '|'.join(LAYERS) + r')(?:\.[a-z0-9_]+)+'
 IN_CODE = re.compile(r'"(' + NAME + r'\.?)"')
 IN_DOCUMENT = re.compile(r'`(' + NAME + r')`')
@@ -25,7 +25,7 @@ def names_in_code(root):
             if file.suffix not in ('.hpp', '.cpp') or 'tools' in file.parts or 'examples' in file.parts:
                 continue
             for number, line in enumerate(file.read_text(encoding='utf-8').splitlines(), 1):
-                if line.lstrip().startswith(('//', '#include')):
+                if line.lstrip().startswith(('//', '#include', '.known_as(')):
                     continue
                 for name in IN_CODE.findall(line):
                     if not name.endswith(FILE_ENDINGS):

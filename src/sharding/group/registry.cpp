@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "registry.hpp"
+
+#include "../report.hpp"
+#include "group_impl.hpp"
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::string_view registry_name = "shard groups";
+
+std::string report_of(const NodeServices& node) {
+    std::vector<TypeReport> types;
+    for (const ShardGroupStatus& status : GroupRegistry::statuses(node))
+        types.push_back({.name = status.name,
+                         .is_host = status.is_host,
+                         .count = status.count,
+                         .running = status.is_suspended ? 0 : status.running.size(),
+                         .suspended = status.is_suspended ? status.running.size() : 0,
+                         .entities = status.entities,
+                         .buffered_bytes = status.buffered_bytes});
+    return encode_report(types);
+}
+
+} // namespace
+
+GroupRegistry::GroupRegistry(ClusterDaemonHandle& node) : node_(std::make_shared<NodeServices>(node)) {
+    auto handler = node.receive(std::string{report_path}, [weak = std::weak_ptr{node_}](const Delivery& ask) {
+        if (const auto services = weak.lock()) static_cast<void>(ask.reply(text(report_of(*services))));
+    });
+    if (handler) reports_ = *std::move(handler);
+}
+
+std::shared_ptr<GroupRegistry> GroupRegistry::of(ClusterDaemonHandle& node) {
+    return NodeServices{node}.shared<GroupRegistry>(
+        registry_name, [&node] { return std::make_shared<GroupRegistry>(node); });
+}
+
+std::vector<ShardGroupStatus> GroupRegistry::statuses(const NodeServices& node) {
+    std::vector<ShardGroupStatus> all;
+    const auto registry = node.find<GroupRegistry>(registry_name);
+    if (!registry) return all;
+    std::unique_lock lock{registry->mutex_};
+    const auto groups = registry->groups_;
+    lock.unlock();
+    for (const auto& [name, weak] : groups)
+        if (const auto group = weak.lock()) all.push_back(group->status());
+    return all;
+}
+
+void GroupRegistry::add(const std::string& name, std::weak_ptr<ShardGroup::Impl> group) {
+    const std::scoped_lock lock{mutex_};
+    groups_[name] = std::move(group);
+}
+
+void GroupRegistry::remove(const std::string& name) {
+    const std::scoped_lock lock{mutex_};
+    groups_.erase(name);
+}
+
+} // namespace muster::sharding
