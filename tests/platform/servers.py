@@ -105,7 +105,9 @@ class Server:
             raise
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, failure, *_):
+        if failure and self.process:
+            print(f"-- {self.url}, exit status {self.process.poll()}\n{(self.folder / 'log').read_text()[-3000:]}")
         self.close()
 
     def request(self, method, path, body=None, content_type="application/json", timeout=20):

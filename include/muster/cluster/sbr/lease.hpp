@@ -42,7 +42,7 @@ struct LeaseAnswer {
     std::string reason() const;
 
     LeaseOutcome outcome;
-    std::optional<Error> error; ///< of Failed, where the backend says
+    std::optional<Error> error; ///< of Failed, where the backend says; with another outcome, a warning
     bool permanent = false;     ///< of Failed
     std::optional<Watch> watch; ///< of Watching always, of NotHeld where the backend knows
 };
