@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 
 class LogFile : public testing::Test {
-protected:
+public:
     LogFile()
         : path_(std::filesystem::temp_directory_path() / ("muster-log-" + std::to_string(::getpid()))) {}
     ~LogFile() override { // NOLINT(bugprone-exception-escape)
@@ -22,6 +22,8 @@ protected:
         std::filesystem::remove(path_, ignored);
         std::filesystem::remove(old(), ignored);
     }
+
+protected:
     std::filesystem::path old() const { return path_.string() + ".1"; }
     static std::string text_of(const std::filesystem::path& path) {
         std::ifstream stream(path);
