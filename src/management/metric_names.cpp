@@ -17,6 +17,8 @@ constexpr std::array families{
     Family{"cluster.join.ignored.", "reason", "join requests not considered"},
     Family{"runtime.backend.", "backend", "1 for the event loop's back end in use"},
     Family{"sharding.messages.dropped.", "reason", "messages to shards dropped after they were accepted"},
+    Family{"sharding.messages.dropped.", "reason", "messages to shards that were dropped"},
+    Family{"sharding.topics.dropped.", "reason", "messages of topics that were dropped"},
     Family{"transport.accepts.refused.", "reason", "handshakes refused for want of places"},
     Family{"transport.atomr.tells.dropped.", "reason",
            "tells to or from atomr-cluster nodes that were dropped"},

@@ -89,9 +89,13 @@ private:
 void add_registry(Page& page, const Metrics& metrics) {
     std::map<std::string, MetricValue> values;
     for (MetricValue& value : metrics.snapshot()) values.emplace(value.name, value);
+    const auto is_of_sharding = [](std::string_view name) { return name.starts_with("sharding."); };
+    const bool has_sharding =
+        std::ranges::any_of(values, [&](const auto& one) { return is_of_sharding(one.first); });
     for (const DocumentedMetric& documented : documented_metrics())
         // What another back end counts does not exist here, and a gauge that was never set has no value.
-        if (documented.kind == Kind::Counter && !documented.name.starts_with("runtime.uring."))
+        if (documented.kind == Kind::Counter && !documented.name.starts_with("runtime.uring.") &&
+            (has_sharding || !is_of_sharding(documented.name)))
             values.try_emplace(std::string{documented.name},
                                MetricValue{std::string{documented.name}, Kind::Counter});
     for (const auto& [name, value] : values) {

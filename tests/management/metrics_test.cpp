@@ -78,6 +78,14 @@ TEST(MetricsText, HasEveryStatusAndCounterAtZero) {
     EXPECT_EQ(text.find("uring"), std::string::npos) << "another back end's";
 }
 
+TEST(MetricsText, HasTheCountersOfShardingOnceTheNodeUsesIt) {
+    Metrics metrics;
+    EXPECT_EQ(page_of(metrics, 3).find("sharding"), std::string::npos);
+    metrics.gauge("sharding.entities.held");
+    EXPECT_TRUE(
+        has_line(page_of(metrics, 3), R"(muster_sharding_topics_dropped_total{reason="malformed"} 0)"));
+}
+
 TEST(MetricsText, HasAsManySeriesForAThousandMembersAsForThree) {
     Metrics metrics;
     metrics.histogram("node.tick.lateness_us").record(5);
