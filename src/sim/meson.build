@@ -31,6 +31,11 @@ sim_world_sources = files(
   'world/scenario.cpp',
   'world/scenario_json.cpp',
   'world/scenario_names.cpp',
+  'world/shards/drawing.cpp',
+  'world/shards/expectations.cpp',
+  'world/shards/history.cpp',
+  'world/shards/host.cpp',
+  'world/shards/workload.cpp',
   'world/shrink.cpp',
   'world/split_brain_scenario.cpp',
   'world/strangers.cpp',
@@ -41,6 +46,6 @@ sim_world_sources = files(
 subdir('world/timeline')
 sim_world_sources += [timeline_page, muster_tls_authority_sources]
 muster_sim_world_lib = static_library('muster_sim_world', sim_world_sources,
-  include_directories: includes, cpp_args: layer_args, dependencies: [muster_node, muster_sim, boost_json, openssl, fmt], pic: true, override_options: layer_options)
+  include_directories: includes, cpp_args: layer_args, dependencies: [muster_sharding, muster_sim, boost_json, openssl, fmt], pic: true, override_options: layer_options)
 muster_sim_world = declare_dependency(link_with: muster_sim_world_lib, include_directories: includes,
-  dependencies: [muster_node, muster_sim, boost_json, fmt])
+  dependencies: [muster_sharding, muster_sim, boost_json, fmt])

@@ -19,6 +19,8 @@ sim_world_test_sources = files(
   'proxy_test.cpp',
   'scenario_test.cpp',
   'session_checker_test.cpp',
+  'shard_history_test.cpp',
+  'shards_test.cpp',
   'sick_nodes_test.cpp',
   'split_brain_test.cpp',
   'stopped_nodes_test.cpp',

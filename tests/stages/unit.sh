@@ -17,6 +17,7 @@ stage_browser() {
 stage_seeds() {
     need default || return
     counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 --out "$logs"
+    counted shard-seeds build-test/src/tools/muster-sim --scenario shards --seeds 1..24 --shrink 0 --out "$logs"
 }
 
 stage_release() {
@@ -42,6 +43,7 @@ stage_simulation() {
     need release || return
     local sim=build-release/src/tools/muster-sim name seeds=1..5
     counted sim-seeds "$sim" --seeds 1..160 --shrink 60 --out "$logs"
+    counted sim-shard-seeds "$sim" --scenario shards --seeds 1..3000 --shrink 60 --out "$logs"
     for name in $("$sim" --list); do
         counted "sim-$name" "$sim" --scenario "$name" --shrink 0
     done

@@ -61,7 +61,8 @@ bool votes(const Scenario& s) {
 }
 
 bool is_aimed(const Scenario& s) {
-    return std::ranges::any_of(s.faults, [](const Fault& fault) { return fault.lead.has_value(); });
+    return std::ranges::any_of(s.faults,
+                               [](const Fault& fault) { return fault.lead || fault.after_hand_over; });
 }
 
 bool is_one_survivable_outage(const Scenario& s) {

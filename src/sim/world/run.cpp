@@ -4,6 +4,7 @@
 #include "host_faults.hpp"
 #include "load.hpp"
 #include "promises.hpp"
+#include "shards/workload.hpp"
 #include "strangers.hpp"
 #include "text.hpp"
 #include "tls/authority.hpp"
@@ -115,6 +116,7 @@ public:
         strangers_.emplace(*world_);
         hosts_.emplace(*world_);
         load_.emplace(*world_, s_.fault_time);
+        if (s_.shards != 0) shards_.emplace(*world_, s_);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
         if (s_.large_tells) world_->checker().slow_sinks(kept_for_max);
@@ -128,7 +130,7 @@ public:
 
     void schedule() {
         boot();
-        for (const Fault& m : s_.faults) world_->after(m.at, [this, &m] { begin(m); });
+        for (const Fault& m : s_.faults) world_->after(m.at, [this, &m] { begin_when_due(m); });
         every(operator_interval, [this] { operate(); });
         if (s_.tells_per_second > 0) every(1s, [this] { tell_some(); });
     }
@@ -138,8 +140,11 @@ public:
         world_->run_for(s_.fault_time);
         calm();
         world_->run_for(s_.quiet);
+        // Scenarios with shards have hardly any quiet time, and no nodes at all would agree, too.
+        if (shards_) world_->run_until([this] { return !is_restart_due() && world_->agreed(); }, patience);
         if (!world_->run_until_agreed(patience))
             throw Violation("no-agreement", world_->disagreement(), world_->now());
+        if (shards_) shards_->finish();
         telling_ = false;
         operating_ = false;
         world_->run_for(2s);
@@ -172,6 +177,8 @@ private:
         o.log_lines_max = 200;
         o.configure = [this](std::size_t node, RemoteAdapterConfig& config) { configure(node, config); };
         o.make_sink = [this](std::size_t node) { return load_->make_sink(node); };
+        if (s_.shards != 0)
+            o.application = [this](std::size_t node, ClusterRemoteAdapter&) { return shards_->start(node); };
         return o;
     }
 
@@ -304,8 +311,14 @@ private:
 
     // --- faults
 
+    void begin_when_due(const Fault& m) {
+        if (!m.after_hand_over) return begin(m);
+        shards_->on_next_end([this, &m] { world_->after(*m.after_hand_over, [this, &m] { begin(m); }); });
+    }
+
     void begin(const Fault& m) {
         if (is_calm_) return;
+        if (shards_) shards_->burst();
         note(m);
         const Duration since_disturbed = world_->now() - std::exchange(disturbed_at_, world_->now());
         ++begun_;
@@ -384,6 +397,7 @@ private:
         if (!(*world_)[node].running()) return;
         world_->checker().condemned(node);
         world_->leave(node);
+        if (shards_) shards_->leaves(node);
         if (back_after > 0s) back_after_[node] = back_after;
     }
 
@@ -767,6 +781,13 @@ private:
         }
     }
 
+    bool is_restart_due() const {
+        for (std::size_t n = 0; n < s_.nodes; ++n)
+            if ((*world_)[n].end == End::Stopped && (back_after_.contains(n) || !gone_.contains(n)))
+                return true;
+        return !planned_.empty();
+    }
+
     void start_planned() {
         // In a partitioned network no node knows whether others live, so none may found a cluster.
         for (std::size_t n = 0; n < s_.nodes; ++n) {
@@ -901,6 +922,7 @@ private:
     bool can_split_;
     std::shared_ptr<InMemoryLeaseStore> leases_;
     std::optional<Load> load_;
+    std::optional<ShardWorkload> shards_; // before the World, whose processes refer to it
     std::optional<World> world_;
     std::optional<Strangers> strangers_;
     std::optional<HostFaults> hosts_;

@@ -3,6 +3,7 @@
 
 #include "load_scenario.hpp"
 #include "promises.hpp"
+#include "shards/expectations.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
@@ -413,7 +414,7 @@ result<void> Scenario::validate() const {
         if (m.kind == Kind::ClockDrift && std::abs(m.amount) > 100'000'000)
             return wrong(subject, "use 100000000 ppb at most");
     }
-    return {};
+    return validate_shards(*this);
 }
 
 } // namespace muster::sim

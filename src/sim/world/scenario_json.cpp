@@ -33,6 +33,7 @@ json::object to_object(const Fault& m) {
     if (m.length != Duration{}) o["length_ms"] = to_ms(m.length);
     if (m.amount != 0) o["amount"] = m.amount;
     if (m.lead) o["lead_us"] = *m.lead / std::chrono::microseconds(1);
+    if (m.after_hand_over) o["after_hand_over_us"] = *m.after_hand_over / std::chrono::microseconds(1);
     return o;
 }
 
@@ -58,6 +59,11 @@ json::object to_object(const Scenario& s) {
     if (s.certificates) o["certificates"] = true;
     if (s.association_bytes_max != 0) o["association_bytes_max"] = s.association_bytes_max;
     if (s.socket_buffer_bytes != 0) o["socket_buffer_bytes"] = s.socket_buffer_bytes;
+    if (s.shards != 0) o["shards"] = s.shards;
+    if (s.shard_proxies != 0) o["shard_proxies"] = s.shard_proxies;
+    if (s.sticky_shards) o["sticky_shards"] = true;
+    if (s.entity_state_bytes != 0) o["entity_state_bytes"] = s.entity_state_bytes;
+    if (s.shard_hooks != Duration{}) o["shard_hooks_ms"] = to_ms(s.shard_hooks);
     if (s.idle_timeout != Duration{}) o["idle_timeout_ms"] = to_ms(s.idle_timeout);
     if (s.exiting_tasks != Duration{}) o["exiting_tasks_ms"] = to_ms(s.exiting_tasks);
     if (s.supervisor != Duration{}) o["supervisor_ms"] = to_ms(s.supervisor);
@@ -104,6 +110,11 @@ public:
         constexpr std::int64_t limit = 9'000'000'000'000; // what Duration can hold, about
         if (ms < 0 || ms > limit) bad(path(name), "use milliseconds, 0 or more");
         target = milliseconds(ms);
+    }
+    void microseconds(std::string_view name, std::optional<Duration>& target) {
+        std::int32_t us = 0;
+        integer(name, us);
+        if (object_->contains(name)) target = std::chrono::microseconds(us);
     }
     void boolean(std::string_view name, bool& target) {
         const json::value* v = take(name);
@@ -172,9 +183,8 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.numbers("others", m.others);
     fields.duration("length_ms", m.length);
     fields.integer("amount", m.amount);
-    std::int32_t lead_us = 0;
-    fields.integer("lead_us", lead_us);
-    if (value.get_object().contains("lead_us")) m.lead = std::chrono::microseconds(lead_us);
+    fields.microseconds("lead_us", m.lead);
+    fields.microseconds("after_hand_over_us", m.after_hand_over);
     fields.done();
     const auto parsed = parse_fault_kind(kind);
     if (!parsed) bad(where + ".kind", fmt::format("there is no '{}'", kind));
@@ -208,6 +218,11 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("tells_per_second", s.tells_per_second);
     fields.integer("association_bytes_max", s.association_bytes_max);
     fields.integer("socket_buffer_bytes", s.socket_buffer_bytes);
+    fields.integer("shards", s.shards);
+    fields.integer("shard_proxies", s.shard_proxies);
+    fields.boolean("sticky_shards", s.sticky_shards);
+    fields.integer("entity_state_bytes", s.entity_state_bytes);
+    fields.duration("shard_hooks_ms", s.shard_hooks);
     fields.duration("idle_timeout_ms", s.idle_timeout);
     fields.duration("exiting_tasks_ms", s.exiting_tasks);
     fields.duration("supervisor_ms", s.supervisor);

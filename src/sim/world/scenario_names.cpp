@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios by name, and faults in words.
 #include "load_scenario.hpp"
+#include "shards/drawing.hpp"
 #include "split_brain_scenario.hpp"
 #include "text.hpp"
 #include <algorithm>
@@ -114,6 +115,7 @@ constexpr std::array named_scenarios = {
               add(s, seconds(30), Kind::Crash, last(s, minority(s)), milliseconds(200));
               add(s, seconds(60), Kind::Crash, {0}, milliseconds(200));
           }},
+    Named{"shards", draw_shards},
     Named{"busy-handlers", make_busy_handlers},
     Named{"saturated-links", make_saturated_links},
     Named{"reset-under-load", make_reset_under_load},
@@ -217,9 +219,10 @@ std::string describe_with_times(const Fault& m) {
         m.kind == Crash || m.kind == PowerOff || m.kind == Leave || m.kind == RollingRestart;
     const bool lasts = m.length > Duration::zero() && !says_length;
     const std::string aim =
-        m.lead ? fmt::format("{} {} the first Down from ", short_time(std::chrono::abs(*m.lead)),
+        m.lead              ? fmt::format("{} {} the first Down from ", short_time(std::chrono::abs(*m.lead)),
                              *m.lead < Duration::zero() ? "after" : "before")
-               : "at ";
+        : m.after_hand_over ? short_time(*m.after_hand_over) + " after the first hand-over from "
+                            : "at ";
     return fmt::format("{}{}{}, {}", aim, short_time(m.at), lasts ? " for " + short_time(m.length) : "",
                        describe(m));
 }

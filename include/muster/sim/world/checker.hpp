@@ -47,6 +47,14 @@ namespace muster::sim {
 /// - tell-wrong-recipient: a tell reached another path than it was for
 /// - tell-wrong-incarnation: a tell accepted for one incarnation reached another [6]
 /// - tell-changed: a tell's bytes are not what was sent
+/// - shard-two-owners: a shard begins beside a healthy owner, or runs after its end or another node's begin
+/// - shard-token: a fencing token is not above the shard's previous one, or not above the node's floor
+/// - shard-state: an entity's state is stale or damaged, or was lost without a failure or without notice
+/// - shard-suspended: a lease expired although only one other node died, or one node stalled for 2 s
+/// - shard-leave-failed: a leave reported an error although no fault occurred and another host stayed
+/// - shard-unavailable: at rest, an entity does not answer
+/// - entity-order: a message reached its entity twice, or after a later one from the same sender
+/// - entity-lost: a tell is missing or an ask failed, although nodes only joined and left
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its
 ///   limit
 /// - no-agreement: at rest, the running nodes do not agree [3, 13]

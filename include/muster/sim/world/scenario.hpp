@@ -74,6 +74,9 @@ struct Fault {
     /// Aims the fault: it begins this long before the first member is marked Down after `at`, or not at all
     /// if none is. A negative lead begins it afterwards. Whole microseconds, up to a minute.
     std::optional<Duration> lead{};
+    /// Aims the fault: it begins this long after the first shard that ends from `at` on, or not at all if
+    /// none does. Whole microseconds, up to a minute. Needs Scenario::shards.
+    std::optional<Duration> after_hand_over{};
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;
@@ -122,6 +125,12 @@ struct Scenario {
     /// this long after it stopped, with the configured seeds, whatever the state of the network.
     Duration supervisor{};
     std::size_t bootstrap_expect = 0; ///< ClusterSettings::bootstrap_expect; 0: the first seed bootstraps
+    /// If not 0, every node hosts entities in this many shards (up to 64), and sends them tells and asks.
+    std::size_t shards = 0;
+    std::size_t shard_proxies = 0;      ///< this many nodes, from node 1 on, only send
+    bool sticky_shards = false;         ///< ShardPlacement::Sticky, as of a singleton
+    std::size_t entity_state_bytes = 0; ///< padding in the state of each entity; at most 1 MiB
+    Duration shard_hooks{};             ///< the begin and end of a shard take up to that long; at most 1 s
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

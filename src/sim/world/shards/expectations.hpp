@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Which guarantees of shards apply to a scenario.
+#include <muster/sim/world/scenario.hpp>
+
+namespace muster::sim {
+
+struct ShardExpectations {
+    /// Nodes only join, leave and lose connections: no state and no message may be lost.
+    bool is_graceful = false;
+    /// The only fault is a stall of up to 2 s or one death, with the default settings: no lease may expire.
+    bool is_uninterrupted = false;
+
+    static ShardExpectations of(const Scenario& scenario);
+};
+
+/// The part of Scenario::validate() that concerns shards.
+result<void> validate_shards(const Scenario& scenario);
+
+} // namespace muster::sim

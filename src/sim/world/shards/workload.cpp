@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "workload.hpp"
+
+#include "expectations.hpp"
+#include "host.hpp"
+#include <algorithm>
+#include <fmt/format.h>
+#include <muster/sim/world/checker.hpp>
+#include <set>
+
+namespace muster::sim {
+
+using namespace std::chrono_literals;
+
+class ShardWorkload::Impl final : public SimulatedHost::Observer {
+public:
+    Impl(World& world, const Scenario& scenario)
+        : world_(world), s_(scenario), expected_(ShardExpectations::of(scenario)),
+          random_(scenario.seed ^ 0x656e74697479ULL) {
+        tick();
+    }
+
+    std::shared_ptr<void> start(std::size_t node) {
+        // In half of the runs the application reads a floor from its store.
+        const FencingToken floor = s_.seed % 4 < 2 ? highest_token_ : FencingToken{};
+        auto host = std::make_shared<SimulatedHost>(*this, world_, node, s_, floor);
+        hosts_[node] = host.get();
+        burst();
+        return host;
+    }
+
+    void leaves(std::size_t node) {
+        const SimulatedHost& host = *hosts_.at(node);
+        const ShardHistory::Process process = host.process();
+        if (!leaving_.insert(process).second || !host.node().snapshot().joined) return;
+        history_of(host).leaves(process);
+        // States need a host that stays. A node that is not Up cannot deliver its buffered messages.
+        const bool is_last =
+            std::ranges::none_of(hosts_, [&](const auto& one) { return stays(*one.second); });
+        if (is_last) history_of(host).failed(process);
+        if (is_last || host.node().snapshot().self_status() != MemberStatus::Up)
+            expected_.is_graceful = false;
+        host.node().daemon().async_leave(
+            [this, process, &history = history_of(host)](const result<void>& left) {
+                if (left || is_finished_) return;
+                history.failed(process);
+                if (expected_.is_graceful)
+                    report("shard-leave-failed",
+                           fmt::format("node {}: {}", process.node, left.error().message()));
+            });
+    }
+
+    void burst() {
+        if (std::exchange(burst_left_, burst_rounds) == 0) continue_burst();
+    }
+
+    void on_next_end(std::function<void()> callback) { at_next_end_.push_back(std::move(callback)); }
+
+    void finish() {
+        is_sending_ = false;
+        // The first round waits out a takeover, in which asks may fail.
+        const Instant deadline = world_.now() + recovery_max;
+        for (std::string failure; !(failure = ask_everybody()).empty(); world_.run_for(1s))
+            if (world_.now() >= deadline) throw Violation("shard-unavailable", failure, world_.now());
+        // An ask follows its sender's tells, but the tells of a node that has left may still be buffered.
+        world_.run_for(1s);
+        if (expected_.is_graceful)
+            for (auto& [bootstrap, history] : histories_) history.expect_all_delivered();
+        is_finished_ = true;
+    }
+
+private:
+    static constexpr int burst_rounds = 30;
+    static constexpr Duration recovery_max = 90s;
+
+    /// A cluster is traced through its members. A new cluster starts a new history.
+    ShardHistory& history_of(const SimulatedHost& host) override {
+        auto cluster = cluster_of_.find(host.process());
+        if (cluster == cluster_of_.end()) cluster = cluster_of_.emplace(host.process(), trace(host)).first;
+        const auto reporter = [this](std::string invariant, std::string detail) {
+            report(std::move(invariant), std::move(detail));
+        };
+        return histories_.try_emplace(cluster->second, reporter).first->second;
+    }
+
+    UniqueAddress trace(const SimulatedHost& host) {
+        const auto snapshot = host.node().snapshot();
+        UniqueAddress cluster = snapshot.self();
+        for (const Member& member : snapshot.members())
+            if (const auto known = members_.find(member.unique_address()); known != members_.end())
+                cluster = known->second;
+        for (const Member& member : snapshot.members()) members_.emplace(member.unique_address(), cluster);
+        return cluster;
+    }
+
+    void begins(const SimulatedHost& host, std::size_t shard, FencingToken token) override {
+        ShardHistory& history = history_of(host);
+        const auto snapshot = host.node().snapshot();
+        for (const auto& [node, other] : hosts_) {
+            const UniqueAddress identity = other->node().daemon().unique_address();
+            const Member* const member = snapshot.state->latest().find(identity);
+            const bool is_out =
+                member == nullptr ? members_.contains(identity) : member->status() == MemberStatus::Down;
+            if (is_out && !expected_.is_graceful) history.failed(other->process());
+        }
+        history.began(host.process(), shard, token);
+        highest_token_ = std::max(highest_token_, token);
+        observe(shard);
+        burst();
+    }
+
+    void ends(const SimulatedHost& host, std::size_t shard) override {
+        history_of(host).ended(host.process(), shard);
+        const auto snapshot = host.node().snapshot();
+        if (snapshot.self_status() == MemberStatus::Down ||
+            snapshot.shutdown_reason == ShutdownReason::Downed)
+            history_of(host).failed(host.process());
+        for (const auto& callback : std::exchange(at_next_end_, {})) callback();
+        burst();
+    }
+
+    void stops(const SimulatedHost& host) override {
+        hosts_.erase(host.process().node);
+        const World::Node& node = host.node();
+        const bool has_left = node.end == End::Stopped && leaving_.contains(host.process());
+        if (!has_left && cluster_of_.contains(host.process())) history_of(host).failed(host.process());
+    }
+
+    void report(std::string invariant, std::string detail) {
+        world_.checker().report(std::move(invariant), std::move(detail));
+    }
+
+    bool stays(const SimulatedHost& host) const {
+        const auto snapshot = host.node().snapshot();
+        return !host.is_proxy() && snapshot.joined && snapshot.self_status() == MemberStatus::Up &&
+               !leaving_.contains(host.process());
+    }
+
+    /// As another thread of each process would, also while its loop is paused.
+    void observe(std::size_t shard) {
+        for (const auto& [node, host] : hosts_)
+            if (host->group().runs(shard)) history_of(*host).runs(host->process(), shard);
+    }
+
+    void tick() {
+        if (!is_sending_) return;
+        for (std::size_t shard = 0; shard < s_.shards; ++shard) observe(shard);
+        if (expected_.is_uninterrupted)
+            for (const auto& [node, host] : hosts_)
+                if (host->group().status().is_suspended)
+                    report("shard-suspended", fmt::format("the lease of node {} has expired", node));
+        send_round();
+        world_.after(100ms, [this] { tick(); });
+    }
+
+    void continue_burst() {
+        const DelayDistribution& delay = world_.links().usual().delay;
+        world_.after(Duration{random_.between(0, 2 * delay.min.count())}, [this] {
+            if (is_sending_) send_round();
+            if (--burst_left_ > 0) continue_burst();
+        });
+    }
+
+    std::size_t keys() const { return 2 * s_.shards; }
+
+    void send_round() {
+        for (const auto& [node, host] : hosts_) {
+            if (host->node().runtime->paused() || !host->node().snapshot().joined) continue;
+            history_of(*host);
+            const auto key = static_cast<std::size_t>(random_.below(keys()));
+            if (random_.chance(1, 8))
+                ask(*host, key);
+            else
+                host->tell(key);
+        }
+    }
+
+    /// A node that leaves need not wait for its replies.
+    void ask(SimulatedHost& host, std::size_t key) {
+        host.ask(key, 20s, [this, key, process = host.process()](const result<Answer>& reply) {
+            if (!reply && expected_.is_graceful && !leaving_.contains(process) && !is_finished_)
+                report("entity-lost", fmt::format("an ask of node {} to entity {} failed: {}", process.node,
+                                                  key, reply.error().message()));
+        });
+    }
+
+    /// Returns the first failure, or nothing.
+    std::string ask_everybody() {
+        struct Round {
+            std::size_t waiting = 0;
+            std::string failure;
+        };
+        const auto round = std::make_shared<Round>();
+        for (const auto& [node, host] : hosts_)
+            for (std::size_t key = 0; key < keys(); ++key) {
+                ++round->waiting;
+                host->ask(key, 10s, [round, asker = node, key](const result<Answer>& reply) {
+                    --round->waiting;
+                    if (!reply && round->failure.empty())
+                        round->failure =
+                            fmt::format("node {} asks entity {}: {}", asker, key, reply.error().message());
+                });
+            }
+        if (!world_.run_until([&] { return round->waiting == 0; }, 11s)) return "an ask outlasts its timeout";
+        return round->failure;
+    }
+
+    World& world_;
+    const Scenario& s_;
+    ShardExpectations expected_;
+    Random random_;
+    std::map<std::size_t, SimulatedHost*> hosts_;     ///< of the running processes, by node
+    std::map<UniqueAddress, ShardHistory> histories_; ///< by cluster, which one of its members names
+    std::map<UniqueAddress, UniqueAddress> members_;  ///< the cluster of each member seen
+    std::map<ShardHistory::Process, UniqueAddress> cluster_of_;
+    std::set<ShardHistory::Process> leaving_;
+    std::vector<std::function<void()>> at_next_end_;
+    FencingToken highest_token_;
+    int burst_left_ = 0;
+    bool is_sending_ = true;
+    bool is_finished_ = false;
+};
+
+ShardWorkload::ShardWorkload(World& world, const Scenario& scenario)
+    : impl_(std::make_unique<Impl>(world, scenario)) {}
+
+ShardWorkload::~ShardWorkload() = default;
+
+std::shared_ptr<void> ShardWorkload::start(std::size_t node) { return impl_->start(node); }
+
+void ShardWorkload::leaves(std::size_t node) { impl_->leaves(node); }
+
+void ShardWorkload::burst() { impl_->burst(); }
+
+void ShardWorkload::on_next_end(std::function<void()> callback) { impl_->on_next_end(std::move(callback)); }
+
+void ShardWorkload::finish() { impl_->finish(); }
+
+} // namespace muster::sim

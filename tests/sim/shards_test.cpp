@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Scenarios with shards. The stage `seeds` of tests/run draws more of them.
+#include <algorithm>
+#include <gtest/gtest.h>
+#include <muster/sim/world/scenario.hpp>
+
+namespace muster::sim::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+Scenario drawn_shards(std::uint64_t seed) { return Scenario::named("shards", 7, seed).value(); }
+
+/// An operator downs node 1 while it is frozen.
+Scenario frozen_owner(std::string strategy) {
+    Scenario scenario;
+    scenario.strategy = std::move(strategy);
+    scenario.shards = 16;
+    scenario.fault_time = 25s;
+    scenario.quiet = 1s;
+    scenario.faults = {{5s, Fault::Kind::Pause, {1}, {}, 15s, 0}, {6s, Fault::Kind::Down, {0, 1}, {}, {}, 0}};
+    return scenario;
+}
+
+TEST(SimShards, AFrozenOwnerThatIsDownedDoesNotRunBesideItsSuccessor) {
+    const Outcome outcome = run(frozen_owner("keep-majority"));
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+}
+
+/// Without a resolver there is no quorum to grant leases. This also shows that the checker sees two owners.
+TEST(SimShards, WithoutAResolverAFrozenOwnerRunsBesideItsSuccessor) {
+    EXPECT_EQ(run(frozen_owner("none")).broken, "shard-two-owners");
+}
+
+TEST(SimShards, AnAimedFaultBeginsOnlyAfterAHandOver) {
+    Scenario scenario = frozen_owner("none");
+    scenario.faults.front().after_hand_over = 1ms;
+    scenario.faults.back().after_hand_over = 1s;
+    EXPECT_TRUE(run(scenario).ok()) << "no shard moves";
+    scenario.nodes = 4;
+    scenario.faults.push_back({7s, Fault::Kind::Start, {3}, {}, {}, 0});
+    EXPECT_EQ(run(scenario).broken, "shard-two-owners");
+}
+
+TEST(SimShards, ASeedGivesTheSameRun) {
+    EXPECT_EQ(run(drawn_shards(2)).trace_hash, run(drawn_shards(2)).trace_hash);
+}
+
+TEST(SimShards, DrawnScenariosAreValidAndSurviveJson) {
+    int aimed = 0;
+    for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+        const Scenario scenario = drawn_shards(seed);
+        const auto back = Scenario::from_json(scenario.to_json());
+        ASSERT_TRUE(back.has_value()) << seed << ": " << back.error().message();
+        ASSERT_EQ(*back, scenario) << seed;
+        aimed += std::ranges::any_of(scenario.faults,
+                                     [](const Fault& f) { return f.after_hand_over.has_value(); });
+    }
+    EXPECT_GE(aimed, 60);
+}
+
+TEST(SimShards, RejectsSettingsOutOfRange) {
+    for (const char* text :
+         {R"({"shards": 65})", R"({"shards": 1, "data_centers": 2})", R"({"shard_hooks_ms": 1001})",
+          R"({"entity_state_bytes": 1048577})",
+          R"({"faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0}]})",
+          R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": -1}]})"})
+        EXPECT_FALSE(Scenario::from_json(text)) << text;
+}
+
+} // namespace
+} // namespace muster::sim::test
