@@ -131,6 +131,9 @@ subdir('cmake')
 if not get_option('tools').disabled() and (get_option('tools').enabled() or not meson.is_subproject())
   subdir('tools')
 endif
+if not meson.is_subproject()
+  subdir('examples/bank')
+endif
 if get_option('examples')
   subdir('examples')
 endif
