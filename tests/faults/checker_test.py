@@ -5,6 +5,7 @@
 import sys
 
 import checker
+import entity_checker
 
 SENT = {"queued": 10, "digest": 7}
 REPLY = {"ask": "0", "reply": "0", "bytes": 5}
@@ -13,6 +14,15 @@ ALARM = {"event": "UnreachableMember", "address": "a"}
 
 def received(*ranges, **changes):
     return {"ranges": ranges, "count": sum(end - begin for begin, end in ranges), "digest": 7, **changes}
+
+
+def moved(**changes):
+    """The report of a process whose entity handled its ten messages in two tenures. `changes` alter the second."""
+    old = {"shard": 0, "token": [1, 1], "origin": "first", "began_ns": 0, "active_ns": 1_000_000, "remembered": 0,
+           "handled": 4, "intact": True, "ranges": {"0": [(0, 4)]}}
+    new = {**old, "token": [1, 2], "origin": "handed-over", "began_ns": 2_000_000, "active_ns": 3_000_000,
+           "remembered": 4, "handled": 6, "ranges": {"0": [(4, 10)]}, **changes}
+    return [{"sender": 0, "queued": [10], "tenures": [new, old]}]
 
 
 # The name, the checker's verdict, and a part of each violation that the verdict must have.
@@ -44,6 +54,18 @@ CASES = [
     ("true alarm", checker.no_false_alarm([{"event": "status"}, ALARM], ["a"])),
     ("false alarm", checker.no_false_alarm([ALARM], ["b"]), "UnreachableMember of a"),
     ("downed member", checker.no_false_alarm([{**ALARM, "event": "MemberDowned"}]), "MemberDowned of a"),
+    ("one owner", entity_checker.one_owner(moved())),
+    ("kept state", entity_checker.state_is_kept(moved())),
+    ("complete across a move", entity_checker.delivery(moved())),
+    ("two owners", entity_checker.one_owner(moved(began_ns=500_000)), "ran twice for 0.5 ms"),
+    ("same token", entity_checker.one_owner(moved(token=[1, 1])), "token [1, 1] after [1, 1]"),
+    ("stale state", entity_checker.state_is_kept(moved(remembered=3)), "remembers 3 of 4"),
+    ("damaged state", entity_checker.state_is_kept(moved(intact=False)), "damaged"),
+    ("lost state", entity_checker.state_is_kept(moved(origin="lost", remembered=0)), "origin lost"),
+    ("announced loss", entity_checker.state_is_kept(moved(origin="lost", remembered=0), may_lose=True)),
+    ("silent loss of state", entity_checker.state_is_kept(moved(remembered=0), may_lose=True), "remembers 0 of 4"),
+    ("lost in a move", entity_checker.delivery(moved(ranges={"0": [(5, 10)]})), "1 of 10 tells lost"),
+    ("doubled in a takeover", entity_checker.delivery(moved(ranges={"0": [(3, 10)]}), may_lose=True), "duplicated"),
 ]
 
 

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node with an application on top, for the fault suite. It reports what happens and judges nothing.
-// It uses only the public API of release 5f064bc, because the upgrade scenarios build it against that too.
+// It uses only the public API. The upgrade scenarios also build it against 5f064bc, without entities.
 //
 //   muster-load '{"backend": "epoll", "listen": "127.0.0.1:2551", "seeds": ["127.0.0.1:2551"],
 //                 "same_host": false, "pki": null}'
 //
 // Each input line is "COMMAND [JSON object]", and is answered by a JSON line whose "event" is COMMAND.
 // Cluster events, "status" and "metrics" use the field names of muster-node.
+#include "entities.hpp"
 #include "recipients.hpp"
 #include "reset.hpp"
 #include "stream.hpp"
@@ -65,7 +66,7 @@ void print_event(const muster::ClusterEvent& event) {
 class Application {
 public:
     Application(muster::net::Runtime& runtime, muster::ClusterDaemonHandle& node)
-        : runtime_(runtime), node_(node), recipients_(node) {
+        : runtime_(runtime), node_(node), recipients_(node), entities_(node, print) {
         node.on_stopped([this](muster::ShutdownReason reason) {
             print_final_report(to_string(reason));
             std::_Exit(0); // at once: nothing that the node promised may depend on more time
@@ -88,6 +89,7 @@ private:
         if (command == "metrics") return metrics();
         if (command == "report") return report();
         if (command == "reset") return {{"connections", reset_connections(field(arguments, "bytes_min"))}};
+        if (auto answered = entities_.answer(command, arguments)) return *std::move(answered);
         if (command == "stream")
             start_stream(arguments);
         else if (command == "stop")
@@ -145,6 +147,7 @@ private:
 
     void print_final_report(std::string_view reason) {
         for (auto& [id, sender] : senders_) sender.stop();
+        entities_.stop_sending();
         print("stopped", {{"reason", reason}, {"report", report()}, {"metrics", metrics()}});
     }
 
@@ -173,12 +176,14 @@ private:
         for (const auto& [id, sender] : senders_) sent[std::to_string(id)] = sender.report();
         return {{"sent", sent},
                 {"received", recipients_.arrivals().report()},
+                {"entities", entities_.report()},
                 {"retained_bytes", recipients_.retained_bytes()}};
     }
 
     muster::net::Runtime& runtime_;
     muster::ClusterDaemonHandle& node_;
     Recipients recipients_;
+    EntityLoad entities_;
     std::map<std::uint64_t, StreamSender> senders_;
 };
 
