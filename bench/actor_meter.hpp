@@ -29,6 +29,11 @@ struct Meter {
     std::array<std::atomic<float>, 1 << 21> latencies; ///< seconds
 };
 
+/// Only one loop thread counts, so this needs no locked instruction.
+inline void count(Meter& meter, std::uint64_t messages = 1) {
+    meter.handled.store(meter.handled.load(std::memory_order_relaxed) + messages, std::memory_order_relaxed);
+}
+
 struct Reading {
     Reading(std::string_view program, const Meter& meter)
         : handled(meter.handled), samples(meter.samples), seconds(seconds_now()),

@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "processes.hpp"
@@ -42,6 +43,22 @@ struct Workload {
     std::size_t rate;      ///< tells a second; 0 sends as fast as possible and measures no latency
     std::size_t warmup_ms; ///< starts once as many messages as there are actors have arrived per thread
     std::size_t window_ms; ///< the measured time
+};
+
+/// A prefix and six digits, rewritten in place.
+class NumberedPath {
+public:
+    explicit NumberedPath(std::string_view prefix) : text_(std::string{prefix} + "000000") {}
+    std::string_view of(std::size_t number) {
+        if (std::exchange(number_, number) == number) return text_;
+        for (std::size_t i = 1; i <= 6; ++i, number /= 10)
+            text_[text_.size() - i] = static_cast<char>('0' + number % 10);
+        return text_;
+    }
+
+private:
+    std::string text_;
+    std::size_t number_ = 0;
 };
 
 struct Message {

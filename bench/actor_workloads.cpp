@@ -19,6 +19,7 @@ using namespace muster;
 using namespace std::chrono_literals;
 using bench::Message;
 using bench::Meter;
+using bench::NumberedPath;
 
 constexpr std::string_view program = "actor_workloads";
 constexpr std::string_view account_prefix = "/user/account/";
@@ -66,27 +67,6 @@ std::shared_ptr<wire::Codec> make_codec() {
     auto codec = std::make_shared<wire::Codec>();
     codec->add<Transfer>("transfer").value();
     return codec;
-}
-
-/// A prefix and six digits, rewritten in place.
-class NumberedPath {
-public:
-    explicit NumberedPath(std::string_view prefix) : text_(std::string{prefix} + "000000") {}
-    std::string_view of(std::size_t number) {
-        if (std::exchange(number_, number) == number) return text_;
-        for (std::size_t i = 1; i <= 6; ++i, number /= 10)
-            text_[text_.size() - i] = static_cast<char>('0' + number % 10);
-        return text_;
-    }
-
-private:
-    std::string text_;
-    std::size_t number_ = 0;
-};
-
-/// Only one loop thread counts, so this needs no locked instruction.
-void count(Meter& meter, std::uint64_t messages = 1) {
-    meter.handled.store(meter.handled.load(std::memory_order_relaxed) + messages, std::memory_order_relaxed);
 }
 
 class CountingSink final : public RemoteMessageSink {

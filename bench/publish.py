@@ -15,12 +15,13 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, markdown  # noqa: E402
+from suite import actor_report, actors, entities, markdown  # noqa: E402
 
 # For each benchmark: the page, the name of the block there, and the function that renders it.
 BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
     actors.NAME: [("src/doc/performance.md", "actors", actor_report.details),
                   ("README.md", "actors", actor_report.headline)],
+    entities.NAME: [("src/doc/performance.md", "entities", entities.details)],
 }
 
 

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The benchmark `entities`: what a tell, a rolling restart, a failover and many shards cost."""
+
+import statistics
+from pathlib import Path
+from typing import Any, Callable
+
+from .actors import Method, Run, describe_build
+from .markdown import figure, table
+from .programs import RUN_SECONDS_MAX, machine, told_by
+
+NAME = "entities"
+TITLE = "Sharded entities: tells, a rolling restart, failover, and the number of shards"
+TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves")
+
+Result = dict[str, Any]
+
+
+def _commands(method: Method) -> dict[str, list[str]]:
+    """The program and arguments of each case. A quick run is small, and waits less for the resolver."""
+    window = [f"warmup_ms={method.warmup_ms}", f"window_ms={method.window_ms}"]
+    actors, tells, moves = TARGETS
+    return {
+        "actor-100k": [actors, f"actors={1000 if method.quick else 100_000}", *window],
+        "entity-1m": [tells, f"actors={1000 if method.quick else 1_000_000}", *window],
+        "rolling": [moves, "mode=rolling", f"rate={1000 if method.quick else 100_000}"],
+        "killed": [moves, "mode=kill"],
+        "silent": [moves, "mode=freeze", f"stable_after_ms={2000 if method.quick else 20_000}"],
+        "shards-1k": [moves, "mode=shards", "shards=1000"],
+        "shards-10k": [moves, "mode=shards", "shards=10000"],
+    }
+
+
+def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
+    """Returns the content of entities.json. Each round runs every case once. Raises rounds.Failed."""
+    hardware = machine()
+    commands = _commands(method)
+    runs: dict[str, list[Run]] = {name: [] for name in commands}
+    for number in range(method.rounds):
+        for name, (program, *words) in commands.items():
+            runs[name].append(told_by([str(build / program), *words], RUN_SECONDS_MAX))
+        say(f"round {number + 1} of {method.rounds}")
+    return {"question": NAME, "title": TITLE, "machine": hardware, "build": describe_build(build),
+            "method": vars(method), "runs": runs}
+
+
+def details(result: Result) -> str:
+    runs = result["runs"]
+
+    def values(case: str, key: str) -> list[float]:
+        return [run[key] for run in runs[case]]
+
+    def ratios(case: str, base: str, key: str) -> list[float]:
+        return [value / other for value, other in zip(values(case, key), values(base, key))]
+
+    def row(what: str, figures: list[float], unit: str = "", target: str = "") -> list[str]:
+        shown = statistics.median(figures), max(figures)
+        return [what, *(f"{figure(value)} {unit}".strip() for value in shown), target]
+
+    stable_after = runs["silent"][0]["stable_after_s"]
+    rows = [
+        row("CPU per tell, a million entities", values("entity-1m", "cpu_ns_per_msg"), "ns"),
+        row("The same, relative to `actor-100k`", ratios("entity-1m", "actor-100k", "cpu_ns_per_msg"), target="1.3"),
+        row("Rolling restart: longest delay of a message", values("rolling", "delay_ms_max"), "ms", "50 ms"),
+        row("The same before the restart begins", values("rolling", "calm_delay_ms_max"), "ms"),
+        row("Rolling restart: messages lost", values("rolling", "lost"), target="0"),
+        row("SIGKILL with fast failover, until all shards answer", values("killed", "failover_s"), "s", "1 s"),
+        row("SIGSTOP, until all shards answer", values("silent", "failover_s"), "s", f"{stable_after + 5:.0f} s"),
+        row("CPU to start, spread and move 10 000 shards", values("shards-10k", "cpu_ms"), "ms"),
+        row("The same, relative to 1 000 shards", ratios("shards-10k", "shards-1k", "cpu_ms"), target="12"),
+    ]
+    build, hardware = result["build"], result["machine"]
+    return (f"{result['method']['rounds']} rounds. Commit {build['commit']}, {build['compiler']}, "
+            f"-O{build['optimization']}, {hardware['cores']} cores ({hardware['cpu']}).\n\n"
+            + table(["Figure", "Median", "Worst", "Target"], rows))
