@@ -171,6 +171,9 @@ subdir('cmake')
 if with_tools
   subdir('tools')
 endif
+if not meson.is_subproject()
+  subdir('examples/bank')
+endif
 if get_option('examples')
   subdir('examples')
 endif
