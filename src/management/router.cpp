@@ -90,6 +90,7 @@ Router::Match Router::find(const Request& request) const {
     std::string_view path = request.path;
     if (!path.starts_with(base_path_)) return {nullptr, {}, message(404, "there is no such path")};
     path.remove_prefix(base_path_.size());
+    if (path.empty()) path = "/";
     const Method method = request.method == Method::Head ? Method::Get : request.method;
     std::string allowed;
     // A path without an argument comes first: /cluster/members/ is no member.

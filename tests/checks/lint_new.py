@@ -3,6 +3,7 @@
 """Lints the named files, or all files added after the baseline commit. A file that only moved is not new.
 
 C++ gets clang-tidy, shell gets shellcheck, and Python gets flake8 and, outside tests/, mypy --strict.
+The JavaScript files of a folder are one program, which tsc checks against its JSDoc types.
 """
 import argparse
 import concurrent.futures
@@ -19,6 +20,8 @@ import lint
 BASELINE = '5f064bc'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 20
+TSC = ('tsc --allowJs --checkJs --noEmit --strict --noUnusedLocals --noUnusedParameters --noImplicitReturns '
+       '--allowUnreachableCode false --skipLibCheck --target es2022').split()
 
 
 def added_files(root, baseline):
@@ -90,6 +93,9 @@ def start_linters(pool, root, build, files):
             commands.append(['mypy', '--strict', '--follow-imports=silent', f'--cache-dir={cache}'])
         for command in commands:
             yield command[0], [file], pool.submit(findings_of, root, *command, file.relative_to(root))
+    for folder in sorted({file.parent for file in files if file.suffix == '.js'}):
+        scripts = sorted(folder.glob('*.js'))
+        yield 'tsc', scripts, pool.submit(findings_of, root, *TSC, *scripts)
     for unit, flags in cpp_units(root, build, [file for file in files if language_of(file) == 'c++']):
         yield 'clang-tidy', unit, pool.submit(clang_tidy, root, build, unit, flags, files)
 

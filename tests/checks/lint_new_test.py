@@ -37,9 +37,10 @@ class Lint(unittest.TestCase):
 
     def test_each_linter_reports_a_new_file(self):
         self.write({'src/a.hpp': 'void BadName(int);\n', 'src/b.py': UNTYPED, 'tests/c.py': 'import os\n',
-                    'src/d': '#!/bin/sh\nls $1\n'})
+                    'src/d': '#!/bin/sh\nls $1\n', 'src/e.js': 'function same(x) { return x; }\n'})
         self.assertEqual(self.failures(),
-                         {'clang-tidy src/a.hpp', 'mypy src/b.py', 'flake8 tests/c.py', 'shellcheck src/d'})
+                         {'clang-tidy src/a.hpp', 'mypy src/b.py', 'flake8 tests/c.py', 'shellcheck src/d',
+                          'tsc src/e.js'})
 
     def test_old_headers_moved_files_and_untyped_tests_pass(self):
         self.write({'src/a.cpp': '#include "old.hpp"\n', 'tests/b.py': UNTYPED})

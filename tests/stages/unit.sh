@@ -12,6 +12,7 @@ stage_unit() {
 stage_browser() {
     need default || return
     suites browser build-test --only timeline-browser
+    counted status-page tests/management/status_page/run "$root/build-test/src/tools/muster-node"
 }
 
 stage_seeds() {

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps the page current. Events trigger a refresh of the membership; rates and shards have no events and are polled.
+
+/** A burst of events costs the node one refresh. */
+const REFRESH_GAP_MS = 200;
+const POLL_INTERVAL_MS = 2000;
+const RECONNECT_DELAY_MS = 1000;
+
+const tokenInput = /** @type {HTMLInputElement} */ (byId('token'));
+const filterInput = /** @type {HTMLInputElement} */ (byId('filter'));
+
+/** @param {number} ms @returns {Promise<void>} */
+function delay(ms) {
+  return new Promise(done => setTimeout(done, ms));
+}
+
+/** @param {EventTarget} target @param {string} type @returns {Promise<Event>} */
+function nextEvent(target, type) {
+  return new Promise(done => target.addEventListener(type, done, {once: true}));
+}
+
+/** The page while one event stream lasts. The first failure ends it. */
+class Session {
+  /** @param {Api} api */
+  constructor(api) {
+    this.api = api;
+    this.stop = new AbortController();
+    /** @type {{members: Members, why: Why, decisions: Decision[]} | null} */
+    this.cluster = null;
+    /** @type {Shards} */
+    this.shards = {types: [], unanswered: []};
+    /** @type {Tells | null} */
+    this.rates = null;
+    this.changes = new EventTarget();
+    this.isOutdated = false;
+  }
+
+  /** @returns {Promise<void>} */
+  async run() {
+    const {signal} = this.stop;
+    filterInput.addEventListener('input', () => this.show(), {signal});
+    // The node allows a limited number of streams, and a hidden tab needs none.
+    document.addEventListener('visibilitychange', () => document.hidden && this.stop.abort(), {signal});
+    try {
+      // Nothing else is requested before the stream has opened, so a wrong token counts as one attempt.
+      const stream = this.api.follow(this.stop, () => this.outdate());
+      await Promise.race([stream, nextEvent(this.changes, 'change')]);
+      await Promise.race([stream, this.refresh(), this.pollRates(), this.pollShards()]);
+    } finally {
+      this.stop.abort();
+    }
+  }
+
+  outdate() {
+    this.isOutdated = true;
+    this.changes.dispatchEvent(new Event('change'));
+  }
+
+  async refresh() {
+    while (!this.stop.signal.aborted) {
+      if (!this.isOutdated) await nextEvent(this.changes, 'change');
+      this.isOutdated = false;
+      const [members, why, {decisions}] =
+          await Promise.all(['members', 'why', 'decisions'].map(name => this.api.json(`cluster/${name}`)));
+      this.cluster = {members, why, decisions};
+      this.show();
+      await delay(REFRESH_GAP_MS);
+    }
+  }
+
+  async pollRates() {
+    let before = null;
+    while (!this.stop.signal.aborted) {
+      const now = {tells: tellCounters(await this.api.text('metrics')), at: performance.now()};
+      this.rates = before && tellRates(before.tells, now.tells, (now.at - before.at) / 1000);
+      before = now;
+      // What the resolver waits for, and a dry run's decision, change without an event.
+      if (this.cluster && !this.cluster.why.converged) this.outdate();
+      this.show();
+      await delay(POLL_INTERVAL_MS);
+    }
+  }
+
+  async pollShards() {
+    while (!this.stop.signal.aborted) {
+      this.shards = await this.api.json('cluster/shards');
+      this.show();
+      // The node asks every member for this, so the interval grows with the cluster.
+      await delay(POLL_INTERVAL_MS + 25 * (this.cluster?.members.members.length ?? 0));
+    }
+  }
+
+  show() {
+    if (!this.cluster || this.stop.signal.aborted) return;
+    const {members, why, decisions} = this.cluster;
+    showSummary(members, why, this.rates);
+    showProblems(members, why);
+    showMembers(memberRows(members, this.shards), filterInput.value);
+    showShards(this.shards);
+    showDecisions(decisions);
+    showConnection('Live', 'good');
+    byId('view').hidden = false;
+  }
+}
+
+/**
+ * The token stays in this page's memory only.
+ * @param {string} problem @returns {Promise<string>}
+ */
+async function askForToken(problem) {
+  byId('view').hidden = true;
+  byId('login').hidden = false;
+  byId('login-error').textContent = problem;
+  showConnection('Token required', 'moving');
+  tokenInput.focus();
+  await nextEvent(byId('login'), 'submit');
+  const token = tokenInput.value.trim();
+  tokenInput.value = '';
+  byId('login').hidden = true;
+  return /^[ -~]+$/.test(token) ? token : askForToken('A token consists of printable ASCII characters.');
+}
+
+async function main() {
+  byId('login').addEventListener('submit', event => event.preventDefault());
+  byId('map').addEventListener('click', ({target}) => {
+    filterInput.value = /** @type {HTMLElement} */ (target).dataset.address ?? '';
+    filterInput.dispatchEvent(new Event('input'));
+  });
+  let token = '';
+  for (;;) {
+    while (document.hidden) await nextEvent(document, 'visibilitychange');
+    const failure = await new Session(new Api(token)).run().catch(error => error);
+    if (failure instanceof Refusal && [401, 429].includes(failure.status)) {
+      token = await askForToken(token ? `The node refused the token: ${failure.message}` : '');
+    } else {
+      showConnection(failure instanceof Refusal ? `Refused: ${failure.message}` : 'Disconnected, retrying', 'bad');
+      await delay(RECONNECT_DELAY_MS);
+    }
+  }
+}
+
+main();

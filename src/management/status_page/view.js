@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fills the page. Names come from peers, so everything is set as text, never as markup.
+
+/** @typedef {string | number | {text: string, classes: string}} Cell */
+
+const compact = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3});
+
+/** @param {string} id @returns {HTMLElement} */
+function byId(id) {
+  return /** @type {HTMLElement} */ (document.getElementById(id));
+}
+
+/** @param {string} tag @param {string | Node[]} content @returns {HTMLElement} */
+function element(tag, content, classes = '') {
+  const made = document.createElement(tag);
+  made.append(...(typeof content === 'string' ? [content] : content));
+  if (classes) made.className = classes;
+  return made;
+}
+
+/**
+ * Keeps unchanged content, and with it the reader's text selection.
+ * @param {string} id @param {Node[]} children
+ */
+function fill(id, children) {
+  const old = byId(id).childNodes;
+  if (old.length !== children.length || children.some((child, i) => !child.isEqualNode(old[i]))) {
+    byId(id).replaceChildren(...children);
+  }
+}
+
+/** @param {Cell} cell @returns {HTMLElement} */
+function tableCell(cell) {
+  if (typeof cell === 'number') return element('td', cell.toLocaleString('en'), 'number');
+  return typeof cell === 'string' ? element('td', cell) : element('td', cell.text, cell.classes);
+}
+
+/** @param {string} id @param {string[]} headings @param {Cell[][]} rows */
+function fillTable(id, headings, rows, whenEmpty = 'None') {
+  if (rows.length === 0) return fill(id, [element('tbody', [element('tr', [element('td', whenEmpty, 'muted')])])]);
+  const head = headings.map((text, i) => element('th', text, typeof rows[0][i] === 'number' ? 'number' : ''));
+  const body = rows.map(row => element('tr', row.map(tableCell)));
+  fill(id, [element('thead', [element('tr', head)]), element('tbody', body)]);
+}
+
+/** @param {Members} members @param {Why} why @param {Tells | null} rates */
+function showSummary(members, why, rates) {
+  const tile = (/** @type {string} */ name, /** @type {string} */ value, tone = '') =>
+    element('div', [element('dt', name), element('dd', value, tone)]);
+  const rate = (/** @type {keyof Tells} */ kind, tone = '') =>
+    tile(`Tells ${kind} here`, rates ? `${compact.format(rates[kind])}/s` : '–', rates?.[kind] ? tone : '');
+  const up = members.members.filter(member => member.status === 'Up').length;
+  const [state, tone] = !hasJoined(members) ? ['Not joined', 'moving'] :
+    why.converged ? ['Converged', 'good'] : ['Not converged', 'bad'];
+  document.title = `${state} · ${clusterName(members.selfNode)}`;
+  fill('cluster', [new Text(clusterName(members.selfNode))]);
+  fill('self', [new Text(`as seen by ${hostPort(members.selfNode)}`)]);
+  fill('summary', [
+    tile('State', state, tone),
+    tile('Members Up', `${up} of ${members.members.length}`),
+    tile('Unreachable', String(members.unreachable.length), members.unreachable.length > 0 ? 'bad' : ''),
+    tile('Leader', members.leader ? hostPort(members.leader) : 'none'),
+    rate('sent'), rate('delivered'), rate('refused', 'moving'), rate('dropped', 'bad'),
+  ]);
+}
+
+/** @param {Members} members @param {Why} why */
+function showProblems(members, why) {
+  const lines = reasons(members, why);
+  byId('why-section').hidden = lines.length === 0;
+  fill('why', lines.map(line => element('li', line)));
+  byId('reachability-section').hidden = members.unreachable.length === 0;
+  fillTable('reachability', ['Member', 'Cannot be reached by'],
+      members.unreachable.map(one => [hostPort(one.node), listed(one.observedBy)]));
+}
+
+/** @param {MemberRow[]} rows @param {string} filter */
+function showMembers(rows, filter) {
+  const wanted = filter.trim().toLowerCase();
+  const hasShards = rows.some(row => row.shards.length > 0);
+  const columns = hasShards ? 5 : 4;
+  const shown = rows.filter(row =>
+    [row.address, row.status, ...row.notes, ...row.roles].some(text => text.toLowerCase().includes(wanted)));
+  fillTable('members', ['Address', 'Status', '', 'Roles', 'Shards'].slice(0, columns), shown.map(row => [
+    row.address, {text: row.status, classes: `badge ${row.tone}`}, {text: row.notes.join(', '), classes: 'muted'},
+    row.roles.join(', '), row.shards.join(', '),
+  ].slice(0, columns)), wanted ? 'No member matches the filter' : 'None');
+  const mappedMin = 16; // fewer members fit the table without scrolling
+  const inPlace = [...rows].sort((a, b) => collator.compare(a.address, b.address));
+  fill('map', rows.length < mappedMin ? [] : inPlace.map(row => {
+    const square = element('i', '', row.tone);
+    square.title = `${row.address}: ${row.status}`;
+    square.dataset.address = row.address;
+    return square;
+  }));
+}
+
+/** @param {Shards} shards */
+function showShards({types, unanswered}) {
+  byId('shards-section').hidden = types.length === 0;
+  const headings = ['Type', 'Running', 'Per host', 'Hosts', 'Suspended', 'Entities', 'Buffered bytes'];
+  fillTable('shards', headings, types.map(({name, count, running, nodes}) => {
+    const sum = (/** @type {'suspended' | 'entities' | 'bufferedBytes'} */ field) =>
+      nodes.reduce((total, node) => total + node[field], 0);
+    const shares = nodes.filter(node => node.host).map(node => node.shards);
+    const perHost = [...new Set([Math.min(...shares), Math.max(...shares)])].join(' to ');
+    return [name, {text: `${running} of ${count}`, classes: `badge ${running === count ? 'good' : 'moving'}`},
+      shares.length > 0 ? perHost : '', shares.length, sum('suspended'), sum('entities'), sum('bufferedBytes')];
+  }));
+  fill('shards-note', unanswered.length > 0 ? [new Text(`No reply from ${listed(unanswered)}`)] : []);
+}
+
+/** @param {Decision[]} decisions oldest first */
+function showDecisions(decisions) {
+  fillTable('decisions', ['Time (UTC)', 'Strategy', 'Decision', 'Reason', 'Downed'], decisions.map(one => [
+    new Date(one.when_ms).toISOString().slice(0, 19).replace('T', ' '), one.strategy,
+    one.decision + (one.dry_run ? ' (dry run)' : ''), `${one.trigger}: ${one.rule}`, listed(one.down),
+  ]).reverse());
+}
+
+/** @param {string} text @param {Tone} tone */
+function showConnection(text, tone) {
+  fill('connection', [new Text(text)]);
+  byId('connection').className = `badge ${tone}`;
+  byId('view').classList.toggle('stale', tone !== 'good');
+}

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Serves the status page with the replies of a made-up cluster of 300 members, whose names contain markup."""
+import http.server
+import json
+import threading
+
+MARKUP = '<img src=x onerror=alert(1)>'
+NODES = [f'akka.tcp://shop@shop-{i}.shop.production.svc.cluster.local:2551' for i in range(300)]
+LOST = NODES[40], NODES[217]
+JOINING = NODES[298:]
+
+
+def shard_node(node):
+    return {'node': node, 'host': True, 'shards': 10, 'suspended': 0, 'entities': 3300, 'bufferedBytes': 0}
+
+
+REPLIES = {
+    '/cluster/members': {
+        'selfNode': NODES[0], 'leader': NODES[0], 'oldest': NODES[1],
+        'unreachable': [{'node': node, 'observedBy': NODES[100:109]} for node in LOST],
+        'members': [{'node': node, 'status': 'Joining' if node in JOINING else 'Up',
+                     'roles': [MARKUP if node == NODES[3] else 'accounts', 'dc-default']} for node in NODES]},
+    '/cluster/why': {
+        'converged': False, 'notSeen': NODES[10:60], 'unreachable': [{'node': node, 'blocks': True} for node in LOST],
+        'leaderWaitsFor': [MARKUP], 'resolverWaitsFor': 'stable-after, for another 12 s'},
+    '/cluster/decisions': {'decisions': [{
+        'when_ms': 1_800_000_000_000, 'strategy': MARKUP, 'trigger': 'stable', 'decision': 'DownUnreachable',
+        'rule': 'majority', 'down': NODES[200:230], 'dry_run': True}]},
+    '/cluster/shards': {
+        'types': [{'name': 'accounts', 'count': 3000, 'running': 2990, 'nodes': [shard_node(n) for n in NODES[:299]]},
+                  {'name': MARKUP, 'count': 1, 'running': 1, 'nodes': [{**shard_node(NODES[1]), 'shards': 1}]}],
+        'unanswered': LOST},
+}
+
+
+class LargeCluster:
+    """A context manager that yields the page's URL."""
+
+    def __init__(self, html, policy):
+        self.closed = closed = threading.Event()
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.send_response(200)
+                self.send_header('Content-Type', 'text/html' if self.path == '/' else 'application/json')
+                self.send_header('Content-Security-Policy', policy)
+                self.end_headers()
+                if self.path == '/cluster/domain-events':
+                    closed.wait()
+                else:
+                    self.wfile.write(html if self.path == '/' else json.dumps(REPLIES.get(self.path, '')).encode())
+
+            def log_message(self, *_):
+                pass
+
+        self.server = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Handler)
+
+    def __enter__(self):
+        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+        return f'http://127.0.0.1:{self.server.server_port}/'
+
+    def __exit__(self, *_):
+        self.closed.set()
+        self.server.shutdown()
+        self.server.server_close()
