@@ -48,7 +48,7 @@ function showSummary(members, why, rates) {
   const tile = (/** @type {string} */ name, /** @type {string} */ value, tone = '') =>
     element('div', [element('dt', name), element('dd', value, tone)]);
   const rate = (/** @type {keyof Tells} */ kind, tone = '') =>
-    tile(`Tells ${kind} here`, rates ? `${compact.format(rates[kind])}/s` : '–', rates?.[kind] ? tone : '');
+    tile(`Tells ${kind} on this node`, rates ? `${compact.format(rates[kind])}/s` : '–', rates?.[kind] ? tone : '');
   const up = members.members.filter(member => member.status === 'Up').length;
   const [state, tone] = !hasJoined(members) ? ['Not joined', 'moving'] :
     why.converged ? ['Converged', 'good'] : ['Not converged', 'bad'];
@@ -60,8 +60,8 @@ function showSummary(members, why, rates) {
     tile('Members Up', `${up} of ${members.members.length}`),
     tile('Unreachable', String(members.unreachable.length), members.unreachable.length > 0 ? 'bad' : ''),
     tile('Leader', members.leader ? hostPort(members.leader) : 'none'),
-    rate('sent'), rate('delivered'), rate('refused', 'moving'), rate('dropped', 'bad'),
   ]);
+  fill('rates', [rate('sent'), rate('delivered'), rate('refused', 'moving'), rate('dropped', 'bad')]);
 }
 
 /** @param {Members} members @param {Why} why */
