@@ -6,6 +6,7 @@
 #   tests/portability/fresh_root.sh --mirror             print the mirror: MUSTER_MIRROR, or the host's
 #
 # The root stays in build-debian-VERSION until the next run. With MUSTER_REUSE_ROOT=1, that run only updates the checkout in it.
+# MUSTER_PACKAGES names a folder whose .deb files are copied to /packages.
 set -euo pipefail
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 cd "$top"
@@ -59,4 +60,5 @@ shift
 if [ "${MUSTER_REUSE_ROOT:-}" != 1 ] || [ ! -d "$target/muster" ]; then bootstrap; fi
 git -C "$target/muster" ls-files -z -co --exclude-standard | (cd "$target/muster" && xargs -0 rm -f)
 git ls-files -z -co --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x --no-same-owner -C "$target/muster"
+if [ -n "${MUSTER_PACKAGES:-}" ]; then install -D -t "$target/packages" "$MUSTER_PACKAGES"/*.deb; fi
 if [ $# = 0 ]; then readme_commands; else in_root "$@"; fi

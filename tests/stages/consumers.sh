@@ -115,6 +115,21 @@ consumer_subproject() {
     fi
 }
 
+# The README's program in a project that clones the last commit through a meson wrap.
+stage_wrap() {
+    local project=$root/build-wrap
+    rm -rf "$project" && mkdir -p "$project/subprojects"
+    cp tests/consumer/subproject/meson.build "$project/"
+    readme_program >"$project/program.cpp"
+    sed "s|^\[wrap-file\]|[wrap-git]\nurl = file://$root\nrevision = $(git rev-parse HEAD)|" src/cmake/muster.wrap \
+        >"$project/subprojects/muster.wrap"
+    check "meson clones muster through a wrap" "$logs/wrap.configure" \
+        env CXX="$clangxx" meson setup --buildtype=plain "$project/build" "$project" || return
+    check "the README's program builds from the wrap" "$logs/wrap.build" ninja -C "$project/build" program || return
+    check "the program from the wrap gets its answer" "$logs/wrap.run" \
+        sh -c "timeout 20 '$project/build/program' | grep -qx 'answer: hello, and welcome'"
+}
+
 # Where meson has to fetch fmt there is no fmt.pc: muster.pc asks for none, and libmuster.a has its code. Nothing is fetched and
 # nothing compiled here: empty sources are enough to configure with.
 consumer_fetched() {

@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Runs inside a fresh root (fresh_root.sh) whose /packages holds the output of src/tools/package. Installs the packages,
+# then runs the README's program, and a three-node cluster with the unit's user, command and configuration file.
+set -euo pipefail
+
+install_packages() {
+    apt-get -qq update
+    DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends install "$@"
+}
+
+run_readme_program() {
+    awk '/^```cpp$/ { copy = 1; next } copy && /^```$/ { exit } copy' README.md >/tmp/readme.cpp
+    # shellcheck disable=SC2046 # flags are words
+    g++ -std=c++20 /tmp/readme.cpp $(pkg-config --cflags --libs muster) -o /tmp/readme
+    timeout 20 /tmp/readme | grep -x 'answer: hello, and welcome'
+}
+
+run_cluster() {
+    local unit=/lib/systemd/system/muster-node.service command node pids=()
+    systemd-analyze verify --man=no "$unit"
+    [ "$(systemctl is-enabled muster-node)" = disabled ]
+    read -ra command < <(sed -n 's/^ExecStart=//p' "$unit")
+    for node in 1 2 3; do
+        setpriv --reuid muster --regid muster --clear-groups "${command[@]}" --listen "127.0.0.1:255$node" \
+            --management-listen "127.0.0.1:855$node" --seed 127.0.0.1:2551 --seed 127.0.0.1:2552 \
+            --seed 127.0.0.1:2553 --bootstrap-expect 2 >"/tmp/node-$node.log" &
+        pids+=($!)
+    done
+    MUSTER_URL=http://127.0.0.1:8553 muster --wait-for converged --wait-for members=3 members
+    for node in "${pids[@]}"; do
+        kill -TERM "$node"
+        wait "$node"
+    done
+}
+
+if [ "${1:-}" = --isolated ]; then
+    ip link set lo up
+    run_readme_program
+    run_cluster
+    echo "ok: the packages work"
+    exit
+fi
+# The tools alone first, so that a missing dependency shows.
+install_packages /packages/muster-tools_*.deb
+muster-node --config /etc/muster/node.toml --check-config
+install_packages /packages/libmuster*.deb g++ pkg-config systemd iproute2
+for module in /usr/lib/*/pkgconfig/muster*.pc; do pkg-config --static --libs "$module" >/dev/null; done
+unshare --net "$0" --isolated
