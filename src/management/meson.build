@@ -6,7 +6,7 @@ metric_table = custom_target('metric_table',
   command: [find_program('embed_metrics.py'), '@OUTPUT@', '@INPUT@'],
   depend_files: files('embed_metrics.py'))
 subdir('status_page')
-muster_management_lib = static_library('muster_management', metric_table, status_page, files('status_page/status_page.cpp'),
+muster_management_lib = static_library('muster_management', metric_table, status_page,
   files('access.cpp', 'cluster_json.cpp', 'cluster_routes.cpp', 'codec.cpp', 'event_stream.cpp', 'http_server.cpp', 'metric_names.cpp',
         'metrics_text.cpp', 'node_routes.cpp', 'options.cpp', 'probes.cpp', 'router.cpp', 'schemas.cpp', 'server.cpp', 'target.cpp',
         'shard_routes.cpp', 'token_files.cpp'),

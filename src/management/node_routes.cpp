@@ -4,6 +4,7 @@
 #include "cluster_json.hpp"
 #include "metrics_text.hpp"
 #include "routes.hpp"
+#include "status_page/status_page.hpp"
 #include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
 #include <chrono>
@@ -72,6 +73,15 @@ private:
     std::optional<Instant> made_at_;
 };
 
+void serve_status_page(const Request&, const std::string&, Responder answer) {
+    const StatusPage page = status_page();
+    Response response;
+    response.type = "text/html; charset=utf-8";
+    response.body = page.html;
+    response.fields.push_back({"Content-Security-Policy", std::string{page.content_security_policy}});
+    answer(std::move(response));
+}
+
 } // namespace
 
 void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon,
@@ -80,6 +90,8 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
                                Route::Handler handler) {
         router.add({Method::Get, path, Permission::Read, about, answer, {}, std::move(handler)});
     };
+    // The page holds no data, so it needs no token. Its script reads the other routes.
+    router.add({Method::Get, "/", Permission::Open, "The status page", "text/html", {}, serve_status_page});
     get("/cluster/why", "Why the cluster has not converged", "Why",
         [&daemon](const Request&, const std::string&, Responder answer) {
             daemon.not_converged_report(

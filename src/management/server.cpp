@@ -4,7 +4,6 @@
 #include "http_server.hpp"
 #include "probes.hpp"
 #include "routes.hpp"
-#include "status_page/status_page.hpp"
 #include "tls/connection.hpp"
 #include <chrono>
 #include <fmt/format.h>
@@ -64,7 +63,6 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
         for (Router* const with_probes : {&router, &probe_router})
             probes->add_to(*with_probes,
                            [this](const Request& request) { return access.may_see_names(request); });
-        add_status_page(router);
         add_openapi(router);
     }
 
