@@ -116,7 +116,7 @@ result<std::pair<std::string, std::uint16_t>> parse_host_port(std::string_view w
         return std::pair{std::move(normal), port};
     }
     if (has_colon(host)) return not_an_address(whole, "an IPv6 host needs brackets");
-    if (!is_name(host)) return not_an_address(whole, "the host is empty or has a byte no host name has");
+    if (!is_name(host)) return not_an_address(whole, "the host is empty or contains an invalid character");
     if (host.size() > host_bytes_max) return not_an_address(whole, "the host is longer than 255 bytes");
     return std::pair{lower_ascii(host), port};
 }
@@ -142,8 +142,10 @@ result<Address> Address::parse(std::string_view text) {
     const auto rest = text.substr(separator + 3);
     const auto at = rest.find('@');
     const auto system = rest.substr(0, at);
-    if (!is_name(protocol)) return not_an_address(text, "the protocol is empty or has a byte no name has");
-    if (!is_name(system)) return not_an_address(text, "the system is empty or has a byte no name has");
+    if (!is_name(protocol))
+        return not_an_address(text, "the protocol is empty or contains an invalid character");
+    if (!is_name(system))
+        return not_an_address(text, "the system name is empty or contains an invalid character");
     if (at == std::string_view::npos) return local(std::string{protocol}, std::string{system});
     auto host_port = parse_host_port(text, rest.substr(at + 1));
     if (host_port.has_error()) return std::move(host_port).error();

@@ -126,7 +126,7 @@ bool NodeName::names(const Address& address) const {
 result<Address> NodeName::in_cluster_of(const Address& member) const {
     if (is_in_cluster_of(member)) return Address::remote(member.protocol, member.system, host, port);
     return unreadable_address(to_string(), "is in another cluster",
-                              fmt::format("this one is {}://{}", member.protocol, member.system));
+                              fmt::format("this node's cluster is {}://{}", member.protocol, member.system));
 }
 
 std::string NodeName::to_string() const {

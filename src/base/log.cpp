@@ -58,10 +58,11 @@ public:
 std::string dropped_lines(std::uint64_t count) {
     timespec now{};
     clock_gettime(CLOCK_REALTIME, &now);
-    return LogRecord{.when = {static_cast<std::int64_t>(now.tv_sec) * 1000 + now.tv_nsec / 1'000'000},
-                     .level = LogLevel::Warning,
-                     .code = "base.log.dropped",
-                     .fields = {{"lines", fmt::to_string(count)}, {"reason", "nobody read stderr"}}}
+    return LogRecord{
+        .when = {static_cast<std::int64_t>(now.tv_sec) * 1000 + now.tv_nsec / 1'000'000},
+        .level = LogLevel::Warning,
+        .code = "base.log.dropped",
+        .fields = {{"lines", fmt::to_string(count)}, {"reason", "stderr was not read fast enough"}}}
         .to_line();
 }
 
@@ -188,13 +189,14 @@ void Logger::set_level(LogLevel level) {
 result<void> Logger::set_level(std::string_view prefix, std::optional<LogLevel> level) {
     constexpr std::size_t prefixes_max = 64;
     if (prefix.empty())
-        return Error{Errc::invalid_argument, "a log level's prefix", "name the front of a code", {}};
+        return Error{Errc::invalid_argument, "log level prefix", "use a non-empty prefix of a log code", {}};
     const std::scoped_lock lock{mutex_};
     const auto found = prefix_levels_.find(prefix);
     if (found == prefix_levels_.end()) {
         if (!level) return {};
         if (prefix_levels_.size() >= prefixes_max)
-            return Error{Errc::limit_reached, "log levels of prefixes", "take back others first", {}};
+            return Error{
+                Errc::limit_reached, "per-prefix log levels", "remove another prefix's level first", {}};
         prefix_levels_.emplace(prefix, *level);
     } else if (level) {
         found->second = *level;

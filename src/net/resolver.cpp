@@ -195,7 +195,7 @@ result<void> Resolver::ask(const std::shared_ptr<State>& state, const Question& 
         state->refused.add();
         return Error{Errc::limit_reached,
                      fmt::format("host \"{}\"", question.host),
-                     fmt::format("{} names already wait for muster-resolve", queue.size()),
+                     fmt::format("{} names are already queued for muster-resolve", queue.size()),
                      {}};
     }
     queue.push_back(question);

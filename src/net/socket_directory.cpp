@@ -25,8 +25,11 @@ Error wrong(const std::string& subject, std::string why) {
 result<void> check(const std::string& subject, const struct stat& folder) {
     const uid_t user = ::geteuid();
     if (folder.st_uid != user)
-        return wrong(subject, fmt::format("it belongs to user {}, and this process to {}: use one of its own",
-                                          folder.st_uid, user));
+        return wrong(
+            subject,
+            fmt::format(
+                "it belongs to user {}, but this process runs as {}: use a directory that this user owns",
+                folder.st_uid, user));
     const mode_t mode = folder.st_mode & 07777U;
     if ((mode & 0777U) == S_IRWXU) return {};
     return wrong(subject, fmt::format("its mode is {:04o}, and only its owner may use it: chmod 0700", mode));
@@ -52,8 +55,8 @@ result<SocketDirectory> SocketDirectory::open(const std::string& path) {
         struct stat there {};
         if (::lstat(path.c_str(), &there) == 0 && S_ISLNK(there.st_mode))
             return wrong(subject, "it is a symbolic link: name the directory itself");
-        if (cause == ENOTDIR) return wrong(subject, "it is no directory");
-        return from_errno(cause, subject, cause == ENOENT ? "make it: mkdir -m 0700" : std::string{});
+        if (cause == ENOTDIR) return wrong(subject, "it is not a directory");
+        return from_errno(cause, subject, cause == ENOENT ? "create it: mkdir -m 0700" : std::string{});
     }
     const int descriptor = ::fcntl(opened, F_DUPFD_CLOEXEC, descriptor_min);
     const int cause = errno;

@@ -16,7 +16,7 @@ constexpr std::uint64_t slot_mask = (std::uint64_t{1} << slot_bits) - 1;
 static_assert(Asks::asks_max <= slot_mask);
 
 Error peer_ended(const ActorAddress& to) {
-    return {Errc::reset, to.to_string(), "the process that was asked has ended", {}};
+    return {Errc::reset, to.to_string(), "the target process has ended", {}};
 }
 
 result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
@@ -24,17 +24,17 @@ result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
         return Answer{std::string{tell.manifest}, tell.retain(),
                       tell.from ? *tell.from : UniqueAddress{to.node(), Uid{}}};
     const std::string_view text = Slice{tell.payload}.text();
-    if (text.empty()) return Error{Errc::malformed, to.to_string(), "the answer says nothing", {}};
+    if (text.empty()) return Error{Errc::malformed, to.to_string(), "the failure reply is empty", {}};
     const std::string cause{text.substr(1, 200)};
     switch (static_cast<AskFailure>(text.front())) {
     case AskFailure::NoRecipient:
-        return Error{Errc::not_found, to.to_string(), "nobody has that path there", {}};
+        return Error{Errc::not_found, to.to_string(), "no handler is registered at this path", {}};
     case AskFailure::TooLarge: return Error{Errc::too_large, to.to_string(), cause, {}};
     case AskFailure::LimitReached: return Error{Errc::limit_reached, to.to_string(), cause, {}};
     case AskFailure::TimedOut: return Error{Errc::timed_out, to.to_string(), cause, {}};
     case AskFailure::Failed: break;
     }
-    return Error{Errc::closed, to.to_string(), "it failed: " + cause, {}};
+    return Error{Errc::closed, to.to_string(), "the ask failed on the target node: " + cause, {}};
 }
 
 } // namespace
@@ -173,7 +173,7 @@ std::optional<Instant> Asks::expire(Instant now) {
     for (const Question& question : ended) {
         if (!question.asker->is_over()) timed_out_.add();
         question.asker->complete(
-            Error{Errc::timed_out, question.to.to_string(), "no answer came in the time given", {}});
+            Error{Errc::timed_out, question.to.to_string(), "no reply arrived before the timeout", {}});
     }
     return next;
 }

@@ -56,10 +56,12 @@ result<void> CoordinatedShutdown::add_task(ShutdownPhase phase, std::string name
     Phase& p = at(phase);
     const std::string subject = "shutdown task \"" + name + "\" in phase " + std::string(to_string(phase));
     if (name.empty()) return Error{Errc::invalid_argument, subject, "give it a name", {}};
-    if (p.begun || finished_) return Error{Errc::closed, subject, "the phase has begun: add it earlier", {}};
+    if (p.begun || finished_)
+        return Error{Errc::closed, subject, "the phase has already started: add the task earlier", {}};
     const bool taken =
         std::any_of(p.tasks.begin(), p.tasks.end(), [&](const Task& t) { return t.name == name; });
-    if (taken) return Error{Errc::invalid_argument, subject, "the name is taken: use another", {}};
+    if (taken)
+        return Error{Errc::invalid_argument, subject, "the name is already in use: choose another", {}};
     p.tasks.push_back({std::move(name), false});
     return {};
 }

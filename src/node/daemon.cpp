@@ -62,10 +62,10 @@ result<void> validate_phases(const DaemonConfig& config) {
         if (settings.timeout.count() <= 0) return bad("timeout", "use more than 0 ms");
         if (settings.timeout > setting_duration_max) return bad("timeout", "use at most 8760 hours");
         if (!settings.enabled && std::ranges::find(membership_phases, phase) != membership_phases.end())
-            return bad("enabled", "leave it on: the node's own work in this phase ends its membership");
+            return bad("enabled", "leave it enabled: the node ends its membership in this phase");
         const bool leaves = phase == ShutdownPhase::ClusterLeave || phase == ShutdownPhase::ClusterExiting;
         if (leaves && config.cluster.patient_leave && settings.timeout != defaults[i].timeout)
-            return bad("timeout", "set leave-timeout instead, which this phase follows");
+            return bad("timeout", "set leave-timeout instead: it determines this phase's timeout");
         if (phase == ShutdownPhase::ActorSystemTerminate &&
             settings.timeout < config.transport_shutdown_timeout)
             return bad("timeout", "use at least transport-shutdown-timeout (" +
@@ -100,18 +100,18 @@ result<void> DaemonConfig::validate() const {
     if (expect_app_version && cluster.app_version != AppVersion())
         return Error{Errc::invalid_argument,
                      "setting app-version",
-                     "leave it out, or DaemonConfig::expect_app_version: one of them gives the version",
+                     "set either this or DaemonConfig::expect_app_version, not both",
                      {}};
     if (leave_timeout && *leave_timeout > setting_duration_max)
         return Error{Errc::invalid_argument, "setting leave-timeout", "use at most 8760 hours", {}};
     if (leave_timeout && cluster.patient_leave && *leave_timeout < leave_timeout_min())
-        return Error{Errc::invalid_argument,
-                     "setting leave-timeout",
-                     "use at least " + std::to_string(leave_timeout_min().count()) +
-                         " ms, which failure-detector and split-brain-resolver.stable-after (with "
-                         "lease-majority its lease, too) may take to "
-                         "remove who crashed, or leave it out",
-                     {}};
+        return Error{
+            Errc::invalid_argument,
+            "setting leave-timeout",
+            "use at least " + std::to_string(leave_timeout_min().count()) +
+                " ms, the time that failure-detector and split-brain-resolver.stable-after (plus the lease, "
+                "with lease-majority) may need to remove a crashed member, or leave it out",
+            {}};
     return {};
 }
 

@@ -27,7 +27,7 @@ result<DiscoveredAddresses> addresses_of(const Discovery::Nodes& answer, const A
     if (!answer) return answer.error();
     if (answer->size() > Discovery::nodes_max)
         return Error{Errc::too_large,
-                     "an answer with " + std::to_string(answer->size()) + " nodes",
+                     "a discovery result with " + std::to_string(answer->size()) + " nodes",
                      "list at most " + std::to_string(Discovery::nodes_max),
                      {}};
     DiscoveredAddresses found;
@@ -50,7 +50,7 @@ net::Task<Discovery::Nodes> look_up_nodes(Discovery& source, net::Runtime& runti
         Discovery::Nodes answer = co_await std::move(lookup);
         // A late answer may be out of date, for example after a pause of this process.
         if (answer && runtime.monotonic_now() > deadline)
-            answer = Error{Errc::timed_out, "lookup", "the answer came after discovery-timeout", {}};
+            answer = Error{Errc::timed_out, "lookup", "the result arrived after discovery-timeout", {}};
         co_return answer;
     } catch (...) {
         co_return Error{Errc::io, "lookup", "it threw: " + what_of(std::current_exception()), {}};

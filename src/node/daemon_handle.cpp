@@ -161,9 +161,9 @@ result<void> ClusterDaemonHandle::add_quorum_observer(std::shared_ptr<QuorumObse
     const auto bad = [](std::string advice) {
         return Error{Errc::invalid_argument, "quorum observer", std::move(advice), {}};
     };
-    if (!observer) return bad("give one that can be told");
+    if (!observer) return bad("pass a non-null observer");
     if (!daemon_->config().sbr && !daemon_->config().downing_provider)
-        return bad("set DaemonConfig::sbr or downing_provider: without them no side is ever lost");
+        return bad("set DaemonConfig::sbr or downing_provider: without one, quorum loss is never detected");
     daemon_->post(
         [observer = std::move(observer)](Daemon& d) mutable { d.add_quorum_observer(std::move(observer)); });
     return {};
@@ -217,7 +217,7 @@ result<void> has_left(ShutdownReason reason, ServiceState& services) {
     if (reason == ShutdownReason::LeaveUnfinished)
         return Error{Errc::timed_out,
                      "leave",
-                     "the others did not let the node go in time: it marked itself Down and stopped",
+                     "the graceful leave timed out: the node marked itself Down and stopped",
                      {}};
     if (reason == ShutdownReason::Downed)
         return Error{Errc::closed, "leave", "the node was downed before it had left", {}};
@@ -249,11 +249,14 @@ void ClusterDaemonHandle::start_up(const std::shared_ptr<Daemon>& daemon, Waiter
 Error tell_error(TellResult answer, const std::string& to) {
     switch (answer) {
     case TellResult::Queued: break;
-    case TellResult::Full: return {Errc::limit_reached, to, "too many tells wait for room there", {}};
+    case TellResult::Full:
+        return {Errc::limit_reached, to, "too many tells are waiting for queue space to that node", {}};
     case TellResult::NoRoute: return {Errc::not_found, to, "no association: shut down or quarantined", {}};
     case TellResult::Unreachable:
-        return {
-            Errc::unreachable, to, "nobody answers there, and no room is left for tells to that address", {}};
+        return {Errc::unreachable,
+                to,
+                "the node is unreachable, and the queue of tells to its address is full",
+                {}};
     case TellResult::TooLarge: return {Errc::too_large, to, "raise frame-bytes-max or send less", {}};
     }
     return {};
@@ -264,7 +267,7 @@ void ClusterDaemonHandle::start_tell(const std::shared_ptr<Daemon>& daemon, cons
     if (!to.host || !to.port) {
         done(Error{Errc::invalid_argument,
                    to.to_string(),
-                   "an address without host and port names no node: use Address::remote",
+                   "the address has no host and port: use Address::remote",
                    {}});
         return;
     }

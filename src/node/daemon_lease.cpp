@@ -35,7 +35,7 @@ void Daemon::tend_lease() {
     if (lease_asked_) {
         const auto limit = std::to_string(config_.sbr->lease_operation_timeout.count()) + " ms";
         on_lease_told(LeaseAnswer::failed(
-            Error{Errc::timed_out, "the lease's backend", "it did not answer within " + limit, {}}));
+            Error{Errc::timed_out, "the lease's backend", "it did not reply within " + limit, {}}));
     }
     if (lease_held_ && now >= lease_renewal_due_)
         ask_lease(LeaseQuestion::Renew);
@@ -66,8 +66,8 @@ void Daemon::on_lease_told(const LeaseAnswer& answer) {
     const LeaseQuestion question = lease_asked_->question;
     lease_asked_.reset();
     if (!begun_ && answer.outcome == LeaseOutcome::Failed && answer.permanent)
-        return cannot_start(
-            answer.error.value_or(Error{Errc::io, "the lease", "its backend says that it cannot work", {}}));
+        return cannot_start(answer.error.value_or(
+            Error{Errc::io, "the lease", "its backend reports that it is unusable", {}}));
     note_lease_works(answer);
     if (question == LeaseQuestion::Renew) {
         on_lease_renewed(answer);
@@ -106,7 +106,8 @@ void Daemon::note_lease_works(const LeaseAnswer& answer) {
     if (!works)
         runtime_.log().warning(
             "node.lease.unavailable", {},
-            {{"reason", answer.reason()}, {"advice", "it is tried again; without it no side survives"}});
+            {{"reason", answer.reason()},
+             {"advice", "the check is retried; without the lease no side survives a split"}});
     else if (!lease_works_)
         runtime_.log().info("node.lease.available", {}, {});
     if (works && answer.error)

@@ -61,7 +61,7 @@ private:
 void Daemon::ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asker asker) {
     if (to.is_nobody())
         return asker->complete(Error{
-            Errc::invalid_argument, "the actor that is asked", "give it a path like \"/user/greeter\"", {}});
+            Errc::invalid_argument, "the target of the ask", "give it a path like \"/user/greeter\"", {}});
     const auto timeout =
         std::clamp(limit, std::chrono::milliseconds(0), std::chrono::milliseconds(setting_duration_max));
     const bool runs = with_transport([&](ClusterTransport& transport) {
@@ -75,7 +75,7 @@ void Daemon::ask(const ActorAddress& to, const Tell& question, std::chrono::mill
         if (!added) {
             if (asks_.is_closed()) return asker->complete(this_node_stopped(to));
             return asker->complete(
-                Error{Errc::limit_reached, to.to_string(), "too many questions of this node wait", {}});
+                Error{Errc::limit_reached, to.to_string(), "too many asks are pending on this node", {}});
         }
         if (added->is_next)
             runtime_.post([weak = weak_from_this()] {

@@ -133,8 +133,11 @@ void Daemon::carry_out(effect::LeaseRelease& e) {
 
 /// An application's own strategy or provider may ask for a lease that the node was not given.
 void Daemon::deny_lease(std::uint64_t generation) {
-    const auto denied = LeaseAnswer::failed(Error{
-        Errc::not_found, "the lease", "the decision asks for one, and DaemonConfig::lease has none", {}});
+    const auto denied =
+        LeaseAnswer::failed(Error{Errc::not_found,
+                                  "the lease",
+                                  "the decision requires a lease, but DaemonConfig::lease is not set",
+                                  {}});
     feed([&](const Now& now, Effects& out) { resolver_->on_lease(generation, denied, now, out); });
 }
 

@@ -24,7 +24,7 @@ class Failures {
 public:
     /// The text of what is being thrown.
     std::string note(std::string_view target) {
-        std::string what = "an exception of another kind";
+        std::string what = "an exception that is not a std::exception";
         try {
             throw;
         } catch (const TellsFailed& several) {
@@ -104,8 +104,8 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         const auto bad = [&](const char* advice) {
             return Error{Errc::invalid_argument, "handler of " + path, advice, {}};
         };
-        if (!handler) return bad("give one that can be called");
-        if (!may_have_handler(path)) return bad("use another path: answers come to these");
+        if (!handler) return bad("pass a non-empty handler");
+        if (!may_have_handler(path)) return bad("use another path: this one is reserved for replies");
         if (match == Match::Prefix && !path.ends_with('/'))
             return bad(R"(end a prefix with '/', as in "/user/account/")");
         auto entry = std::make_shared<Entry>();

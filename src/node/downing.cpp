@@ -35,17 +35,17 @@ result<void> validate_provider(const DaemonConfig& config) {
         return bad_setting(subject, "set DaemonConfig::sbr for the built-in resolver, with "
                                     "DaemonConfig::downing_strategy for rules of your own");
     if (provider.name() == NoSbr().name())
-        return bad_setting(subject, "leave DaemonConfig::downing_provider out when nobody is to be downed");
+        return bad_setting(subject, "leave DaemonConfig::downing_provider out to disable downing");
     if (config.sbr || config.downing_strategy)
-        return bad_setting(subject, "leave DaemonConfig::sbr and downing_strategy out, or the provider: one "
-                                    "of them decides");
+        return bad_setting(subject,
+                           "set either DaemonConfig::sbr (with downing_strategy) or the provider, not both");
     if (config.lease)
-        return bad_setting(subject, "leave DaemonConfig::lease out: a provider is asked without one; a "
-                                    "DaemonConfig::downing_strategy may ask a lease");
+        return bad_setting(subject, "leave DaemonConfig::lease out: a provider does not use a lease; a "
+                                    "DaemonConfig::downing_strategy can");
     if (!is_settable(provider.stable_after()))
-        return bad_setting(subject, "answer 0 ms to 8760 hours as stable_after()");
+        return bad_setting(subject, "return 0 ms to 8760 hours from stable_after()");
     if (!is_settable(provider.down_removal_margin(config.cluster.down_removal_margin)))
-        return bad_setting(subject, "answer 0 ms to 8760 hours as down_removal_margin()");
+        return bad_setting(subject, "return 0 ms to 8760 hours from down_removal_margin()");
     return {};
 }
 
@@ -68,8 +68,9 @@ result<void> validate_sbr(const DaemonConfig& config) {
     if (auto ok = own != nullptr ? config.sbr->validate_with(*own) : config.sbr->validate(); !ok) return ok;
     const EagerSettings& eager = config.cluster.eager;
     if (config.sbr->fast_failover && !(eager.eager_gossip && eager.death_evidence))
-        return bad_setting("split-brain-resolver.fast-failover = on",
-                           "leave eager-gossip and death-evidence on: without them nobody proves a death");
+        return bad_setting(
+            "split-brain-resolver.fast-failover = on",
+            "leave eager-gossip and death-evidence on: fast failover needs them to confirm a crash");
     if (asks_lease(config) && !config.lease)
         return bad_setting("split-brain-resolver.lease-majority.lease-implementation",
                            "give DaemonConfig::lease an implementation, e.g. a FileLease");
@@ -113,14 +114,16 @@ DowningVerdict ProviderStrategy::decide(const SbrModel& model) const {
 result<void> validate_downing(const DaemonConfig& config) {
     const auto& observers = config.quorum_observers;
     if (std::find(observers.begin(), observers.end(), nullptr) != observers.end())
-        return bad_setting("quorum-observers", "leave null pointers out");
+        return bad_setting("quorum-observers", "remove the null pointers");
     if (config.downing_provider) return validate_provider(config);
     if (config.sbr) return validate_sbr(config);
     if (config.downing_strategy)
-        return bad_setting("downing-strategy", "set DaemonConfig::sbr, too: it gives the strategy its times");
+        return bad_setting("downing-strategy",
+                           "set DaemonConfig::sbr, too: the strategy uses its timing settings");
     if (!observers.empty())
-        return bad_setting("quorum-observers",
-                           "set DaemonConfig::sbr or downing_provider: without them no side is ever lost");
+        return bad_setting(
+            "quorum-observers",
+            "set DaemonConfig::sbr or downing_provider: without one, quorum loss is never detected");
     return {};
 }
 

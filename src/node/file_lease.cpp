@@ -227,8 +227,8 @@ LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
     struct stat status {};
     if (::fstat(file.get(), &status) != 0) return failed(errno, "reading lease file " + path);
     if (!S_ISREG(status.st_mode))
-        return LeaseAnswer::failed(Error{Errc::malformed, "lease file " + path, "it is no regular file", {}},
-                                   true);
+        return LeaseAnswer::failed(
+            Error{Errc::malformed, "lease file " + path, "it is not a regular file", {}}, true);
     if (!lock_exclusively(file.get())) {
         const int error = errno;
         return failed(error, "locking lease file " + path,
@@ -252,11 +252,12 @@ std::optional<LeaseAnswer> FileLease::File::read(int descriptor, Grant& grant) c
     if (n < 0) return failed(errno, "reading lease file " + path);
     auto parsed = parse(std::string_view(bytes.data(), static_cast<std::size_t>(n)), time_to_live);
     if (!parsed)
-        return LeaseAnswer::failed(Error{Errc::malformed,
-                                         "lease file " + path,
-                                         "it is no lease of this version: delete it when no node uses it",
-                                         {}},
-                                   true);
+        return LeaseAnswer::failed(
+            Error{Errc::malformed,
+                  "lease file " + path,
+                  "it is not a lease file of this version: delete it when no node uses it",
+                  {}},
+            true);
     grant = *std::move(parsed);
     return std::nullopt;
 }

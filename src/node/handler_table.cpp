@@ -67,7 +67,7 @@ result<std::uint32_t> HandlerTable::add(std::string_view path, Match match, Disp
     const std::uint64_t hash = handler_key(path, match);
     const std::scoped_lock lock{mutex_};
     if (number_of(path, match, hash) != PathIndex::none)
-        return refused(Errc::invalid_argument, "end the one that the path has, first");
+        return refused(Errc::invalid_argument, "remove the path's existing handler first");
     if (free_.empty() && slots_ == slots_max) return refused(Errc::limit_reached, "use a prefix handler");
     if (free_.empty()) add_free_slot();
     const std::uint32_t number = free_.back();

@@ -93,8 +93,8 @@ LeaseWorker::~LeaseWorker() {
         });
     }
     for (State::Job& job : unanswered)
-        job.done(LeaseAnswer::failed(
-            Error{Errc::cancelled, std::move(job.what), "the lease was closed before this was done", {}}));
+        job.done(LeaseAnswer::failed(Error{
+            Errc::cancelled, std::move(job.what), "the lease was closed before the operation finished", {}}));
 }
 
 void LeaseWorker::run(std::string what, Operation operation, Lease::Done done) {
@@ -104,7 +104,8 @@ void LeaseWorker::run(std::string what, Operation operation, Lease::Done done) {
         if (state->queue.size() >= state->queue_max)
             return Error{Errc::limit_reached,
                          what,
-                         std::to_string(state->queue.size()) + " operations wait already: its backend hangs",
+                         std::to_string(state->queue.size()) +
+                             " operations are already waiting: the lease backend is not responding",
                          {}};
         if (auto started = State::start(state); !started) return started.error();
         state->queue.push_back({std::move(what), std::move(operation), std::move(done)});

@@ -90,9 +90,9 @@ std::string missing_cure() {
 std::string refusal_cure() {
     const std::string release = kernel_release();
     if (!kernel_at_least(release, 5, 19)) return missing_cure();
-    return fmt::format("use another kernel, since this one ({}) refuses what Linux can do since 5.19, or use "
-                       "backend epoll",
-                       release);
+    return fmt::format(
+        "use another kernel, since this one ({}) rejects features of Linux 5.19, or use backend epoll",
+        release);
 }
 
 } // namespace

@@ -103,7 +103,7 @@ net::Task<void> exchange(Context& context, Stream::Ptr stream, Trial& trial) {
     }
     if (trial.received.position() != written) trial.differs = true;
     const bool has_ended = co_await comes_to_its_end(context, *stream);
-    if (!has_ended) trial.failure = "the end of the stream did not come";
+    if (!has_ended) trial.failure = "the end of the stream was not received";
 }
 
 Options small(Options options) {
@@ -128,7 +128,7 @@ result<void> self_test(const Options& options, const Sent& sent) {
     Trial trial{.writer = ends[1], .sent = sent};
     bool over = false;
     auto done = [&](std::exception_ptr error) {
-        if (error) trial.failure = "an exception left it";
+        if (error) trial.failure = "it threw an exception";
         over = true;
         (*context)->stop();
     };
@@ -140,10 +140,11 @@ result<void> self_test(const Options& options, const Sent& sent) {
     context->reset();
     ::close(ends[1]);
     if (over && !trial.differs && trial.failure.empty()) return {};
-    std::string what = trial.differs ? fmt::format("what came after {} bytes is not what was sent",
-                                                   trial.received.position())
-                       : over        ? trial.failure
-                                     : fmt::format("nothing came after {} bytes", trial.received.position());
+    std::string what = trial.differs
+                           ? fmt::format("the data received after {} bytes differs from the data sent",
+                                         trial.received.position())
+                       : over ? trial.failure
+                              : fmt::format("nothing was received after {} bytes", trial.received.position());
     return Error{
         Errc::malformed, "io_uring's self-test: " + what, "use backend epoll, or another kernel", {}};
 }

@@ -164,7 +164,7 @@ net::Task<result<std::unique_ptr<net::Connection>>> try_connect(Context& context
     if (error != 0) co_return from_errno(error, subject);
     const net::Endpoint local = local_endpoint(descriptor.get());
     // A socket whose ephemeral port equals its target port connects to itself.
-    if (local == to) co_return Error{Errc::refused, subject, "it had connected to itself", {}};
+    if (local == to) co_return Error{Errc::refused, subject, "the socket connected to itself", {}};
     const net::Endpoint remote = net::to_endpoint(address.get()); // a folder's descriptor is no part of it
     co_return make_connection(context, std::move(descriptor), local, remote, options.silence_max,
                               options.congestion_control);
@@ -298,11 +298,11 @@ result<std::unique_ptr<net::Listener>> listen(Context& context, const net::Endpo
     const auto failed = [&at](int error) {
         std::string advice;
         if (error == EADDRINUSE)
-            advice = "use another port, or stop the process that listens";
+            advice = "use another port, or stop the process that listens on it";
         else if (error == EADDRNOTAVAIL)
             advice = "use an address of this machine";
         else if (error == EACCES)
-            advice = "use a port from 1024 on, or grant CAP_NET_BIND_SERVICE";
+            advice = "use a port of 1024 or above, or grant CAP_NET_BIND_SERVICE";
         return from_errno(error, at.to_string(), std::move(advice));
     };
     Descriptor descriptor(open_socket(at));

@@ -42,7 +42,7 @@ Error error_of_current_exception(Errc otherwise, std::string_view subject) {
     } catch (...) {
         return Error{.code = otherwise,
                      .subject = std::string{subject},
-                     .advice = "its serialize() threw something that is no std::exception"};
+                     .advice = "its serialize() threw an exception that is not a std::exception"};
     }
 }
 

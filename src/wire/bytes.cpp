@@ -112,7 +112,7 @@ Slice BufferSink::take() noexcept {
 
 void FixedSink::grow(std::size_t need) {
     fail(Errc::too_large, fmt::format("a message of at least {} bytes", size() + need),
-         fmt::format("the memory given has {} bytes", memory_.size()));
+         fmt::format("the memory buffer has only {} bytes", memory_.size()));
 }
 
 } // namespace muster::wire

@@ -312,7 +312,8 @@ private:
         const auto at = in_.offset();
         const std::size_t count = in_.get_count(node_bytes_min + 1);
         if (count > limit)
-            refuse(at, fmt::format("a gossip has at most {} {}, this one {}", limit, what, count));
+            refuse(at,
+                   fmt::format("a gossip may have at most {} {}, but this one has {}", limit, what, count));
         return count;
     }
     std::string_view bounded_text() {
@@ -328,18 +329,19 @@ private:
         const auto at = in_.offset();
         const std::uint8_t first = in_.get_byte();
         if ((first & same_system) == 0) system_ = in_.get_varint<std::uint64_t>();
-        if (system_ >= systems_.size()) refuse(at, "there is no system of that number");
+        if (system_ >= systems_.size()) refuse(at, "the system index is out of range");
         switch (first & host_bits) {
         case host_none: has_host_ = false; break;
         case host_same: has_host_ = true; break;
         case host_difference: read_host(); break;
-        default: refuse(at, "this node's host has no known form");
+        default: refuse(at, "the node's host has an unknown encoding");
         }
         const auto port = in_.get_varint<std::uint64_t>();
         has_port_ = port != 0;
         if (has_port_) {
             port_ = apply(port - 1, port_);
-            if (port_ < 0 || port_ > 0xffff) refuse(at, "this node's port is none");
+            if (port_ < 0 || port_ > 0xffff)
+                refuse(at, fmt::format("port {} is out of range (0 to 65535)", port_));
         }
         uid_ = {in_.get_fixed<std::int64_t>()};
         return first;
@@ -413,16 +415,17 @@ private:
             const auto at = in_.offset();
             const std::uint8_t bits = read_node();
             const auto status = static_cast<MemberStatus>(bits & free_bits);
-            if ((bits & free_bits) >= member_status_count) refuse(at, "this member's status is none");
+            if ((bits & free_bits) >= member_status_count) refuse(at, "the member's status is invalid");
             if ((bits & same_identity) == 0) identity = in_.get_varint<std::uint64_t>();
-            if (identity >= identities_.size()) refuse(at, "there is no identity of that number");
+            if (identity >= identities_.size()) refuse(at, "the identity index is out of range");
             const auto up = in_.get_varint<std::uint64_t>();
             if (up != 0) up_number = apply(up - 1, up_number);
             if (up_number < std::numeric_limits<std::int32_t>::min() || up_number >= Member::never_up)
-                refuse(at, "this member's up_number is none");
+                refuse(at, "the member's up_number is out of range");
             const auto number = up == 0 ? Member::never_up : static_cast<std::int32_t>(up_number);
             Member member = make_member(at, status, number, identities_[static_cast<std::size_t>(identity)]);
-            if (!members_.empty() && !(members_.back() < member)) refuse(at, "members are sorted and unique");
+            if (!members_.empty() && !(members_.back() < member))
+                refuse(at, "members must be sorted and unique");
             members_.push_back(std::move(member));
         }
     }
@@ -457,12 +460,12 @@ private:
             const auto at = in_.offset();
             const std::uint8_t bits = read_node();
             if ((bits & (free_bits | same_identity)) != 0)
-                refuse(at, "a tombstone has no status and no identity");
+                refuse(at, "a tombstone must have no status and no identity");
             UniqueAddress node = make_node(at);
             if (fields_.interner() != nullptr) node = fields_.interner()->intern(std::move(node));
             time = apply(in_.get_varint<std::uint64_t>(), time);
             if (!tombstones_.empty() && !(tombstones_.back().node < node))
-                refuse(at, "tombstones are sorted and unique");
+                refuse(at, "tombstones must be sorted and unique");
             in_.charge(sizeof(Tombstone));
             tombstones_.push_back({std::move(node), WallTime{time}});
         }
@@ -481,20 +484,21 @@ private:
             VectorClock::Entry entry;
             fields_.get(entry.key);
             in_ >> entry.counter;
-            if (entry.counter == 0) refuse(at, "a clock has no entry for a counter of 0");
-            if (i > 0 && !(entries.back().key < entry.key)) refuse(at, "clock entries are sorted and unique");
+            if (entry.counter == 0) refuse(at, "a clock entry must not have a counter of 0");
+            if (i > 0 && !(entries.back().key < entry.key))
+                refuse(at, "clock entries must be sorted and unique");
             entries.push_back(entry);
         }
         const std::size_t all = entries.size();
         VectorClock clock = known_ != nullptr
                                 ? VectorClock::from_entries(std::move(entries), known_->version())
                                 : VectorClock::from_entries(std::move(entries));
-        if (clock.size() != all) refuse(in_.offset(), "a member's clock entry is given twice");
+        if (clock.size() != all) refuse(in_.offset(), "a member's clock entry appears twice");
         return clock;
     }
 
     const UniqueAddress& member_at(std::size_t at, std::uint64_t index) const {
-        if (index >= members().size()) refuse(at, "there is no member of that number");
+        if (index >= members().size()) refuse(at, "the member index is out of range");
         return members()[static_cast<std::size_t>(index)].unique_address();
     }
 
@@ -507,9 +511,9 @@ private:
             const auto at = in_.offset();
             Reachability::Version observer{member_at(at, in_.get_varint<std::uint64_t>()), 0};
             observer.version = static_cast<std::int64_t>(in_.get_varint<std::uint64_t>());
-            if (observer.version < 1) refuse(at, "an observer's version is at least 1");
+            if (observer.version < 1) refuse(at, "an observer's version must be at least 1");
             if (!versions.empty() && !(versions.back().observer < observer.observer))
-                refuse(at, "observers are sorted and unique");
+                refuse(at, "observers must be sorted and unique");
             read_rows(observer, rows);
             in_.charge(sizeof observer);
             versions.push_back(std::move(observer));
@@ -528,10 +532,10 @@ private:
             in_ >> row.status;
             const auto age = in_.get_varint<std::uint64_t>();
             if (age >= static_cast<std::uint64_t>(observer.version))
-                refuse(at, "a row's version is at least 1");
+                refuse(at, "a reachability record's version must be at least 1");
             row.version = observer.version - static_cast<std::int64_t>(age);
             if (i > 0 && !(rows.back().subject < row.subject))
-                refuse(at, "an observer's rows are sorted and unique");
+                refuse(at, "an observer's reachability records must be sorted and unique");
             in_.charge(sizeof row);
             rows.push_back(std::move(row));
         }
@@ -539,14 +543,16 @@ private:
 
     GossipPtr assemble(const SeenSet& seen, const Hash128& version_id, Reachability reachability,
                        VectorClock clock) {
-        if (seen.size() != members().size()) refuse(in_.offset(), "seen is over another number of members");
+        if (seen.size() != members().size())
+            refuse(in_.offset(), "the size of the seen set differs from the member count");
         auto gossip = like_ != nullptr
                           ? Gossip::with_members_of(*like_, seen, std::move(reachability), std::move(clock),
                                                     std::move(tombstones_))
                           : Gossip::from_sorted_parts(std::move(members_), seen, std::move(reachability),
                                                       std::move(clock), std::move(tombstones_));
         if (!gossip) throw Failure{std::move(gossip).error()};
-        if (gossip->version_id() != version_id) refuse(in_.offset(), "this content has another version_id");
+        if (gossip->version_id() != version_id)
+            refuse(in_.offset(), "the version_id does not match the content");
         if (auto possible = check_possible(*gossip); !possible) throw Failure{std::move(possible).error()};
         auto read = std::make_shared<const Gossip>(*std::move(gossip));
         if (fields_.interner() != nullptr && like_ == nullptr)

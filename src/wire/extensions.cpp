@@ -26,7 +26,7 @@ result<std::optional<Value>> find(std::span<const std::byte> extensions, Extensi
         std::ranges::find(*all, static_cast<std::uint32_t>(tag), &Extensions::value_type::first);
     if (found == all->end()) return std::optional<Value>{};
     if (found->second.size() != size)
-        return Error{Errc::malformed, "extension of a handshake", "its length is not the one it has", {}};
+        return Error{Errc::malformed, "handshake extension", "its value has the wrong length", {}};
     return std::optional{std::move(found->second)};
 }
 

@@ -17,7 +17,7 @@ constexpr std::size_t roles_read_max = 8 * member_roles_max;
 void check_name(std::string_view name, const Address& address) {
     if (name.size() > name_bytes_max)
         fail(Errc::invalid_argument, fmt::format("address {}..", address.to_string().substr(0, 64)),
-             fmt::format("its protocol, system and host have at most {} bytes each", name_bytes_max));
+             fmt::format("its protocol, system and host may have at most {} bytes each", name_bytes_max));
 }
 
 /// Letters, digits and the marks of host names: nothing in them is normalised or refused.
@@ -84,7 +84,7 @@ void FieldWriter::put(const SeenSet& seen) {
 
 void FieldReader::get(UniqueAddress& node) {
     const auto at = in_.offset();
-    constexpr auto tag = "an option's tag is 0 or 1";
+    constexpr auto tag = "an option's tag must be 0 or 1";
     const std::string_view protocol = in_.get_text();
     const std::string_view system = in_.get_text();
     std::optional<std::string_view> host;
@@ -120,7 +120,7 @@ void FieldReader::get(AppVersion& version) {
     const std::string_view text = in_.get_text();
     if (text.size() > name_bytes_max) refuse(at, "this app version is too long");
     auto parsed = AppVersion::parse(text);
-    if (!parsed) refuse(at, "this is no app version");
+    if (!parsed) refuse(at, "the app version is invalid");
     version = *std::move(parsed);
 }
 
@@ -134,9 +134,9 @@ void FieldReader::get(VectorClock& clock) {
         VectorClock::Entry entry;
         get(entry.key);
         in_ >> entry.counter;
-        if (entry.counter == 0) refuse(at, "a clock has no entry for a counter of 0");
+        if (entry.counter == 0) refuse(at, "a clock entry must not have a counter of 0");
         if (!entries.empty() && !(entries.back().key < entry.key))
-            refuse(at, "clock entries are sorted and unique");
+            refuse(at, "clock entries must be sorted and unique");
         entries.push_back(entry);
     }
     clock = VectorClock::from_entries(std::move(entries));
@@ -145,7 +145,7 @@ void FieldReader::get(VectorClock& clock) {
 void FieldReader::get(std::vector<std::string>& roles) {
     const auto at = in_.offset();
     const std::size_t count = in_.get_count(1);
-    if (count > roles_read_max) refuse(at, fmt::format("nobody has {} roles", count));
+    if (count > roles_read_max) refuse(at, fmt::format("{} roles exceed the limit per member", count));
     get_elements(roles, count);
 }
 
@@ -153,7 +153,8 @@ SeenSet FieldReader::begin_set() {
     const auto at = in_.offset();
     const auto size = in_.get_varint<std::uint64_t>();
     if (size > gossip_members_max)
-        refuse(at, fmt::format("a gossip has at most {} members, this set {}", gossip_members_max, size));
+        refuse(at, fmt::format("a gossip may have at most {} members, but this set has {}",
+                               gossip_members_max, size));
     return SeenSet{static_cast<std::size_t>(size)};
 }
 
@@ -163,7 +164,7 @@ void FieldReader::get(SeenSet& seen) {
     const auto bits = in_.get_bytes((seen.size() + 7) / 8);
     for (std::size_t i = 0; i < 8 * bits.size(); ++i) {
         const bool set = (std::to_integer<unsigned>(bits[i / 8]) >> (i % 8) & 1U) != 0;
-        if (set && i >= seen.size()) refuse(at, "a bit behind the last member is set");
+        if (set && i >= seen.size()) refuse(at, "a bit beyond the last member is set");
         if (set) seen.set(i);
     }
 }
@@ -200,7 +201,8 @@ FieldReader& FieldReader::brief(const char* name, SeenSet& seen) {
     std::uint8_t form = 0;
     get(form);
     if (form == static_cast<std::uint8_t>(BriefForm::Bits)) return (*this)(name, seen);
-    if (form > static_cast<std::uint8_t>(BriefForm::AllButThose)) refuse(at, "a set is bits or a list");
+    if (form > static_cast<std::uint8_t>(BriefForm::AllButThose))
+        refuse(at, "a set must be encoded as bits or as a list");
     const bool those = form == static_cast<std::uint8_t>(BriefForm::Those);
     seen = begin_set();
     const std::size_t listed = in_.get_count(1);
@@ -210,7 +212,7 @@ FieldReader& FieldReader::brief(const char* name, SeenSet& seen) {
     for (std::size_t i = 0; i < listed; ++i) {
         const auto distance = in_.get_varint<std::uint64_t>();
         if (next >= seen.size() || distance >= seen.size() - next)
-            refuse(at, "this set lists a member that is none");
+            refuse(at, "the set lists a member index that is out of range");
         const auto member = static_cast<std::size_t>(next + distance);
         those ? seen.set(member) : seen.reset(member);
         next = member + 1;

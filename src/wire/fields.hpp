@@ -167,7 +167,7 @@ public:
         field_ = "magic";
         const auto at = in_.offset();
         if (in_.get_fixed<std::uint32_t>() != hello_magic)
-            refuse(at, "this is no muster peer: the handshake begins with MSTR");
+            refuse(at, "the peer is not a muster node: the handshake must begin with MSTR");
     }
     void log_text(const char* name, std::string& text) {
         const auto at = in_.offset();
@@ -243,7 +243,7 @@ public:
     }
     template <class T>
     void get(std::optional<T>& option) {
-        if (in_.get_flag("an option's tag is 0 or 1"))
+        if (in_.get_flag("an option's tag must be 0 or 1"))
             get(option.emplace());
         else
             option.reset();

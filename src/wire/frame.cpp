@@ -32,7 +32,7 @@ Error decode_error(std::string_view frame_name, const char* field) {
 Error no_variant(const Slice& body) {
     return {.code = Errc::malformed,
             .subject = fmt::format("frame of {} bytes", body.size()),
-            .advice = "it begins with the varint u32 of a variant"};
+            .advice = "it must begin with the frame variant as a varint u32"};
 }
 
 Error unknown_variant(std::uint32_t variant) {
@@ -44,7 +44,7 @@ Error unknown_variant(std::uint32_t variant) {
 Error not_agreed_upon(std::string_view frame_name) {
     return {.code = Errc::malformed,
             .subject = fmt::format("frame {}", frame_name),
-            .advice = "it was not agreed upon in the handshake"};
+            .advice = "it was not negotiated in the handshake"};
 }
 
 } // namespace detail
@@ -90,7 +90,8 @@ struct FrameWriter {
     }
     void operator()(const ClusterMessage& message) const { std::visit(*this, message); }
     void operator()(const UnknownFrame&) const {
-        fail(Errc::invalid_argument, "an unknown frame", "it stands for what a later version sent");
+        fail(Errc::invalid_argument, "an unknown frame",
+             "it is a placeholder for a frame of a later version and cannot be encoded");
     }
 };
 

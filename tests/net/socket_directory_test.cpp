@@ -134,7 +134,7 @@ TEST(SocketDirectory, HasToBePrivateAndSaysWhatIsWrong) {
     refused(folder.path / "missing", "mkdir -m 0700");
     for (const mode_t mode : {0755U, 0710U, 0701U, 0500U}) refused(folder.make("open", mode), "chmod 0700");
     std::ofstream{folder.path / "file"} << "text";
-    refused(folder.path / "file", "it is no directory");
+    refused(folder.path / "file", "it is not a directory");
     fs::create_directory_symlink(folder.path / "good", folder.path / "link");
     refused(folder.path / "link", "symbolic link");
     refused(folder.path / std::string(300, 'x'), "");

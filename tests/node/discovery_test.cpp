@@ -117,7 +117,7 @@ TEST_F(Discovered, ATerminatingNodeThatDoesNotAnswerHoldsBackTheBootstrap) {
     cut({3});
     run_for(70s);
     EXPECT_EQ(bootstraps(), 0);
-    EXPECT_GT(logged(world[0], "it is terminating and does not answer"), 0);
+    EXPECT_GT(logged(world[0], "it is terminating and does not reply"), 0);
     source->answer = listing({0, 1, 2});
     EXPECT_TRUE(agree(world.all(), 2s));
 }
@@ -293,7 +293,7 @@ TEST_F(Discovered, AnInvalidAnswerOrAnExceptionIsAFailedLookup) {
     EXPECT_EQ(logged(node, "broken source"), 1);
     source->throws = false;
     for (const auto& [answer, cause] :
-         {std::pair{std::vector<DiscoveredNode>{self, {"a b", 1}}, "no host name has"},
+         {std::pair{std::vector<DiscoveredNode>{self, {"a b", 1}}, "invalid character"},
           std::pair{std::vector<DiscoveredNode>{self, {"a", 0}}, "use a port above 0"},
           std::pair{std::vector(Discovery::nodes_max + 1, self), "list at most 4096"}}) {
         source->answer = answer;

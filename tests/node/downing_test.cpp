@@ -293,9 +293,9 @@ TEST(DowningProvider, ACombinationThatCannotWorkIsRefusedByName) {
     using testing::HasSubstr;
     const auto nothing = [](auto&, auto&) {};
     EXPECT_EQ(refusal(nothing), "");
-    EXPECT_THAT(refusal([](auto& c, auto&) { c.sbr.emplace(); }), HasSubstr("one of them decides"));
+    EXPECT_THAT(refusal([](auto& c, auto&) { c.sbr.emplace(); }), HasSubstr("or the provider, not both"));
     EXPECT_THAT(refusal([](auto& c, auto&) { c.downing_strategy = std::make_shared<AskTheLease>(); }),
-                HasSubstr("one of them decides"));
+                HasSubstr("or the provider, not both"));
     EXPECT_THAT(refusal([](auto& c, auto&) {
                     c.lease = std::make_shared<InMemoryLease>(
                         std::make_shared<InMemoryLeaseStore>([] { return Instant{}; }), "it", "me");

@@ -249,7 +249,7 @@ def a_terminating_pod_that_does_not_answer_holds_back_the_bootstrap(options, fol
         registry.publish(*addresses, dying)
         registry.terminate(dying)
         nodes.start(*addresses)
-        wait_until("the hold is logged", lambda: "it is terminating and does not answer" in nodes.log(addresses[0]))
+        wait_until("the hold is logged", lambda: "it is terminating and does not reply" in nodes.log(addresses[0]))
         assert nodes.metrics("node.discovery.nodes") == [4] * 3
         assert nodes.bootstraps() == 0
         registry.withdraw(dying)

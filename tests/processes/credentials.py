@@ -147,7 +147,8 @@ def a_directory_that_is_not_private_is_named_at_start(c):
     (folder / "open").chmod(0o755)
     (folder / "link").symlink_to(folder)
     (folder / "file").write_text("")
-    for name, why in (("missing", "mkdir -m 0700"), ("open", "0755"), ("link", "symbolic link"), ("file", "no directory")):
+    for name, why in (("missing", "mkdir -m 0700"), ("open", "0755"), ("link", "symbolic link"),
+                      ("file", "not a directory")):
         code, said = refused_at_start(c, "--same-host-directory", f"{folder}/{name}")
         assert code == EXIT_CANNOT_START and f"{folder}/{name}" in said and why in said, (code, said)
 

@@ -329,12 +329,12 @@ TEST(HandWrittenGossip, WithAPortOrUpNumberThatWrapsToTheRightOneIsRefused) {
     for (const std::int64_t turn : {std::int64_t{1} << 16U, -(std::int64_t{1} << 16U)}) {
         HandWritten port;
         port.port += turn;
-        expect_refused_at(port.decoded(), "gossip.members", "port is none");
+        expect_refused_at(port.decoded(), "gossip.members", "is out of range (0 to 65535)");
     }
     for (const std::int64_t turn : {std::int64_t{1} << 32U, -(std::int64_t{1} << 32U)}) {
         HandWritten number;
         number.up_number += turn;
-        expect_refused_at(number.decoded(), "gossip.members", "up_number is none");
+        expect_refused_at(number.decoded(), "gossip.members", "up_number is out of range");
     }
 }
 

@@ -89,10 +89,12 @@ bool Admission::is_acceptable(const Join& m, bool is_version_known, Effects& out
     };
     const Address& joiner = m.node.address();
     if (core_.is_preparing_for_shutdown())
-        return refuse(LogLevel::Info, "cluster.join.ignored.preparing", "the cluster prepares for shutdown");
+        return refuse(LogLevel::Info, "cluster.join.ignored.preparing",
+                      "the cluster is preparing for shutdown");
     if (joiner.protocol != core_.self().address().protocol || joiner.system != core_.self().address().system)
         return refuse(LogLevel::Warning, "cluster.join.ignored.other_cluster",
-                      "it is of cluster " + joiner.system + ", this is " + core_.self().address().system);
+                      "it belongs to cluster " + joiner.system + ", but this node belongs to " +
+                          core_.self().address().system);
     const MemberStatus status = core_.membership()->self_status();
     if (status == MemberStatus::Exiting || status == MemberStatus::Down)
         return refuse(LogLevel::Info, "cluster.join.ignored.own_status",
@@ -102,11 +104,12 @@ bool Admission::is_acceptable(const Join& m, bool is_version_known, Effects& out
                       "this node's app version is not known yet");
     if (joiner.is_local() || (joiner == core_.self().address() && m.node != core_.self()))
         return refuse(LogLevel::Warning, "cluster.join.ignored.address",
-                      "nobody but this node lives at its address");
+                      "its address has no host, or is this node's own");
     const auto named =
         std::ranges::count_if(m.roles, [](const std::string& r) { return r.starts_with(DC_ROLE_PREFIX); });
     if (named > 1)
-        return refuse(LogLevel::Warning, "cluster.join.ignored.roles", "a member has one data center");
+        return refuse(LogLevel::Warning, "cluster.join.ignored.roles",
+                      "a member must have exactly one data center");
     if (!is_within_limits(m, out)) return false;
     if (links_.is_over(m.node))
         return refuse(LogLevel::Debug, "cluster.join.ignored.link_over",
@@ -172,7 +175,7 @@ void Admission::hold_until_proven(const Join& m, const Now& now, Effects& out) {
     if (!unproven_.hold(m, now.monotonic)) {
         count(out, "cluster.join.ignored.too_many_unproven");
         log(out, LogLevel::Warning, "cluster.join.ignored", m.node.to_string(),
-            {{"reason", "too many others wait for an answer at their address"}});
+            {{"reason", "too many other joins are waiting for a probe of their address"}});
         return;
     }
     count(out, "cluster.join.unproven");
@@ -184,7 +187,7 @@ std::optional<Join> Admission::on_answered(const UniqueAddress& node, Effects& o
     if (answer.refuted) {
         count(out, "cluster.join.ignored.address_taken");
         log(out, LogLevel::Warning, "cluster.join.ignored", answer.refuted->to_string(),
-            {{"reason", "another process answers at its address"}, {"owner", node.to_string()}});
+            {{"reason", "another process replied at its address"}, {"owner", node.to_string()}});
     }
     return std::move(answer.proven);
 }
@@ -193,7 +196,7 @@ void Admission::expire_unproven(const Now& now, Effects& out) {
     for (const UniqueAddress& node : unproven_.expire(now.monotonic)) {
         count(out, "cluster.join.ignored.unproven");
         log(out, LogLevel::Warning, "cluster.join.ignored", node.to_string(),
-            {{"reason", "it did not answer at the address that it advertises"}});
+            {{"reason", "it did not reply at its advertised address"}});
     }
 }
 
@@ -224,7 +227,7 @@ std::vector<Join> Admission::those_with_room(std::vector<Join> joins, Effects& o
              {"tombstones", std::to_string(removed)}});
         send(out, m.node,
              JoinDeferred{core_.self(), m.node,
-                          "the gossip has no room for another member (gossip-bytes-max)"});
+                          "another member would make the gossip exceed gossip-bytes-max"});
     }
     return fitting;
 }
@@ -241,7 +244,7 @@ bool Admission::is_due(const Join& m, const Now& now, Effects& out) {
     if (waiting_joins_.size() >= waiting_joins_max) {
         // It asks again soon; its retry alone would take ten seconds.
         count(out, "cluster.join.put_off");
-        send(out, m.node, JoinDeferred{core_.self(), m.node, "thousands of others are joining"});
+        send(out, m.node, JoinDeferred{core_.self(), m.node, "too many nodes are joining"});
         return false;
     }
     waiting_nodes_.insert(m.node);

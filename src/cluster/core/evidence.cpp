@@ -229,8 +229,8 @@ void Evidence::write(const UniqueAddress& node, Reachability& table, const Now& 
     log(out, LogLevel::Warning, "cluster.unreachable", node.to_string(),
         {{"status", std::string(to_string(core_.gossip().find(node)->status()))},
          {"evidence", link->has_ended  ? "its process has ended"
-                      : link->replaced ? "another incarnation answers at its address"
-                      : link->stopping ? "it said that it stops"
+                      : link->replaced ? "another incarnation replied at its address"
+                      : link->stopping ? "it announced that it is stopping"
                                        : "its connection broke and new ones are refused"}});
 }
 

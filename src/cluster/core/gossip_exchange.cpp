@@ -127,8 +127,8 @@ result<void> GossipExchange::check_own(const Gossip& remote) const {
               static_cast<std::uint64_t>(core_.gossip().reachability().version_of(core_.self())));
     if (clock || rows)
         return Error{Errc::malformed,
-                     "gossip with words of " + core_.self().to_string(),
-                     "only it counts on from its own",
+                     "gossip with entries of " + core_.self().to_string(),
+                     "only that node may advance its own clock counter and reachability version",
                      {}};
     return {};
 }
@@ -155,7 +155,7 @@ GossipExchange::Verdict GossipExchange::judge(const UniqueAddress& from, const G
         goes_back(*remote, *local, self)) {
         count(out, "cluster.gossip.contradicts");
         log(out, LogLevel::Warning, "cluster.gossip.contradicts", from.to_string(),
-            {{"what", "a status or own rows that went back"}});
+            {{"what", "a member status or this node's reachability records regressed"}});
         decision = {GossipOutcome::Merge, std::make_shared<const Gossip>(remote->merge(*local)), true};
     }
     count(out, counter_of(decision.outcome));
@@ -199,7 +199,7 @@ void GossipExchange::warn_of_own_words(const UniqueAddress& from, const Gossip& 
                                        Effects& out) const {
     count(out, "cluster.gossip.contradicts");
     log(out, LogLevel::Warning, "cluster.gossip.contradicts", from.to_string(),
-        {{"what", "this node's own words"},
+        {{"what", "this node's own gossip entries"},
          {"own_counter", std::to_string(local.version().get(core_.self().key()))},
          {"their_counter", std::to_string(forged.version().get(core_.self().key()))}});
 }
@@ -290,7 +290,7 @@ bool GossipExchange::retires(Effects& out) {
     log(out, LogLevel::Error, "cluster.incarnation.spent", {},
         {{"counter", std::to_string(core_.gossip().version().get(core_.self().key()))},
          {"version", std::to_string(core_.gossip().reachability().version_of(core_.self()))},
-         {"next", "leaves; start it again"}});
+         {"next", "this node leaves the cluster; restart it"}});
     return true;
 }
 

@@ -20,7 +20,7 @@ constexpr std::size_t discovered_fanout = 8;
 /// A discovered seed counts as answering for this long after an answer.
 constexpr Duration answer_lasts = std::chrono::seconds{3};
 constexpr const char* unanswered =
-    "it accepts a connection but does not answer; can it reach this node's address?";
+    "it accepts a connection but does not reply; check that it can reach this node's address";
 
 } // namespace
 
@@ -290,7 +290,7 @@ SeedProcess::Step SeedProcess::on_other_address(const Address& seed, const Addre
     }
     if (const Seed* const found = find(advertised);
         found != nullptr && !found->is_absent && !is_seed(advertised))
-        on_handshake_refused(advertised, "it answers at " + seed.to_string() + ", but not at its own address",
+        on_handshake_refused(advertised, "it replies at " + seed.to_string() + ", but not at its own address",
                              now);
     return step;
 }
@@ -313,7 +313,7 @@ std::optional<std::string_view> SeedProcess::hold_of(const Seed& seed, Instant n
         return "the lookup of its name is slow or fails temporarily";
     // A refused connection is no answer: a proxy in front of the node may have stopped first.
     if (seed.is_terminating && !(seed.answered_at && now - *seed.answered_at < answer_lasts))
-        return "it is terminating and does not answer";
+        return "it is terminating and does not reply";
     return std::nullopt;
 }
 

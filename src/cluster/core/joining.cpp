@@ -202,7 +202,8 @@ bool Joining::carry_out(const SeedProcess::Step& step, const Now& now, Effects& 
         count(out, "cluster.join.founding_held");
         log(out, LogLevel::Error, "cluster.join.founding_held", objection.seed.to_string(),
             {{"reason", objection.reason},
-             {"next", "asks on: it may be a member, and this node would found a second cluster"}});
+             {"next", "this node keeps probing: the seed may be a member, and bootstrapping would form a "
+                      "second cluster"}});
     }
     for (const Address& seed : step.init_join_to)
         send(out, seed, InitJoin{core_.self().address(), config_.required_digests()});
@@ -211,7 +212,7 @@ bool Joining::carry_out(const SeedProcess::Step& step, const Now& now, Effects& 
     if (!step.join) return false;
     if (*step.join == core_.self().address() && !needs_quorum())
         log(out, LogLevel::Warning, "cluster.join.founding_cluster", {},
-            {{"reason", "no seed answered as a member"},
+            {{"reason", "no seed replied as a member"},
              {"seeds", std::to_string(seeds_.addresses.size())},
              {"advice", "set bootstrap-expect, or a restart during a partition forms a second cluster"}});
     return join_now(Address(*step.join), now, out);
@@ -221,7 +222,7 @@ bool Joining::tick(const Now& now, Effects& out) {
     if (core_.is_initialized() || given_up_) return false;
     if (overall_deadline_ && now.monotonic >= *overall_deadline_) {
         log(out, LogLevel::Error, "cluster.join.unsuccessful", {},
-            {{"reason", "no seed let this node in before shutdown-after-unsuccessful-join-seed-nodes"}});
+            {{"reason", "no seed admitted this node before shutdown-after-unsuccessful-join-seed-nodes"}});
         give_up(ShutdownReason::JoinUnsuccessful, out);
         return false;
     }
@@ -240,12 +241,11 @@ bool Joining::tick(const Now& now, Effects& out) {
 bool Joining::retry(const Now& now, Effects& out) {
     count(out, "cluster.join.retried");
     log(out, LogLevel::Warning, "cluster.join.no_welcome", target_.to_string(),
-        {{"next", has_seeds_ ? "asking the seeds again" : "asking the same node again"}});
+        {{"next", has_seeds_ ? "retrying the seeds" : "retrying the same node"}});
     if (!has_seeds_) return join(Address(target_), now, out);
     const bool bootstraps = start_seed_process(seeds_.addresses, now, out);
     if (process_ && core_.settings().seed_ask_again_after)
-        process_->on_handshake_refused(target_, "it answered as a member, but sent no Welcome",
-                                       now.monotonic);
+        process_->on_handshake_refused(target_, "it replied as a member, but sent no Welcome", now.monotonic);
     return bootstraps;
 }
 
@@ -284,7 +284,7 @@ void Joining::on_discovery_failed() noexcept {
 
 const char* Joining::discovery_veto() const {
     if (!discovered_) return nullptr;
-    if (!discovered_->is_current) return "discovery has failed or has not answered yet";
+    if (!discovered_->is_current) return "discovery has failed or has not returned a result yet";
     if (seeds_.addresses.empty()) return "discovery finds no node";
     return process_->lists_self() ? nullptr : "discovery does not list this node, or lists it as terminating";
 }
@@ -341,7 +341,7 @@ bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
     if (!is_same)
         log(out, LogLevel::Warning, "cluster.join.other_deployment", node.to_string(),
             {{"seed", name->to_string()},
-             {"reason", "it answers at this seed's address, but has other seeds"}});
+             {"reason", "it replies at this seed's address, but has other seeds"}});
     return carry_out(process(now).on_deployment(node, is_same, now.monotonic), now, out);
 }
 
@@ -399,7 +399,7 @@ bool Joining::on_ack(const InitJoinAck& m, const Now& now, Effects& out) {
         log(out, core_.settings().enforce_config_on_join ? LogLevel::Error : LogLevel::Warning,
             "cluster.join.incompatible_configuration", m.from.to_string(),
             {{"refused_by", m.check == ConfigCheck::Incompatible ? "member" : "self"},
-             {"keys", own.conflicts.empty() ? "not said by the member: see its log"
+             {"keys", own.conflicts.empty() ? "not reported by the member: see its log"
                                             : boost::algorithm::join(own.conflicts, ",")}});
         if (core_.settings().enforce_config_on_join) {
             give_up(ShutdownReason::IncompatibleConfiguration, out);

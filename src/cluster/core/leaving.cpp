@@ -93,7 +93,7 @@ bool Leaving::say_farewell(Effects& out) {
         told = sender_.burst(out);
     }
     if (told == 0) {
-        end_farewell("nobody is left who could answer", out);
+        end_farewell("no member is left to acknowledge the exit", out);
         return true;
     }
     ++farewells_sent_;

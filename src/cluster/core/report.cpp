@@ -38,8 +38,8 @@ std::string ConvergenceReport::to_string() const {
     if (!not_seen.empty()) out += "; not seen by " + listed(not_seen, short_name);
     if (!unreachable.empty())
         out += "; unreachable " + listed(unreachable, [](const UnreachableReport& u) {
-                   return short_name(u.node) + " (" + std::string(muster::to_string(u.status)) + ", says " +
-                          listed(u.observers, short_name) +
+                   return short_name(u.node) + " (" + std::string(muster::to_string(u.status)) +
+                          ", reported by " + listed(u.observers, short_name) +
                           (u.others.empty() ? "" : ", not " + listed(u.others, short_name)) +
                           (u.blocks ? ", blocks)" : ")");
                });
@@ -106,7 +106,7 @@ void Leadership::explain_waiting(ConvergenceReport& r, std::vector<UniqueAddress
     const std::string until_converged = r.converged ? "" : " for convergence";
     const auto say = [&](std::string text) { r.leader_waits_for.push_back(std::move(text)); };
     if (joins != 0 && core_.is_preparing_for_shutdown()) {
-        say(numbered(joins, "joining member") + " stay out: the cluster prepares for shutdown");
+        say(numbered(joins, "joining member") + " cannot be admitted: the cluster is preparing for shutdown");
     } else if (joins != 0 && !would_admit) {
         say(numbered(joins, "joining member") + " wait for min-nr-of-members " +
             std::to_string(settings.min_nr_of_members) +
@@ -115,7 +115,7 @@ void Leadership::explain_waiting(ConvergenceReport& r, std::vector<UniqueAddress
         say(numbered(joins, "joining member") + " wait" + until_converged);
     }
     if (leavers != 0 && !r.converged) say(numbered(leavers, "leaving member") + " wait" + until_converged);
-    if (is_leave_held) say("this node's leave waits until nobody is unreachable");
+    if (is_leave_held) say("this node cannot leave while a member is unreachable");
     if (exiting != 0)
         say(numbered(exiting, "exiting member") + " wait to confirm their exit or to be unreachable");
     if (downed != 0) say(numbered(downed, "downed member") + " wait to be unreachable" + until_converged);

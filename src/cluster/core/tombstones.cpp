@@ -34,7 +34,8 @@ void Tombstones::on_published(const Gossip& before, const Gossip& after, const N
             if (!lost_before.contains(name))
                 log(out, LogLevel::Warning, "cluster.data_center.lost", {},
                     {{"data_center", name},
-                     {"next", "tombstones are kept until it is back or forgotten: forget-data-center"}});
+                     {"next", "tombstones are kept until the data center returns or is removed with "
+                              "forget-data-center"}});
         clock_.step(now.monotonic, data_centers_.are_all_reachable());
     }
     if (before.tombstones().data() != after.tombstones().data()) clock_.follow(after);
@@ -60,7 +61,7 @@ result<void> Tombstones::forget_data_center(std::string_view name, Effects& out)
     if (!data_centers_.forget(name)) {
         const std::string lost = boost::algorithm::join(data_centers_.lost(), ", ");
         return Error{Errc::not_found, "data center \"" + std::string(name) + '"',
-                     lost.empty() ? "no data center is lost" : "these are lost: " + lost};
+                     lost.empty() ? "no data center is lost" : "lost data centers: " + lost};
     }
     log(out, LogLevel::Info, "cluster.data_center.forgotten", {}, {{"data_center", std::string(name)}});
     return {};

@@ -38,7 +38,7 @@ void ClusterCore::Impl::down(const std::vector<Member>& incarnations, const Now&
     const std::vector<UniqueAddress> downed = not_yet_down(incarnations);
     if (downed.empty()) {
         log(out, LogLevel::Info, "cluster.down.ignored", {},
-            {{"reason", incarnations.empty() ? "no such member" : "it is Down already"}});
+            {{"reason", incarnations.empty() ? "no such member" : "it is already Down"}});
         return;
     }
     for (const UniqueAddress& n : downed) log(out, LogLevel::Warning, "cluster.down", n.to_string());
@@ -59,7 +59,7 @@ void ClusterCore::Impl::quarantined(const UniqueAddress& node, const Now& now, E
     if (terminated == gossip().reachability()) return;
     count(out, "cluster.quarantined");
     log(out, LogLevel::Warning, "cluster.quarantined", node.to_string(),
-        {{"next", "it is unreachable for good and has to be downed"}});
+        {{"next", "it is permanently unreachable and must be downed"}});
     change(gossip().with_reachability(terminated), now, out);
 }
 

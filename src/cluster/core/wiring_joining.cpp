@@ -72,7 +72,8 @@ void ClusterCore::Impl::on(const NotMember& m, const Now&, Effects& out) {
     if (status == MemberStatus::Exiting || status == MemberStatus::Down) return;
     count(out, "cluster.join.repeated_not_member");
     log(out, LogLevel::Info, "cluster.join.repeated", m.from.to_string(),
-        {{"reason", "a member does not know this node: whoever welcomed it told nobody"}});
+        {{"reason",
+          "a member does not know this node: the member that admitted it did not gossip the join"}});
     send(out, m.from, own_join(core));
 }
 

@@ -53,14 +53,13 @@ void LocalHealth::on_timer(Instant due, Instant now, Effects& out) {
     if (!is_stall(since, now)) return;
     ++stalls_;
     stalled_ += now - since;
-    out.emplace_back(effect::Log{
-        LogLevel::Warning,
-        heartbeat_code::starved,
-        {},
-        {{"late_ms", ms_text(now - since)},
-         {"acceptable_pause_ms", ms_text(acceptable_pause_)},
-         {"advice", "this process got no CPU in time (load, CPU limits, pauses, blocking callbacks); "
-                    "others may call it unreachable"}}});
+    out.emplace_back(effect::Log{LogLevel::Warning,
+                                 heartbeat_code::starved,
+                                 {},
+                                 {{"late_ms", ms_text(now - since)},
+                                  {"acceptable_pause_ms", ms_text(acceptable_pause_)},
+                                  {"advice", "this process stalled (load, CPU limits, pauses, blocking "
+                                             "callbacks); other members may mark it unreachable"}}});
 }
 
 void LocalHealth::on_refuted(Instant now, Effects& out) {

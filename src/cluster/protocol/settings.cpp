@@ -76,12 +76,12 @@ void validate_member_limits(const ClusterSettings& s, Validator& v) {
     };
     std::size_t sum = 0;
     for (const auto& role : s.roles) {
-        at_most(role.size(), role_bytes_max, "roles", "bytes for a role");
+        at_most(role.size(), role_bytes_max, "roles", "bytes per role");
         sum += role.size();
     }
     // Beside the dc- role.
     at_most(s.roles.size(), member_roles_max - 1, "roles", "of them");
-    at_most(sum, member_roles_bytes_max - role_bytes_max, "roles", "bytes for all roles in sum");
+    at_most(sum, member_roles_bytes_max - role_bytes_max, "roles", "bytes for all roles together");
     at_most(s.app_version.text().size(), app_version_bytes_max, "app-version", "bytes");
     at_most(s.multi_dc.self_data_center.size(), data_center_bytes_max, "multi-data-center.self-data-center",
             "bytes");
@@ -107,13 +107,13 @@ void validate_joining(const ClusterSettings& s, Validator& v) {
     validate_member_limits(s, v);
     v.count(s.min_nr_of_members, "min-nr-of-members");
     for (const auto& [role, minimum] : s.role_min_nr_of_members) {
-        v.require(!role.empty(), "role.<r>.min-nr-of-members", "name the role");
+        v.require(!role.empty(), "role.<r>.min-nr-of-members", "use a non-empty role name");
         v.label(role, "role." + to_utf8(role) + ".min-nr-of-members");
         v.count(minimum, "role." + role + ".min-nr-of-members");
     }
     for (const auto& path : s.sensitive_config_paths) {
         v.require(!path.empty(), "configuration-compatibility-check.sensitive-config-paths",
-                  "an empty prefix would match every setting: name one");
+                  "use a non-empty prefix: an empty one would match every setting");
     }
 }
 
@@ -149,11 +149,10 @@ void validate_mutual_monitoring(const FailureDetectorSettings& fd, Validator& v)
               "use at most failure-detector.monitored-by-nr-of-members");
     v.above_zero(fd.confirm_within, "failure-detector.confirm-within");
     v.not_endless(fd.alone_after, "failure-detector.alone-after");
-    v.require(
-        fd.alone_after >= fd.fast_heartbeat_interval + fd.acceptable_heartbeat_pause,
-        "failure-detector.alone-after",
-        "use at least failure-detector.fast-heartbeat-interval and acceptable-heartbeat-pause together: "
-        "earlier nobody is asked");
+    v.require(fd.alone_after >= fd.fast_heartbeat_interval + fd.acceptable_heartbeat_pause,
+              "failure-detector.alone-after",
+              "use at least the sum of failure-detector.fast-heartbeat-interval and "
+              "acceptable-heartbeat-pause: no member is probed before then");
 }
 
 void validate_failure_detection(const ClusterSettings& s, Validator& v) {
@@ -170,7 +169,7 @@ void validate_failure_detection(const ClusterSettings& s, Validator& v) {
     v.above_zero(fd.expected_response_after, "failure-detector.expected-response-after");
     if (fd.monitoring == Monitoring::Mutual) validate_mutual_monitoring(fd, v);
     const auto& dc = s.multi_dc;
-    v.require(!dc.self_data_center.empty(), "multi-data-center.self-data-center", "use a name");
+    v.require(!dc.self_data_center.empty(), "multi-data-center.self-data-center", "use a non-empty name");
     v.label(dc.self_data_center, "multi-data-center.self-data-center");
     v.count(dc.cross_dc_connections, "multi-data-center.cross-data-center-connections");
     v.probability(dc.cross_dc_gossip_probability, "multi-data-center.cross-data-center-gossip-probability");

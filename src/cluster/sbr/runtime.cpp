@@ -615,8 +615,10 @@ SbrAction SbrRuntime::carry_out(SbrDecisionRecord decision, bool is_chosen, cons
     if (record->conflict)
         out.push_back(
             log(LogLevel::Warning, sbr_code::conflict, {},
-                about_decision({{"decision", std::string(to_string(verdict.decision))},
-                                {"consequence", "indirectly connected twice over: everybody is downed"}})));
+                about_decision(
+                    {{"decision", std::string(to_string(verdict.decision))},
+                     {"consequence",
+                      "conflicting decisions about indirectly connected members: all members are downed"}})));
     // A decision that downs nobody is repeated every tick until removals come through, but recorded once.
     if (nodes.empty()) return sbr_action::None{};
     out.push_back(effect::Record{record});
@@ -664,7 +666,7 @@ SbrDecisionRecord SbrRuntime::make_record(const DowningVerdict& verdict, SbrTrig
 SbrDecisionRecord SbrRuntime::explain(const Now& now) const {
     DowningVerdict verdict;
     if (model_.unreachable().empty())
-        verdict.rule = "everybody is reachable";
+        verdict.rule = "all members are reachable";
     else
         verdict = this->verdict();
     SbrDecisionRecord record = make_record(verdict, SbrTrigger::Asked, now);
@@ -685,7 +687,7 @@ SbrAction SbrRuntime::quarantined_by_remote(const UniqueAddress& remote, const N
     if (!is_member) return sbr_action::None{};
     DowningVerdict verdict;
     verdict.decision = DowningDecision::DownSelfQuarantinedByRemote;
-    verdict.rule = "a member has quarantined this node, which is for good: only a restart mends it";
+    verdict.rule = "a member has permanently quarantined this node; restart this node";
     return act(std::move(verdict), SbrTrigger::QuarantinedByRemote, now, out, remote);
 }
 

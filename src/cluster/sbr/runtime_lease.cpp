@@ -62,7 +62,7 @@ SbrAction SbrRuntime::on_lease(std::uint64_t generation, const LeaseAnswer& answ
             release_.reset();
         } else {
             out.push_back(lease_log(LogLevel::Error, "release failed",
-                                    {{"reason", answer.reason()}, {"advice", "it is tried again"}}));
+                                    {{"reason", answer.reason()}, {"advice", "the request is retried"}}));
         }
         return sbr_action::None{};
     }
@@ -218,7 +218,7 @@ void SbrRuntime::stash(Stashed item, const Now& now, Effects& out) {
     if (stash_.size() <= stash_max) return;
     out.push_back(
         effect::Log{LogLevel::Error, sbr_code::stash_full, {}, {{"limit", std::to_string(stash_max)}}});
-    lease_not_obtained("too many events while waiting for it", now, out);
+    lease_not_obtained("too many events arrived while waiting for the lease", now, out);
 }
 
 SbrAction SbrRuntime::unstash(SbrAction action, const Now& now, Effects& out) {

@@ -79,15 +79,14 @@ result<void> validate_common(const SbrSettings& s) {
                                                                [](const auto& w) { return w.second > 0; });
     if (!anybody)
         return bad_setting("weights", s.config_weights(),
-                           "nobody would count: give at least one weight above 0");
+                           "no member would be counted: set at least one weight above 0");
     return {};
 }
 
 result<void> validate_lease(const SbrSettings& s) {
     if (s.lease_implementation.empty())
-        return bad_setting(
-            "lease-majority.lease-implementation", {},
-            "name the lease's backend, \"file\" for example; lease-majority cannot work without one");
+        return bad_setting("lease-majority.lease-implementation", {},
+                           "set the lease backend, for example \"file\"; lease-majority requires one");
     if (s.acquire_lease_delay_for_minority < milliseconds{0})
         return bad_setting("lease-majority.acquire-lease-delay-for-minority",
                            with_unit(s.acquire_lease_delay_for_minority), "use 0 or more");
@@ -113,18 +112,19 @@ result<void> validate_strategy(const SbrSettings& s) {
         return bad_setting("static-quorum.quorum-size", std::to_string(s.quorum_size),
                            "use at least 1: more than half of the members the cluster is meant to have");
     if (s.strategy == "keep-referee" && !s.referee)
-        return bad_setting("keep-referee.referee", {}, "name the address of the node that decides");
+        return bad_setting("keep-referee.referee", {}, "set the address of the referee node");
     if (s.strategy == "lease-majority") return validate_lease(s);
     return {};
 }
 
 result<void> validate_failover(const SbrSettings& s, const DowningStrategy& strategy) {
     if (!s.fast_failover || strategy.failover_count()) return {};
-    return bad_setting("fast-failover", "on",
-                       "use keep-majority, static-quorum or role-weighted-quorum, or leave it off: what " +
-                           std::string(strategy.name()) +
-                           " keeps need not be the majority that downs a member at once, so two sides could "
-                           "survive");
+    return bad_setting(
+        "fast-failover", "on",
+        "use keep-majority, static-quorum or role-weighted-quorum, or leave it off: the side that " +
+            std::string(strategy.name()) +
+            " keeps may differ from the majority that downs a member immediately, so two sides could "
+            "survive");
 }
 
 /// Of valid settings.
@@ -160,8 +160,8 @@ result<void> SbrSettings::validate_with(const DowningStrategy& own) const {
             "give DaemonConfig::downing_strategy a name of UTF-8 text without control characters");
     if (std::find(strategy_names.begin(), strategy_names.end(), name) != strategy_names.end())
         return bad_setting("active-strategy", '"' + std::string(name) + '"',
-                           "a built-in strategy has this name, and the join check would take the one for the "
-                           "other: give DaemonConfig::downing_strategy another");
+                           "a built-in strategy has this name, and the join check could not tell them apart: "
+                           "rename DaemonConfig::downing_strategy");
     const SbrSettings untouched;
     const std::pair<std::string_view, bool> unread[] = {
         {"active-strategy", strategy != untouched.strategy},

@@ -175,8 +175,8 @@ std::string quorum_warning(const SbrModel& model, const Electorate& electorate, 
     const std::uint64_t total = electorate.weight(electorate.of(model.members()));
     if (!too_many(total, quorum_size)) return {};
     return std::to_string(total) +
-           " count, more than 2 * quorum-size - 1 = " + std::to_string(2 * quorum_size - 1) +
-           ": any split would end the whole cluster; raise quorum-size (" + std::to_string(quorum_size) +
+           " members are counted, more than 2 * quorum-size - 1 = " + std::to_string(2 * quorum_size - 1) +
+           ": any split would down the whole cluster; raise quorum-size (" + std::to_string(quorum_size) +
            "), or let members leave before new ones join";
 }
 
@@ -308,7 +308,7 @@ std::string KeepReferee::warning(const SbrModel& model) const {
     const bool known =
         std::any_of(all.begin(), all.end(), [this](const Member& m) { return m.address() == referee_; });
     if (known) return {};
-    return "the referee " + referee_.to_string() + " is not a member: any split or crash ends every node";
+    return "the referee " + referee_.to_string() + " is not a member: any split or crash downs every node";
 }
 
 DowningVerdict DownAllStrategy::decide(const SbrModel& model) const {

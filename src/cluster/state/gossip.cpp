@@ -109,8 +109,10 @@ result<void> check_members(std::span<const Member> sorted) {
     for (std::size_t i = 0; i < sorted.size(); ++i) {
         const auto name = [&] { return "gossip member " + sorted[i].unique_address().to_string(); };
         if (sorted[i].status() == MemberStatus::Removed)
-            return malformed(name() + " with status Removed", "a removed member is a tombstone");
-        if (i > 0 && sorted[i - 1] == sorted[i]) return malformed(name() + " twice", "name each member once");
+            return malformed(name() + " with status Removed",
+                             "a removed member must be listed as a tombstone");
+        if (i > 0 && sorted[i - 1] == sorted[i])
+            return malformed(name() + " twice", "each member must be listed only once");
     }
     return {};
 }
@@ -139,7 +141,7 @@ result<void> check_reachability(std::span<const Member> members, const Reachabil
                               is_member(v.observer);
         if (!is_known || v.version < 1 || v.version > counter_max) {
             return malformed("gossip reachability version of " + v.observer.to_string(),
-                             "only members have one, and it is between 1 and 2^62");
+                             "the observer must be a member, and the version between 1 and 2^62");
         }
     }
     auto own = versions.begin();
@@ -150,9 +152,10 @@ result<void> check_reachability(std::span<const Member> members, const Reachabil
         const bool is_known =
             walk_to(known_row, known.records().end(), ends_of(r), ends_of) || is_member(r.subject);
         if (!observed || !is_known || r.version < 1 || r.version > own->version) {
-            return malformed("gossip reachability row of " + r.observer.to_string() + " about " +
+            return malformed("gossip reachability record of " + r.observer.to_string() + " about " +
                                  r.subject.to_string(),
-                             "both ends are members and no row is newer than its observer's version");
+                             "observer and subject must be members, and no record may be newer than its "
+                             "observer's version");
         }
     }
     return {};
@@ -182,7 +185,7 @@ result<Gossip> Gossip::from_parts(std::vector<Member> members, std::span<const U
     for (const UniqueAddress& node : seen) {
         const auto at = std::ranges::lower_bound(members, node, {}, &Member::unique_address);
         if (at == members.end() || at->unique_address() != node)
-            return malformed("gossip seen by " + node.to_string(), "only members see a gossip");
+            return malformed("gossip seen by " + node.to_string(), "only members may be in the seen set");
         bits.set(static_cast<std::size_t>(at - members.begin()));
     }
     return from_sorted_parts(std::move(members), std::move(bits), std::move(reachability), std::move(version),

@@ -31,7 +31,7 @@ result<void> check_nodes(const Gossip& gossip) {
     };
     const auto other_cluster = [](const UniqueAddress& node) {
         return impossible("gossip node " + node.to_string(),
-                          "all nodes of a gossip have one protocol and one system");
+                          "all nodes of a gossip must have the same protocol and system name");
     };
     auto grave = gossip.tombstones().begin();
     const auto graves_end = gossip.tombstones().end();
@@ -41,11 +41,11 @@ result<void> check_nodes(const Gossip& gossip) {
         const std::int32_t number = m.up_number();
         if (!is_possible_up_number(number))
             return impossible("gossip up number " + std::to_string(number) + " of " + node.to_string(),
-                              "it is between 1 and 2^30");
+                              "it must be between 1 and 2^30");
         while (grave != graves_end && grave->node < node) ++grave;
         if (grave != graves_end && grave->node == node)
             return impossible("gossip member " + node.to_string() + " with a tombstone",
-                              "a removed member never comes back");
+                              "a removed member cannot rejoin");
     }
     for (const Tombstone& t : gossip.tombstones())
         if (is_other_cluster(t.node.address())) return other_cluster(t.node);
@@ -109,8 +109,7 @@ result<void> check_clock(const Gossip& gossip, const VectorClock& known = {}) {
         if (at != entries.end() && at->key == key) ++of_members;
     }
     if (of_members != entries.size())
-        return impossible("gossip clock entry of somebody who is no member",
-                          "removing a member deletes its entry");
+        return impossible("gossip clock entry of a non-member", "removing a member deletes its entry");
     return {};
 }
 
@@ -134,7 +133,7 @@ result<void> check_jump(const Gossip& received, const Gossip& held) {
         if (entry.counter <= gossip_counter_jump_max) continue; // no need to look up what is held
         if (entry.counter - gossip_counter_jump_max > held.version().get(entry.key))
             return impossible("gossip clock counter " + std::to_string(entry.counter),
-                              "one gossip raises a counter by 2^40 at most");
+                              "one gossip may raise a counter by at most 2^40");
     }
     for (const auto& observer : received.reachability().versions()) {
         const auto version = static_cast<std::uint64_t>(observer.version);
@@ -143,7 +142,7 @@ result<void> check_jump(const Gossip& received, const Gossip& held) {
         if (version - gossip_counter_jump_max > known)
             return impossible("gossip reachability version " + std::to_string(version) + " of " +
                                   observer.observer.to_string(),
-                              "one gossip raises a version by 2^40 at most");
+                              "one gossip may raise a version by at most 2^40");
     }
     return {};
 }

@@ -156,13 +156,13 @@ result<Gossip> with_members_after(const GossipDelta& delta, const Gossip& base) 
     changed.reserve(delta.changed.size() + delta.joined.size());
     for (const GossipDelta::Change& change : delta.changed) {
         if (std::ranges::binary_search(delta.gone, change.member))
-            return malformed("it changes a member that is gone");
+            return malformed("it changes a member that it also removes");
         const Member& old = base.members()[change.member];
         changed.push_back(old.with_same_identity(old.unique_address(), change.status,
                                                  static_cast<std::int32_t>(change.up_number)));
     }
     for (const GossipDelta::Newcomer& joined : delta.joined) {
-        if (rest.has_member(joined.node)) return malformed("a newcomer is a member already");
+        if (rest.has_member(joined.node)) return malformed("an added member is already in the base");
         changed.push_back(member_of(joined));
     }
     for (const Member& m : changed)
@@ -282,19 +282,21 @@ std::optional<GossipDelta> difference(const Gossip& base, const Gossip& to) {
 
 result<Gossip> apply(const GossipDelta& delta, const Gossip& base, SeenSet seen) {
     if (base.version_id() != delta.base)
-        return Error{Errc::mismatch, "gossip delta", "it begins from another version", {}};
-    if (!fits(delta, base)) return malformed("it names members that the base lacks, or in no order");
+        return Error{Errc::mismatch, "gossip delta", "it is based on a different gossip version", {}};
+    if (!fits(delta, base)) return malformed("its member indexes are out of range or not sorted");
     const result<Gossip> like = with_members_after(delta, base);
     if (!like) return like.error();
     const std::span<const Member> after = like->members();
-    if (!fits_result(delta, after.size())) return malformed("it has rows or counters of nobody");
-    if (seen.size() != after.size()) return malformed("seen is about other members");
+    if (!fits_result(delta, after.size()))
+        return malformed("it has reachability records or clock counters of non-members");
+    if (seen.size() != after.size())
+        return malformed("the size of its seen set differs from the member count");
 
     auto gossip = Gossip::with_members_of(
         *like, std::move(seen), reachability_after(delta, like->reachability(), after),
         clock_after(delta, like->version(), after), tombstones_after(delta, base));
     if (gossip && gossip->version_id() != delta.version_id)
-        return malformed("it leads to another version than it says");
+        return malformed("the resulting version differs from the declared one");
     return gossip;
 }
 

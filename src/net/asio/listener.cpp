@@ -55,10 +55,11 @@ bool is_unix(const Endpoint& endpoint) noexcept { return endpoint.family == Endp
 Error listen_error(int cause, const Endpoint& at) {
     switch (cause) {
     case EADDRINUSE:
-        return from_errno(cause, at.to_string(), "use another port, or stop the process that listens");
+        return from_errno(cause, at.to_string(), "use another port, or stop the process that listens on it");
     case EADDRNOTAVAIL: return from_errno(cause, at.to_string(), "use an address of this machine");
     case EACCES:
-        return from_errno(cause, at.to_string(), "use a port from 1024 on, or grant CAP_NET_BIND_SERVICE");
+        return from_errno(cause, at.to_string(),
+                          "use a port of 1024 or above, or grant CAP_NET_BIND_SERVICE");
     default: return from_errno(cause, at.to_string());
     }
 }

@@ -119,7 +119,7 @@ Task<result<void>> Stream::connect(std::shared_ptr<Stream> self, Endpoint to, Co
     auto established = self->established(options.silence_max, options.congestion_control);
     // A socket whose ephemeral port equals its target port connects to itself.
     if (established && self->local_ == self->remote_)
-        co_return Error{Errc::refused, to.to_string(), "it had connected to itself", {}};
+        co_return Error{Errc::refused, to.to_string(), "the socket connected to itself", {}};
     co_return established;
 }
 

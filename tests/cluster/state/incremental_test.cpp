@@ -210,7 +210,7 @@ TEST(Incremental, ADeltaThatChangesAMemberThatIsGoneIsRefused) {
     delta.changed = {{1, MemberStatus::Down, 1}};
     const auto made = apply(delta, base, SeenSet{1});
     ASSERT_FALSE(made.has_value());
-    EXPECT_NE(made.error().message().find("changes a member that is gone"), std::string::npos);
+    EXPECT_NE(made.error().message().find("a member that it also removes"), std::string::npos);
 }
 
 constexpr std::size_t fault_count = 8;
