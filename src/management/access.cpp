@@ -92,15 +92,16 @@ Access::Decision Access::judge(const Request& request, Permission wanted, Instan
     if (wanted == Permission::Open) return {{}, "anybody"};
     // A page whose name was made to point to this address (DNS rebinding) names its own host.
     if (!request.host.empty() && !is_own_host(request.host, own_names_))
-        return {message(421, "this node does not go by the name in Host; management.host-names adds names"),
-                {}};
+        return {
+            message(421, "the Host header does not name this node; add the name to management.host-names"),
+            {}};
     if (request.origin) {
         const auto scheme = request.origin->find("://");
         const bool same = scheme != std::string::npos && request.origin->substr(scheme + 3) == request.host;
-        if (!same) return {message(403, "requests of other sites' pages are refused"), {}};
+        if (!same) return {message(403, "cross-origin requests are refused"), {}};
     }
     if (wanted == Permission::Write && !options_.writes) {
-        Response refusal = message(405, "writes are off; management.writes turns them on");
+        Response refusal = message(405, "writes are off; set management.writes to enable them");
         refusal.fields.push_back({"Allow", "GET, HEAD"});
         return {std::move(refusal), {}};
     }
@@ -110,7 +111,7 @@ Access::Decision Access::judge(const Request& request, Permission wanted, Instan
     const std::string network = log_key_of(request.remote);
     if (given.empty()) return {unauthorized("send a token: Authorization: Bearer TOKEN"), {}};
     if (is_guessing(network, now)) {
-        Response refusal = message(429, "too many wrong tokens came from there; wait");
+        Response refusal = message(429, "too many wrong tokens from this address; try again later");
         const auto wait = std::chrono::ceil<std::chrono::seconds>(options_.wrong_tokens_window);
         refusal.fields.push_back({"Retry-After", fmt::to_string(wait.count())});
         return {std::move(refusal), {}};
@@ -119,7 +120,7 @@ Access::Decision Access::judge(const Request& request, Permission wanted, Instan
         if (is_token({tokens.write[i]}, given)) return {{}, fmt::format("write token {}", i + 1)};
     if (is_token(tokens.read, given)) {
         if (wanted == Permission::Read) return {{}, "read token"};
-        return {message(403, "this token may only read"), {}};
+        return {message(403, "this token is read-only"), {}};
     }
     count_guess(network, now);
     return {unauthorized("this token is not valid"), {}};

@@ -80,7 +80,7 @@ Parameter form(std::string_view name, std::string_view about, std::vector<std::s
 /// The value of a required field of the form, or answers 400.
 const std::string* required(const Request& request, std::string_view name, Responder& answer) {
     const std::string* const value = find(request.form, name);
-    if (value == nullptr) answer(message(400, fmt::format("the form lacks the field '{}'", name)));
+    if (value == nullptr) answer(message(400, fmt::format("the form field '{}' is missing", name)));
     return value;
 }
 
@@ -100,9 +100,9 @@ void add_cluster_routes(Router& router, ClusterDaemonHandle& daemon, const Manag
     router.add({Method::Post,
                 "/cluster/members",
                 Permission::Write,
-                "This node joins the cluster of another",
+                "Joins this node to the cluster of another node",
                 "Message",
-                {form("address", "of a member of that cluster")},
+                {form("address", "the address of a member of that cluster")},
                 [&daemon](const Request& request, const std::string&, Responder answer) {
                     if (const auto* address = required(request, "address", answer))
                         answer(join(daemon, *address));
@@ -142,7 +142,7 @@ void add_cluster_routes(Router& router, ClusterDaemonHandle& daemon, const Manag
     router.add({Method::Put,
                 "/cluster",
                 Permission::Write,
-                "Prepares the whole cluster for its shutdown",
+                "Prepares the whole cluster for shutdown",
                 "Message",
                 {form("operation", "in any case", {"prepare-for-full-shutdown"})},
                 [&daemon](const Request& request, const std::string&, Responder answer) {
@@ -158,7 +158,7 @@ void add_cluster_routes(Router& router, ClusterDaemonHandle& daemon, const Manag
                 Permission::Read,
                 "Server-sent events: the current state as events, then every change",
                 "text/event-stream",
-                {{"type", Parameter::In::Query, false, "an event or a group of them; repeatable", {}}},
+                {{"type", Parameter::In::Query, false, "an event type or event group; repeatable", {}}},
                 [&daemon, bytes = options.stream_bytes_max](const Request& request, const std::string&,
                                                             Responder answer) {
                     std::vector<std::string> types;

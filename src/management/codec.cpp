@@ -104,15 +104,15 @@ RequestReader::Next RequestReader::next() {
         // Beast limits only what it has not parsed yet: a head could go on for ever, line by line.
         if (error == http::error::header_limit || error == http::error::buffer_overflow ||
             parser_->head_bytes > limits_.header_bytes_max)
-            return refuse(431, fmt::format("the header has more than {} bytes", limits_.header_bytes_max));
+            return refuse(431, fmt::format("the request header exceeds {} bytes", limits_.header_bytes_max));
         if (error == http::error::need_more) return Next::NeedMore;
         if (error == http::error::body_limit)
-            return refuse(413, fmt::format("the body has more than {} bytes", limits_.body_bytes_max));
+            return refuse(413, fmt::format("the request body exceeds {} bytes", limits_.body_bytes_max));
         if (error == http::error::bad_version) return refuse(505, "use HTTP/1.1");
-        if (error) return refuse(400, "this is no HTTP request: " + error.message());
+        if (error) return refuse(400, "malformed HTTP request: " + error.message());
         if (!is_head) continue;
         if (parser_->get().count(http::field::expect) > 0)
-            return refuse(417, "send the body at once, without Expect");
+            return refuse(417, "the Expect header is not supported; send the body with the request");
         // Beast 1.81 limits neither the lines between chunks nor the trailer, and its assertions end the
         // process when the last chunk comes in pieces.
         if (parser_->get().count(http::field::transfer_encoding) > 0)
@@ -133,7 +133,8 @@ RequestReader::Next RequestReader::understand() {
     if (const auto origin = head.find(http::field::origin); origin != head.end())
         request_.origin = view(origin->value());
     const auto hosts = head.count(http::field::host);
-    if (hosts > 1 || (hosts == 0 && request_.chunked)) return refuse(400, "send one Host field");
+    if (hosts > 1 || (hosts == 0 && request_.chunked))
+        return refuse(400, "the request must have exactly one Host header");
     request_.host = view(head[http::field::host]);
     std::string_view target = view(head.target());
     // The form for proxies, which a server has to take, too (RFC 9112 §3.2.2).

@@ -257,7 +257,7 @@ net::Task<void> HttpServer::discard(SessionPtr session) {
 /// Sends 408 while serve_requests() still waits for bytes, which ends with the connection.
 net::Task<void> HttpServer::answer_late(Self self, SessionPtr session) {
     self->refused_.add();
-    const Response response = message(408, "the request took too long");
+    const Response response = message(408, "the request timed out");
     const bool sent = co_await self->send(session, head_of(response, nullptr) + response.body);
     if (sent) session->connection->close(net::Close::Graceful);
     co_await self->runtime_.sleep_for(linger_max);
@@ -294,7 +294,7 @@ net::Task<bool> HttpServer::answer(SessionPtr session, Request request) {
     if (!answer->response) co_await answer->arrived.wait_until(now() + answer_max);
     if (tasks_.stopping()) co_return false;
     Response response =
-        answer->response ? std::move(*answer->response) : message(503, "the node did not answer in time");
+        answer->response ? std::move(*answer->response) : message(503, "the node did not respond in time");
     if (response.status >= 400) refused_.add();
     if (response.events && streams_ >= limits_.streams_max) response = message(503, "too many streams");
     if (!response.events || request.method == Method::Head) session->stream_authorization.reset();

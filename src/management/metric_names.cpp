@@ -14,17 +14,18 @@ struct Family {
     std::string_view help;
 };
 constexpr std::array families{
-    Family{"cluster.join.ignored.", "reason", "join requests not considered"},
+    Family{"cluster.join.ignored.", "reason", "join requests ignored"},
     Family{"runtime.backend.", "backend", "1 for the event loop's back end in use"},
     Family{"sharding.messages.dropped.", "reason", "messages to shards dropped after they were accepted"},
     Family{"sharding.messages.dropped.", "reason", "messages to shards that were dropped"},
     Family{"sharding.topics.dropped.", "reason", "messages of topics that were dropped"},
-    Family{"transport.accepts.refused.", "reason", "handshakes refused for want of places"},
+    Family{"transport.accepts.refused.", "reason",
+           "handshakes refused because a connection limit was reached"},
     Family{"transport.atomr.tells.dropped.", "reason",
            "tells to or from atomr-cluster nodes that were dropped"},
     Family{"transport.atomr.tells.refused.", "reason", "tells to atomr-cluster nodes that were not accepted"},
-    Family{"transport.claims.refused.", "reason", "claims to an address that were not believed"},
-    Family{"transport.frames.skipped.", "reason", "frames not used"},
+    Family{"transport.claims.refused.", "reason", "address claims refused"},
+    Family{"transport.frames.skipped.", "reason", "frames skipped"},
     Family{"transport.messages.dropped.", "reason", "membership messages dropped"},
     Family{"transport.tells.dropped.", "reason", "tells dropped after they were accepted"},
     Family{"transport.tells.refused.", "reason", "tells not accepted"},
@@ -41,7 +42,7 @@ std::string_view meaning_of(std::string_view name) noexcept {
     const auto documented = documented_metrics();
     const auto found = std::ranges::lower_bound(documented, name, {}, &DocumentedMetric::name);
     const bool is_known = found != documented.end() && found->name == name && !found->meaning.empty();
-    return is_known ? found->meaning : "a metric of the application";
+    return is_known ? found->meaning : "application-defined metric";
 }
 
 /// Letters, digits and underscores stay.

@@ -132,28 +132,29 @@ void add_cluster(Page& page, const ClusterView& cluster) {
     const auto gauge = [&page](const std::string& name, std::string_view help, double value) {
         page.add(name, Kind::Gauge, help, {}, value);
     };
-    gauge("muster_members_unreachable", "members that somebody cannot reach",
+    gauge("muster_members_unreachable", "members that at least one observer cannot reach",
           static_cast<double>(state.unreachable_addresses().size()));
-    gauge("muster_converged", "1 when everybody of the data center has seen the same state",
+    gauge("muster_converged", "1 when all members of the data center have seen the same state",
           cluster.converged);
     gauge("muster_is_leader", "1 when this node leads its data center", cluster.leader == state.self);
     page.add("muster_data_center_info", Kind::Gauge, "always 1; names the data center of this node",
              label("data_center", state.self_data_center), 1);
     for (const PeerHealth& peer : cluster.peers) {
         const std::string peer_label = label("peer", peer.node.address().host_port());
-        page.add("muster_peer_available", Kind::Gauge, "0 for a monitored peer that this node holds for gone",
-                 peer_label, peer.available);
+        page.add("muster_peer_available", Kind::Gauge,
+                 "0 when the failure detector considers the monitored peer unavailable", peer_label,
+                 peer.available);
         if (!peer.cross_dc)
-            page.add("muster_peer_phi", Kind::Gauge, "suspicion of a monitored peer", peer_label,
+            page.add("muster_peer_phi", Kind::Gauge, "suspicion level (phi) of a monitored peer", peer_label,
                      std::min(peer.phi, 1000.0));
         if (peer.round_trip)
-            page.add("muster_peer_round_trip_seconds", Kind::Gauge, "round trip to a monitored peer",
+            page.add("muster_peer_round_trip_seconds", Kind::Gauge, "round-trip time to a monitored peer",
                      peer_label, std::chrono::duration<double>(*peer.round_trip).count());
-        page.add("muster_peer_sent_bytes", Kind::Counter, "sent to a monitored peer", peer_label,
+        page.add("muster_peer_sent_bytes", Kind::Counter, "bytes sent to a monitored peer", peer_label,
                  static_cast<double>(peer.traffic.sent_bytes));
-        page.add("muster_peer_received_bytes", Kind::Counter, "received from a monitored peer", peer_label,
-                 static_cast<double>(peer.traffic.received_bytes));
-        page.add("muster_peer_waiting_bytes", Kind::Gauge, "of tells not yet sent to a monitored peer",
+        page.add("muster_peer_received_bytes", Kind::Counter, "bytes received from a monitored peer",
+                 peer_label, static_cast<double>(peer.traffic.received_bytes));
+        page.add("muster_peer_waiting_bytes", Kind::Gauge, "bytes of tells queued for a monitored peer",
                  peer_label, static_cast<double>(peer.traffic.waiting_bytes));
     }
 }
@@ -173,7 +174,7 @@ std::string_view media_type_of(MetricsFormat format) noexcept {
 std::string metrics_text(const Metrics& metrics, const ClusterView& cluster, std::string_view backend,
                          MetricsFormat format) {
     Page page(format);
-    page.add("muster_build_info", Kind::Gauge, "always 1; what runs",
+    page.add("muster_build_info", Kind::Gauge, "always 1; the labels identify the build",
              fmt::format("{},{}", label("version", version()), label("backend", backend)), 1);
     add_registry(page, metrics);
     add_cluster(page, cluster);

@@ -34,10 +34,10 @@ json::object log_levels_json(const Logger& log) {
 Response set_log_level(Logger& log, const Request& request) {
     const std::string* const text = find(request.form, "level");
     const std::string* const prefix = find(request.form, "prefix");
-    if (text == nullptr) return message(400, "the form lacks the field 'level'");
+    if (text == nullptr) return message(400, "the form field 'level' is missing");
     const auto level = parse_log_level(*text);
     if (!level && !(prefix && *text == "default"))
-        return message(400, "use debug, info, warning, error or off; for a prefix also default");
+        return message(400, "use debug, info, warning, error or off; a prefix also accepts default");
     if (prefix == nullptr)
         log.set_level(*level);
     else if (auto set = log.set_level(*prefix, level); !set)
@@ -103,11 +103,11 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
         [&daemon](const Request&, const std::string&, Responder answer) {
             answer(json_response(decisions_json(daemon)));
         });
-    get("/cluster/reachability", "Who cannot reach whom", "Reachability",
+    get("/cluster/reachability", "Reachability records, by observer and subject", "Reachability",
         [&daemon](const Request&, const std::string&, Responder answer) {
             answer(json_response(reachability_json(*daemon.snapshot().state)));
         });
-    get("/cluster/peers", "The nodes that this one monitors", "Peers",
+    get("/cluster/peers", "The peers that this node monitors", "Peers",
         [&daemon](const Request&, const std::string&, Responder answer) {
             daemon.peers([answer = std::move(answer)](const std::vector<PeerHealth>& peers) mutable {
                 answer(json_response(peers_json(peers)));
@@ -133,7 +133,7 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
                 answer(page->response());
             });
         });
-    get("/log-level", "The log's level, and those of code prefixes", "LogLevels",
+    get("/log-level", "The global log level and the levels of code prefixes", "LogLevels",
         [&runtime](const Request&, const std::string&, Responder answer) {
             answer(json_response(log_levels_json(runtime.log())));
         });
@@ -141,26 +141,22 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
         {Method::Put,
          "/log-level",
          Permission::Write,
-         "Sets the log's level, or that of a code prefix",
+         "Sets the global log level or the level of a code prefix",
          "LogLevels",
          {{"level", Parameter::In::Form, true, "", {"debug", "info", "warning", "error", "off", "default"}},
-          {"prefix",
-           Parameter::In::Form,
-           false,
-           "the front of log codes, such as transport or cluster.sbr",
-           {}}},
+          {"prefix", Parameter::In::Form, false, "a log code prefix, such as transport or cluster.sbr", {}}},
          [&runtime](const Request& request, const std::string&, Responder answer) {
              answer(set_log_level(runtime.log(), request));
          }});
     if (options.config)
-        get("/config", "The settings in effect, and where each comes from", "Config",
+        get("/config", "The effective settings and their sources", "Config",
             [&runtime, config = options.config](const Request&, const std::string&, Responder answer) {
                 Response response;
                 try {
                     response.body = config();
                 } catch (...) {
                     callback_threw(runtime, "config");
-                    response = message(500, "the application could not say; the node's log has its reason");
+                    response = message(500, "the application's config callback failed; see the node's log");
                 }
                 answer(std::move(response));
             });

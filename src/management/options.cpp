@@ -39,24 +39,24 @@ result<void> validate_token(std::string_view name, const std::vector<std::string
         if (token.size() < token_bytes_min || token.size() > token_bytes_max)
             return setting(name, fmt::format("use {} to {} characters", token_bytes_min, token_bytes_max));
         if (!std::ranges::all_of(token, [](char c) { return c > ' ' && c < 0x7f; }))
-            return setting(name, "use visible ASCII characters without blanks");
+            return setting(name, "use visible ASCII characters without spaces");
     }
     return {};
 }
 
 result<void> validate_address(const ManagementOptions& o) {
     if ((o.probes_only || !o.probe_host.empty()) && !net::Endpoint::parse(o.probe_host, o.probe_port))
-        return setting("probe-host", "use a literal address, 0.0.0.0 for all");
+        return setting("probe-host", "use an IP address, or 0.0.0.0 for all interfaces");
     if (o.probes_only) return {};
     const auto endpoint = net::Endpoint::parse(o.host, o.port);
-    if (!endpoint) return setting("host", "use a literal address, 127.0.0.1 for this machine alone");
+    if (!endpoint) return setting("host", "use an IP address, or 127.0.0.1 for local access only");
     if (is_loopback(*endpoint)) return {};
     if (o.access.tokens.read.empty())
-        return setting("read-token-file", "give one: others than this machine can reach " + o.host);
+        return setting("read-token-file",
+                       "a read token is required because other machines can reach " + o.host);
     if (!o.tls && !o.decorate_connection && !o.cleartext)
-        return setting("tls-cert",
-                       "give a certificate: tokens would cross the network readable. Where the network "
-                       "encrypts by itself, set management.cleartext");
+        return setting("tls-cert", "a certificate is required, or tokens would be sent in cleartext. If the "
+                                   "network encrypts traffic, set management.cleartext");
     return {};
 }
 
@@ -73,14 +73,16 @@ result<void> ManagementOptions::validate() const {
     if (tls && tls->kind() != tls::Credentials::Kind::Https)
         return setting("tls-cert", "load the certificate with tls::Credentials::load_https");
     if (auto ok = validate_address(*this); !ok) return ok;
-    if (!is_path(base_path)) return setting("base-path", "use nothing or /name, of letters, digits, - and _");
+    if (!is_path(base_path))
+        return setting("base-path", "leave it empty or use /name with letters, digits, - and _");
     if (auto ok = access.tokens.validate(); !ok) return ok;
     if (access.writes && access.tokens.write.empty())
-        return setting("writes", "give a write-token-file: every user of this machine reaches the port");
+        return setting("writes", "set write-token-file: every user of this machine can reach the port");
     const auto lacks_function = [](const HealthCheck& check) { return !check.run; };
     for (const auto& [name, checks] :
          {std::pair{"alive-checks", &alive_checks}, {"ready-checks", &ready_checks}})
-        if (std::ranges::any_of(*checks, lacks_function)) return setting(name, "give each check a function");
+        if (std::ranges::any_of(*checks, lacks_function))
+            return setting(name, "every health check needs a function");
     if (access.wrong_tokens_max == 0) return setting("wrong-tokens-max", "use 1 or more");
     if (connections_max == 0 || connections_max > 65'536) return setting("connections-max", "use 1 to 65536");
     if (streams_max > connections_max) return setting("streams-max", "use at most connections-max");

@@ -74,19 +74,20 @@ std::vector<std::string> Probes::not_ready() const {
     std::vector<std::string> failing;
     const auto snapshot = daemon_.snapshot();
     const MemberStatus status = snapshot.self_status();
-    if (snapshot.shutdown_reason) failing.emplace_back("the node shuts down");
+    if (snapshot.shutdown_reason) failing.emplace_back("the node is shutting down");
     if (status != MemberStatus::Up && status != MemberStatus::WeaklyUp)
         failing.push_back(snapshot.joined || snapshot.stopped
                               ? "the node's own status is " + std::string{to_string(status)}
                               : "the node has not joined a cluster yet");
-    if (ready_needs_quorum_ && quorum_->lost) failing.emplace_back("the node's side of a split would lose");
+    if (ready_needs_quorum_ && quorum_->lost)
+        failing.emplace_back("the node is on the losing side of a partition");
     return failing;
 }
 
 std::vector<std::string> Probes::not_started() {
     has_started_ = has_started_ || daemon_.snapshot().joined;
     if (has_started_) return {};
-    return {"the node has joined no cluster yet"};
+    return {"the node has not joined a cluster yet"};
 }
 
 void Probes::decide(std::vector<std::string> failing, const std::vector<HealthCheck>& checks, bool shows,
@@ -128,7 +129,7 @@ void Probes::add_to(Router& router, Shows shows_names) {
         "/alive", "500 when this process should be restarted", [](Probes& p) { return p.not_alive(); },
         &Probes::alive_checks_);
     probe(
-        "/ready", "500 when this node should get no requests", [](Probes& p) { return p.not_ready(); },
+        "/ready", "500 when this node should not receive requests", [](Probes& p) { return p.not_ready(); },
         &Probes::ready_checks_);
     probe(
         "/startup", "500 until this node has joined a cluster", [](Probes& p) { return p.not_started(); },

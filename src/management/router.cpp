@@ -88,7 +88,7 @@ std::string lower_letters(std::string_view text) {
 
 Router::Match Router::find(const Request& request) const {
     std::string_view path = request.path;
-    if (!path.starts_with(base_path_)) return {nullptr, {}, message(404, "there is no such path")};
+    if (!path.starts_with(base_path_)) return {nullptr, {}, message(404, "no such path")};
     path.remove_prefix(base_path_.size());
     if (path.empty()) path = "/";
     const Method method = request.method == Method::Head ? Method::Get : request.method;
@@ -103,13 +103,13 @@ Router::Match Router::find(const Request& request) const {
             }
             if (!with_argument) return {&route, {}, {}};
             auto argument = percent_decoded(path.substr(fixed_part(route.path).size()));
-            if (!argument) return {nullptr, {}, message(400, "the path has a malformed percent sign")};
+            if (!argument) return {nullptr, {}, message(400, "the path has invalid percent-encoding")};
             return {&route, std::move(*argument), {}};
         }
         if (!allowed.empty()) break;
     }
-    if (allowed.empty()) return {nullptr, {}, message(404, "there is no such path; /openapi.json lists all")};
-    Response refusal = message(405, fmt::format("this path takes {}", allowed));
+    if (allowed.empty()) return {nullptr, {}, message(404, "no such path; /openapi.json lists all routes")};
+    Response refusal = message(405, fmt::format("this path accepts only {}", allowed));
     refusal.fields.push_back({"Allow", allowed});
     return {nullptr, {}, std::move(refusal)};
 }

@@ -264,7 +264,7 @@ result<void> ManagementServer::set_tokens(Tokens tokens) {
 result<void> ManagementServer::set_tls(std::shared_ptr<const tls::Credentials> credentials) {
     const std::scoped_lock lock{impl_->gate};
     if (!impl_->keyring || !credentials)
-        return Error{Errc::not_supported, "management", "TLS is turned on and off by a restart", {}};
+        return Error{Errc::not_supported, "management", "turning TLS on or off requires a restart", {}};
     ManagementOptions changed = impl_->options_in_use;
     changed.tls = credentials;
     if (auto ok = changed.validate(); !ok) return ok;

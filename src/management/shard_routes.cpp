@@ -64,7 +64,7 @@ public:
     void answer(ClusterDaemonHandle& daemon, Responder responder) {
         if (made_at_ && runtime_.monotonic_now() - *made_at_ < fresh_for) return responder(response_);
         if (waiting_.size() == waiting_max)
-            return responder(message(503, "too many requests wait for the members' shard reports"));
+            return responder(message(503, "too many requests are waiting for shard reports"));
         waiting_.push_back(std::move(responder));
         if (waiting_.size() == 1) ask_members(daemon);
     }
@@ -117,7 +117,7 @@ void add_shard_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle
     router.add({Method::Get,
                 "/cluster/shards",
                 Permission::Read,
-                "How the shards of each type are spread over the members",
+                "Shard distribution over the members, by entity type",
                 "Shards",
                 {},
                 [&daemon, survey = std::make_shared<ShardSurvey>(runtime)](const Request&, const std::string&,

@@ -168,7 +168,10 @@ net::Task<result<std::vector<net::Endpoint>>> SimRuntime::resolve(std::string ho
     if (const auto literal = net::Endpoint::parse(host, port)) co_return std::vector<net::Endpoint>{*literal};
     const auto subject = [&host] { return fmt::format("host \"{}\"", host); };
     if (resolving_ >= resolve_queue_max_)
-        co_return Error{Errc::limit_reached, subject(), fmt::format("{} names already wait", resolving_), {}};
+        co_return Error{Errc::limit_reached,
+                        subject(),
+                        fmt::format("{} name lookups are already pending", resolving_),
+                        {}};
     struct Waiting {
         std::size_t& count;
         explicit Waiting(std::size_t& c) : count(c) { ++count; }
@@ -200,12 +203,12 @@ result<Socket::Names> SimRuntime::route(const net::Endpoint& to) {
         const auto same = std::find_if(addresses.begin(), addresses.end(),
                                        [&](const net::Endpoint& own) { return own.family == to.family; });
         if (same == addresses.end())
-            return Error{Errc::unreachable, to.to_string(), "no address of this family", {}};
+            return Error{Errc::unreachable, to.to_string(), "the name has no address of this family", {}};
         names.local = *same;
     }
     names.local.port = fabric_.ephemeral_port(names.local_host);
     if (names.local.port == 0)
-        return Error{Errc::address_not_available, to.to_string(), "no port is left", {}};
+        return Error{Errc::address_not_available, to.to_string(), "no free port is left", {}};
     return names;
 }
 

@@ -50,7 +50,7 @@ struct Connection::State {
     Error unheard(Error error) const {
         const bool is_answer = error == Errc::end_of_stream || error == Errc::reset;
         if (!heard && is_answer && role == net::ConnectionRole::Dialled)
-            error.advice = "it ended the handshake of TLS; its log says why";
+            error.advice = "the peer aborted the TLS handshake; see its log for the reason";
         if (phase == Phase::Shaking && session && is_answer && role == net::ConnectionRole::Accepted)
             error.advice = session->other_kind().value_or(error.advice);
         return error;
@@ -183,7 +183,8 @@ std::optional<Error> Connection::State::sniff(const Slice& first) {
     if (role == net::ConnectionRole::Dialled) {
         // An alert is the answer of a peer that refuses, and is read as one.
         if (first.bytes().front() != std::byte{0}) return std::nullopt;
-        return Error{Errc::mismatch, "TLS", "the peer does not speak it: is its setting tls off?", {}};
+        return Error{
+            Errc::mismatch, "TLS", "the peer does not use TLS; check whether its tls setting is off", {}};
     }
     if (first.bytes().front() == handshake_record) return std::nullopt;
     if (settings.takes_plain) {
@@ -192,7 +193,7 @@ std::optional<Error> Connection::State::sniff(const Slice& first) {
         return std::nullopt;
     }
     return Error{
-        Errc::mismatch, "TLS", "the peer does not speak it, and this node requires it (setting tls)", {}};
+        Errc::mismatch, "TLS", "the peer does not use TLS, which this node requires (setting tls)", {}};
 }
 
 net::Task<result<void>> Connection::State::shake(Self self) {

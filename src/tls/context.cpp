@@ -83,7 +83,7 @@ result<OwnedContext> new_context(const char* ciphers) {
         // Without one a server that asks for certificates refuses every secret.
         SSL_CTX_set_session_id_context(c, reinterpret_cast<const unsigned char*>(session_context.data()),
                                        static_cast<unsigned int>(session_context.size())) == 1;
-    if (!made) return unavailable("TLS 1.3 as muster needs it");
+    if (!made) return unavailable("TLS 1.3 with the required options");
     // FIPS mode has no X25519. Every node accepts P-256.
     if (SSL_CTX_set1_groups_list(c, has_x25519() ? "X25519:P-256" : "P-256") != 1)
         return unavailable("key exchange with X25519 or P-256");

@@ -52,7 +52,8 @@ result<std::vector<OwnedCertificate>> certificates_of(const char* what, const st
         certificates.push_back(std::move(certificate));
     }
     if (auto ok = check_pem_end(subject, content->text()); !ok) return ok.error();
-    if (certificates.empty()) return Error{Errc::malformed, subject, "it has no certificate in PEM form", {}};
+    if (certificates.empty())
+        return Error{Errc::malformed, subject, "the file contains no PEM certificate", {}};
     return certificates;
 }
 
@@ -73,16 +74,19 @@ result<OwnedKey> key_of(const std::string& path) {
     const std::string reason = take_errors();
     return Error{Errc::malformed,
                  subject,
-                 is_encrypted ? "it is encrypted, and nobody is here to give the password: decrypt it with "
-                                "openssl pkey, and keep it readable for its owner only"
-                              : "it has no private key in PEM form: " + reason,
+                 is_encrypted ? "the key is encrypted, and passwords are not supported: decrypt it with "
+                                "openssl pkey, and keep it readable by its owner only"
+                              : "the file contains no PEM private key: " + reason,
                  {}};
 }
 
 result<WallTime> time_of(const ASN1_TIME* time) {
     std::tm broken{};
     if (time == nullptr || ASN1_TIME_to_tm(time, &broken) != 1)
-        return Error{Errc::malformed, "certificate", "its validity cannot be read: " + take_errors(), {}};
+        return Error{Errc::malformed,
+                     "certificate",
+                     "the certificate's validity period cannot be read: " + take_errors(),
+                     {}};
     return WallTime{static_cast<std::int64_t>(::timegm(&broken)) * 1000};
 }
 
@@ -142,7 +146,7 @@ result<void> check_chain(Credentials::Impl& impl, X509* certificate, STACK_OF(X5
         const char* const use = purpose == X509_PURPOSE_SSL_CLIENT ? "client" : "server";
         return Error{Errc::mismatch,
                      subject,
-                     fmt::format("the authorities do not accept it as a {}'s: {}", use,
+                     fmt::format("the CAs do not accept it as a {} certificate: {}", use,
                                  X509_verify_cert_error_string(error)),
                      {}};
     }
@@ -168,7 +172,8 @@ result<std::vector<OwnedCertificate>> trust(Credentials::Impl& impl) {
     X509_STORE* const store = SSL_CTX_get_cert_store(impl.context.get());
     for (const OwnedCertificate& authority : *authorities) {
         if (X509_check_ca(authority.get()) == 0)
-            return Error{Errc::mismatch, subject, "it has a certificate that is no authority's", {}};
+            return Error{
+                Errc::mismatch, subject, "the file contains a certificate that is not a CA certificate", {}};
         if (X509_STORE_add_cert(store, authority.get()) != 1)
             return Error{Errc::no_memory, subject, take_errors(), {}};
     }
@@ -181,7 +186,7 @@ result<void> read_revocations(Credentials::Impl& impl, const std::vector<OwnedCe
     if (impl.trust.crl.empty()) return {};
     const std::string subject = subject_of("CRL", impl.trust.crl);
     if (authorities.empty())
-        return Error{Errc::invalid_argument, subject, "it needs a file of client CAs", {}};
+        return Error{Errc::invalid_argument, subject, "a client CA file is required", {}};
     const auto content = read_file("CRL", impl.trust.crl, Readers::Anybody, crl_bytes_max);
     if (!content) return content.error();
     impl.add_to_digest(content->text());
@@ -190,11 +195,11 @@ result<void> read_revocations(Credentials::Impl& impl, const std::vector<OwnedCe
     impl.revoked = std::move(*lists);
     const auto has_list = [&impl](const OwnedCertificate& ca) { return impl.revoked.has_list_of(ca.get()); };
     if (std::ranges::any_of(authorities, has_list) || std::ranges::any_of(chain, has_list)) return {};
-    return Error{
-        Errc::mismatch,
-        subject,
-        fmt::format("no CA in {} or {} signed any of its lists", impl.files.authorities, impl.files.chain),
-        {}};
+    return Error{Errc::mismatch,
+                 subject,
+                 fmt::format("no CA in {} or {} signed any of its revocation lists", impl.files.authorities,
+                             impl.files.chain),
+                 {}};
 }
 
 /// Peers take no more than this node does: whoever has a thousand names would be refused everywhere.
@@ -209,7 +214,8 @@ result<void> check_size(const std::string& subject, const std::vector<OwnedCerti
     if (bytes <= bytes_max) return {};
     return Error{Errc::too_large,
                  subject,
-                 fmt::format("its chain has {} bytes, and peers take {}: use certificates with fewer names",
+                 fmt::format("the certificate chain has {} bytes, but peers accept at most {}: use "
+                             "certificates with fewer names",
                              bytes, bytes_max),
                  {}};
 }
@@ -229,7 +235,7 @@ result<void> identify(Credentials::Impl& impl, const std::vector<OwnedCertificat
     if (X509_check_private_key(own, key->get()) != 1)
         return Error{Errc::mismatch,
                      subject_of("key", files.key),
-                     fmt::format("it is not the key of the certificate in {}", files.chain),
+                     fmt::format("the key does not match the certificate in {}", files.chain),
                      {}};
     if (SSL_CTX_use_certificate(context, own) != 1 || SSL_CTX_use_PrivateKey(context, key->get()) != 1)
         return Error{Errc::mismatch, subject, take_errors(), {}}; // too weak a key, for example
@@ -366,8 +372,8 @@ result<void> Credentials::check_time(WallTime now) const {
         if (validity.from <= now && now <= validity.until) continue;
         return Error{Errc::mismatch,
                      subject_of("certificate", impl_->files.chain),
-                     fmt::format("it is valid from {} to {}, and this machine's clock says {}: renew the "
-                                 "certificate, or set the clock",
+                     fmt::format("the certificate is valid from {} to {}, but the local time is {}: renew "
+                                 "the certificate, or set the clock",
                                  to_utc(validity.from), to_utc(validity.until), to_utc(now)),
                      {}};
     }

@@ -30,17 +30,18 @@ private:
 result<void> check_owner(const std::string& subject, const struct stat& file) {
     const uid_t user = ::geteuid();
     if (file.st_uid != user && file.st_uid != 0)
-        return Error{Errc::invalid_argument,
-                     subject,
-                     fmt::format("it belongs to user {}: only this process's user {} and root may own it",
-                                 file.st_uid, user),
-                     {}};
+        return Error{
+            Errc::invalid_argument,
+            subject,
+            fmt::format("the file is owned by user {}; it must be owned by this process's user {} or by root",
+                        file.st_uid, user),
+            {}};
     const bool of_root = file.st_uid == 0;
     const mode_t closed = of_root ? S_IWGRP | S_IXGRP | S_IRWXO : S_IRWXG | S_IRWXO;
     if ((file.st_mode & closed) == 0) return {};
     return Error{Errc::invalid_argument,
                  subject,
-                 fmt::format("its mode is {:04o}, so others can read or change it: chmod {}; {}",
+                 fmt::format("the file's mode is {:04o}, so other users can read or change it: chmod {}; {}",
                              file.st_mode & 07777U, of_root ? "0640" : "0600", mount_advice),
                  {}};
 }
@@ -55,7 +56,7 @@ bool is_same(const struct stat& a, const struct stat& b) noexcept {
 result<SecretMemory> read_file(const std::string& what, const std::string& path, Readers readers,
                                std::size_t bytes_max) {
     const std::string subject = fmt::format("{} {}", what, path);
-    if (path.empty()) return Error{Errc::invalid_argument, what, "no file is named", {}};
+    if (path.empty()) return Error{Errc::invalid_argument, what, "the file name is empty", {}};
     // O_NONBLOCK: a fifo would wait for a writer.
     const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
     if (fd < 0) return from_errno(errno, subject, errno == EACCES ? mount_advice : "");
@@ -65,7 +66,7 @@ result<SecretMemory> read_file(const std::string& what, const std::string& path,
     if (!S_ISREG(before.st_mode))
         return Error{Errc::invalid_argument,
                      subject,
-                     S_ISDIR(before.st_mode) ? "it is a directory" : "it is no regular file",
+                     S_ISDIR(before.st_mode) ? "the path is a directory" : "the path is not a regular file",
                      {}};
     if (readers == Readers::Owner)
         if (auto ok = check_owner(subject, before); !ok) return ok.error();
@@ -74,7 +75,7 @@ result<SecretMemory> read_file(const std::string& what, const std::string& path,
     if (size > bytes_max)
         return Error{Errc::too_large,
                      subject,
-                     fmt::format("it has {} bytes, and {} are allowed", size, bytes_max),
+                     fmt::format("the file has {} bytes, but only {} are allowed", size, bytes_max),
                      {}};
     SecretMemory content{size};
     std::size_t read = 0;
@@ -88,7 +89,10 @@ result<SecretMemory> read_file(const std::string& what, const std::string& path,
     struct stat after {};
     if (::fstat(fd, &after) != 0) return from_errno(errno, subject);
     if (read != size || !is_same(before, after))
-        return Error{Errc::io, subject, "it changed while it was read: write a new file and rename it", {}};
+        return Error{Errc::io,
+                     subject,
+                     "the file changed while it was being read: write a new file and rename it",
+                     {}};
     return content;
 }
 

@@ -56,7 +56,10 @@ result<bool> Succession::advance(const Credentials& first, std::shared_ptr<const
 result<bool> renew(const std::shared_ptr<const Credentials>& in_use, std::shared_ptr<const Credentials> next,
                    WallTime now) {
     if (!in_use || !next || in_use->kind() != next->kind())
-        return Error{Errc::invalid_argument, "credentials", "renew them with others of the same kind", {}};
+        return Error{Errc::invalid_argument,
+                     "credentials",
+                     "the new credentials must be of the same kind as the current ones",
+                     {}};
     if (auto ok = next->check_time(now); !ok) return ok.error();
     return in_use->impl().succession.advance(*in_use, std::move(next));
 }
@@ -64,12 +67,13 @@ result<bool> renew(const std::shared_ptr<const Credentials>& in_use, std::shared
 result<bool> reload(const std::shared_ptr<const Credentials>& in_use, WallTime now) {
     const auto present = latest(in_use);
     const auto paths = present ? present->impl().paths() : std::vector<std::string>{};
-    if (paths.empty()) return Error{Errc::not_supported, "credentials", "they do not come from files", {}};
+    if (paths.empty())
+        return Error{Errc::not_supported, "credentials", "the credentials were not loaded from files", {}};
     const FileStamps before = stamps_of(paths);
     auto next = load_again(present->impl());
     // Otherwise the set could have files from both sides of a symlink swap.
     if (stamps_of(paths) != before)
-        return Error{Errc::io, paths.front(), "the files changed while they were read: try again", {}};
+        return Error{Errc::io, paths.front(), "the files changed while they were being read: try again", {}};
     if (!next) return next.error();
     return renew(in_use, std::move(*next), now);
 }

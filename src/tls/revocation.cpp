@@ -28,8 +28,10 @@ result<RevocationLists> RevocationLists::parse(const std::string& subject, std::
                                          : d2i_X509_CRL_bio(bio.get(), nullptr)) {
         parsed.lists_.emplace_back(list);
         if (parsed.lists_.size() > revocation_lists_max)
-            return Error{
-                Errc::too_large, subject, fmt::format("use at most {} lists", revocation_lists_max), {}};
+            return Error{Errc::too_large,
+                         subject,
+                         fmt::format("use at most {} revocation lists", revocation_lists_max),
+                         {}};
         // Otherwise the first handshake sorts it, on the loop.
         if (auto* const entries = X509_CRL_get_REVOKED(list)) sk_X509_REVOKED_sort(entries);
         if (!is_pem && BIO_ctrl_pending(bio.get()) == 0) return parsed;
@@ -37,7 +39,7 @@ result<RevocationLists> RevocationLists::parse(const std::string& subject, std::
     if (is_pem)
         if (auto ok = check_pem_end(subject, bytes); !ok) return ok.error();
     if (is_pem && !parsed.lists_.empty()) return parsed;
-    return Error{Errc::malformed, subject, "it is not a revocation list in PEM or DER form", {}};
+    return Error{Errc::malformed, subject, "the file is not a revocation list in PEM or DER format", {}};
 }
 
 bool RevocationLists::has_list_of(X509* issuer) const {

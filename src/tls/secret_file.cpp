@@ -34,7 +34,7 @@ struct CloseStream {
 
 result<std::vector<SecretLine>> secret_lines(const std::string& subject, std::string_view text) {
     if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
-        return Error{Errc::malformed, subject, "it is UTF-16: save it as ASCII or UTF-8", {}};
+        return Error{Errc::malformed, subject, "the file is UTF-16: save it as ASCII or UTF-8", {}};
     std::vector<SecretLine> lines;
     for (std::size_t number = 1; !text.empty(); ++number) {
         // On any line, because files are concatenated to rotate a secret.
@@ -44,7 +44,8 @@ result<std::vector<SecretLine>> secret_lines(const std::string& subject, std::st
         text.remove_prefix(std::min(end + 1, text.size()));
         if (line.empty() || line.front() == '#') continue;
         if (std::ranges::any_of(line, is_control))
-            return Error{Errc::malformed, at_line(subject, number), "it contains a control character", {}};
+            return Error{
+                Errc::malformed, at_line(subject, number), "the file contains a control character", {}};
         lines.push_back({number, line});
     }
     return lines;
@@ -58,12 +59,12 @@ result<std::vector<std::string>> tokens_of(const std::string& subject, std::stri
         if (!std::ranges::all_of(line.text, [](char c) { return c > ' ' && c < 0x7f; }))
             return Error{Errc::invalid_argument,
                          at_line(subject, line.number),
-                         "use visible ASCII characters without blanks in a token",
+                         "a token must consist of visible ASCII characters without spaces",
                          {}};
         tokens.emplace_back(line.text);
     }
     if (tokens.empty())
-        return Error{Errc::invalid_argument, subject, "it has no token: write one per line", {}};
+        return Error{Errc::invalid_argument, subject, "the file contains no token: write one per line", {}};
     return tokens;
 }
 
@@ -80,7 +81,7 @@ result<std::vector<std::string>> read_tokens(const std::string& path) {
         if (std::ferror(stream.get()) != 0) return unreadable();
         text.append(block.data(), count);
         if (text.size() > token_file_bytes_max)
-            return Error{Errc::invalid_argument, path, "it is too large for a token file", {}};
+            return Error{Errc::invalid_argument, path, "the file is too large for a token file", {}};
     }
     return tokens_of(path, text);
 }

@@ -105,10 +105,11 @@ result<void> read_secrets(const std::string& subject, std::string_view text, Cre
                                             : content.substr(content.find_first_not_of(" \t", blank));
         // What is before the blank may be a secret whose id was forgotten: it is not shown.
         if (!is_id(id) || digits.empty())
-            return wrong(line, "write an id of printable ASCII, a blank, and the secret in hexadecimal "
-                               "(openssl rand -hex 32)");
+            return wrong(
+                line,
+                "write a printable ASCII id, a space, and the secret in hexadecimal (openssl rand -hex 32)");
         if (std::ranges::find(out.ids, id, &Credentials::Impl::Secret::id) != out.ids.end())
-            return wrong(line, "this id is there already");
+            return wrong(line, "duplicate secret id");
         if (digits.size() % 2 != 0 || std::ranges::any_of(digits, [](char c) { return digit(c) < 0; }))
             return wrong(line, "the secret is not in hexadecimal (openssl rand -hex 32)");
         const std::size_t size = digits.size() / 2;
@@ -121,7 +122,7 @@ result<void> read_secrets(const std::string& subject, std::string_view text, Cre
         out.ids.push_back({std::string{id}, used, size});
         used += size;
     }
-    if (out.ids.empty()) return Error{Errc::malformed, subject, "it has no secret", {}};
+    if (out.ids.empty()) return Error{Errc::malformed, subject, "the file contains no secret", {}};
     return {};
 }
 

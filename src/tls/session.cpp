@@ -198,7 +198,7 @@ Session::Step Session::shake_hands() {
             return failed(why_refused(reason));
         }
         if (handshake_bytes_ > handshake_bytes_max)
-            return failed(fmt::format("the handshake has more than {} bytes", handshake_bytes_max));
+            return failed(fmt::format("the handshake exceeds {} bytes", handshake_bytes_max));
         if (!buffers_.has_input()) return Step::NeedsInput;
     }
 }
@@ -213,11 +213,11 @@ std::optional<std::string> Session::other_kind() const {
     const bool has_secrets = kind_ == Credentials::Kind::Secrets;
     if (side_ == Side::Client)
         return has_secrets && SSL_get_verify_result(ssl_.get()) != X509_V_OK
-                   ? std::optional{"the peer does not know the secret, and shows a certificate"}
+                   ? std::optional{"the peer does not know the secret and presented a certificate instead"}
                    : std::nullopt;
     if (!offers_secret_ || *offers_secret_ == has_secrets) return std::nullopt;
-    return has_secrets ? "the peer says no secret, and this node takes secrets only"
-                       : "the peer says a secret, and this node takes certificates only";
+    return has_secrets ? "the peer presented no secret, but this node accepts only secrets"
+                       : "the peer presented a secret, but this node accepts only certificates";
 }
 
 /// What OpenSSL leaves open. One context serves both sides, and a secret would switch off the check of
@@ -236,9 +236,9 @@ bool Session::accept_peer() {
     const bool wants_secret = kind_ == Credentials::Kind::Secrets;
     std::string reason;
     if (SSL_version(ssl) != TLS1_3_VERSION)
-        reason = "the peer does not speak TLS 1.3";
+        reason = "the peer does not support TLS 1.3";
     else if (std::string_view{reinterpret_cast<const char*>(protocol), protocol_size} != protocol_name)
-        reason = fmt::format("the peer does not speak {} (ALPN)", protocol_name);
+        reason = fmt::format("the peer does not support {} (ALPN)", protocol_name);
     else if (with_secret != wants_secret || has_certificate() == wants_secret)
         reason = wants_secret ? "the peer does not know the secret" : "the peer has no certificate";
     else if (!wants_secret && SSL_get_verify_result(ssl) != X509_V_OK)
@@ -302,11 +302,11 @@ Session::Step Session::read(std::span<std::byte> into, std::size_t& got) {
         forget_errors();
         const int done = SSL_read_ex(ssl_.get(), into.data() + got, into.size() - got, &count);
         if (key_updates_in_row_ > key_updates_in_row_max) {
-            failed("the peer does nothing but renew its keys");
+            failed("the peer sent too many consecutive key updates");
             break;
         }
         if (read_ > given_up_after * records_per_key_) {
-            failed("the peer does not renew its keys");
+            failed("the peer does not update its keys");
             break;
         }
         if (done == 1) {

@@ -57,7 +57,7 @@ result<void> check_pattern(std::string_view setting, std::string_view pattern, s
     if (pattern.size() > pattern_bytes_max)
         return wrong(fmt::format("use at most {} bytes", pattern_bytes_max));
     if (!std::ranges::all_of(pattern, [](char c) { return c > ' ' && c <= '~'; }))
-        return wrong("write a URI: ASCII without blanks");
+        return wrong("use a URI of ASCII characters without spaces");
     for (std::size_t at = pattern.find_first_of("{}"); at != std::string_view::npos;
          at = pattern.find_first_of("{}", at + 1)) {
         const std::string_view name = placeholder_of(pattern.substr(at));
@@ -65,15 +65,15 @@ result<void> check_pattern(std::string_view setting, std::string_view pattern, s
             std::string choices;
             for (const std::string_view choice : known)
                 choices.append(choices.empty() ? "" : ", ").append(choice);
-            return wrong(fmt::format("{} is no placeholder here: use {}",
-                                     name.empty() ? std::string{"a lone brace"} : std::string{name},
+            return wrong(fmt::format("{} is not a valid placeholder here: use {}",
+                                     name.empty() ? std::string{"an unmatched brace"} : std::string{name},
                                      choices));
         }
         at += name.size() - 1;
     }
     if (pattern.find(needed) == std::string_view::npos)
-        return wrong(fmt::format("it has no {}, so all would have the same URI: write it where the name goes",
-                                 needed));
+        return wrong(fmt::format(
+            "the pattern has no {}, so every name would have the same URI: add the placeholder", needed));
     return {};
 }
 

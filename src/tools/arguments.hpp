@@ -17,7 +17,7 @@ inline void refuse_empty_values(int argc, const char* const* argv) {
         if (argument.empty() || is_flag)
             throw CLI::ValidationError(is_flag ? std::string(argument.substr(0, argument.size() - 1))
                                                : argv[i - 1],
-                                       "its value is empty; is a variable not set?");
+                                       "the value is empty; check for an unset variable");
     }
 }
 

@@ -132,7 +132,7 @@ public:
                 node.log_failure(told.target_path, e.what());
             } catch (...) {
                 node.count("transport.tells.dropped.sink_failed");
-                node.log_failure(told.target_path, "an exception of another kind");
+                node.log_failure(told.target_path, "an exception of unknown type");
             }
         };
         if (target && !from->has_quarantined(target->address()) &&
@@ -162,8 +162,10 @@ InProcessClusterTransport::create(std::shared_ptr<InProcessRegistry> registry, n
     {
         const std::scoped_lock lock{registry->mutex_};
         if (!registry->nodes_.emplace(self.address(), node).second)
-            return Error{
-                Errc::address_in_use, self.address().to_string(), "another node of this process has it", {}};
+            return Error{Errc::address_in_use,
+                         self.address().to_string(),
+                         "another node in this process uses this address",
+                         {}};
     }
     return std::unique_ptr<InProcessClusterTransport>{
         new InProcessClusterTransport{std::move(registry), runtime, std::move(node)}};

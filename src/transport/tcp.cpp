@@ -50,7 +50,7 @@ bool peers_can_read(const Address& address) {
 
 result<void> validate_names(const TcpTransportOptions& o) {
     constexpr std::string_view advice =
-        "use UTF-8 text without blanks, control characters and any of / @ : # ? [ ] % \" \\ < >";
+        "use UTF-8 text without spaces, control characters or any of / @ : # ? [ ] % \" \\ < >";
     if (!peers_can_read(Address::local("akka.tcp", o.cluster_name)))
         return setting(fmt::format("cluster_name \"{}\"", to_utf8(o.cluster_name)), std::string{advice});
     if (!peers_can_read(Address::local(o.protocol, "sys")))
@@ -59,7 +59,7 @@ result<void> validate_names(const TcpTransportOptions& o) {
     const std::string& host = listened ? o.listen_host : o.advertised_host;
     if (!peers_can_read(Address::remote("akka.tcp", "sys", host, 1)))
         return setting(fmt::format("{} \"{}\"", listened ? "listen_host" : "advertised_host", to_utf8(host)),
-                       "use a host name or a literal address");
+                       "use a host name or an IP address");
     return {};
 }
 
@@ -73,24 +73,22 @@ void warn_of_open_port(net::Runtime& runtime, const TlsOptions& tls, const net::
     if (tls.mode == Tls::Require || is_loopback(at)) return;
     runtime.metrics().gauge("transport.port.open").set(1);
     if (tls.insecure) return;
-    runtime.log().warning(
-        "transport.port.open", at.to_string(),
-        {{"advice", "everybody who reaches it may join: set tls to require, or insecure if a "
-                    "firewall lets only members through"}});
+    runtime.log().warning("transport.port.open", at.to_string(),
+                          {{"advice", "anyone who can reach this port can join: set tls to require, or to "
+                                      "insecure if a firewall admits only members"}});
 }
 
 result<void> validate_tls(const TcpTransportOptions& o) {
     constexpr std::uint64_t records_max = std::uint64_t{1} << 22U;
     if (o.tls.mode == Tls::Off) return {};
     if (!o.tls.credentials || o.tls.credentials->kind() == tls::Credentials::Kind::Https)
-        return setting("tls.credentials", "give certificates or secrets");
-    if (o.uid) return setting("uid", "leave it empty: with TLS the uid follows from a key");
+        return setting("tls.credentials", "provide certificates or secrets");
+    if (o.uid) return setting("uid", "leave it empty: with TLS the uid is derived from a key");
     if (o.tls.records_per_key == 0 || o.tls.records_per_key > records_max)
         return setting("tls.records_per_key", fmt::format("use 1 to {}", records_max));
     if (o.tls.also_takes && o.tls.also_takes->kind() == o.tls.credentials->kind())
-        return setting("tls.also_takes",
-                       "give the other kind of credentials: secrets beside certificates, or "
-                       "certificates beside secrets");
+        return setting("tls.also_takes", "provide the other kind of credentials: secrets if the node uses "
+                                         "certificates, or certificates if it uses secrets");
     return transport::validate_names(o.tls);
 }
 
@@ -107,7 +105,7 @@ result<void> validate_directory(const TcpTransportOptions& o) {
 } // namespace
 
 result<void> TcpTransportOptions::validate() const {
-    if (cluster_name.empty()) return setting("cluster_name", "name the cluster");
+    if (cluster_name.empty()) return setting("cluster_name", "set a cluster name");
     if (cluster_name.size() > wire::name_bytes_max)
         return setting("cluster_name", fmt::format("use at most {} bytes", wire::name_bytes_max));
     if (protocol.empty()) return setting("protocol", "use \"akka.tcp\"");
@@ -115,9 +113,10 @@ result<void> TcpTransportOptions::validate() const {
         return setting("protocol", fmt::format("use at most {} bytes", wire::name_bytes_max));
     if (advertised_host.size() > wire::name_bytes_max)
         return setting("advertised_host", fmt::format("use at most {} bytes", wire::name_bytes_max));
-    if (listen_host.empty()) return setting("listen_host", "use a literal address, \"0.0.0.0\" for all");
+    if (listen_host.empty())
+        return setting("listen_host", "use an IP address, or \"0.0.0.0\" for all interfaces");
     if (is_any_address(advertised_host.empty() ? listen_host : advertised_host))
-        return setting("advertised_host", "name an address that peers can dial");
+        return setting("advertised_host", "set an address that peers can connect to");
     if (auto ok = validate_names(*this); !ok) return ok;
     if (frame_bytes_max < 4096) return setting("frame_bytes_max", "use at least 4096");
     if (frame_bytes_max > 0xffff'ffffU) return setting("frame_bytes_max", "use at most 4294967295");
@@ -171,7 +170,7 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
                                                                          TcpTransportOptions options) {
     if (auto valid = options.validate(); !valid) return valid.error();
     auto endpoint = net::Endpoint::parse(options.listen_host, options.listen_port);
-    if (!endpoint) return setting("listen_host", "use a literal address, \"0.0.0.0\" for all");
+    if (!endpoint) return setting("listen_host", "use an IP address, or \"0.0.0.0\" for all interfaces");
     if (auto ok = validate_directory(options); !ok) return ok.error();
     auto guard = transport::Guard::make(runtime, options);
     if (!guard) return guard.error();

@@ -115,7 +115,7 @@ void RemoteMessageSink::deliver_batch(std::span<const ReceivedTell> tells) {
         } catch (const std::exception& e) {
             error = e.what();
         } catch (...) {
-            error = "an exception of another kind";
+            error = "an exception of unknown type";
         }
         if (++failed > 1) continue;
         first_target = tell.target_path;

@@ -200,7 +200,8 @@ TEST(Probes, FollowTheNodesOwnState) {
     world[0].daemon().leave();
     ASSERT_TRUE(world.run_until([&] { return world[0].snapshot().shutdown_reason.has_value(); }));
     EXPECT_EQ(world.ask(get("/ready")), std::pair(500, std::string{"Not Healthy\n"}));
-    EXPECT_THAT(world.ask(get("/ready", ManagedWorld::write_token)).second, HasSubstr("the node shuts down"));
+    EXPECT_THAT(world.ask(get("/ready", ManagedWorld::write_token)).second,
+                HasSubstr("the node is shutting down"));
     ASSERT_TRUE(world.run_until([&] { return world[0].stopped.has_value(); }));
     EXPECT_EQ(world.ask(get("/alive")).first, 500);
     EXPECT_EQ(world.ask(get("/startup")).first, 200);
@@ -216,7 +217,7 @@ TEST(Probes, ACutOffMinorityIsAliveAndNotReady) {
     }
     EXPECT_EQ(ready, 500);
     EXPECT_EQ(world.ask(get("/alive")).first, 200);
-    EXPECT_THAT(world.ask(get("/ready", ManagedWorld::write_token)).second, HasSubstr("split"));
+    EXPECT_THAT(world.ask(get("/ready", ManagedWorld::write_token)).second, HasSubstr("losing side"));
 }
 
 TEST(Probes, AskTheApplicationAndDoNotWaitForever) {

@@ -387,7 +387,7 @@ def somebody_on_the_path_breaks_connections_and_nothing_else(c):
     paths[0].plain = True
     late = f"127.0.0.1:{mp.free_ports(1)[0]}"
     c.start(late, addresses[:1], *flags, name="late")
-    security.await_log(c, late, "is its setting tls off?")
+    security.await_log(c, late, "its tls setting is off")
     assert not c.nodes[late].status()["joined"]
     for path in paths:
         path.close()

@@ -90,8 +90,8 @@ def a_running_cluster_changes_from_a_secret_to_certificates_and_back(c):
 def a_secret_is_no_certificate(c, addresses, secret, pki):
     """What was good for months is good for nothing when the cluster has changed."""
     thief = newcomer(c, addresses[:1], *secret)
-    security.await_log(c, addresses[0], "takes certificates only")
-    security.await_log(c, thief, "shows a certificate")
+    security.await_log(c, addresses[0], "accepts only certificates")
+    security.await_log(c, thief, "presented a certificate")
     c.nodes.pop(thief).close()
     identity, key = pathlib.Path(pki, "secret").read_text().split()
     said = subprocess.run(["openssl", "s_client", "-connect", addresses[0], "-tls1_3", "-alpn", "muster/1", "-ciphersuites", "TLS_AES_128_GCM_SHA256",

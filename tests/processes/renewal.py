@@ -98,7 +98,7 @@ def sighup_reloads_certificates_and_keeps_the_old_ones_when_the_new_do_not_fit(c
     shutil.copy(certificate, pki / "127.0.0.1.pem")
     node.signal(signal.SIGHUP)
     security.await_log(c, address, "node.credentials.reload_failed")
-    assert "not the key of" in c.log_of(address) and security.metrics(node)[EXPIRY] == before
+    assert "key does not match" in c.log_of(address) and security.metrics(node)[EXPIRY] == before
     shutil.copy(key, pki / "127.0.0.1.key")
     node.signal(signal.SIGHUP)
     management.wait_until("the reload", lambda: security.metrics(node)["node.credentials.stale"] == 0)

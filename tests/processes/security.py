@@ -172,7 +172,7 @@ def nobody_without_credentials_learns_anything_or_disturbs_anybody(c):
     answer_to(b, hellos[0], certificates["good, but without a proof of the uid"])
     plain_answer_to(b, hellos[0])
     for node, reasons in ((a, ("did not return a certificate", "certificate is refused")),
-                          (b, ("does not prove its uid", "this node requires it"))):
+                          (b, ("does not prove its uid", "which this node requires"))):
         for reason in reasons:
             await_log(c, node, reason)
     for wait in [flood(c, x, y) for x in addresses for y in addresses if x != y]:
@@ -209,9 +209,9 @@ def files_that_do_not_fit_are_named_at_start(c):
     open_key.write_bytes(pathlib.Path(good["--tls-key"]).read_bytes())
     open_key.chmod(0o644)
     for changed, code, words in (
-            ({"--tls-key": f"{other}/127.0.0.1.key"}, 2, ("127.0.0.1.key", "not the key of")),
+            ({"--tls-key": f"{other}/127.0.0.1.key"}, 2, ("127.0.0.1.key", "key does not match")),
             ({"--tls-key": str(open_key)}, 2, ("open.key", "0644")),
-            ({"--tls-ca": f"{other}/ca.pem"}, 2, ("127.0.0.1.pem", "authorities do not accept")),
+            ({"--tls-ca": f"{other}/ca.pem"}, 2, ("127.0.0.1.pem", "CAs do not accept")),
             ({"--tls-ca": c.log_dir}, 2, (c.log_dir, "directory")),
             ({"--tls-cert": expired[0], "--tls-key": expired[1]}, 3, ("expired.pem", "clock")),
             ({"--tls-secret": str(short)}, 2, ("--tls-secret", "one kind")),

@@ -125,10 +125,10 @@ TEST_F(BothKinds, AreNamedWhereOneIsMissing) {
         // A client that refuses first leaves the server waiting.
         return refuses->shake_hands() == Step::Failed ? refuses->error().message() : std::string{"it waits"};
     };
-    EXPECT_THAT(reason(certificates_, secrets_), HasSubstr("the peer says no secret"));
+    EXPECT_THAT(reason(certificates_, secrets_), HasSubstr("the peer presented no secret"));
     const auto asks = client(secrets_);
     EXPECT_FALSE(shake(*asks, *server(certificates_, nullptr)));
-    EXPECT_THAT(asks->error().message(), HasSubstr("does not know the secret, and shows a certificate"));
+    EXPECT_THAT(asks->error().message(), HasSubstr("does not know the secret and presented a certificate"));
 }
 
 TEST_F(BothKinds, HaveAChainThatPeersTakeOrSayWhyNot) {

@@ -245,7 +245,7 @@ TEST_P(Secured, TakesPlainBytesOnlyWhereTheSettingSaysSo) {
             EXPECT_EQ(heard, "hi");
         } else {
             ASSERT_TRUE(run_until([&] { return server_.end && ended; }));
-            EXPECT_THAT(server_.end->message(), HasSubstr("requires it"));
+            EXPECT_THAT(server_.end->message(), HasSubstr("this node requires"));
             EXPECT_EQ(heard, (std::string{"\x15\x03\x03\0\2\2\x46", 7}));
         }
         server_.connection->close(net::Close::Abort);
@@ -258,7 +258,7 @@ TEST_P(Secured, DialledPeerWithoutTlsIsNamed) {
     tasks_.spawn(answer_plainly());
     tasks_.spawn(dial(settings(certificates_)));
     ASSERT_TRUE(run_until([this] { return client_.end.has_value(); }));
-    EXPECT_THAT(client_.end->message(), HasSubstr("is its setting tls off?"));
+    EXPECT_THAT(client_.end->message(), HasSubstr("its tls setting is off"));
     client_.connection.reset();
 }
 

@@ -49,7 +49,7 @@ TEST_F(CredentialFiles, ThatFitAreLoaded) {
 
 TEST_F(CredentialFiles, KeyOfAnotherCertificateIsNamed) {
     good_.key = authority_.issue("other").key;
-    EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("other.key"), HasSubstr("not the key of")));
+    EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("other.key"), HasSubstr("key does not match")));
 }
 
 TEST_F(CredentialFiles, EncryptedKeyIsNamed) {
@@ -66,7 +66,7 @@ TEST_F(CredentialFiles, EncryptedKeyIsNamed) {
 
 TEST_F(CredentialFiles, KeyThatOthersMayReadIsRefused) {
     ASSERT_EQ(::chmod(good_.key.c_str(), 0644), 0);
-    EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("node.key"), HasSubstr("its mode is 0644")));
+    EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("node.key"), HasSubstr("mode is 0644")));
     ASSERT_EQ(::chmod(good_.key.c_str(), 0400), 0);
     EXPECT_EQ(error_of(good_), "no error");
 }
@@ -78,21 +78,21 @@ TEST_F(CredentialFiles, LargeBundleIsRefusedUnread) {
 
 TEST_F(CredentialFiles, WhatIsNoRegularFileIsNamed) {
     good_.authorities = folder_.path("");
-    EXPECT_THAT(error_of(good_), HasSubstr("it is a directory"));
+    EXPECT_THAT(error_of(good_), HasSubstr("is a directory"));
     good_.authorities = folder_.path("fifo");
     ASSERT_EQ(::mkfifo(good_.authorities.c_str(), 0600), 0);
-    EXPECT_THAT(error_of(good_), HasSubstr("no regular file")); // and nobody waits for a writer
+    EXPECT_THAT(error_of(good_), HasSubstr("not a regular file")); // and nobody waits for a writer
     good_.authorities = folder_.path("missing");
     EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("missing"), HasSubstr("No such file")));
     good_.authorities = "";
-    EXPECT_THAT(error_of(good_), HasSubstr("no file is named"));
+    EXPECT_THAT(error_of(good_), HasSubstr("file name is empty"));
 }
 
 TEST_F(CredentialFiles, WithoutCertificateAreNamed) {
     good_.chain = folder_.write("empty.pem", "");
     EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("empty.pem"), HasSubstr("empty")));
     good_.chain = folder_.write("binary.pem", std::string_view{"\0\1\2\3\xff\xfe", 6});
-    EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("binary.pem"), HasSubstr("no certificate")));
+    EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("binary.pem"), HasSubstr("no PEM certificate")));
     good_.chain = folder_.write("half.pem", "-----BEGIN CERTIFICATE-----\nMIIB\n");
     EXPECT_THAT(error_of(good_), HasSubstr("half.pem"));
 }
@@ -104,13 +104,15 @@ TEST_F(CredentialFiles, ChainOfAForeignAuthorityIsRefused) {
 }
 
 TEST_F(CredentialFiles, CertificateForOneSideOnlyIsRefused) {
-    EXPECT_THAT(error_of(authority_.issue("server", {.purposes = "serverAuth"})), HasSubstr("as a client's"));
-    EXPECT_THAT(error_of(authority_.issue("client", {.purposes = "clientAuth"})), HasSubstr("as a server's"));
+    EXPECT_THAT(error_of(authority_.issue("server", {.purposes = "serverAuth"})),
+                HasSubstr("as a client certificate"));
+    EXPECT_THAT(error_of(authority_.issue("client", {.purposes = "clientAuth"})),
+                HasSubstr("as a server certificate"));
 }
 
 TEST_F(CredentialFiles, LeafAmongTheAuthoritiesIsRefused) {
     good_.authorities = good_.chain;
-    EXPECT_THAT(error_of(good_), HasSubstr("no authority's"));
+    EXPECT_THAT(error_of(good_), HasSubstr("not a CA certificate"));
 }
 
 TEST_F(CredentialFiles, AuthorityWhoseConstraintsCannotBeReadIsRefused) {
@@ -122,7 +124,7 @@ AQH/BAUBwAwE/zAFBgMrZXADQQBb/YYwGXkqysvVi/fpfXwleW3Qd9XldQHAA5VI
 qZ8c1RR5J8lyAdQUIKO8VZEy+iiblOMi1FUjv0CP/FRJAFkM
 -----END CERTIFICATE-----
 )");
-    EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("odd.pem"), HasSubstr("no authority's")));
+    EXPECT_THAT(error_of(good_), testing::AllOf(HasSubstr("odd.pem"), HasSubstr("not a CA certificate")));
 }
 
 TEST_F(CredentialFiles, TimeOutsideTheirValidityNamesBothTimes) {
@@ -145,7 +147,7 @@ TEST_F(CredentialFiles, SecretsNeedAnIdAndThirtyTwoBytes) {
     EXPECT_THAT(error_of_secrets("a " + good.substr(2)),
                 testing::AllOf(HasSubstr("line 1"), HasSubstr("31 bytes")));
     EXPECT_THAT(error_of_secrets("a " + good + "\na " + good),
-                testing::AllOf(HasSubstr("line 2"), HasSubstr("there already")));
+                testing::AllOf(HasSubstr("line 2"), HasSubstr("duplicate secret id")));
     EXPECT_THAT(error_of_secrets("a " + good + "x"), HasSubstr("hexadecimal"));
     EXPECT_THAT(error_of_secrets(std::string(40, '\xff')), HasSubstr("printable"));
 }
@@ -197,7 +199,7 @@ TEST_F(CredentialFiles, ARevocationListThatCannotWorkIsNamed) {
         return tls::load_certificates(files, {.crl = crl}).error().message();
     };
     EXPECT_THAT(error_with(Authority{folder_, "foreign"}.revoke("crl", {})),
-                HasSubstr("signed any of its lists"));
+                HasSubstr("signed any of its revocation lists"));
     EXPECT_THAT(error_with(authority_.revoke("crl", {files.chain})), HasSubstr("certificate revoked"));
     EXPECT_THAT(error_with(files.chain), HasSubstr("not a revocation list"));
     for (const bool is_der : {false, true}) {
@@ -206,7 +208,7 @@ TEST_F(CredentialFiles, ARevocationListThatCannotWorkIsNamed) {
                     HasSubstr("CRL " + folder_.path("crl")));
     }
     EXPECT_THAT(tls::load_https({{}, files.chain, files.key}, {.crl = "crl"}).error().message(),
-                HasSubstr("client CAs"));
+                HasSubstr("client CA file"));
 }
 
 } // namespace muster::test

@@ -136,7 +136,7 @@ TEST_F(Https, CredentialsNeedNoAuthority) {
     ASSERT_TRUE(loaded) << loaded.error().message();
     EXPECT_EQ((*loaded)->kind(), Credentials::Kind::Https);
     files_.key = authority_.issue("other").key;
-    EXPECT_THAT(Credentials::load_https(files_).error().message(), HasSubstr("not the key of"));
+    EXPECT_THAT(Credentials::load_https(files_).error().message(), HasSubstr("key does not match"));
 }
 
 } // namespace muster::test

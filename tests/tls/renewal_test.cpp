@@ -91,7 +91,7 @@ TEST_F(MountedSecret, AnUnfittingSetIsRefusedWithItsCause) {
     publish("expired", {.until = WallTime{1000}});
     EXPECT_THAT(tls::reload(in_use_, today).error().message(), HasSubstr("clock"));
     folder_.write("tls.key", content_of(folder_.path("first.key")));
-    EXPECT_THAT(tls::reload(in_use_, today).error().message(), HasSubstr("not the key of"));
+    EXPECT_THAT(tls::reload(in_use_, today).error().message(), HasSubstr("key does not match"));
     const auto secret = tls::Credentials::of_secrets("one " + secret_of('1')).value();
     EXPECT_EQ(tls::renew(in_use_, secret, today).error(), Errc::invalid_argument);
     EXPECT_EQ(tls::renew(in_use_, nullptr, today).error(), Errc::invalid_argument);

@@ -315,7 +315,7 @@ TEST_F(Sessions, PeerThatNeverRenewsItsKeysIsGivenUp) {
         server.read();
     }
     EXPECT_LE(heard, 70);
-    EXPECT_THAT(server.session->error().message(), HasSubstr("does not renew its keys"));
+    EXPECT_THAT(server.session->error().message(), HasSubstr("does not update its keys"));
 }
 
 TEST_F(Sessions, SmallRecordsTakeOneTurnAfterAnother) {

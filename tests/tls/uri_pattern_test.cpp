@@ -29,12 +29,12 @@ TEST(UriPattern, ThatCannotWorkIsRefusedByName) {
     EXPECT_EQ(why_not("muster-role:{role}"), "it is good");
     EXPECT_EQ(why_not("spiffe://example.org/{dc}/{role}"), "it is good");
     EXPECT_THAT(why_not("muster-role:"),
-                testing::AllOf(HasSubstr("tls.role_uri"), HasSubstr("it has no {role}")));
+                testing::AllOf(HasSubstr("tls.role_uri"), HasSubstr("pattern has no {role}")));
     EXPECT_THAT(why_not("muster-role:{rolle}"),
                 testing::AllOf(HasSubstr("{rolle} is no"), HasSubstr("{role}, {dc}")));
     for (const char* const lone : {"a:{role}}", "a:{role}{", "a:{role}{dc"})
-        EXPECT_THAT(why_not(lone), HasSubstr("a lone brace")) << lone;
-    EXPECT_THAT(why_not("muster role:{role}"), HasSubstr("without blanks"));
+        EXPECT_THAT(why_not(lone), HasSubstr("an unmatched brace")) << lone;
+    EXPECT_THAT(why_not("muster role:{role}"), HasSubstr("without spaces"));
     EXPECT_THAT(why_not("muster-r\xc3\xb6le:{role}\n"),
                 testing::AllOf(HasSubstr("ASCII"), Not(HasSubstr("\n"))));
     EXPECT_THAT(why_not(std::string(2000, 'x') + "{role}"), HasSubstr("at most 1000"));

@@ -20,7 +20,7 @@ TEST(ShardsView, ShowsEachNodesShareAndWhatIsMissing) {
               "a:1   7       0          512       0               host\n"
               "b:1   0       0          0         96              proxy\n"
               "c:1   0       0          0         0               started with 12 shards\n"
-              "no answer from d:1\n");
+              "no response from d:1\n");
 }
 
 TEST(ShardsView, CannotSteerTheTerminal) {

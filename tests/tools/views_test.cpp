@@ -119,7 +119,7 @@ TEST(MusterOptions, RefuseAValueThatAShellHasLeftEmpty) {
         const auto parsed = parse_muster_options(static_cast<int>(args.size()), args.data());
         const auto* const early = std::get_if<MusterEarlyExit>(&parsed);
         ASSERT_TRUE(early && early->is_error) << args[2];
-        EXPECT_THAT(early->output, HasSubstr("its value is empty")) << args[2];
+        EXPECT_THAT(early->output, HasSubstr("value is empty")) << args[2];
     }
 }
 

@@ -183,14 +183,14 @@ TEST(TlsNames, ThatCannotWorkAreRefusedByTheirSetting) {
                     testing::AllOf(HasSubstr("setting tls." + setting), HasSubstr(why)));
     };
     const Shared known = secrets(folder, "one " + secret_of('1'));
-    refused([](TlsOptions& o) { o.role_uri = "muster-role:web"; }, "role_uri", "it has no {role}");
+    refused([](TlsOptions& o) { o.role_uri = "muster-role:web"; }, "role_uri", "pattern has no {role}");
     refused([](TlsOptions& o) { o.data_center_uri = "dc:{role}"; }, "data_center_uri",
-            "{role} is no placeholder");
+            "{role} is not a valid placeholder");
     refused([](TlsOptions& o) { o.certificate_uri = "muster://{hots}"; }, "certificate_uri", "{hots} is no");
     refused([](TlsOptions& o) { o.mode = Tls::Prefer; }, "role_uri", "tls = require");
     refused([](TlsOptions& o) { o.plain_on_same_host = true; }, "role_uri", "plain_on_same_host");
     refused([&](TlsOptions& o) { o.also_takes = o.credentials; }, "also_takes", "the other kind");
-    refused([&](TlsOptions& o) { o.credentials = known; }, "role_uri", "a secret has no names");
+    refused([&](TlsOptions& o) { o.credentials = known; }, "role_uri", "a secret carries no names");
 
     const auto claim = [&good](std::vector<std::string> roles, const std::string& pattern) {
         TlsOptions tls = good.tls;

@@ -219,7 +219,7 @@ TEST_P(SameHostLinks, StayOnTcpWithAPeerWhoseSocketNeverAccepts) {
     const Address there = offer(raw, (*silent)->local());
     expect_tell_over_tcp(*a, raw, there);
     EXPECT_EQ(metric("transport.same_host.failed"), 1);
-    EXPECT_TRUE(logged_about("transport.same_host.failed", "no answer"));
+    EXPECT_TRUE(logged_about("transport.same_host.failed", "did not reply"));
     stop(*a, 100ms);
 }
 

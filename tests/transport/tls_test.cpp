@@ -164,8 +164,8 @@ TEST_P(EncryptedLinks, OfTwoNeighbouringStepsUnderstandEachOther) {
 TEST_P(EncryptedLinks, RequiredAreRefusedByNameWhereTheyAreOff) {
     auto off = node(with(certificates_, Tls::Off));
     auto required = node(with(certificates_));
-    expect_refused(*required, *off, "is its setting tls off?");
-    expect_refused(*off, *required, "this node requires it");
+    expect_refused(*required, *off, "its tls setting is off");
+    expect_refused(*off, *required, "which this node requires");
     EXPECT_TRUE(
         run_until([&] { return logged_about("transport.handshake.failed", "the peer requires TLS"); }));
     stop_all({off.get(), required.get()});

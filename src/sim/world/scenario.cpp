@@ -358,9 +358,9 @@ result<void> Scenario::validate() const {
         return wrong("data_centers", "use 1 to the number of nodes");
     const auto known = sbr_strategy_names();
     if (strategy != "none" && std::ranges::find(known, strategy) == known.end())
-        return wrong("strategy", fmt::format("there is no '{}'", strategy));
+        return wrong("strategy", fmt::format("unknown strategy '{}'", strategy));
     if (!FailureDetectorSettings::preset(detection))
-        return wrong("detection", "there are: local, lan, wan, classic");
+        return wrong("detection", "use local, lan, wan or classic");
     if (socket_buffer_bytes != 0 && socket_buffer_bytes < 4096)
         return wrong("socket_buffer_bytes", "use at least 4096, or 0 for the default");
     if (bootstrap_expect > nodes) return wrong("bootstrap_expect", "use 0 to the number of nodes");
@@ -371,8 +371,8 @@ result<void> Scenario::validate() const {
     if (discovery && (std::max(discovery->omitted_permille, discovery->failed_permille) > 1000 ||
                       std::min(discovery->delay_max, discovery->stale_max) < Duration::zero() ||
                       std::max(discovery->delay_max, discovery->stale_max) > std::chrono::hours(1)))
-        return wrong("discovery", "use chances of 0 to 1000 and times of 0 to an hour");
-    if (certificates && !tls) return wrong("certificates", "they need tls");
+        return wrong("discovery", "use probabilities of 0 to 1000 and times of at most one hour");
+    if (certificates && !tls) return wrong("certificates", "certificates require tls");
     if (fast_failover && (classic || (strategy != "keep-majority" && strategy != "static-quorum")))
         return wrong("fast_failover", "use keep-majority or static-quorum, and not the classic preset");
     if (stable_after < Duration::zero() || fault_time < Duration::zero() || quiet < Duration::zero() ||
@@ -386,12 +386,12 @@ result<void> Scenario::validate() const {
         if (m.nodes.empty()) return wrong(subject, "name at least one node");
         for (const auto* list : {&m.nodes, &m.others})
             if (std::ranges::any_of(*list, [&](std::size_t n) { return n >= nodes; }))
-                return wrong(subject, "a node's number is beyond the last one");
+                return wrong(subject, "a node number is out of range");
         if (m.at < Duration::zero() || m.length < Duration::zero() || m.at > fault_time ||
             m.length > fault_time)
-            return wrong(subject, "it has to lie within fault_time");
+            return wrong(subject, "the fault must lie within fault_time");
         const bool two = m.kind == Kind::Down || m.kind == Kind::Flood || m.kind == Kind::Stuck;
-        if (two && m.nodes.size() != 2) return wrong(subject, "name two nodes: who does it, and to whom");
+        if (two && m.nodes.size() != 2) return wrong(subject, "name two nodes: the source and the target");
         const bool periodic =
             m.kind == Kind::Stutter || m.kind == Kind::FlipFlop || m.kind == Kind::ForgedReset;
         const bool is_strange = m.kind == Kind::WrongAddress;
@@ -414,11 +414,12 @@ result<void> Scenario::validate() const {
         if (m.kind == Kind::Freeze && Duration(m.amount) > m.length / std::ssize(m.nodes))
             return wrong(subject, "use an amount (in ns) that lets all nodes pause within the length");
         if (m.lead && (m.kind == Kind::Start || m.kind == Kind::Expiry || m.kind == Kind::StaleDns))
-            return wrong(subject, "remove the lead: this kind cannot be aimed");
+            return wrong(subject, "remove lead: this kind of fault does not support it");
         if (m.lead && (*m.lead < seconds(-60) || *m.lead > seconds(60)))
             return wrong(subject, "use a lead of at most a minute");
-        if (m.kind == Kind::Expiry && !certificates) return wrong(subject, "it needs certificates");
-        if (m.kind == Kind::Foreign && !tls) return wrong(subject, "it needs tls");
+        if (m.kind == Kind::Expiry && !certificates)
+            return wrong(subject, "this fault requires certificates");
+        if (m.kind == Kind::Foreign && !tls) return wrong(subject, "this fault requires tls");
         if (m.kind == Kind::ClockDrift && std::abs(m.amount) > 100'000'000)
             return wrong(subject, "use 100000000 ppb at most");
     }

@@ -137,12 +137,12 @@ public:
     void numbers(std::string_view name, std::vector<std::size_t>& target) {
         const json::value* v = take(name);
         if (!v) return;
-        if (!v->is_array()) bad(path(name), "use a list of numbers of nodes");
+        if (!v->is_array()) bad(path(name), "use a list of node numbers");
         target.clear();
         for (const json::value& item : v->get_array()) {
             boost::system::error_code failed;
             target.push_back(item.to_number<std::size_t>(failed));
-            if (failed) bad(path(name), "use a list of numbers of nodes");
+            if (failed) bad(path(name), "use a list of node numbers");
         }
     }
     const json::array* list(std::string_view name) {
@@ -162,7 +162,7 @@ public:
     void done() const {
         for (const auto& field : *object_)
             if (std::ranges::find(known_, field.key()) == known_.end())
-                bad(path(field.key()), fmt::format("there are: {}", join(known_, ", ")));
+                bad(path(field.key()), fmt::format("valid values: {}", join(known_, ", ")));
     }
     const json::value* take(std::string_view name) {
         known_.emplace_back(name);
@@ -193,7 +193,7 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.microseconds("after_hand_over_us", m.after_hand_over);
     fields.done();
     const auto parsed = parse_fault_kind(kind);
-    if (!parsed) bad(where + ".kind", fmt::format("there is no '{}'", kind));
+    if (!parsed) bad(where + ".kind", fmt::format("unknown value '{}'", kind));
     m.kind = *parsed;
     return m;
 }
@@ -250,7 +250,7 @@ Scenario scenario_from(const json::value& value) {
     fields.duration("quiet_ms", s.quiet);
     const auto named =
         std::ranges::find(distance_names, distance, &std::pair<Scenario::Distance, std::string_view>::second);
-    if (named == distance_names.end()) bad("distance", "there are: lan, metro, wan, heavy-tail");
+    if (named == distance_names.end()) bad("distance", "use lan, metro, wan or heavy-tail");
     s.distance = named->first;
     const std::string_view faults_key = fields.key_of("faults", "misfortunes");
     if (const json::array* list = fields.list(faults_key))

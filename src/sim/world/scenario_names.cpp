@@ -241,7 +241,7 @@ result<Scenario> Scenario::named(std::string_view name, std::size_t nodes, std::
     if (found == named_scenarios.end())
         return Error{Errc::not_found,
                      fmt::format("scenario '{}'", name),
-                     fmt::format("there are: {}", join(names(), ", ")),
+                     fmt::format("valid names: {}", join(names(), ", ")),
                      {}};
     if (nodes < 3 || nodes > nodes_max)
         return Error{Errc::invalid_argument, "nodes", fmt::format("use 3 to {}", nodes_max), {}};

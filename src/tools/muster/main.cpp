@@ -52,7 +52,7 @@ bool print(std::string_view text) {
 /// Says why a node refused, and with which status to exit.
 MusterExit refused(const Answer& answer) {
     const std::string why = text_at(parsed(answer.body), "message");
-    std::fprintf(stderr, "muster: %s answers %d%s%s\n", answer.url.c_str(), answer.status,
+    std::fprintf(stderr, "muster: %s returned HTTP %d%s%s\n", answer.url.c_str(), answer.status,
                  why.empty() ? "" : ": ", for_terminal(why).c_str());
     const bool not_permitted =
         answer.status == 401 || answer.status == 403 || answer.status == 405 || answer.status == 429;
@@ -115,8 +115,10 @@ result<std::string> own_address(Client& client) {
     if (!members) return members.error();
     const std::string self = text_at(parsed(members->body), "selfNode");
     if (members->status != 200 || self.empty())
-        return Error{
-            Errc::not_found, members->url, "it does not say its own address; is a read token needed?", {}};
+        return Error{Errc::not_found,
+                     members->url,
+                     "the response does not contain the node's address; a read token may be required",
+                     {}};
     return self;
 }
 

@@ -26,30 +26,31 @@ struct Command {
     bool required = false;
 };
 constexpr Command commands[] = {
-    {"members", "all members, with their status and who cannot reach them"},
-    {"status", "the cluster on a few lines"},
-    {"why", "why the cluster has not converged"},
-    {"reachability", "who cannot reach whom"},
-    {"peers", "the nodes that this one monitors"},
-    {"shards", "how shards and entities are spread over the members"},
-    {"decisions", "the split-brain resolver's latest decisions"},
-    {"events", "the current state and every change, until interrupted"},
-    {"metrics", "the metrics, in Prometheus' text format", "FILTER", "only lines that contain this"},
-    {"config", "the settings in effect, and where each comes from"},
-    {"down", "declares a member dead", "ADDRESS", "host:port or a whole address", true},
-    {"leave", "asks a member to leave; without ADDRESS the node that answers", "ADDRESS",
-     "host:port or a whole address"},
-    {"prepare-shutdown", "prepares the whole cluster for its shutdown"},
-    {"log-level", "shows or sets the log's level", "LEVEL",
+    {"members", "list all members with their status and reachability"},
+    {"status", "show a short summary of the cluster"},
+    {"why", "explain why the cluster has not converged"},
+    {"reachability", "show which nodes cannot reach which"},
+    {"peers", "list the peers that this node monitors"},
+    {"shards", "show the distribution of shards and entities over the members"},
+    {"decisions", "show the split-brain resolver's latest decisions"},
+    {"events", "stream the current state and every change until interrupted"},
+    {"metrics", "print the metrics in Prometheus text format", "FILTER",
+     "print only lines that contain this text"},
+    {"config", "show the effective settings and their sources"},
+    {"down", "mark a member as Down", "ADDRESS", "host:port or a full address", true},
+    {"leave", "make a member leave gracefully; default: the contacted node", "ADDRESS",
+     "host:port or a full address"},
+    {"prepare-shutdown", "prepare the whole cluster for shutdown"},
+    {"log-level", "show or set the log level", "LEVEL",
      "debug, info, warning, error, off; default with --prefix"},
-    {"top", "a live view of the whole screen; q ends it"},
+    {"top", "show a full-screen live view; press q to quit"},
 };
 
 constexpr const char* footer =
-    R"(The nodes: --url, or MUSTER_URL with several separated by commas; default http://127.0.0.1:8558.
-The token: --token-file (its first line), or MUSTER_TOKEN.
-https://: --ca-file, or MUSTER_CA_FILE, names the authority of the nodes' certificates.
-Exit codes: 0 done, 1 the node refused, 2 bad flag, 3 no node answered, 4 not permitted, 5 not in time.)";
+    R"(Nodes: --url, or a comma-separated list in MUSTER_URL; default http://127.0.0.1:8558.
+Token: --token-file (its first line), or MUSTER_TOKEN.
+https://: --ca-file, or MUSTER_CA_FILE, names the CA that signed the nodes' certificates.
+Exit codes: 0 done, 1 the node refused, 2 bad flag, 3 no node responded, 4 not permitted, 5 timed out.)";
 
 struct Raw {
     std::string token_file;
@@ -118,38 +119,40 @@ void add_commands(CLI::App& app, MusterOptions& options) {
             sub->add_option(command.argument, options.argument, command.meaning)->required(command.required);
     }
     add_repeatable(*app.get_subcommand("events"), "--type", options.types,
-                   "only these events or groups (MemberEvent); repeatable");
+                   "show only these events or groups (MemberEvent); repeatable");
     app.get_subcommand("log-level")
-        ->add_option("--prefix", options.prefix, "only of codes that begin so: transport, cluster.sbr");
+        ->add_option("--prefix", options.prefix,
+                     "apply only to log codes with this prefix, such as transport or cluster.sbr");
     for (const char* const name : {"down", "leave"})
-        app.get_subcommand(name)->add_flag("--wait", options.wait, "until the member is gone, for --timeout");
+        app.get_subcommand(name)->add_flag("--wait", options.wait,
+                                           "wait until the member is removed, up to --timeout");
 }
 
 void add_common(CLI::App& app, MusterOptions& options, Raw& raw) {
-    add_repeatable(app, "--url", options.client.urls, "a node's management; repeatable, tried in turn")
+    add_repeatable(app, "--url", options.client.urls, "management URL of a node; repeatable, tried in order")
         ->type_name("URL");
     app.add_option("--token-file", raw.token_file, "a file whose first line is the token")->type_name("FILE");
     app.add_option("--ca-file", raw.trust.authorities,
-                   "for https: certificates of the authorities to trust (PEM); default: the system's")
+                   "for https: CA certificates to trust (PEM); default: the system's CAs")
         ->type_name("FILE")
         ->envname("MUSTER_CA_FILE");
     app.add_option("--client-cert", raw.trust.certificate,
-                   "for nodes that want one: this client's certificate (PEM)")
+                   "client certificate (PEM), for nodes that require one")
         ->type_name("FILE");
-    app.add_option("--client-key", raw.trust.key, "its private key; default: in the same file")
+    app.add_option("--client-key", raw.trust.key,
+                   "private key of the client certificate; default: in the certificate file")
         ->type_name("FILE");
-    app.add_flag("--json", options.json, "JSON, one object a line, as the node gives it");
-    app.add_option("--colour", raw.colour, "auto: on a terminal")
+    app.add_flag("--json", options.json, "print the node's JSON response, one object per line");
+    app.add_option("--colour", raw.colour, "auto uses color only on a terminal")
         ->check(CLI::IsMember({"auto", "always", "never"}))
         ->capture_default_str();
-    app.add_option("--watch", raw.watch,
-                   "repeats the command at this interval, until interrupted (default 2s)")
+    app.add_option("--watch", raw.watch, "repeat the command at this interval until interrupted (default 2s)")
         ->type_name("[SECONDS|DURATION]");
-    add_repeatable(app, "--wait-for", raw.wait_for,
-                   "first wait until the node sees this: converged, members=N (all Up), up=ADDRESS, "
-                   "gone=ADDRESS; repeatable")
+    add_repeatable(
+        app, "--wait-for", raw.wait_for,
+        "first wait for a condition: converged, members=N (all Up), up=ADDRESS, gone=ADDRESS; repeatable")
         ->type_name("CONDITION");
-    app.add_option("--timeout", raw.timeout, "limits the time that --wait and --wait-for wait")
+    app.add_option("--timeout", raw.timeout, "time limit for --wait and --wait-for")
         ->type_name("SECONDS|DURATION")
         ->capture_default_str();
 }
@@ -183,7 +186,7 @@ void apply(const CLI::App& app, const Raw& raw, MusterOptions& options) {
 std::variant<MusterOptions, MusterEarlyExit> parse_muster_options(int argc, const char* const* argv) {
     MusterOptions options;
     Raw raw;
-    CLI::App app{"Shows and changes a muster cluster through a node's HTTP management", "muster"};
+    CLI::App app{"Inspects and manages a muster cluster through a node's HTTP management API", "muster"};
     app.footer(footer);
     app.set_version_flag("--version", fmt::format("muster {}", version()));
     add_common(app, options, raw);

@@ -41,9 +41,9 @@ std::string shards_view(const boost::json::value& shards, bool coloured) {
         text += (text.empty() ? "" : "\n") + shard_type_view(type, coloured);
     if (text.empty()) text = "no member reports shards\n";
     for (const boost::json::value& node : list_at(shards, "unanswered"))
-        text +=
-            in_colour("no answer from " + for_terminal(short_address(text_of(node))), Colour::Red, coloured) +
-            '\n';
+        text += in_colour("no response from " + for_terminal(short_address(text_of(node))), Colour::Red,
+                          coloured) +
+                '\n';
     return text;
 }
 

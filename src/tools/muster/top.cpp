@@ -102,7 +102,7 @@ bool wants_end(std::chrono::milliseconds within) {
 MusterExit run_top(Client& client, const MusterOptions& options) {
     const Screen screen;
     if (!screen.is_terminal()) {
-        std::fputs("muster: top needs a terminal; --watch goes without\n", stderr);
+        std::fputs("muster: top needs a terminal; use --watch instead\n", stderr);
         return MusterExit::Usage;
     }
     Rates rates;
@@ -113,7 +113,7 @@ MusterExit run_top(Client& client, const MusterOptions& options) {
         const auto why = look(client, "/cluster/why", trouble);
         const auto peers = look(client, "/cluster/peers", trouble);
         const auto metrics = client.get("/metrics");
-        std::string frame = in_colour("muster top", Colour::Bold, true) + "   q ends\n\n";
+        std::string frame = in_colour("muster top", Colour::Bold, true) + "   q quits\n\n";
         if (!trouble.empty()) frame += in_colour(for_terminal(trouble), Colour::Red, true) + "\n\n";
         if (!members.is_null())
             frame += status_view(members, why, true) + (metrics ? rates.text(metrics->body) : "") + "\n\n" +

@@ -136,7 +136,7 @@ std::string why_view(const json::value& why, bool coloured) {
         add(fmt::format("{} is {}, which {}", for_terminal(short_address(text_at(one, "node"))),
                         for_terminal(text_at(one, "reachability")),
                         flag_at(one, "blocks") ? "blocks" : "does not block"),
-            fmt::format("says {}; others reach it: {}", addresses(list_at(one, "observedBy")),
+            fmt::format("reported by {}; reachable from: {}", addresses(list_at(one, "observedBy")),
                         list_at(one, "reachableFor").empty() ? "none"
                                                              : addresses(list_at(one, "reachableFor"))));
     for (const json::value& one : list_at(why, "leaderWaitsFor")) add("the leader waits", text_of(one));
@@ -146,7 +146,7 @@ std::string why_view(const json::value& why, bool coloured) {
 
 std::string reachability_view(const json::value& rows, bool coloured) {
     if (list_at(rows, "rows").empty())
-        return in_colour("everybody reaches everybody", Colour::Green, coloured) + '\n';
+        return in_colour("all members are reachable", Colour::Green, coloured) + '\n';
     Table table({"OBSERVER", "SUBJECT", "STATUS"});
     for (const json::value& row : list_at(rows, "rows")) {
         const std::string status = text_at(row, "status");
@@ -158,8 +158,8 @@ std::string reachability_view(const json::value& rows, bool coloured) {
 }
 
 std::string peers_view(const json::value& peers, bool coloured) {
-    Table table({"PEER", "AVAILABLE", "PHI", "LIMIT", "LAST SIGN OF LIFE", "ROUND TRIP", "SENT", "RECEIVED",
-                 "WAITING"});
+    Table table(
+        {"PEER", "AVAILABLE", "PHI", "LIMIT", "LAST RECEIVED", "ROUND TRIP", "SENT", "RECEIVED", "WAITING"});
     for (const json::value& peer : list_at(peers, "peers")) {
         const bool available = flag_at(peer, "available");
         table.add({std::string{short_address(text_at(peer, "node"))},
@@ -176,7 +176,7 @@ std::string peers_view(const json::value& peers, bool coloured) {
 }
 
 std::string decisions_view(const json::value& decisions, bool coloured) {
-    if (list_at(decisions, "decisions").empty()) return "the resolver has decided nothing yet\n";
+    if (list_at(decisions, "decisions").empty()) return "the resolver has made no decisions yet\n";
     Table table({"ID", "WHEN", "DECISION", "TRIGGER", "DOWN", "RULE"});
     for (const json::value& one : list_at(decisions, "decisions")) {
         const std::int64_t* const when = at(one, "when_ms").if_int64();

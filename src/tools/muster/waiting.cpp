@@ -105,7 +105,7 @@ result<void> wait_until_stopped(Client& client, std::chrono::milliseconds timeou
         const auto alive = client.get("/alive");
         if (!alive || alive->status != 200) return {};
         if (std::chrono::steady_clock::now() + pause > deadline)
-            return Error{Errc::timed_out, "waiting for the node's end", "it still runs", {}};
+            return Error{Errc::timed_out, "waiting for the node to stop", "the node is still running", {}};
         std::this_thread::sleep_for(pause);
     }
 }

@@ -47,19 +47,19 @@ std::optional<Number> parse_number(std::string_view text) {
 } // namespace
 
 const NodeApp::Command NodeApp::commands[] = {
-    {"leave [ADDRESS]", "leave gracefully: this node, or another", &NodeApp::command_leave},
-    {"down ADDRESS", "declare a node dead", &NodeApp::command_down},
+    {"leave [ADDRESS]", "make this node or another member leave gracefully", &NodeApp::command_leave},
+    {"down ADDRESS", "mark a member as Down", &NodeApp::command_down},
     {"join ADDRESS", "join the cluster of that node", &NodeApp::command_join},
-    {"tell ADDRESS PATH TEXT", "send TEXT to the actor PATH there", &NodeApp::command_tell},
+    {"tell ADDRESS PATH TEXT", "send TEXT to the actor PATH on that node", &NodeApp::command_tell},
     {"flood ADDRESS COUNT BYTES", "send COUNT tells of BYTES bytes", &NodeApp::command_flood},
     {"status", "print the status line", &NodeApp::command_status},
     {"members", "print a line per member", &NodeApp::command_members},
     {"metrics", "print every counter", &NodeApp::command_metrics},
-    {"peers", "print what the failure detectors know of whom this node monitors", &NodeApp::command_peers},
+    {"peers", "print the failure detector state of each monitored peer", &NodeApp::command_peers},
     {"why", "print why the cluster has not converged", &NodeApp::command_why},
-    {"decisions", "print the resolver's latest decisions, with what they were made from",
-     &NodeApp::command_decisions},
-    {"forget-data-center NAME", "nobody of that lost data center lives on: tombstones age again on this node",
+    {"decisions", "print the resolver's latest decisions and their inputs", &NodeApp::command_decisions},
+    {"forget-data-center NAME",
+     "declare that lost data center stopped, so that tombstones expire again on this node",
      &NodeApp::command_forget_data_center},
     {"help", "print these commands", &NodeApp::command_help},
 };
@@ -83,7 +83,7 @@ void NodeApp::on_line(const std::string& line) {
             return print_error(fmt::format("write: {}", command.usage));
         return (this->*command.run)(words);
     }
-    print_error(fmt::format("unknown command '{}'; help lists them", given.front()));
+    print_error(fmt::format("unknown command '{}'; type help for a list", given.front()));
 }
 
 std::optional<Address> NodeApp::address_of(std::string_view text) {

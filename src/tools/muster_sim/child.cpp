@@ -124,7 +124,7 @@ sim::Outcome Child::finish() {
     const bool hung = WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM;
     outcome.broken = hung ? "hangs" : "aborted";
     outcome.detail = hung
-                         ? fmt::format("no end after {} s of real time", seconds_max_)
+                         ? fmt::format("the run did not finish within {} s of real time", seconds_max_)
                          : fmt::format("{}: {}", WIFSIGNALED(status) ? ::strsignal(WTERMSIG(status)) : "exit",
                                        read_all(complaints_));
     while (!outcome.detail.empty() && outcome.detail.back() == '\n') outcome.detail.pop_back();

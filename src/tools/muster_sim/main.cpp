@@ -84,7 +84,8 @@ private:
         if (!parsed)
             throw Trouble{fmt::format("{}: {}", options_.scenario, parsed.error().message()),
                           ExitCode::Usage};
-        if (options_.nodes) throw Trouble{"--nodes: the file says how many", ExitCode::Usage};
+        if (options_.nodes)
+            throw Trouble{"--nodes: the scenario file already sets the number of nodes", ExitCode::Usage};
         file_ = *std::move(parsed);
         if (!options_.seeds) seeds_ = {file_->seed, file_->seed};
     }
@@ -219,7 +220,7 @@ int main(int argc, char** argv) {
 #ifdef MUSTER_MUTANTS
         if (const auto& mutant = std::get<SimOptions>(parsed).mutant;
             !mutant.empty() && !muster::mutants::enable(mutant))
-            throw Trouble{"--mutant: there is no '" + mutant + "'", ExitCode::Usage};
+            throw Trouble{"--mutant: unknown mutant '" + mutant + "'", ExitCode::Usage};
 #endif
         return static_cast<int>(App(std::move(std::get<SimOptions>(parsed))).run());
     } catch (const Trouble& trouble) {

@@ -16,27 +16,27 @@ std::uint64_t parse_seed(const std::string& flag, std::string_view text) {
     const char* const end = text.data() + text.size();
     const auto [rest, code] = std::from_chars(text.data(), end, seed);
     if (code != std::errc{} || rest != end || text.empty())
-        throw CLI::ValidationError(flag, fmt::format("'{}' is no seed; write a number from 0 on", text));
+        throw CLI::ValidationError(flag, fmt::format("'{}' is not a seed; use a non-negative integer", text));
     return seed;
 }
 
 Seeds parse_seeds(const std::string& text) {
     const auto dots = text.find("..");
     if (dots == std::string::npos)
-        throw CLI::ValidationError("--seeds", fmt::format("'{}' is not A..B", text));
+        throw CLI::ValidationError("--seeds", fmt::format("'{}' is not a range of the form A..B", text));
     const Seeds seeds{parse_seed("--seeds", std::string_view(text).substr(0, dots)),
                       parse_seed("--seeds", std::string_view(text).substr(dots + 2))};
     if (seeds.last < seeds.first)
-        throw CLI::ValidationError("--seeds",
-                                   fmt::format("'{}' is empty: write the smaller seed first", text));
+        throw CLI::ValidationError(
+            "--seeds", fmt::format("the range '{}' is empty: write the smaller seed first", text));
     return seeds;
 }
 
 constexpr const char* footer =
-    R"(Without --scenario each seed draws its own: 2 to 60 nodes, strategy, roles, data centers,
+    R"(Without --scenario each seed generates a scenario: 2 to 60 nodes, strategy, roles, data centers,
 network, faults. A run that breaks an invariant prints it, the command that replays it, and a
 smaller scenario that breaks the same one, which is also written to muster-sim-SEED.json.
-Exit codes: 0 everything held, 1 an invariant was broken, 2 bad flag,
+Exit codes: 0 all runs passed, 1 an invariant was broken, 2 bad flag,
 3 a file cannot be read or written.)";
 
 } // namespace
@@ -47,48 +47,47 @@ std::variant<SimOptions, EarlyExit> parse_options(int argc, const char* const* a
     std::string seed, seeds;
     double minutes = 0;
     std::size_t nodes = 0;
-    CLI::App app{"Runs whole muster clusters in a simulated world and looks for broken promises",
-                 "muster-sim"};
+    CLI::App app{"Simulates muster clusters under faults and checks their invariants", "muster-sim"};
     app.footer(footer);
     app.set_version_flag("--version", fmt::format("muster-sim {}", version()));
-    auto* one = app.add_option("--seed", seed, "one run; with --minutes: the first seed")->type_name("N");
-    auto* many = app.add_option("--seeds", seeds, "one run for each seed from A to B")->type_name("A..B");
-    auto* timed = app.add_option("--minutes", minutes, "new seeds for that long in real time")
+    auto* one =
+        app.add_option("--seed", seed, "run one seed; with --minutes, the first seed")->type_name("N");
+    auto* many = app.add_option("--seeds", seeds, "run each seed from A to B")->type_name("A..B");
+    auto* timed = app.add_option("--minutes", minutes, "run new seeds for this many minutes of real time")
                       ->check(CLI::Range(0.001, 1e6));
     one->excludes(many);
     timed->excludes(many);
     auto* scenario =
         app.add_option("--scenario", options.scenario, "a scenario by name (see --list), or a JSON file")
             ->type_name("NAME|FILE");
-    auto* size = app.add_option("--nodes", nodes, "of a scenario by name (default 7)")
+    auto* size = app.add_option("--nodes", nodes, "number of nodes in a named scenario (default 7)")
                      ->check(CLI::Range(3, 1000))
                      ->needs(scenario);
-    app.add_option("--jobs", options.jobs, "runs at the same time, each in a process of its own")
+    app.add_option("--jobs", options.jobs, "number of parallel runs, each in its own process")
         ->check(CLI::Range(1, 1024))
         ->capture_default_str();
-    app.add_flag("--json", options.json, "one JSON object a line: each run, then the sum");
+    app.add_flag("--json", options.json, "print one JSON object per line: each run, then the summary");
     auto* timeline =
-        app.add_option("--timeline", options.timeline, "write one HTML page of the run, for a browser")
-            ->type_name("FILE");
+        app.add_option("--timeline", options.timeline, "write an HTML report of the run")->type_name("FILE");
     timeline->excludes(many);
     timeline->excludes(timed);
-    app.add_flag("--scene", options.scene,
-                 "of a failure: also what every node believed, and the ends of their logs");
-    app.add_flag("--list", options.list, "print the names of the scenarios there are");
+    app.add_flag("--scene", options.scene, "on failure, also print every node's view and the end of its log");
+    app.add_flag("--list", options.list, "list the named scenarios");
     app.add_option("--shrink", options.shrink_attempts,
-                   "runs to spend on making a failing scenario smaller; 0: none")
+                   "maximum runs for shrinking a failing scenario; 0 disables shrinking")
         ->capture_default_str();
-    app.add_option("--failures", options.failures_max, "begin no further run after so many failures")
+    app.add_option("--failures", options.failures_max, "start no more runs after this many failures")
         ->check(CLI::PositiveNumber)
         ->capture_default_str();
-    app.add_option("--seconds-per-run", options.seconds_per_run, "of real time, then the run counts as hung")
+    app.add_option("--seconds-per-run", options.seconds_per_run,
+                   "real-time limit after which a run counts as hung")
         ->check(CLI::Range(1, 86'400))
         ->capture_default_str();
-    app.add_option("--out", options.out, "directory for the scenarios of failures")
+    app.add_option("--out", options.out, "output directory for failing scenarios")
         ->check(CLI::ExistingDirectory)
         ->capture_default_str();
 #ifdef MUSTER_MUTANTS
-    app.add_option("--mutant", options.mutant, "break this rule");
+    app.add_option("--mutant", options.mutant, "disable this protocol rule (mutation testing)");
 #endif
     try {
         app.parse(argc, argv);

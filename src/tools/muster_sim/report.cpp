@@ -83,11 +83,10 @@ std::string to_json(const Sum& s) {
 }
 
 std::string to_text(const Sum& s) {
-    return fmt::format(
-        "{} runs, {:.1f} virtual hours, {:.0f} hours of nodes, {} checks, {} tells, {:.1f} s of real time\n"
-        "{} passed, {} failed",
-        s.runs, s.virtual_hours, s.node_hours, s.checks, s.tells, s.real_seconds, s.runs - s.broken,
-        s.broken);
+    return fmt::format("{} runs, {:.1f} virtual hours, {:.0f} node-hours, {} checks, {} tells, {:.1f} s of "
+                       "real time\n{} passed, {} failed",
+                       s.runs, s.virtual_hours, s.node_hours, s.checks, s.tells, s.real_seconds,
+                       s.runs - s.broken, s.broken);
 }
 
 } // namespace muster::tools

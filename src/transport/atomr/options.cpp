@@ -21,13 +21,13 @@ bool is_atomr_address(const Address& address) {
 
 result<void> validate_atomr_addresses(const AtomrOptions& options) {
     if (!options.listen_host.empty() && !net::Endpoint::parse(options.listen_host, 0))
-        return bad_atomr_setting("listen_host", "use a literal address, \"0.0.0.0\" for all");
+        return bad_atomr_setting("listen_host", "use an IP address, or \"0.0.0.0\" for all interfaces");
     if (options.listen_host.empty() &&
         (options.listen_port != 0 || options.advertised_port != 0 || !options.advertised_host.empty()))
         return bad_atomr_setting("listen_host", "set it, or leave out the port and the advertised address");
     if (!options.advertised_host.empty() &&
         !is_atomr_address(Address::remote("akka.tcp", "system", options.advertised_host, 1)))
-        return bad_atomr_setting("advertised_host", "use a host name or a literal address");
+        return bad_atomr_setting("advertised_host", "use a host name or an IP address");
     for (const Address& peer : options.peers)
         if (!is_atomr_address(peer))
             return bad_atomr_setting(fmt::format("peers \"{}\"", to_utf8(peer.to_string())),

@@ -75,7 +75,7 @@ net::Task<result<std::unique_ptr<net::Connection>>> Outbound::dial(Instant deadl
     std::string host = peer_.host.value_or("");
     auto endpoints = co_await context_.runtime.resolve(std::move(host), peer_.port.value_or(0), deadline);
     if (!endpoints) co_return endpoints.error();
-    Error error{Errc::not_found, peer_.host_port(), "the name has no address", {}};
+    Error error{Errc::not_found, peer_.host_port(), "the host name did not resolve to an address", {}};
     for (const net::Endpoint& endpoint : *endpoints) {
         net::ConnectOptions options;
         options.deadline = deadline;

@@ -98,20 +98,23 @@ result<void> validate_names(const TlsOptions& o) {
     const bool says_certificate = o.credentials->kind() == tls::Credentials::Kind::Certificates;
     if (!o.certificate_uri.empty()) {
         if (!has_certificates)
-            return setting("tls.certificate_uri", "it is for certificates: secrets have no names");
+            return setting("tls.certificate_uri",
+                           "this setting requires certificates: secrets carry no names");
         if (auto ok = tls::check_pattern("tls.certificate_uri", o.certificate_uri, {}, of_node); !ok)
             return ok;
     }
     if (o.any_name && !has_certificates)
-        return setting("tls.any_name", "it is for certificates: secrets have no names");
+        return setting("tls.any_name", "this setting requires certificates: secrets carry no names");
     for (const auto& [name, pattern, needed, known] :
          {std::tuple{"tls.role_uri", &o.role_uri, role_place, std::span<const std::string_view>{of_role}},
           {"tls.data_center_uri", &o.data_center_uri, data_center_place, of_data_center}}) {
         if (pattern->empty()) continue;
         if (!says_certificate)
-            return setting(name, "it is for nodes that say a certificate: a secret has no names");
+            return setting(
+                name, "this setting requires the node to present a certificate: a secret carries no names");
         if (o.mode != Tls::Require)
-            return setting(name, "it needs tls = require: others believe whoever speaks without TLS");
+            return setting(name,
+                           "this setting requires tls = require: other modes accept unauthenticated peers");
         if (o.plain_on_same_host)
             return setting(name, "leave tls.plain_on_same_host off: such links have no certificates");
         if (auto ok = tls::check_pattern(name, *pattern, needed, known); !ok) return ok;
@@ -129,7 +132,7 @@ result<void> TlsOptions::may_claim(std::string_view cluster_name, std::span<cons
     claimed.push_back(dc_role(data_center));
     const auto why = bounds.objection(claimed, tls::uris_of(*tls::latest(credentials)));
     if (!why) return {};
-    return Error{Errc::mismatch, "this node", *why + ". No member would let it in", {}};
+    return Error{Errc::mismatch, "this node", *why + ". No member would admit this node", {}};
 }
 
 /// Neighbouring steps of a migration agree (security.md): a kind that one node says is a kind that all take.

@@ -99,7 +99,7 @@ std::unique_ptr<net::Connection> Context::decorated(std::unique_ptr<net::Connect
     if (connection) return guard ? guard->around(std::move(connection), role) : std::move(connection);
     counters.handshakes_failed.add();
     log().warning("transport.handshake.failed", remote,
-                  {{"error", "decorate_connection refused it"},
+                  {{"error", "decorate_connection refused the connection"},
                    {"side", role == net::ConnectionRole::Dialled ? "dialler" : "acceptor"}});
     return nullptr;
 }

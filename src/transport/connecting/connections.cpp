@@ -67,7 +67,8 @@ net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::Con
     outcome.is_resolved = true;
     outcome.is_refused = !endpoints.empty() && tried.empty();
     if (endpoints.empty())
-        outcome.error = Error{Errc::not_found, address.to_string(), "the name has no address", {}};
+        outcome.error =
+            Error{Errc::not_found, address.to_string(), "the host name did not resolve to an address", {}};
     for (std::size_t i = 0; i < endpoints.size(); ++i) {
         const Instant now = context.now();
         options.deadline = now + (deadline - now) / static_cast<std::int64_t>(endpoints.size() - i);

@@ -148,7 +148,7 @@ net::Task<bool> Dialler::secure(std::shared_ptr<net::Connection> connection, Ins
     elsewhere_ = knocked && (secured.error() == Errc::end_of_stream || secured.error() == Errc::reset);
     if (elsewhere_) co_return false;
     Error why = secured.error();
-    if (enough.expired()) why = Error{Errc::timed_out, "TLS", "the handshake was not done in time", {}};
+    if (enough.expired()) why = Error{Errc::timed_out, "TLS", "the handshake timed out", {}};
     pair_.is_over();
     context_.refused_by_tls(why, address_.to_string(), dialling_.level_of_failure());
     drive([this](Dialling&, DiallingActions& out) { handshake_failed(false, out); });

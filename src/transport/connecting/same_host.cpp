@@ -75,7 +75,7 @@ net::Task<std::optional<SameHostSocket::Reached>> SameHostSocket::reach(UniqueAd
     if (!connected) co_return std::nullopt;
     // Checked before anything is sent, so that a process that took over the socket's name gets no token.
     if (!(*connected)->same_user()) {
-        failed(peer, "the socket is another user's");
+        failed(peer, "the socket belongs to another user");
         co_return std::nullopt;
     }
     const std::shared_ptr<net::Connection> connection =
@@ -88,7 +88,8 @@ net::Task<std::optional<SameHostSocket::Reached>> SameHostSocket::reach(UniqueAd
     auto greeted = co_await greet(context_, connection, std::move(hello));
     const auto agreement = greeted ? agreement_with(mine, peer, greeted->reply) : std::nullopt;
     if (!agreement) {
-        failed(peer, !greeted ? "no answer at its socket" : "its socket refuses, or is another node's");
+        failed(peer, !greeted ? "the peer's socket did not reply"
+                              : "the peer's socket refused the handshake or belongs to another node");
         co_return std::nullopt;
     }
     co_return Reached{connection, *agreement, std::move(greeted->rest)};
