@@ -402,7 +402,7 @@ public:
     /// | code                 | why                                                                  |
     /// |----------------------|----------------------------------------------------------------------|
     /// | timed_out            | nobody answered within `timeout`; the question may have been handled |
-    /// | not_found            | nobody has that path there, or there is no way to the node           |
+    /// | not_found            | no handler is registered at the path, or the node has no route       |
     /// | reset                | the process that was asked has ended                                 |
     /// | closed               | the recipient failed, or this node has stopped                       |
     /// | limit_reached        | the way there is full, or 65 536 questions of this node wait         |
