@@ -10,6 +10,7 @@
 #include "help.hpp"
 #include "sources.hpp"
 #include "start_checks.hpp"
+#include "value_parts.hpp"
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -177,6 +178,12 @@ private:
                 return refusal(name, "it takes one value, not a list");
             auto parsed = value.parse(value.shape == Value::Shape::CommaList ? split_items(given.values)
                                                                              : given.values);
+            if (!parsed && setting.requirement.holds && may_touch(setting) &&
+                is_out_of_range(parsed.error())) {
+                out_of_range_[name] = problem_text(parsed.error());
+                changed_.insert(name);
+                continue;
+            }
             if (!parsed) return refusal(name, problem_text(parsed.error()));
             if (!parsed->warning.empty()) warn(name, parsed->warning);
             given.values = std::move(parsed->text);
@@ -191,8 +198,11 @@ private:
     }
 
     result<void> resolve() {
-        if (auto ok = resolve_security(draft_, given_); !ok) return ok;
-        if (auto ok = resolve_node(draft_, given_); !ok) return ok;
+        auto ok = resolve_security(draft_, given_);
+        if (ok) ok = resolve_node(draft_, given_);
+        for (const auto& [name, problem] : out_of_range_)
+            if (!ok || settings_.find(name)->requirement.holds()) return refusal(name, problem);
+        if (!ok) return ok;
         for (const Setting& setting : settings_.all()) {
             const Requirement& needed = setting.requirement;
             if (!changed_.contains(setting.name) || !may_touch(setting) || !needed.holds || needed.holds())
@@ -249,6 +259,8 @@ private:
     CommandLine line_;
     GivenSettings given_;
     std::set<std::string> changed_; ///< given, and not with the default value
+    /// Problems that count only if the setting has an effect: 5f064bc did not check the others.
+    std::map<std::string, std::string> out_of_range_;
 };
 
 std::string program_name(int argc, const char* const* argv, const Program& program) {

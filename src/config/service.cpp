@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <fmt/format.h>
+#include <muster/node/services.hpp>
 #include <sys/socket.h>
 #include <thread>
 #include <unistd.h>
@@ -171,6 +172,8 @@ int Service::run() {
     // Registered last, so that the program's own callbacks run before the loop stops.
     impl->node->on_stopped([impl](ShutdownReason reason) {
         if (impl->exit_code == ExitCode::Stopped) impl->exit_code = exit_code_of(reason);
+        if (impl->exit_code == ExitCode::Stopped && NodeServices{*impl->node}.has_leave_failed())
+            impl->exit_code = ExitCode::LeaveUnfinished;
         impl->runtime->stop();
     });
     if (impl->config.bootstraps_alone) impl->node->join(impl->node->address());

@@ -18,6 +18,8 @@ using std::chrono::milliseconds;
 
 static_assert(longest_duration == setting_duration_max);
 
+constexpr std::string_view out_of_range_problem = "is out of range";
+
 std::string range_text(bool has_min, const std::string& min, bool has_max, const std::string& max) {
     if (has_max) return min + " to " + max;
     return has_min ? min + " or more" : "";
@@ -28,7 +30,7 @@ std::string duration_range(milliseconds min, milliseconds max) {
 }
 
 Error out_of_range(std::string_view text, const std::string& range) {
-    return bad_value(text, "is out of range", "use " + range);
+    return bad_value(text, out_of_range_problem, "use " + range);
 }
 
 /// Blanks at either end stay, because a released node has kept them too.
@@ -107,6 +109,8 @@ bool is_setting_name(std::string_view name) {
 Error bad_value(std::string_view text, std::string_view problem, std::string advice) {
     return {Errc::invalid_argument, fmt::format("'{}' {}", text, problem), std::move(advice)};
 }
+
+bool is_out_of_range(const Error& error) { return error.subject.ends_with(out_of_range_problem); }
 
 Value single(Kind kind, std::string type, std::function<result<Parsed>(const std::string&)> parse,
              std::function<Items()> print) {

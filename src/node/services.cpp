@@ -65,6 +65,12 @@ void NodeServices::fail_leave(Error why) const {
     if (!state.leave_error) state.leave_error = std::move(why);
 }
 
+bool NodeServices::has_leave_failed() const {
+    ServiceState& state = daemon_->services();
+    const std::scoped_lock lock{state.mutex};
+    return state.leave_error.has_value();
+}
+
 std::uint64_t NodeServices::next_number() const {
     ServiceState& state = daemon_->services();
     const std::scoped_lock lock{state.mutex};

@@ -165,6 +165,13 @@ TEST(Load, WarnsOfASettingWithoutEffect) {
         << "that is its default";
 }
 
+TEST(Load, RefusesAValueOutOfRangeOnlyWhereItHasAnEffect) {
+    EXPECT_THAT(loaded({"--tls-records-per-key", "0"}).warnings,
+                ElementsAre(AllOf(HasSubstr("--tls-records-per-key"), HasSubstr("it is ignored"))));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--strategy", "static-quorum", "--quorum-size", "0"}),
+                AllOf(HasSubstr("--quorum-size"), HasSubstr("out of range")));
+}
+
 TEST(Load, TakesDiscoveryInPlaceOfSeeds) {
     const ScratchFile token("token");
     const Config config =

@@ -5,6 +5,7 @@
 #include "scratch_file.hpp"
 #include <csignal>
 #include <gtest/gtest.h>
+#include <muster/node/services.hpp>
 
 namespace muster::config {
 namespace {
@@ -27,6 +28,15 @@ TEST(Service, LeavesOnSigtermAndRestoresTheHandler) {
         EXPECT_EQ(reason, ShutdownReason::Requested);
     }
     EXPECT_EQ(std::signal(SIGTERM, before), SIG_IGN);
+}
+
+TEST(Service, ExitsWithAnErrorIfItsLeaveLostState) {
+    Service service = Service::start(quiet_config()).value();
+    service.node().on_member_up([&] {
+        NodeServices{service.node()}.fail_leave({Errc::timed_out, "hand-over", {}});
+        service.stop();
+    });
+    EXPECT_EQ(service.run(), static_cast<int>(ExitCode::LeaveUnfinished));
 }
 
 TEST(Service, SharesNoSignalsWithAnother) {

@@ -47,6 +47,7 @@ public:
     Delivery delivery(const ReceivedTell& tell, std::string_view path) const noexcept;
     /// Makes async_leave() complete with `why` although the node leaves. The first call counts.
     void fail_leave(Error why) const;
+    bool has_leave_failed() const;
     /// 1, 2, 3 and so on, per node.
     std::uint64_t next_number() const;
 
