@@ -37,7 +37,8 @@ public:
         // States need a host that stays. A node that is not Up cannot deliver its buffered messages.
         const bool is_last =
             std::ranges::none_of(hosts_, [&](const auto& one) { return stays(*one.second); });
-        if (is_last) history_of(host).failed(process);
+        if (is_last)
+            for (const ShardHistory::Process leaver : leaving_) history_of(host).failed(leaver);
         if (is_last || host.node().snapshot().self_status() != MemberStatus::Up)
             expected_.is_graceful = false;
         host.node().daemon().async_leave(
