@@ -38,6 +38,19 @@ protected:
         if (!slept && obeys_cancellation) throw std::runtime_error{"cancelled"};
     }
 
+    /// Starts a host whose executor runs only until it has shards.
+    void start_stuck(std::size_t node, boost::asio::io_context& context) {
+        ShardHost host = host_of(node);
+        host.executor = context.get_executor();
+        start(node, host);
+        EXPECT_TRUE(world.run_until([&] {
+            context.restart();
+            context.poll();
+            return !shards_on(node).empty() && running() == count;
+        }));
+        run_for(1s);
+    }
+
     Duration begin_takes = 10ms;
     Duration end_takes = 10ms;
     bool obeys_cancellation = true;
@@ -283,6 +296,72 @@ TEST_F(GroupBadInput, ABeginMayAskAndDestroyItsOwnGroup) {
     run_for(2s);
     EXPECT_EQ(begins.size(), 1U);
     EXPECT_TRUE(states.empty());
+}
+
+TEST_F(GroupBadInput, AStuckExecutorFailsTheLeaveOfItsHost) {
+    boost::asio::io_context context;
+    form(2, 1);
+    start_stuck(1, context);
+    EXPECT_FALSE(leave(1));
+    EXPECT_EQ(world[1].log->count("sharding.leave.incomplete"), 1U);
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, UnconfirmedMessagesFailTheLeaveOfTheirSender) {
+    boost::asio::io_context context;
+    options.drain_timeout = 2s;
+    form(2, 0);
+    start_proxy(1);
+    start_stuck(0, context);
+    EXPECT_EQ(groups.at(1).tell(0, "", text("m")), TellResult::Queued);
+    EXPECT_FALSE(leave(1));
+    EXPECT_EQ(world[1].log->count("sharding.leave.incomplete"), 1U);
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, AStuckExecutorPausesTheLaneOfASenderOnlyForAWhile) {
+    boost::asio::io_context context;
+    form(2, 0);
+    start_proxy(1);
+    start_stuck(0, context);
+    bool has_arrived = false;
+    const auto other = world[0].daemon().receive("/user/other", [&](const Delivery&) { has_arrived = true; });
+    const std::string message(100'000, 'm');
+    for (int i = 0; i < 20; ++i) EXPECT_EQ(groups.at(1).tell(0, "", text(message)), TellResult::Queued);
+    run_for(1s);
+    world[1].daemon().tell(world[0].address(), {.target_path = "/user/other"});
+    EXPECT_FALSE(world.run_until([&] { return has_arrived; }, 25s));
+    EXPECT_TRUE(world.run_until([&] { return has_arrived; }, 10s));
+    context.restart();
+    context.poll();
+    EXPECT_EQ(handled, 20U);
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, AnActionThatPostsItselfDoesNotStarveMessages) {
+    boost::asio::io_context context;
+    form(1, 0);
+    start_stuck(0, context);
+    for (int i = 0; i < 10; ++i) groups.at(0).tell(0, "", text("m"));
+    run_for(100ms);
+    int actions = 0;
+    std::function<void()> again = [&] {
+        if (++actions < 1000 && handled < 10) groups.at(0).post([&] { again(); });
+    };
+    groups.at(0).post([&] { again(); });
+    context.restart();
+    context.poll();
+    EXPECT_EQ(actions, 11);
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, ActionsBeyondTheLimitAreDroppedAndCounted) {
+    form(1, 1);
+    int actions = 0;
+    for (int i = 0; i < 65'538; ++i) groups.at(0).post([&] { ++actions; });
+    run_for(1s);
+    EXPECT_EQ(actions, 65'536);
+    EXPECT_EQ(metric(0, "sharding.actions.refused.full"), 2);
 }
 
 } // namespace

@@ -230,6 +230,20 @@ TEST_F(ShardMessages, ThatExceedTheQueueToTheOwnerLeaveTheBufferInOrder) {
     EXPECT_TRUE(ask(1, 0));
 }
 
+TEST_F(ShardMessages, BufferedAsksWaitForRoomInTheQueueToTheOwner) {
+    form(2, 0);
+    start_proxy(1);
+    const std::string message(1'000'000, 'm');
+    std::vector<bool> answered;
+    for (int i = 0; i < 20; ++i)
+        groups.at(1).async_ask(0, "", text(message), 30s,
+                               [&](const result<Answer>& answer) { answered.push_back(answer.has_value()); });
+    start(0);
+    ASSERT_TRUE(world.run_until([&] { return answered.size() == 20; }));
+    EXPECT_EQ(answered, std::vector(20, true));
+    EXPECT_EQ(handled, 20U);
+}
+
 TEST_F(ShardMessages, AsksAreAnsweredByTheOwnerOrFailWithTheCause) {
     form(3, 0);
     start_proxy(0);

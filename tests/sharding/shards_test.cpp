@@ -27,7 +27,7 @@ protected:
         world.start_all();
         ASSERT_TRUE(world.run_until_agreed(30s));
     }
-    void start_shards(std::size_t node) {
+    void start_shards(std::size_t node, const std::string& role = {}) {
         const auto made = std::make_shared<Program>(Program{std::vector<int>(count)});
         Program* const program = made.get();
         const auto begin = [this, program](std::size_t shard, const std::string& state) {
@@ -43,7 +43,7 @@ protected:
             if (on_end) on_end(shard);
             return std::to_string(program->begins[shard]) + std::string(padding, ' ');
         };
-        program->shards = Shards::start(*world[node].node, "test", count, {begin, end}).value();
+        program->shards = Shards::start(*world[node].node, name, count, {begin, end}, role).value();
         world[node].application = made;
     }
     void start_all(std::size_t nodes) {
@@ -68,12 +68,14 @@ protected:
         return sum;
     }
 
+    std::string name = "test";
     std::size_t count = 40;
     std::size_t padding = 0;
     std::function<void(std::size_t)> on_begin, on_end;
     std::vector<int> all_begins;
     int losses = 0;
-    sim::World world{{.configure = [](std::size_t, RemoteAdapterConfig& config) {
+    sim::World world{{.configure = [](std::size_t node, RemoteAdapterConfig& config) {
+        config.daemon.cluster.roles = {node % 2 == 0 ? "even" : "odd"};
         config.daemon.sbr->stable_after = 10s;
     }}};
 };
@@ -106,7 +108,12 @@ TEST_F(ShardsOnGroup, StopRunningOnAFrozenNodeBeforeTheyBeginElsewhere) {
     start_all(3);
     on_begin = [&](std::size_t shard) { EXPECT_FALSE(at(0).shards->runs(shard)); };
     world.pause(0, 30s);
-    EXPECT_TRUE(world.run_until([&] { return running_on({1, 2}) == count; }, 15s)) << "stable-after + 5 s";
+    EXPECT_TRUE(world.run_until(
+        [&] {
+            return running_on({1, 2}) == count;
+        },
+        25s))
+        << "stable-after + margin + 5 s";
     EXPECT_TRUE(world.run_until([&] { return !world[0].running() || runs_on(0) != 0; }, 60s));
     EXPECT_FALSE(world[0].running());
 }
@@ -190,6 +197,47 @@ TEST_F(ShardsOnGroup, BeginAfterACrashWithTheCopyThatTheNodeStillHas) {
     world.crash(2);
     ASSERT_TRUE(world.run_until([&] { return running_on({0, 1}) == count; }, 30s));
     EXPECT_EQ(all_begins, before) << "each began as it did on the lost node";
+}
+
+TEST_F(ShardsOnGroup, BeginOnlyAfterTheRemovalMarginOfACutOffOwnerAlsoIfTheyMoveMeanwhile) {
+    start_all(4);
+    const std::size_t cut_off = at(3).running;
+    world.partition({3});
+    ASSERT_TRUE(world.run_until([&] { return !world[0].daemon().are_removals_settled(); }, 30s));
+    world.run_for(3s);
+    EXPECT_EQ(running_on({0, 1, 2}), count - cut_off);
+    world.leave(2);
+    world.run_for(3s);
+    EXPECT_EQ(running_on({0, 1}), count - cut_off);
+    ASSERT_TRUE(world.run_until([&] { return running_on({0, 1}) == count; }, 10s));
+    EXPECT_FALSE(world[3].running());
+}
+
+TEST_F(ShardsOnGroup, OfOneNameAndDifferentRolesAreIndependent) {
+    start_cluster(4);
+    count = 7;
+    start_shards(3, "even"); // it lacks the role, so its count does not matter
+    world.run_for(1s);
+    count = 20;
+    start_shards(1, "odd");
+    count = 40;
+    for (const std::size_t node : {0U, 2U}) start_shards(node, "even");
+    world.run_for(1s);
+    EXPECT_EQ(running_on({0, 2}), 40U);
+    EXPECT_EQ(at(1).running, 20U);
+    EXPECT_EQ(at(3).running, 0U);
+}
+
+TEST_F(ShardsOnGroup, KeepTheirPlacementWithARoleAndALongName) {
+    name = std::string(201, 'n');
+    start_cluster(3);
+    for (std::size_t node = 0; node < 3; ++node) start_shards(node, "even");
+    world.run_for(1s);
+    const std::vector<Member> up = world[0].snapshot().up_members("even");
+    for (std::size_t shard = 0; shard < count; ++shard) {
+        const Member* const owner = owner_of("/shards/" + name + '/' + std::to_string(shard), up);
+        EXPECT_TRUE(at(*world.find(owner->address())).shards->runs(shard)) << shard;
+    }
 }
 
 } // namespace

@@ -220,5 +220,27 @@ TEST(TopicUpdate, RejectsMalformedBytes) {
     EXPECT_FALSE(topics::decode_update(encode(topics::Update{})));
 }
 
+TEST(TopicsOfAFirstSeed, DeliverOnceAfterItTakesANewUid) {
+    World world;
+    world.add_host(), world.add_host();
+    auto alone = world.config(1);
+    alone.daemon.cluster.seed_nodes = {world.address_of(1)};
+    SimNode& other = world.start(1, alone);
+    ASSERT_TRUE(world.run_until([&] { return world.agree({&other}); }));
+    SimNode& seed = world.start(0);
+    const UniqueAddress before = seed.unique_address();
+    Topics topics = Topics::start(seed.daemon()).value();
+    int heard = 0;
+    const Registration subscription = topics.subscribe("news", [&](const Delivery&) { ++heard; }).value();
+    ASSERT_TRUE(world.run_until([&] { return seed.log->count("cluster.join.asking") != 0; }));
+    other.kill();
+    ASSERT_TRUE(world.run_until([&] { return world.agree({&seed}); }));
+    ASSERT_NE(seed.unique_address(), before);
+    world.run_until([] { return false; }, 1s);
+    EXPECT_EQ(topics.publish("news", text("hello")).value().queued, 1U);
+    world.run_until([] { return false; }, 1s);
+    EXPECT_EQ(heard, 1);
+}
+
 } // namespace
 } // namespace muster::test

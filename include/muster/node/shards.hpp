@@ -25,9 +25,10 @@ struct ShardWork {
 /// The work of a cluster in numbered shards, each of which belongs to one member: to owner_of(), so they are
 /// spread evenly, and only those of members that come or go move. Every data center has shards of its own.
 ///
-/// It runs on a ShardGroup of the same name, which also offers fencing tokens, coroutines and messages. A
-/// shard runs only while its node holds the ownership lease (protocol.md §23), and a hand-over is
-/// acknowledged. While a member runs 5f064bc, that release's weaker protocol applies.
+/// It runs on a ShardGroup named NAME or NAME[role=ROLE]; that class also offers fencing tokens, coroutines
+/// and messages. A shard runs only while its node holds the ownership lease (protocol.md §23), and a
+/// hand-over is acknowledged. Without a hand-over, `begin` also waits for the removal margin. While a member
+/// runs 5f064bc, that release's weaker protocol applies.
 ///
 /// Any thread may make, ask and destroy it; the node must live longer. Only members (with `role`) that have
 /// started it get shards. All need the same count.

@@ -99,6 +99,7 @@ public:
     Entities& operator=(Entities&&) noexcept;
     /// Waits for a call on another thread, then destroys this node's entities. Their states are lost, unless
     /// the node has left. It must not run inside a function of an Entity or of the EntityHost.
+    /// On the Runtime's thread it deadlocks if a call on EntityHost::executor waits for that thread.
     ~Entities();
 
     /// As ShardGroup::tell, to the entity `key`.

@@ -84,6 +84,7 @@ public:
     /// Waits for a call on another thread, then calls ShardHost::end on this thread for the shards that have
     /// begun. Their states and the buffered messages are lost, unless the node has left. No call starts
     /// later, not even async_end. A suspended coroutine is cancelled, and may resume afterwards.
+    /// On the Runtime's thread it deadlocks if a call on ShardHost::executor waits for that thread.
     ~ShardGroup();
 
     /// Whether the shard has begun here and the node's lease holds. Takes no lock, and turns false by itself
@@ -98,7 +99,9 @@ public:
 
     /// Sends a message to the shard's owner, or buffers it while there is none. Ignores the target and the
     /// priority of `message`. Full: the buffer or the queue to the owner is full. TooLarge: the key or the
-    /// message. NoRoute: no such shard, the group was refused, or the node has left.
+    /// message. NoRoute: no such shard, the group was refused, or the node has left. The size limit
+    /// depends on the owner, so a buffered message is checked only when it is sent. If it is too large then,
+    /// it is dropped and counted (sharding.messages.dropped.unsendable).
     TellResult tell(std::size_t shard, std::string_view key, const Tell& message) const;
     /// As ClusterDaemonHandle::async_ask, in order with tell(). `timeout` includes the time in the buffer.
     /// Further errors: mismatch (the group was refused), invalid_argument (no such shard).
@@ -111,6 +114,8 @@ public:
 
     /// Runs `action` on the host's executor, one at a time with the functions of ShardHost and never inside
     /// this call. An exception is counted. Nothing happens on a proxy, or once the group has stopped.
+    /// Actions alternate with waiting messages. Beyond 65,536 waiting actions, `action` is dropped and
+    /// counted (sharding.actions.refused.full).
     void post(UniqueFunction<void()> action) const;
 
     class Impl; ///< internal

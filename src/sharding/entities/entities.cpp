@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sharding/entities.hpp>
 
+#include "../group/group_impl.hpp"
 #include "base/setting_limits.hpp"
 #include "hosted_entities.hpp"
 #include <boost/asio/this_coro.hpp>
@@ -132,11 +133,11 @@ private:
             if (const auto self = weak.lock()) self->post_sweep();
         });
     }
-    /// Posted actions overtake messages, so the parts of a sweep are not posted one from the other.
+    /// These actions overtake messages, so the parts of a sweep are not posted one from the other.
     void post_sweep() {
         const std::scoped_lock lock{timer_mutex_};
         if (!is_running) return;
-        group_address->post([self = shared_from_this()] {
+        ShardGroup::Impl::post_own(*group_address, [self = shared_from_this()] {
             const bool is_over = self->hosted_->sweep_some(*self->group_address);
             self->sweep_after(is_over ? self->sweep_period() : std::chrono::milliseconds{0});
         });

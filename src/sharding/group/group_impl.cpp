@@ -9,21 +9,26 @@
 namespace muster {
 namespace {
 
-/// For call timeouts, an expired lease and the gauge of buffered bytes. An idle group does not poll.
+/// For call timeouts, paused senders, an expired lease and the gauge of buffered bytes. An idle group does
+/// not poll.
 constexpr std::chrono::milliseconds group_poll_interval{50};
 
 } // namespace
 
-ShardGroup::Impl::Impl(ClusterDaemonHandle& node, ShardGroupOptions options)
-    : node_(node), options_(std::move(options)),
+ShardGroup::Impl::Impl(ClusterDaemonHandle& node, ShardGroupOptions options,
+                       std::optional<std::string> placed_as)
+    : node_(node), options_(std::move(options)), placed_as_(std::move(placed_as)),
       control_path_(std::string{service_path_front} + "shards/" + options_.name),
       message_path_("/sharding/" + options_.name), instance_(node_.next_number()) {}
 
+bool ShardGroup::Impl::has_role(const NodeServices& node, const std::string& role) {
+    const auto& roles = node.config().cluster.roles;
+    return role.empty() || std::ranges::find(roles, role) != roles.end() ||
+           role == dc_role(node.snapshot().state->self_data_center);
+}
+
 result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<ShardHost> host) {
-    const auto& roles = node_.config().cluster.roles;
-    const bool has_role = options_.role.empty() || std::ranges::find(roles, options_.role) != roles.end() ||
-                          options_.role == dc_role(node_.snapshot().state->self_data_center);
-    if (host && has_role) lease_.emplace(node);
+    if (host && has_role(node_, options_.role)) lease_.emplace(node);
     const auto wake_later = [weak = weak_from_this()] {
         if (const auto self = weak.lock()) self->wake();
     };
@@ -111,7 +116,8 @@ void ShardGroup::Impl::tend() {
     Instant due = core_ ? core_->tend(time) : Instant::max();
     due = std::min(due, router_->tend(time));
     due = std::min(due, tend_leave(time));
-    if (calls_ > 0 || lacks_lease_ || worker_->is_stalled() || router_->buffered_bytes() > 0)
+    polls_pause_ = worker_->pauses_senders();
+    if (calls_ > 0 || lacks_lease_ || polls_pause_ || worker_->is_stalled() || router_->buffered_bytes() > 0)
         due = std::min(due, polled_at_ + group_poll_interval);
     publish_status();
     set_timer(is_finished_ ? Instant::max() : due);
@@ -124,6 +130,7 @@ void ShardGroup::Impl::poll(Instant now) {
     const Duration elapsed =
         std::min<Duration>(now - std::exchange(polled_at_, now), 2 * group_poll_interval);
     for (const Shard shard : worker_->age_calls(elapsed)) core_->on_overdue(shard, now);
+    worker_->age_pauses(elapsed);
     if (worker_->is_stalled()) worker_->wake();
 }
 
@@ -153,7 +160,8 @@ void ShardGroup::Impl::update_members() {
                                          .instance = instance_,
                                          .epoch_floor = options_.token_floor.epoch,
                                          .state_bytes_max = options_.state_bytes_max,
-                                         .drain_timeout = options_.drain_timeout};
+                                         .drain_timeout = options_.drain_timeout,
+                                         .placed_as = placed_as_};
         core_.emplace(std::move(settings), options_.role, state->self, *this);
     }
     std::vector<Member> own;
@@ -183,8 +191,11 @@ void ShardGroup::Impl::on_control(const Delivery& delivery) {
 
 void ShardGroup::Impl::on_message(const Delivery& delivery) {
     const auto sender = delivery.from() ? handled_.find(sharding::id_of(*delivery.from())) : handled_.end();
-    if (sender == handled_.end()) return worker_->receive(delivery, nullptr);
-    worker_->receive(delivery, sender->second);
+    if (sender == handled_.end())
+        worker_->receive(delivery, nullptr);
+    else
+        worker_->receive(delivery, sender->second);
+    if (worker_->pauses_senders() && !std::exchange(polls_pause_, true)) wake();
 }
 
 void ShardGroup::Impl::publish_status() {

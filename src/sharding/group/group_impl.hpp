@@ -15,7 +15,15 @@ enum class TimerId : std::uint64_t;
 
 class ShardGroup::Impl final : public std::enable_shared_from_this<Impl>, public sharding::Port {
 public:
-    Impl(ClusterDaemonHandle& node, ShardGroupOptions options);
+    Impl(ClusterDaemonHandle& node, ShardGroupOptions options, std::optional<std::string> placed_as);
+
+    /// ShardGroup::start, with `name` instead of the group's name in the keys of the placement.
+    static result<ShardGroup> start_placed_as(std::string name, ClusterDaemonHandle& node,
+                                              ShardGroupOptions options, ShardHost host);
+    /// ShardGroup::post for the library's own actions: never refused, and ahead of waiting messages.
+    static void post_own(const ShardGroup& group, UniqueFunction<void()> action);
+    /// True for an empty role.
+    static bool has_role(const NodeServices& node, const std::string& role);
 
     // Any thread.
     result<void> start(ClusterDaemonHandle& node, std::optional<ShardHost> host);
@@ -82,6 +90,7 @@ private:
 
     const NodeServices node_;
     const ShardGroupOptions options_;
+    const std::optional<std::string> placed_as_;
     const std::string control_path_;
     const std::string message_path_;
     const std::uint64_t instance_;
@@ -111,11 +120,13 @@ private:
     Instant polled_at_{};
     std::size_t calls_ = 0; ///< of begin and end that have not returned
     bool lacks_lease_ = false;
+    bool polls_pause_ = false; ///< the inbox pauses a sender, and tend() knows it
     std::int64_t running_ = 0;
     std::int64_t gauged_running_ = 0;
     std::int64_t gauged_bytes_ = 0;
     std::vector<UniqueFunction<void()>> shutdown_waiters_;
     std::optional<Instant> flush_deadline_; ///< of a leave that has handed over
+    bool is_confirmed_ = false;             ///< the owners have handled its last messages
     bool is_finished_ = false;
 };
 

@@ -8,8 +8,10 @@ namespace muster {
 namespace {
 
 /// The first starts the hand-over, the second gives it the time of a leave, and the third ends what is left.
+/// The fourth reports a group that has not finished by then.
 constexpr std::array group_shutdown_phases = {ShutdownPhase::ClusterShardingShutdownRegion,
-                                              ShutdownPhase::ClusterExiting, ShutdownPhase::ClusterShutdown};
+                                              ShutdownPhase::ClusterExiting, ShutdownPhase::ClusterShutdown,
+                                              ShutdownPhase::BeforeActorSystemTerminate};
 constexpr std::chrono::milliseconds confirm_poll_interval{2};
 
 } // namespace
@@ -44,7 +46,7 @@ void ShardGroup::Impl::on_shutdown(ShutdownPhase phase, UniqueFunction<void()> d
         return done();
     shutdown_waiters_.push_back(std::move(done));
     update_members();
-    if (!core_) return finish();
+    if (!core_ || phase == ShutdownPhase::BeforeActorSystemTerminate) return finish();
     const auto reason = node_.snapshot().shutdown_reason;
     const bool leaves = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
     if (leaves && phase != ShutdownPhase::ClusterShutdown)
@@ -65,7 +67,8 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
     }
     // The node still takes part in rounds, so no shard moves away from under its last messages.
     const bool is_flushed = router_->buffered_bytes() == 0 || !core_->has_remaining_host();
-    if (now < *flush_deadline_ && !(is_flushed && router_->confirm())) return now + confirm_poll_interval;
+    is_confirmed_ = is_flushed && router_->confirm();
+    if (now < *flush_deadline_ && !is_confirmed_) return now + confirm_poll_interval;
     core_->halt();
     return now;
 }
@@ -80,6 +83,9 @@ void ShardGroup::Impl::finish() {
     if (const std::size_t dropped = router_->drop_buffered(); dropped > 0 && flush_deadline_ && !failure)
         failure = Error{Errc::unreachable, subject,
                         std::to_string(dropped) + " buffered messages found no owner, and are dropped"};
+    if (flush_deadline_ && !is_confirmed_ && !failure)
+        failure = Error{Errc::timed_out, subject,
+                        "an owner has not confirmed this node's last messages, which may be lost"};
     if (failure) {
         node_.log(LogLevel::Error, "sharding.leave.incomplete",
                   {{"group", options_.name}, {"cause", failure->message()}});

@@ -14,8 +14,11 @@ bool Inbox::put(const ReceivedTell& tell, Handled handled) {
     if (bytes_ >= bytes_max) return false;
     bytes_ += item.message.bytes();
     const auto is_paused = [&](const Pause& pause) { return pause.first == item.gate; };
-    if (bytes_ >= pause_bytes && item.gate && std::ranges::none_of(pauses_, is_paused))
+    if (bytes_ >= pause_bytes && paused_for_ < pause_time_max && item.gate &&
+        std::ranges::none_of(pauses_, is_paused)) {
         pauses_.emplace_back(item.gate, item.gate->hold());
+        has_pauses_ = true;
+    }
     items_.push_back(std::move(item));
     return true;
 }
@@ -30,7 +33,20 @@ void Inbox::pop() {
     const std::scoped_lock lock{mutex_};
     bytes_ -= items_.front().message.bytes();
     items_.pop_front();
-    if (bytes_ <= pause_bytes / 2) ended.swap(pauses_);
+    paused_for_ = {};
+    if (pauses_.empty() || bytes_ > pause_bytes / 2) return;
+    ended.swap(pauses_);
+    has_pauses_ = false;
+}
+
+void Inbox::age_pauses(Duration elapsed) {
+    std::vector<Pause> ended; // without the lock
+    const std::scoped_lock lock{mutex_};
+    if (pauses_.empty()) return;
+    paused_for_ += elapsed;
+    if (paused_for_ < pause_time_max) return;
+    ended.swap(pauses_);
+    has_pauses_ = false;
 }
 
 } // namespace muster::sharding

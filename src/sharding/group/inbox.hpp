@@ -5,6 +5,7 @@
 #include <atomic>
 #include <deque>
 #include <memory>
+#include <muster/time.hpp>
 #include <mutex>
 #include <vector>
 
@@ -17,6 +18,8 @@ class Inbox {
 public:
     /// From here on a sender's lane is paused, until half has been handled.
     static constexpr std::size_t pause_bytes = std::size_t{1} << 20;
+    /// Without a handled message for this long the lanes resume, because they also carry other tells.
+    static constexpr std::chrono::seconds pause_time_max{30};
     /// For senders that cannot be paused at once.
     static constexpr std::size_t bytes_max = std::size_t{256} << 20;
 
@@ -33,6 +36,9 @@ public:
     const Item* front();
     void pop();
     bool is_empty() const noexcept { return bytes_ == 0; }
+    bool has_pauses() const noexcept { return has_pauses_; }
+    /// Call it regularly while has_pauses().
+    void age_pauses(Duration elapsed);
 
 private:
     using Pause = std::pair<std::shared_ptr<DeliveryGate>, std::shared_ptr<void>>;
@@ -41,6 +47,8 @@ private:
     std::deque<Item> items_;
     std::atomic<std::size_t> bytes_{0};
     std::vector<Pause> pauses_;
+    std::atomic<bool> has_pauses_{false};
+    Duration paused_for_{}; ///< since the last pop()
 };
 
 } // namespace muster::sharding

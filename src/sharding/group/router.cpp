@@ -20,13 +20,38 @@ constexpr std::chrono::milliseconds congestion_retry_after{1};
 constexpr std::chrono::milliseconds expiry_interval_min{20};
 constexpr std::chrono::seconds confirmation_timeout{60};
 
+/// Passes the outcome on to a buffered ask, except a lack of room while it is being sent.
+class FlushedAsk final : public detail::Completable<result<Answer>> {
+public:
+    explicit FlushedAsk(Router::Asker asker) : asker_(std::move(asker)) {}
+
+    void complete(result<Answer> answer) override {
+        if (is_sending_ && !answer && answer.error() == Errc::limit_reached)
+            is_refused_ = true;
+        else
+            asker_->complete(std::move(answer));
+    }
+    void complete_at_once(result<Answer> answer) override { asker_->complete_at_once(std::move(answer)); }
+    bool is_over() const noexcept override { return is_refused_ || asker_->is_over(); }
+    /// False if the ask was refused, and has to be sent again.
+    bool finish_sending() noexcept {
+        is_sending_ = false;
+        return !is_refused_;
+    }
+
+private:
+    const Router::Asker asker_;
+    std::atomic<bool> is_sending_{true};
+    std::atomic<bool> is_refused_{false};
+};
+
 } // namespace
 
 class Router::Confirmation final : public detail::Completable<result<Answer>> {
 public:
     void complete(result<Answer> answer) override {
         // After any other failure the host is gone, and waiting cannot help.
-        is_refused_ = !answer && answer.error() == Errc::limit_reached;
+        is_refused_ = !answer && (answer.error() == Errc::limit_reached || answer.error() == Errc::timed_out);
         is_over_ = true;
     }
     bool is_over() const noexcept override { return is_over_; }
@@ -252,9 +277,9 @@ bool Router::flush(Shard shard, Instant now, std::size_t& budget) {
         if (!next.asker || !next.asker->is_over()) {
             const auto left = next.asker ? std::chrono::ceil<std::chrono::milliseconds>(next.deadline - now)
                                          : std::chrono::milliseconds{};
-            const TellResult told =
-                send(lane, {next.message.view<Tell>(), next.message.envelope, next.asker, left});
-            if (told == TellResult::Full) return false;
+            const auto ask = next.asker ? std::make_shared<FlushedAsk>(next.asker) : nullptr;
+            const TellResult told = send(lane, {next.message.view<Tell>(), next.message.envelope, ask, left});
+            if (told == TellResult::Full || (ask && !ask->finish_sending())) return false;
             if (told != TellResult::Queued) node_.count("sharding.messages.dropped.unsendable");
         }
         release(next);

@@ -31,14 +31,15 @@ result<void> validate_group(const ShardGroupOptions& options) {
 }
 
 result<std::shared_ptr<ShardGroup::Impl>> start_group(ClusterDaemonHandle& node, ShardGroupOptions options,
-                                                      std::optional<ShardHost> host) {
+                                                      std::optional<ShardHost> host,
+                                                      std::optional<std::string> placed_as = {}) {
     if (auto ok = validate_group(options); !ok) return std::move(ok).error();
     if (host && (!host->begin == !host->async_begin || !host->end == !host->async_end))
         return bad_group_option(options, "give either begin or async_begin, and either end or async_end");
     if (node.snapshot().stopped)
         return Error{Errc::closed, "shard group " + options.name, "the node has ended"};
     const Error taken = bad_group_option(options, "this node already has a group of that name");
-    auto impl = std::make_shared<ShardGroup::Impl>(node, std::move(options));
+    auto impl = std::make_shared<ShardGroup::Impl>(node, std::move(options), std::move(placed_as));
     if (!impl->start(node, std::move(host))) return taken;
     return impl;
 }
@@ -49,6 +50,13 @@ ShardGroup::ShardGroup(std::shared_ptr<Impl> impl) noexcept : impl_(std::move(im
 
 result<ShardGroup> ShardGroup::start(ClusterDaemonHandle& node, ShardGroupOptions options, ShardHost host) {
     auto impl = start_group(node, std::move(options), std::move(host));
+    if (!impl) return std::move(impl).error();
+    return ShardGroup{*std::move(impl)};
+}
+
+result<ShardGroup> ShardGroup::Impl::start_placed_as(std::string name, ClusterDaemonHandle& node,
+                                                     ShardGroupOptions options, ShardHost host) {
+    auto impl = start_group(node, std::move(options), std::move(host), std::move(name));
     if (!impl) return std::move(impl).error();
     return ShardGroup{*std::move(impl)};
 }
@@ -95,6 +103,10 @@ TellResult ShardGroup::tell(std::size_t shard, std::string_view key, const Tell&
 
 void ShardGroup::post(UniqueFunction<void()> action) const {
     if (impl_ && impl_->is_host()) impl_->worker().post(std::move(action));
+}
+
+void ShardGroup::Impl::post_own(const ShardGroup& group, UniqueFunction<void()> action) {
+    if (group.impl_ && group.impl_->is_host()) group.impl_->worker().post_own(std::move(action));
 }
 
 ShardGroup::StartAsk ShardGroup::asks() const {

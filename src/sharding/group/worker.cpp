@@ -10,6 +10,7 @@
 namespace muster::sharding {
 namespace {
 
+constexpr std::size_t posted_actions_max = 65'536;
 constexpr std::size_t slice_jobs_max = 256;
 /// On the Runtime's thread.
 constexpr std::chrono::microseconds slice_time_max{500};
@@ -62,10 +63,23 @@ std::size_t Worker::entities() const {
 }
 
 void Worker::post(UniqueFunction<void()> action) {
+    std::unique_lock lock{mutex_};
+    if (is_stopped_) return;
+    if (posted_ == posted_actions_max) {
+        lock.unlock();
+        return node_.count("sharding.actions.refused.full");
+    }
+    ++posted_;
+    actions_.push_back({std::move(action), true});
+    lock.unlock();
+    wake();
+}
+
+void Worker::post_own(UniqueFunction<void()> action) {
     {
         const std::scoped_lock lock{mutex_};
         if (is_stopped_) return;
-        actions_.push_back(std::move(action));
+        actions_.push_back({std::move(action)});
     }
     wake();
 }
@@ -96,7 +110,7 @@ void Worker::run_slice() {
     is_stalled_ = false;
     for (std::size_t jobs = 0; is_stopped_ || (jobs < slice_jobs_max && now() - start < slice_time_max);
          ++jobs)
-        if (!run_action() && !run_message()) break;
+        if (!run_job()) break;
     {
         const std::scoped_lock lock{mutex_};
         is_scheduled_ = !actions_.empty() || (!inbox_.is_empty() && !is_stalled_);
@@ -105,17 +119,24 @@ void Worker::run_slice() {
     if (is_stalled_) listener_.on_stalled();
 }
 
+bool Worker::run_job() {
+    if (std::exchange(is_message_next_, false) && run_message()) return true;
+    return run_action() || run_message();
+}
+
 bool Worker::run_action() {
-    UniqueFunction<void()> action;
+    Action action;
     {
         const std::scoped_lock lock{mutex_};
         if (actions_.empty()) return false;
         action = std::move(actions_.front());
         actions_.pop_front();
+        if (action.is_posted) --posted_;
+        is_message_next_ = action.is_posted && posted_ == actions_.size();
     }
     const std::scoped_lock lock{call_mutex_};
     try {
-        if (!is_stopped_) action();
+        if (!is_stopped_) action.run();
     } catch (...) {
         note_thrown(what_of(std::current_exception()));
     }
@@ -187,11 +208,11 @@ void Worker::note_thrown(const std::string& what) const {
 }
 
 void Worker::call_begin(ShardStart start) {
-    post([this, start = std::move(start)]() mutable { begin(std::move(start)); });
+    post_own([this, start = std::move(start)]() mutable { begin(std::move(start)); });
 }
 
 void Worker::call_end(Shard shard) {
-    post([this, shard] { end(shard); });
+    post_own([this, shard] { end(shard); });
 }
 
 boost::asio::any_io_executor Worker::executor() {
@@ -269,8 +290,8 @@ std::vector<Shard> Worker::age_calls(Duration elapsed) {
             call.age = call.age ? *call.age + elapsed : Duration{};
             if (call.age < call_timeout_) continue;
             overdue.push_back(shard);
-            actions_.emplace_back(
-                [signal = call.signal] { signal->emit(boost::asio::cancellation_type::terminal); });
+            actions_.push_back(
+                {[signal = call.signal] { signal->emit(boost::asio::cancellation_type::terminal); }});
         }
     }
     if (!overdue.empty()) wake();

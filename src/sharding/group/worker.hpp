@@ -12,7 +12,8 @@
 
 namespace muster::sharding {
 
-/// Calls of begin and end go ahead of waiting messages. Messages wait while the lease has expired.
+/// Calls of begin and end go ahead of waiting messages. The application's actions keep their order with those
+/// calls, and otherwise alternate with messages. Messages wait while the lease has expired.
 class Worker : public std::enable_shared_from_this<Worker> {
 public:
     /// Any thread calls these.
@@ -31,7 +32,9 @@ public:
     bool has_lease() const noexcept { return lease_ && lease_->is_valid(); }
     const RunTable& table() const noexcept { return table_; }
     std::size_t entities() const;
+    /// For the application. Drops and counts the action if too many wait.
     void post(UniqueFunction<void()> action);
+    void post_own(UniqueFunction<void()> action);
     void wake();
     bool is_stalled() const noexcept { return is_stalled_; }
     /// See ~ShardGroup.
@@ -42,6 +45,8 @@ public:
     void set_running(Shard shard, std::optional<FencingToken> token) noexcept { table_.set(shard, token); }
     void call_begin(ShardStart start);
     void call_end(Shard shard);
+    bool pauses_senders() const noexcept { return inbox_.has_pauses(); }
+    void age_pauses(Duration elapsed) { inbox_.age_pauses(elapsed); }
     /// Adds `elapsed` to the age of the calls under way. Cancels and returns those that reach call_timeout.
     std::vector<Shard> age_calls(Duration elapsed);
 
@@ -52,8 +57,14 @@ private:
         std::optional<Duration> age; ///< from the first age_calls() that sees it
     };
 
+    struct Action {
+        UniqueFunction<void()> run;
+        bool is_posted = false; ///< by the application
+    };
+
     void schedule();
     void run_slice();
+    bool run_job();
     bool run_action();
     bool run_message();
     bool deliver(ReceivedTell tell, const Handled& handled);
@@ -77,6 +88,7 @@ private:
     Inbox inbox_;
     std::atomic<bool> is_stopped_{false};
     std::atomic<bool> is_stalled_{false};
+    bool is_message_next_ = false; ///< only slices use it
 
     /// Held during every call of the application, and for taking from inbox_. Recursive, because a call may
     /// destroy the group.
@@ -87,7 +99,8 @@ private:
 
     std::mutex mutex_; ///< of everything below; no other lock is taken under it
     boost::asio::any_io_executor strand_;
-    std::deque<UniqueFunction<void()>> actions_;
+    std::deque<Action> actions_;
+    std::size_t posted_ = 0; ///< the application's share of actions_
     std::map<Shard, Call> calls_;
     bool is_scheduled_ = false;
 };

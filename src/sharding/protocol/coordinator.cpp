@@ -13,7 +13,8 @@ constexpr unsigned round_bits = 20;
 } // namespace
 
 Coordinator::Coordinator(const GroupSettings& settings, Roster& roster, Port& port)
-    : settings_(settings), roster_(roster), port_(port), placement_(settings.name, settings.count) {}
+    : settings_(settings), roster_(roster), port_(port),
+      placement_(settings.placed_as.value_or(settings.name), settings.count) {}
 
 void Coordinator::on(NodeId, const Reject& reject) {
     highest_ = std::max(highest_, reject.promised);

@@ -158,7 +158,8 @@ bool GroupCore::has_remaining_host() const {
 
 std::optional<Error> GroupCore::leave_failure() const {
     if (!is_leaving_ || host_.loss()) return host_.loss();
-    if (!host_.has_dropped_state() || !was_cut_short_) return std::nullopt;
+    // A shard that is still here is in a call that has not returned.
+    if ((!host_.has_dropped_state() && host_.is_empty()) || !was_cut_short_) return std::nullopt;
     const bool had_successor = !remaining_ || remaining_ == Remaining::Hosts;
     return Error{had_successor ? Errc::timed_out : Errc::not_found, "shard group " + settings_.name,
                  had_successor ? "the node stopped before the hand-over had finished, so states are lost"

@@ -46,7 +46,7 @@ public:
     bool has_ended() const noexcept { return roster_.has_ended(); }
     /// Whether a host that is not leaving may still receive this node's messages.
     bool has_remaining_host() const;
-    /// After the end: what the leave has lost, if anything.
+    /// After halt(), when the node waits no longer: what the leave has lost, if anything.
     std::optional<Error> leave_failure() const;
     const std::optional<Error>& refusal() const noexcept { return roster_.refusal(); }
     bool is_coordinator() const noexcept { return coordinator_.is_active(); }

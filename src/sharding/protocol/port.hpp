@@ -15,6 +15,7 @@ struct GroupSettings {
     Epoch epoch_floor = 0;
     std::size_t state_bytes_max = 0;
     Duration drain_timeout{};
+    std::optional<std::string> placed_as{}; ///< replaces the name in the keys of the placement
 };
 
 /// Failures that are logged and counted.

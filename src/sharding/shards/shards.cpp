@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "shards_impl.hpp"
 
+#include "../group/group_impl.hpp"
 #include "base/what_of.hpp"
 #include "node/service_path.hpp"
 #include "wire/ask_path.hpp"
@@ -13,6 +14,8 @@ namespace {
 
 /// The group carries a state with its version behind it, unless the state is empty.
 constexpr std::size_t state_version_bytes = sizeof(std::uint64_t);
+/// Set in the version of a shard that moves on while it waits for the removal margin.
+constexpr std::uint64_t takeover_bit = std::uint64_t{1} << 63U;
 constexpr std::size_t shards_state_bytes_max = std::size_t{1} << 30U;
 constexpr std::chrono::seconds failed_begin_pause{1};
 
@@ -20,10 +23,12 @@ std::string digest_of_name(std::string_view name) {
     return std::to_string(Hasher{"shards"}.add(name).finish().low);
 }
 
-/// Shards accepts names that a group does not.
-std::string group_name_of(const std::string& name) {
+/// Shards of different roles are independent. Shards also accepts names that a group does not.
+std::string group_name_of(const std::string& name, const std::string& role) {
     constexpr std::size_t name_bytes_max = 200;
-    return name.empty() || name.size() > name_bytes_max ? digest_of_name(name) : name;
+    const std::string full = role.empty() ? name : name + "[role=" + role + ']';
+    const bool fits = !full.empty() && full.size() <= name_bytes_max && ActorAddress::check_path('/' + full);
+    return fits ? full : digest_of_name(full);
 }
 
 std::string upgrade_path_of(std::string_view name) {
@@ -35,8 +40,9 @@ std::string upgrade_path_of(std::string_view name) {
 Shards::Impl::Impl(ClusterDaemonHandle& node, std::string_view name, std::size_t count, ShardWork work,
                    std::string role)
     : node_(node), services_(node), lease_(node), name_(name), path_("/shards/" + name_),
-      service_path_(upgrade_path_of(name)), role_(std::move(role)), local_(count, std::move(work)),
-      shards_(count), starts_with_node_(node.snapshot().self_status() != MemberStatus::Up) {}
+      service_path_(upgrade_path_of(group_name_of(name_, role))), role_(std::move(role)),
+      local_(count, std::move(work)), shards_(count),
+      starts_with_node_(node.snapshot().self_status() != MemberStatus::Up) {}
 
 result<void> Shards::Impl::start() {
     const auto handler = unless_stopped([](Impl& self, const Delivery& ask) { self.on_ask(ask); });
@@ -44,16 +50,20 @@ result<void> Shards::Impl::start() {
     if (!inbox) return std::move(inbox).error();
     auto service_inbox = node_.receive(service_path_, handler);
     if (!service_inbox) return std::move(service_inbox).error();
-    auto group = ShardGroup::start(node_,
-                                   {.name = group_name_of(name_),
-                                    .count = count(),
-                                    .role = role_,
-                                    .state_bytes_max = shards_state_bytes_max},
-                                   host());
-    // On a node that has ended, Shards start and run nothing.
-    if (!group && group.error() != Errc::closed) return std::move(group).error();
+    std::optional<ShardGroup> group;
+    if (ShardGroup::Impl::has_role(services_, role_)) {
+        auto started = ShardGroup::Impl::start_placed_as(name_, node_,
+                                                         {.name = group_name_of(name_, role_),
+                                                          .count = count(),
+                                                          .role = role_,
+                                                          .state_bytes_max = shards_state_bytes_max},
+                                                         host());
+        // On a node that has ended, Shards start and run nothing.
+        if (!started && started.error() != Errc::closed) return std::move(started).error();
+        if (started) group = *std::move(started);
+    }
     const std::scoped_lock lock{mutex_};
-    if (group) group_ = *std::move(group);
+    group_ = std::move(group);
     inbox_ = *std::move(inbox);
     service_inbox_ = *std::move(service_inbox);
     const auto look_soon = unless_stopped([](Impl& self, const auto&) { self.look_later(self.soon_, {}); });
@@ -104,23 +114,28 @@ void Shards::Impl::on_assigned(ShardStart start) {
         version = wire::get_question(payload_of(start.state).subspan(size).data());
         start.state.resize(size);
     }
+    const bool is_takeover = start.origin != StateOrigin::HandedOver || (version & takeover_bit) != 0;
+    version &= ~takeover_bit;
     // No copy outside the group can be newer then, whatever its version is after a crash.
-    if (mode_ == Mode::Direct && start.origin == StateOrigin::HandedOver)
-        version = std::max(version, local_.copy(i).version + 1);
+    if (mode_ == Mode::Direct && !is_takeover) version = std::max(version, local_.copy(i).version + 1);
     local_.offer(i, version, std::move(start.state));
     if (has_stopped_) return;
     shards_[i].epoch = start.token.epoch;
-    if (mode_ == Mode::Direct && !local_.runs(i)) {
+    shards_[i].is_takeover = is_takeover;
+    const bool begins_now = mode_ == Mode::Direct && !awaits_margin(i);
+    if (begins_now && !local_.runs(i)) {
         local_.copy(i).is_owed = false; // the group has the state until the shard has begun
         local_.begin(i, start.token.epoch);
     }
     shards_[i].is_assigned = true;
-    if (mode_ != Mode::Direct && !has_stopped_) look_later(soon_, {});
+    if (!begins_now && !has_stopped_) look_later(soon_, {});
 }
 
 std::string Shards::Impl::on_unassigned(std::size_t shard) {
     const std::scoped_lock lock{mutex_};
+    const bool passes_wait_on = !has_stopped_ && awaits_margin(shard);
     shards_[shard].is_assigned = false;
+    shards_[shard].is_takeover = false;
     if (has_older_member_) return {}; // the group has no say yet
     shards_[shard].is_ours = false;
     stop_asking(shard);
@@ -128,12 +143,13 @@ std::string Shards::Impl::on_unassigned(std::size_t shard) {
     copy.is_owed = false;
     local_.end(shard);
     if (!has_stopped_) reply_to_askers(shard);
-    if (copy.state.empty()) return {}; // or a leave without a successor would count as a loss
+    if (copy.state.empty() && !passes_wait_on)
+        return {}; // or a leave without a successor would count as a loss
     std::string carried;
     carried.reserve(copy.state.size() + state_version_bytes);
     carried.append(copy.state).append(state_version_bytes, '\0');
     wire::put_question(std::as_writable_bytes(std::span{carried}).last(state_version_bytes).data(),
-                       copy.version);
+                       copy.version | (passes_wait_on ? takeover_bit : 0));
     return carried;
 }
 
@@ -169,10 +185,25 @@ void Shards::Impl::look_later(Look& look, std::chrono::milliseconds delay) {
                                  }));
 }
 
-bool Shards::Impl::may_begin(std::size_t shard) const {
+bool Shards::Impl::may_begin(std::size_t shard) {
     const Shard& one = shards_[shard];
     return !has_stopped_ && one.is_ours && !one.is_asked_for && !one.has_failed && !local_.runs(shard) &&
-           lease_.is_valid();
+           lease_.is_valid() && !awaits_margin(shard);
+}
+
+/// The lease covers only programs that check runs(). A cut-off owner gets its end() when it downs itself.
+bool Shards::Impl::awaits_margin(std::size_t shard) {
+    return shards_[shard].is_takeover && !local_.runs(shard) && awaits_removals();
+}
+
+bool Shards::Impl::awaits_removals() {
+    if (node_.are_removals_settled()) return false;
+    if (!std::exchange(waits_, true))
+        node_.on_removals_settled(unless_stopped([](Impl& self) {
+            self.waits_ = false;
+            self.look();
+        }));
+    return true;
 }
 
 void Shards::Impl::begin(std::size_t shard) {

@@ -11,8 +11,9 @@
 
 namespace muster {
 
-/// The group always runs, and *assigns* shards to this node. Normally an assigned shard begins at once. While
-/// any member may hold a shard outside the group, this node first asks all members for it, as 5f064bc does.
+/// With the role, the group always runs and *assigns* shards to this node. Normally an assigned shard begins
+/// at once. While any member may hold a shard outside the group, this node first asks all members for it, as
+/// 5f064bc does.
 ///
 /// Works on the Runtime's thread. Its owner may be another one, so everything except runs() happens under a
 /// mutex, which is recursive because the program's ShardWork may destroy the Shards that call it.
@@ -38,7 +39,8 @@ private:
     };
     struct Shard {
         bool is_assigned = false;
-        bool is_ours = false; ///< assigned; with an older member, placed here by owner_of()
+        bool is_ours = false;     ///< assigned; with an older member, placed here by owner_of()
+        bool is_takeover = false; ///< assigned without a hand-over from a node that ran it
         bool is_asked_for = false;
         bool has_failed = false; ///< its begin threw; cleared after a pause
         std::uint64_t epoch = 0; ///< of its assignment
@@ -75,7 +77,10 @@ private:
     void look();
     /// Once for all who ask for the same one: hundreds of members may come at a time.
     void look_later(Look& look, std::chrono::milliseconds delay);
-    bool may_begin(std::size_t shard) const;
+    bool may_begin(std::size_t shard);
+    bool awaits_margin(std::size_t shard);
+    /// Whether a removal margin is running. If so, look() follows at its end.
+    bool awaits_removals();
     void begin(std::size_t shard);
     void let_go(std::size_t shard);
     void log_failure(std::string_view code, std::size_t shard) const;

@@ -129,14 +129,7 @@ void Shards::Impl::poll_after(std::chrono::milliseconds pause) {
 void Shards::Impl::ask_for_some() {
     for (std::size_t i = 0; i < count() && mode_ == Mode::Asking && asked_for_ < asked_for_max; ++i) {
         if (!may_begin(i)) continue;
-        if (!node_.are_removals_settled()) { // a removed member that was cut off may go on for a while
-            if (!std::exchange(waits_, true))
-                node_.on_removals_settled(unless_stopped([](Impl& self) {
-                    self.waits_ = false;
-                    self.look();
-                }));
-            return;
-        }
+        if (awaits_removals()) return; // a removed member that was cut off may go on for a while
         ask_for(i);
     }
 }

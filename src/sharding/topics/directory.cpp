@@ -34,6 +34,15 @@ void Directory::set_subscribed(const std::string& topic, bool is_subscribed) {
     }
 }
 
+void Directory::set_self(const UniqueAddress& self) {
+    if (self == self_) return;
+    for (const std::string& topic : own_) {
+        set_subscriber(topic, self_, false);
+        set_subscriber(topic, self, true);
+    }
+    self_ = self;
+}
+
 void Directory::add_member(const UniqueAddress& node) {
     if (node != self_) peers_.try_emplace(node);
 }

@@ -37,6 +37,8 @@ public:
 
     /// This node's own subscription.
     void set_subscribed(const std::string& topic, bool is_subscribed);
+    /// A node may take a new uid before it becomes a member.
+    void set_self(const UniqueAddress& self);
     void add_member(const UniqueAddress& node);
     void remove_member(const UniqueAddress& node);
 

@@ -232,6 +232,7 @@ private:
     void on_member(const ClusterEvent& event) {
         const Member* const member = member_of(event);
         if (!member) return;
+        directory_.set_self(services_.snapshot().self());
         if (std::holds_alternative<MemberRemoved>(event))
             directory_.remove_member(member->unique_address());
         else
