@@ -107,7 +107,7 @@ TEST(LeaseFile, WhoHasNotWatchedLongEnoughIsToldHowLongItTakes) {
     EXPECT_EQ(watching.watch->time_to_live, ttl);
     EXPECT_GT(watching.watch->retry_after, 0ms);
     EXPECT_LE(watching.watch->retry_after, 70s);
-    EXPECT_NE(watching.reason().find("a:1 has it"), std::string::npos) << watching.reason();
+    EXPECT_NE(watching.reason().find("a:1 holds"), std::string::npos) << watching.reason();
     b.pass(69s);
     EXPECT_EQ(b.acquire().outcome, LeaseOutcome::Watching);
     b.pass(1s);

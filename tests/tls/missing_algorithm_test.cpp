@@ -87,7 +87,7 @@ TEST(MissingAlgorithm, FipsModeIsNamed) {
     const WithoutAlgorithm without{"ED25519"};
     ASSERT_EQ(EVP_default_properties_enable_fips(nullptr, 1), 1);
     std::array<std::byte, 32> seed{};
-    EXPECT_THAT(tls::IncarnationKey::make(seed).error().message(), HasSubstr("no Ed25519 in FIPS mode"));
+    EXPECT_THAT(tls::IncarnationKey::make(seed).error().message(), HasSubstr("Ed25519 in FIPS mode"));
     EXPECT_THAT(tls::Credentials::of_secrets("one " + secret_of('1')).error().message(),
                 HasSubstr("FIPS mode"));
 }

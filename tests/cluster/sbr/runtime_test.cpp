@@ -707,7 +707,7 @@ TEST(LeaseRuntime, ASideThatSeesTheOwnerAliveGoesAtOnceAndNamesIt) {
     LeaseAnswer denied(LeaseOutcome::NotHeld);
     denied.watch = LeaseAnswer::Watch{"x:1", milliseconds{10}, milliseconds{30'000}, milliseconds{1}};
     EXPECT_TRUE(std::holds_alternative<sbr_action::DownSelf>(r.lease(2200, acquire, denied)));
-    EXPECT_NE(r.all<effect::Record>().at(0).decision->lease.find("x:1 has it"), std::string::npos);
+    EXPECT_NE(r.all<effect::Record>().at(0).decision->lease.find("x:1 holds"), std::string::npos);
     EXPECT_EQ(r.take_downs(), "ba");
 }
 
