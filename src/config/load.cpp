@@ -178,8 +178,8 @@ private:
                 return refusal(name, "it takes one value, not a list");
             auto parsed = value.parse(value.shape == Value::Shape::CommaList ? split_items(given.values)
                                                                              : given.values);
-            if (!parsed && setting.requirement.holds && may_touch(setting) &&
-                is_out_of_range(parsed.error())) {
+            const bool may_be_ignored = setting.requirement.holds && !setting.requirement.is_error;
+            if (!parsed && may_be_ignored && may_touch(setting) && is_out_of_range(parsed.error())) {
                 out_of_range_[name] = problem_text(parsed.error());
                 changed_.insert(name);
                 continue;

@@ -168,8 +168,8 @@ TEST(Load, WarnsOfASettingWithoutEffect) {
 TEST(Load, RefusesAValueOutOfRangeOnlyWhereItHasAnEffect) {
     EXPECT_THAT(loaded({"--tls-records-per-key", "0"}).warnings,
                 ElementsAre(AllOf(HasSubstr("--tls-records-per-key"), HasSubstr("it is ignored"))));
-    EXPECT_THAT(output_of(ExitCode::Usage, {"--strategy", "static-quorum", "--quorum-size", "0"}),
-                AllOf(HasSubstr("--quorum-size"), HasSubstr("out of range")));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--atomr-listen", "127.0.0.1:0", "--atomr-frame-timeout", "0"}),
+                AllOf(HasSubstr("--atomr-frame-timeout"), HasSubstr("out of range")));
 }
 
 TEST(Load, TakesDiscoveryInPlaceOfSeeds) {

@@ -65,7 +65,8 @@ def atomr_links_beside_required_tls_cause_a_warning(c):
 def bad_atomr_flags_are_refused_by_name(c):
     for flag, value in [("--atomr-listen", "name:1"), ("--atomr-peer", "127.0.0.1:1"), ("--atomr-peer", "akka://Rust"),
                         ("--atomr-path-prefix", "/temp/"), ("--atomr-frame-timeout", "0")]:
-        run = subprocess.run([c.options.node, "--check-config", flag, value], capture_output=True, text=True,
+        listen = [] if flag == "--atomr-listen" else ["--atomr-listen", "127.0.0.1:0"]
+        run = subprocess.run([c.options.node, "--check-config", *listen, flag, value], capture_output=True, text=True,
                              timeout=30)
         assert run.returncode == 2 and flag in run.stderr, run
 
