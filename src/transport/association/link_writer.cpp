@@ -40,7 +40,7 @@ net::Task<bool> LinkWriter::run() {
     }
     watch_.stop();
     outgoing_.tells.wake();
-    auto last_words = link_->write_own(link_, context_.shared_from_this());
+    auto last_words = link_->write_own(context_.shared_from_this(), link_);
     if (!context_.cancelled()) co_await std::move(last_words);
     // After a failed send, what the peer sent before it went is still to be read: a Goodbye, perhaps.
     while (link_->link().phase() == Link::Phase::Broken && !context_.cancelled()) co_await wake_.wait();

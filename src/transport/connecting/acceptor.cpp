@@ -93,7 +93,7 @@ void Acceptor::accepted(std::unique_ptr<net::Connection> connection) {
     auto link = std::make_shared<LiveLink>(services_, std::move(connection), Link::Role::Acceptor);
     links_.push_back(link);
     context_.arm_sweep();
-    context_.tasks.spawn(link->run(link, context_.shared_from_this()));
+    context_.tasks.spawn(link->run(context_.shared_from_this(), link));
 }
 
 /// Whether as many connections from there as may are about to shake hands.

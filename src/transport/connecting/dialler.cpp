@@ -96,7 +96,7 @@ void Dialler::use(const std::shared_ptr<LiveLink>& link) {
     if (link->link().goes_both_ways()) pair_.leads_to(link->peer());
     link->follow(former_of(*link));
     opened_ = link;
-    context_.tasks.spawn(link->run(link, context_.shared_from_this()));
+    context_.tasks.spawn(link->run(context_.shared_from_this(), link));
 }
 
 net::Task<std::shared_ptr<LiveLink>> Dialler::open_link(net::Notifier& wake) {

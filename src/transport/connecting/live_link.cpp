@@ -65,7 +65,7 @@ LogPeer LiveLink::peer_text() const {
     return {peer().address().to_string(), remote};
 }
 
-net::Task<void> LiveLink::run(std::shared_ptr<LiveLink> /*keep*/, std::shared_ptr<Context> context) {
+net::Task<void> LiveLink::run(std::shared_ptr<Context> context, std::shared_ptr<LiveLink> /*keep*/) {
     carry_out({}); // the deadline
     budget_.begin(context->now(), 0);
     bool out_of_memory = false;
@@ -88,7 +88,7 @@ net::Task<void> LiveLink::greet(const Address& to, Instant deadline, LogLevel fa
     link_.dialled(to, deadline, failure_level, actions);
     carry_out(std::move(actions));
     writing_ = true;
-    auto sent = write_own(shared_from_this(), context_.shared_from_this());
+    auto sent = write_own(context_.shared_from_this(), shared_from_this());
     co_await std::move(sent);
     while (greeting() && !context_.cancelled()) {
         actions.clear();
@@ -187,7 +187,7 @@ net::Task<void> LiveLink::receive_until_end() {
 /// Sends the reply, and waits until a claim of the peer has been checked.
 net::Task<void> LiveLink::finish_handshake() {
     writing_ = true;
-    auto sent = write_own(shared_from_this(), context_.shared_from_this());
+    auto sent = write_own(context_.shared_from_this(), shared_from_this());
     co_await std::move(sent);
     while (link_.phase() == Link::Phase::Claiming && !context_.cancelled()) co_await settled_->wait();
     if (former_) co_await let_former_finish();
@@ -209,7 +209,7 @@ net::Task<void> LiveLink::let_former_finish() {
 }
 
 /// Sends one batch at a time, and nothing behind a Goodbye.
-net::Task<void> LiveLink::write_own(std::shared_ptr<LiveLink> /*keep*/, std::shared_ptr<Context> context) {
+net::Task<void> LiveLink::write_own(std::shared_ptr<Context> context, std::shared_ptr<LiveLink> /*keep*/) {
     for (SendBatch batch;; batch.clear()) {
         const bool is_control = to_write_.empty();
         if (!is_control || is_open()) collect_control(batch);
@@ -232,7 +232,7 @@ void LiveLink::collect_control(SendBatch& batch) {
 void LiveLink::write_soon() {
     if (sender_) return sender_->look();
     if (std::exchange(writing_, true)) return;
-    context_.tasks.spawn(write_own(shared_from_this(), context_.shared_from_this()));
+    context_.tasks.spawn(write_own(context_.shared_from_this(), shared_from_this()));
 }
 
 // --- frames

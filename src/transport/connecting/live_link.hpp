@@ -45,7 +45,8 @@ public:
     ~LiveLink() override;
 
     /// Runs from accept, or from the end of the dialler's handshake, to the end of the stream.
-    net::Task<void> run(std::shared_ptr<LiveLink> keep, std::shared_ptr<Context> context);
+    /// Parameters are destroyed in reverse order, and the link's destructor uses the context.
+    net::Task<void> run(std::shared_ptr<Context> context, std::shared_ptr<LiveLink> keep);
 
     // --- what is known of the link
     Link& link() noexcept { return link_; }
@@ -92,7 +93,7 @@ public:
     /// Adds the credit and the acknowledgements that are due.
     void collect_control(SendBatch& batch);
     /// Sends the link's own frames, such as a Goodbye.
-    net::Task<void> write_own(std::shared_ptr<LiveLink> keep, std::shared_ptr<Context> context);
+    net::Task<void> write_own(std::shared_ptr<Context> context, std::shared_ptr<LiveLink> keep);
     /// Reports how it ended, once.
     void report_end();
 
