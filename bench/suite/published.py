@@ -2,11 +2,11 @@
 """The part of the suite that performance.md shows (`bench/run --published`), and its tables."""
 
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, Union
 
 from . import actors, entities
 from .markdown import figure, table
-from .questions import QUESTIONS
+from .questions import QUESTIONS, Question
 from .scaling import SCALINGS, Scaling
 
 Result = dict[str, Any]
@@ -72,8 +72,8 @@ TABLES = {
 RATIOS = ("ping-pong", "tells-tls")
 
 NAMES = [actors.NAME, entities.NAME, *RATIOS, *TABLES]
-ASKED = {**{question.name: question for question in QUESTIONS if question.name in RATIOS},
-         **{one.name: TABLES[one.name].narrowed(one) for one in SCALINGS if one.name in TABLES}}
+ASKED: dict[str, Union[Question, Scaling]] = {one.name: one for one in QUESTIONS if one.name in RATIOS}
+ASKED.update((one.name, TABLES[one.name].narrowed(one)) for one in SCALINGS if one.name in TABLES)
 
 
 def ratio_table(result: Result) -> str:
