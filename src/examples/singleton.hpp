@@ -29,6 +29,7 @@ public:
 
 private:
     void begin(const muster::ShardStart& start) {
+        older_release_may_work(); // notices such a member even if nobody calls works() before its removal
         if (start.origin == muster::StateOrigin::HandedOver) steps_ = std::stoull(start.state);
     }
 

@@ -338,6 +338,30 @@ TEST_F(GroupBadInput, AStuckExecutorPausesTheLaneOfASenderOnlyForAWhile) {
     groups.clear();
 }
 
+TEST_F(GroupBadInput, AStuckExecutorLosesNoQueuedMessage) {
+    boost::asio::io_context context;
+    form(2, 0);
+    start_proxy(1);
+    start_stuck(0, context);
+    const std::string message(1'000'000, 'm');
+    std::size_t queued = 0;
+    const auto send_for = [&](Duration time) {
+        for (Duration past{}; past < time && queued < 300; past += 50ms) {
+            while (queued < 300 && groups.at(1).tell(0, "", text(message)) == TellResult::Queued) ++queued;
+            run_for(50ms);
+        }
+    };
+    send_for(45s);
+    EXPECT_LT(queued, 300U) << "the sender gets backpressure";
+    world.run_until([&] {
+        context.restart();
+        context.poll();
+        return handled == queued;
+    });
+    EXPECT_EQ(handled, queued);
+    groups.clear();
+}
+
 TEST_F(GroupBadInput, AnActionThatPostsItselfDoesNotStarveMessages) {
     boost::asio::io_context context;
     form(1, 0);
@@ -358,7 +382,7 @@ TEST_F(GroupBadInput, AnActionThatPostsItselfDoesNotStarveMessages) {
 TEST_F(GroupBadInput, ActionsBeyondTheLimitAreDroppedAndCounted) {
     form(1, 1);
     int actions = 0;
-    for (int i = 0; i < 65'538; ++i) groups.at(0).post([&] { ++actions; });
+    for (int i = 0; i < 65'538; ++i) ASSERT_EQ(groups.at(0).post([&] { ++actions; }), i < 65'536);
     run_for(1s);
     EXPECT_EQ(actions, 65'536);
     EXPECT_EQ(metric(0, "sharding.actions.refused.full"), 2);

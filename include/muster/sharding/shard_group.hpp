@@ -113,10 +113,10 @@ public:
     }
 
     /// Runs `action` on the host's executor, one at a time with the functions of ShardHost and never inside
-    /// this call. An exception is counted. Nothing happens on a proxy, or once the group has stopped.
-    /// Actions alternate with waiting messages. Beyond 65,536 waiting actions, `action` is dropped and
-    /// counted (sharding.actions.refused.full).
-    void post(UniqueFunction<void()> action) const;
+    /// this call. An exception is counted. Actions alternate with waiting messages. False if `action` will
+    /// not run: on a proxy, once the group has stopped, or beyond 65,536 waiting actions (counted as
+    /// sharding.actions.refused.full).
+    bool post(UniqueFunction<void()> action) const;
 
     class Impl; ///< internal
     /// The initiation of async_ask, for wrappers that decode the answer. It may outlive the group.

@@ -14,8 +14,7 @@ bool Inbox::put(const ReceivedTell& tell, Handled handled) {
     if (bytes_ >= bytes_max) return false;
     bytes_ += item.message.bytes();
     const auto is_paused = [&](const Pause& pause) { return pause.first == item.gate; };
-    if (bytes_ >= pause_bytes && paused_for_ < pause_time_max && item.gate &&
-        std::ranges::none_of(pauses_, is_paused)) {
+    if (bytes_ >= pause_bytes && may_pause() && item.gate && std::ranges::none_of(pauses_, is_paused)) {
         pauses_.emplace_back(item.gate, item.gate->hold());
         has_pauses_ = true;
     }
@@ -44,7 +43,7 @@ void Inbox::age_pauses(Duration elapsed) {
     const std::scoped_lock lock{mutex_};
     if (pauses_.empty()) return;
     paused_for_ += elapsed;
-    if (paused_for_ < pause_time_max) return;
+    if (may_pause()) return;
     ended.swap(pauses_);
     has_pauses_ = false;
 }

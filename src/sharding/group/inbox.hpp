@@ -20,6 +20,8 @@ public:
     static constexpr std::size_t pause_bytes = std::size_t{1} << 20;
     /// Without a handled message for this long the lanes resume, because they also carry other tells.
     static constexpr std::chrono::seconds pause_time_max{30};
+    /// From here on they stay paused, so that no accepted message is dropped.
+    static constexpr std::size_t unpaused_bytes_max = std::size_t{64} << 20;
     /// For senders that cannot be paused at once.
     static constexpr std::size_t bytes_max = std::size_t{256} << 20;
 
@@ -42,6 +44,8 @@ public:
 
 private:
     using Pause = std::pair<std::shared_ptr<DeliveryGate>, std::shared_ptr<void>>;
+
+    bool may_pause() const noexcept { return paused_for_ < pause_time_max || bytes_ >= unpaused_bytes_max; }
 
     std::mutex mutex_;
     std::deque<Item> items_;

@@ -50,8 +50,8 @@ private:
 class Router::Confirmation final : public detail::Completable<result<Answer>> {
 public:
     void complete(result<Answer> answer) override {
-        // After any other failure the host is gone, and waiting cannot help.
-        is_refused_ = !answer && (answer.error() == Errc::limit_reached || answer.error() == Errc::timed_out);
+        // After these two failures the host is gone, and waiting cannot help.
+        is_refused_ = !answer && answer.error() != Errc::reset && answer.error() != Errc::not_found;
         is_over_ = true;
     }
     bool is_over() const noexcept override { return is_over_; }

@@ -101,8 +101,8 @@ TellResult ShardGroup::tell(std::size_t shard, std::string_view key, const Tell&
     return impl_ ? impl_->router().tell(shard, key, message) : TellResult::NoRoute;
 }
 
-void ShardGroup::post(UniqueFunction<void()> action) const {
-    if (impl_ && impl_->is_host()) impl_->worker().post(std::move(action));
+bool ShardGroup::post(UniqueFunction<void()> action) const {
+    return impl_ && impl_->is_host() && impl_->worker().post(std::move(action));
 }
 
 void ShardGroup::Impl::post_own(const ShardGroup& group, UniqueFunction<void()> action) {

@@ -62,17 +62,19 @@ std::size_t Worker::entities() const {
     return host_.entities && !is_stopped_ ? host_.entities() : 0;
 }
 
-void Worker::post(UniqueFunction<void()> action) {
+bool Worker::post(UniqueFunction<void()> action) {
     std::unique_lock lock{mutex_};
-    if (is_stopped_) return;
+    if (is_stopped_) return false;
     if (posted_ == posted_actions_max) {
         lock.unlock();
-        return node_.count("sharding.actions.refused.full");
+        node_.count("sharding.actions.refused.full");
+        return false;
     }
     ++posted_;
     actions_.push_back({std::move(action), true});
     lock.unlock();
     wake();
+    return true;
 }
 
 void Worker::post_own(UniqueFunction<void()> action) {

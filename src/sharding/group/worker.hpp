@@ -33,7 +33,7 @@ public:
     const RunTable& table() const noexcept { return table_; }
     std::size_t entities() const;
     /// For the application. Drops and counts the action if too many wait.
-    void post(UniqueFunction<void()> action);
+    bool post(UniqueFunction<void()> action);
     void post_own(UniqueFunction<void()> action);
     void wake();
     bool is_stalled() const noexcept { return is_stalled_; }
