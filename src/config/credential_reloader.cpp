@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "credential_reloader.hpp"
 
+#include "tls/succession.hpp"
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -38,8 +40,14 @@ result<void> CredentialReloader::adopt(const Config& now) {
     if (const TlsOptions& next = now.node.transport.tls; have_same_kinds(node_, next))
         renewals = {{node_.credentials, next.credentials}, {node_.also_takes, next.also_takes}};
     if (serves_routes(now)) renewals.emplace_back(https_, now.management->tls);
+    std::erase_if(renewals, [](const auto& one) { return !one.first || !one.second; });
+    // A refusal must change nothing. So times are checked first, and the node's certificate, whose names
+    // renew() may refuse, goes before the others.
+    for (const auto& [in_use, next] : renewals)
+        if (auto ok = tls::check_time_of_successor(in_use, *next, runtime_.wall_now()); !ok) return ok;
+    std::ranges::stable_partition(
+        renewals, [](const auto& one) { return one.first->kind() == tls::Credentials::Kind::Certificates; });
     for (const auto& [in_use, next] : renewals) {
-        if (!in_use || !next) continue;
         if (auto renewed = tls::renew(in_use, next, runtime_.wall_now()); !renewed) return renewed.error();
     }
     return adopt_tokens(now);

@@ -176,7 +176,10 @@ int Service::run() {
             impl->exit_code = ExitCode::LeaveUnfinished;
         impl->runtime->stop();
     });
-    if (impl->config.bootstraps_alone) impl->node->join(impl->node->address());
+    // The program may have added seeds or discovery to the loaded Config.
+    const DaemonConfig& daemon = impl->config.node.daemon;
+    if (impl->config.bootstraps_alone && daemon.cluster.seed_nodes.empty() && !daemon.discovery)
+        impl->node->join(impl->node->address());
     impl->runtime->run();
     return static_cast<int>(impl->exit_code);
 }

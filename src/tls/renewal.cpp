@@ -4,6 +4,7 @@
 #include "credentials_impl.hpp"
 #include "files.hpp"
 #include "succession.hpp"
+#include <algorithm>
 #include <utility>
 
 namespace muster::tls {
@@ -53,6 +54,13 @@ result<bool> Succession::advance(const Credentials& first, std::shared_ptr<const
     return differs;
 }
 
+result<void> check_time_of_successor(const std::shared_ptr<const Credentials>& in_use,
+                                     const Credentials& next, WallTime now) {
+    const auto is_same = [](const auto& a, const auto& b) { return a.from == b.from && a.until == b.until; };
+    if (std::ranges::equal(latest(in_use)->impl().chain, next.impl().chain, is_same)) return {};
+    return next.check_time(now);
+}
+
 result<bool> renew(const std::shared_ptr<const Credentials>& in_use, std::shared_ptr<const Credentials> next,
                    WallTime now) {
     if (!in_use || !next || in_use->kind() != next->kind())
@@ -60,7 +68,7 @@ result<bool> renew(const std::shared_ptr<const Credentials>& in_use, std::shared
                      "credentials",
                      "the new credentials must be of the same kind as the current ones",
                      {}};
-    if (auto ok = next->check_time(now); !ok) return ok.error();
+    if (auto ok = check_time_of_successor(in_use, *next, now); !ok) return ok.error();
     return in_use->impl().succession.advance(*in_use, std::move(next));
 }
 

@@ -43,4 +43,9 @@ private:
     std::vector<const Follower*> followers_;
 };
 
+/// Credentials::check_time of `next`, unless its chain has the validity of the one in use: a node whose
+/// certificate has expired must still accept new CAs and revocation lists.
+result<void> check_time_of_successor(const std::shared_ptr<const Credentials>& in_use,
+                                     const Credentials& next, WallTime now);
+
 } // namespace muster::tls

@@ -6,6 +6,7 @@
 #include <csignal>
 #include <gtest/gtest.h>
 #include <muster/node/services.hpp>
+#include <thread>
 
 namespace muster::config {
 namespace {
@@ -37,6 +38,23 @@ TEST(Service, ExitsWithAnErrorIfItsLeaveLostState) {
         service.stop();
     });
     EXPECT_EQ(service.run(), static_cast<int>(ExitCode::LeaveUnfinished));
+}
+
+TEST(Service, JoinsTheSeedsThatTheProgramAddsToItsConfig) {
+    Service seed = Service::start(quiet_config(), {.handles_signals = false}).value();
+    std::thread seed_thread{[&] { seed.run(); }};
+    Config config = quiet_config();
+    config.node.daemon.cluster.seed_nodes = {seed.node().address()};
+    Service joiner = Service::start(std::move(config), {.handles_signals = false}).value();
+    std::size_t members = 0;
+    joiner.node().on_member_up([&] {
+        members = joiner.node().snapshot().members().size();
+        joiner.stop();
+    });
+    joiner.run();
+    seed.stop();
+    seed_thread.join();
+    EXPECT_EQ(members, 2U);
 }
 
 TEST(Service, SharesNoSignalsWithAnother) {

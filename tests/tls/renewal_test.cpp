@@ -70,6 +70,16 @@ TEST_F(MountedSecret, ReloadSaysWhetherTheContentsChanged) {
     EXPECT_EQ(expiry(), first_end);
 }
 
+TEST_F(MountedSecret, AnExpiredCertificateInUseDoesNotHoldBackANewCa) {
+    const WallTime after_expiry{first_end.ms + 1000};
+    EXPECT_FALSE(tls::reload(in_use_, after_expiry).value());
+    Folder elsewhere;
+    Authority other{elsewhere};
+    folder_.write("ca.crt",
+                  content_of(files_.authorities) + content_of(other.issue("other", {}).authorities));
+    EXPECT_TRUE(tls::reload(in_use_, after_expiry).value());
+}
+
 TEST_F(MountedSecret, NoTruncatedFileReplacesTheOldSet) {
     publish("second", {.until = second_end});
     for (const char* name : {"ca.crt", "tls.crt", "tls.key"}) {
