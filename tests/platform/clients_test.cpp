@@ -119,6 +119,18 @@ TEST_F(StoreClient, DestroyingALeaseCancelsItsRequestAndAnswersEveryOperationOnc
     EXPECT_THAT(answers.wait().reason(), HasSubstr("cancelled"));
 }
 
+TEST_F(StoreClient, KubernetesReadsATokenAsPeopleSaveItAndKeepsItWhileTheFileIsEmpty) {
+    const ScriptedServer server{[](const std::string&) { return reply_with(401, "{}"); }};
+    set_secret("\xEF\xBB\xBF# of the test\r\nfirst \r");
+    const auto lease = kubernetes_lease(server);
+    ask(*lease, &Lease::check);
+    set_secret("");
+    ask(*lease, &Lease::check);
+    ask(*lease, &Lease::check);
+    ASSERT_EQ(server.requests().size(), 3U);
+    for (const std::string& request : server.requests()) EXPECT_THAT(request, HasSubstr("Bearer first\r\n"));
+}
+
 TEST_F(StoreClient, KubernetesReadsTheTokenAgainAfter401) {
     std::atomic<bool> rotated = false;
     const ScriptedServer server{[&rotated](const std::string& request) {

@@ -164,6 +164,16 @@ TEST_F(LeaseRules, TheHolderWritesADeletedRecordAgain) {
     EXPECT_EQ(run(b, Acquire), NotHeld);
 }
 
+TEST_F(LeaseRules, ACheckRestoresADeletedRecordSoThatTheNextDeletionIsNoticed) {
+    store.record = {};
+    EXPECT_EQ(run(a, Check), NotHeld);
+    EXPECT_EQ(run(b, Check), NotHeld);
+    now += 10s;
+    ASSERT_EQ(run(a, Acquire), Held);
+    store.record = {};
+    EXPECT_EQ(run(b, Acquire), Watching);
+}
+
 TEST_F(LeaseRules, GrantsNeverOverlapUnderRandomFaults) {
     std::mt19937 random{1};
     std::array<Instant, 2> held_until{};

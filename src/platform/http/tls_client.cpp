@@ -28,11 +28,13 @@ result<std::shared_ptr<const Trust>> Trust::load(const TrustFiles& files, TrustS
         return bad(files.authorities, "cannot read CA certificates in PEM form: ");
     if (!files.certificate.empty()) {
         const std::string& key = files.key.empty() ? files.certificate : files.key;
+        // Without a callback, OpenSSL prompts on the terminal for an encrypted key's password.
+        SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return -1; });
         if (SSL_CTX_use_certificate_chain_file(context, files.certificate.c_str()) != 1)
             return bad(files.certificate, "cannot read a certificate in PEM form: ");
         if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1 ||
             SSL_CTX_check_private_key(context) != 1)
-            return bad(key, "cannot read the certificate's private key in PEM form: ");
+            return bad(key, "cannot read the certificate's unencrypted private key in PEM form: ");
     }
     return std::make_shared<const Trust>(std::move(trust));
 }

@@ -3,6 +3,7 @@
 
 #include "platform/support/json.hpp"
 #include "platform/support/text.hpp"
+#include "tls/secret_file.hpp"
 #include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -81,14 +82,11 @@ net::Task<result<void>> ApiClient::list(Resource resource, std::string label_sel
 net::Task<result<void>> ApiClient::read_token(Instant deadline) {
     const auto content = co_await token_file_.read(deadline);
     if (!content && content.error() == Errc::cancelled) co_return content.error();
-    if (content) token_ = without_trailing_newlines(*content);
-    // The previous token may still be valid while the file is unreadable.
-    if (token_.empty())
-        co_return Error{Errc::permission_denied,
-                        {},
-                        content ? fmt::format("token file {} is empty", token_file_.path())
-                                : content.error().message(),
-                        {}};
+    using Tokens = result<std::vector<std::string>>;
+    const Tokens tokens = content ? tls::tokens_of(token_file_.path(), *content) : Tokens{content.error()};
+    if (tokens) token_ = tokens->front();
+    // The previous token may still be valid while the file is unreadable or half written.
+    if (token_.empty()) co_return Error{Errc::permission_denied, {}, tokens.error().message(), {}};
     token_stale_at_ = runtime_.monotonic_now() + token_refresh_interval;
     co_return result<void>{};
 }

@@ -77,7 +77,11 @@ std::optional<LeaseAnswer> LeaseProtocol::answer_without_write(LeaseOperation op
     switch (operation) {
     // A probe creates the record, so that every running node notices when it is deleted.
     case LeaseOperation::Probe: break;
-    case LeaseOperation::Check: return LeaseAnswer{holds(now) ? LeaseOutcome::Held : LeaseOutcome::NotHeld};
+    case LeaseOperation::Check:
+        if (holds(now)) return LeaseAnswer{LeaseOutcome::Held};
+        // It restores a deleted record for the same reason.
+        if (record_.exists() || !vanished_) return LeaseAnswer{LeaseOutcome::NotHeld};
+        break;
     case LeaseOperation::Acquire: return refusal_to_acquire(now);
     case LeaseOperation::Renew:
         if (!holds(now)) return LeaseAnswer{LeaseOutcome::NotHeld};
