@@ -178,8 +178,9 @@ class Attacker:
         before = counted(self.c, self.victim, "transport.tls.refused")
         peer, answer = self.says(own, uid, signer, **words)
         assert answer == b"", f"it is told something: {answer}"
-        assert counted(self.c, self.victim, "transport.tls.refused") == before + 1
+        # The peer may see the connection end before the node has counted the refusal.
         logged(self.c, self.victim, "transport.handshake.failed", why, self.endpoint(peer))
+        assert counted(self.c, self.victim, "transport.tls.refused") == before + 1
 
 
 def who_has_credentials_speaks_for_itself_alone(c):
