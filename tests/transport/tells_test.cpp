@@ -260,7 +260,8 @@ TEST_P(Tells, OfATellerAreFullAtTheLimitAndNotLostThere) {
     EXPECT_LT(told, 150U) << "32 KiB beyond the limit are gathered at most";
     EXPECT_EQ(metric("transport.tells.refused.full"), 1);
     ASSERT_TRUE(run_until([&] { return b->sink->count() == told; }));
-    EXPECT_EQ(teller->tell(large.tell()), TellResult::Queued) << "there is room again";
+    // The queue keeps tells until their acknowledgement, which follows their delivery.
+    ASSERT_TRUE(run_until([&] { return teller->tell(large.tell()) == TellResult::Queued; }));
     stop(*a);
     EXPECT_EQ(teller->tell(large.tell()), TellResult::Queued) << "it is gathered";
     teller->flush();
