@@ -67,7 +67,7 @@ public:
     void find(const std::string& name, std::function<void(muster::result<Found>)> done) {
         const auto owner = node_.snapshot().owner_of(name);
         if (!owner)
-            return done(muster::Error{muster::Errc::not_found, name, "this node is no member yet", {}});
+            return done(muster::Error{muster::Errc::not_found, name, "this node is not a member yet", {}});
         typed_.async_ask<Found>(at(*owner, "/user/registry/find"), Find{name}, std::chrono::seconds(1),
                                 std::move(done));
     }

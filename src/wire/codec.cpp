@@ -49,7 +49,7 @@ result<void> Codec::expect(std::string_view manifest, std::type_index type) cons
     if (at->second.type == type) return {};
     return Error{.code = Errc::mismatch,
                  .subject = fmt::format("manifest \"{}\"", manifest),
-                 .advice = "it names another type than the one asked for"};
+                 .advice = "the manifest names a different type than the requested one"};
 }
 
 result<AnyValue> Codec::decode(std::string_view manifest, std::span<const std::byte> payload) const {

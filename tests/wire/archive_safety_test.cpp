@@ -70,7 +70,7 @@ TEST(ArchiveSafety, BytesThatEndTooEarlyAreRefusedAtEveryCut) {
         EXPECT_FALSE((decode<std::remove_const_t<decltype(value)>>(bytes->bytes().first(cut)))) << cut;
 }
 
-TEST(ArchiveSafety, TrailingBytesAreRefused) { expect_refused<int>("0200", "behind the value"); }
+TEST(ArchiveSafety, TrailingBytesAreRefused) { expect_refused<int>("0200", "trailing bytes"); }
 
 // --- memory: every allocation of this binary is measured
 
@@ -115,7 +115,7 @@ TEST(ArchiveSafety, ElementsWithoutBytesAreBoundedByTheirOwnLimit) {
     EXPECT_EQ(decode<std::vector<std::monostate>>(unhex("05"))->size(), 5U);
     expect_refused<std::vector<Empty>>("fc01000100", "cannot be held");
     // With a byte behind it the count passes. The decoder notices later that no element takes a byte.
-    expect_refused<std::vector<Empty>>("fc0100010000", "more elements without any byte");
+    expect_refused<std::vector<Empty>>("fc0100010000", "more zero-size elements");
     // The limit counts for the whole value, here for two sequences that each stay below it.
     expect_refused<std::vector<std::vector<Empty>>>("02fc00800000fc01800000", "cannot be held");
     EXPECT_TRUE((decode<std::vector<std::vector<Empty>>>(unhex("02fc00800000fbff7f"))));

@@ -291,7 +291,7 @@ private:
     static Error unhandled(const wire::Codec& codec, std::string_view manifest) {
         if (!codec.knows(manifest)) return codec.decode(manifest, {}).error();
         return {Errc::mismatch, "manifest \"" + std::string{manifest} + '"',
-                "it names another type than the one asked for"};
+                "the manifest names a different type than the requested one"};
     }
     /// The manifest names T. Always true, for use in a fold.
     template <class T, class Handler>

@@ -186,7 +186,7 @@ public:
     std::size_t offset() const noexcept { return static_cast<std::size_t>(cursor_ - begin_); }
     /// Refuses trailing bytes: one reader could act on them and another overlook them.
     void finish() const {
-        if (cursor_ != end_) detail::refuse(offset(), "there are bytes behind the value");
+        if (cursor_ != end_) detail::refuse(offset(), "trailing bytes after the value");
     }
 
     // What Boost's headers expect of an archive.
@@ -285,13 +285,13 @@ public:
     /// Charges memory that a loaded element takes beyond its encoded bytes.
     void charge(std::size_t bytes) {
         if (bytes > memory_left_) [[unlikely]]
-            detail::refuse(offset(), "the value takes more memory than ArchiveLimits allow for so few bytes");
+            detail::refuse(offset(), "the value needs more memory than ArchiveLimits allows for its size");
         memory_left_ -= bytes;
     }
     /// Charges the element that began at `start` and was just loaded.
     void element_loaded(std::size_t start) {
         if (offset() == start && empty_elements_left_-- == 0) [[unlikely]]
-            detail::refuse(start, "there are more elements without any byte than ArchiveLimits allow");
+            detail::refuse(start, "more zero-size elements than ArchiveLimits allows");
     }
     void enter() {
         if (depth_left_-- == 0) [[unlikely]]

@@ -218,7 +218,7 @@ template <class Fields>
 void fields(Fields& f, Like<TracedTell> auto& m) {
     f("trace_context", m.trace_context);
     f.check(!m.trace_context.empty() && m.trace_context.size() <= trace_context_bytes_max,
-            "a trace context has 1 to 128 bytes");
+            "a trace context must have 1 to 128 bytes");
     fields(f, m.tell);
 }
 template <class Fields>
@@ -348,7 +348,7 @@ template <class Fields>
 void fields(Fields& f, Like<TellPart> auto& m) {
     f("tell", m.tell)("total_bytes", m.total_bytes)("offset", m.offset)("bytes", m.bytes);
     f.check(m.offset <= m.total_bytes && m.bytes.size() <= m.total_bytes - m.offset,
-            "this part ends behind the tell's total_bytes");
+            "the fragment ends after the tell's total_bytes");
 }
 template <class Fields>
 void fields(Fields& f, Like<Define> auto& m) {

@@ -148,7 +148,7 @@ void save_option(OArchive& ar, const Option& option) {
     ar.put_byte(option ? 1 : 0);
     if (option) save_new<T>(ar, *option);
 }
-inline bool load_option_tag(IArchive& ar) { return ar.get_flag("an option's tag is 0 or 1"); }
+inline bool load_option_tag(IArchive& ar) { return ar.get_flag("an option's tag must be 0 or 1"); }
 
 template <class Option, class T>
 struct OptionCodec {

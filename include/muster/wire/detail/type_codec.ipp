@@ -126,7 +126,7 @@ struct RawByteCodec {
 struct BoolCodec {
     static constexpr std::size_t bytes_min = 1;
     static void save(OArchive& ar, bool value) { ar.put_byte(value ? 1 : 0); }
-    static void load(IArchive& ar, bool& value) { value = ar.get_flag("a bool is 0 or 1"); }
+    static void load(IArchive& ar, bool& value) { value = ar.get_flag("a bool must be 0 or 1"); }
 };
 
 template <WideInteger T>
@@ -184,7 +184,7 @@ struct EnumCodec {
         if constexpr (has_index) {
             const auto index = index_of_enumerator(value);
             if (!index)
-                refuse_save("an enum value that is no enumerator", "use one of the enum's enumerators");
+                refuse_save("an enum value that is not an enumerator", "use one of the enum's enumerators");
             ar.put_varint(*index);
         }
     }
