@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "harness.hpp"
 
+#include "net/sockaddr.hpp"
 #include <algorithm>
 #include <cstdio>
+#include <muster/ensure.hpp>
 #include <muster/net/asio_runtime.hpp>
 #include <muster/uring/runtime.hpp>
+#include <sys/socket.h>
+#include <unistd.h>
 
 namespace muster {
 
@@ -65,6 +69,24 @@ bool uring_works() {
     return works;
 }
 
+/// The sockets behind reserve_port(), which are closed at the end of the test.
+std::vector<int> port_reservations;
+
+/// Binds a socket that never listens. Its port refuses connections and the system gives it to no other
+/// program, but a listener may still name it.
+std::uint16_t reserve_port() {
+    const int reservation = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const int on = 1;
+    const net::SocketAddress any_port{net::Endpoint::loopback_v4(0)};
+    net::SocketAddress bound;
+    const bool is_bound = ::setsockopt(reservation, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+                          ::bind(reservation, any_port.get(), any_port.length) == 0 &&
+                          ::getsockname(reservation, bound.fill(), &bound.length) == 0;
+    MUSTER_ENSURE(is_bound, "the loopback interface has a free port");
+    port_reservations.push_back(reservation);
+    return net::to_endpoint(bound.get()).port;
+}
+
 } // namespace
 
 std::vector<BackendParam> simulated_backend() { return {{"sim", make_sim, true}}; }
@@ -120,6 +142,7 @@ TransportTest::TransportTest() : backend_(GetParam().make(log_)), runtime_(backe
 TransportTest::~TransportTest() {
     // Coroutines of transports that were destroyed without a shutdown end by themselves within this time.
     run_for(10ms);
+    for (const int reservation : std::exchange(port_reservations, {})) ::close(reservation);
 }
 
 TcpTransportOptions TransportTest::options() {
@@ -132,6 +155,9 @@ TcpTransportOptions TransportTest::options() {
 std::unique_ptr<Node> TransportTest::node(TcpTransportOptions options) {
     auto made = std::make_unique<Node>();
     made->handler.clock = runtime_;
+    // After the node has ended, tests expect refusals at its port or restart it there.
+    if (!GetParam().simulated && options.listen_port == 0 && options.listen_host == "127.0.0.1")
+        options.listen_port = reserve_port();
     auto listening = TcpClusterTransport::listen(*runtime_, std::move(options));
     if (!listening) {
         ADD_FAILURE() << listening.error().message();
@@ -177,6 +203,7 @@ bool TransportTest::logged_about(std::string_view code, std::string_view text) {
 }
 
 std::uint16_t unused_port(net::Runtime& runtime) {
+    if (runtime.backend() != "sim") return reserve_port();
     auto listener = runtime.listen(net::Endpoint::loopback_v4(0), {});
     const std::uint16_t port = listener.value()->local().port;
     listener.value()->close();

@@ -276,7 +276,8 @@ TEST_P(SameHostLinks, AreNotMadeWithAnotherUser) {
     EXPECT_LE(::recv(visitor, &byte, 1, MSG_DONTWAIT), 0) << "nothing is said to him";
     ::close(visitor);
 
-    const net::Endpoint his = net::Endpoint::unix_socket({4, 5, 6});
+    net::Endpoint his = net::Endpoint::unix_socket();
+    runtime_->fill_entropy(std::as_writable_bytes(std::span{his.bytes})); // all programs share these names
     const int listener = socket_of_another_user(Does::Listen, his);
     RawPeer raw{*runtime_};
     const Address there = offer(raw, his);
