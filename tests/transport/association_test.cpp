@@ -415,7 +415,7 @@ TEST_P(Association, ANewIncarnationThatConnectsEndsTheLinkToTheFormerOne) {
 
 TEST_P(Association, ClosesWhenIdleAndReturnsItsMemory) {
     auto options = this->options();
-    options.association_idle_timeout = 100ms;
+    options.association_idle_timeout = 1s; // longer than a stall before the acknowledgement
     auto a = node(options);
     auto b = node(options);
     a->transport->tell(b->address(), Told{}.tell());
@@ -438,10 +438,10 @@ TEST_P(Association, ClosesWhenIdleAndReturnsItsMemory) {
 
 TEST_P(Association, StaysOpenWhileItCarriesSomething) {
     auto options = this->options();
-    options.association_idle_timeout = 200ms;
+    options.association_idle_timeout = 1s; // longer than a stall between two heartbeats
     auto a = node(options);
     auto b = node(options);
-    for (int i = 0; i < 20; ++i) {
+    for (int i = 0; i < 50; ++i) {
         a->transport->send(b->self(), heartbeat(*a, i));
         run_for(50ms);
     }
@@ -792,8 +792,7 @@ TEST_P(Association, DestroyedWithoutShutdownLeavesNothingBehind) {
     a->transport->tell(b->address(), Told{}.tell());
     a.reset();
     b.reset();
-    run_for(20ms);
-    EXPECT_EQ(runtime_->chunks()->in_use(), 0U);
+    EXPECT_TRUE(run_until([&] { return runtime_->chunks()->in_use() == 0; }));
 }
 
 TEST_P(Association, MayBeDestroyedWithTheRuntimeStopped) {

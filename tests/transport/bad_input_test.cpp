@@ -24,8 +24,9 @@ class BadInput : public TransportTest {
 protected:
     void SetUp() override {
         auto with = options();
-        with.handshake_timeout = 300ms;
-        with.half_open_timeout = 300ms;
+        // A stall of this process must not end a handshake or the friend's link.
+        with.handshake_timeout = 1500ms;
+        with.half_open_timeout = 1500ms;
         with.association_idle_timeout = 1h;
         adjust(with);
         victim_ = node(with);
@@ -478,6 +479,8 @@ class Descriptors : public BadInput {
 INSTANTIATE_TEST_SUITE_P(On, Descriptors, testing::ValuesIn(real_backends()), backend_name);
 
 TEST_P(Descriptors, AcceptingGoesOnWhenThereAreSomeAgain) {
+    // The victim has dialled its friend, too. Closing that connection would end the shortage.
+    ASSERT_TRUE(run_until([&] { return metric("net.connections.open") == 2; }));
     const int client = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const int later = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     ASSERT_GE(client, 0);

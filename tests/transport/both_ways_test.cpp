@@ -75,7 +75,7 @@ TEST_P(BothWays, OfTwoThatDialAtOnceOneConnectionStaysAndNothingIsLost) {
 
 TEST_P(BothWays, TheNextConnectionNeedsNoSecondHandshake) {
     auto with = over_tcp();
-    with.association_idle_timeout = 200ms;
+    with.association_idle_timeout = 1s; // longer than a stall between two tells
     auto a = node(with);
     auto b = node(with);
     tell(*a, b->address());

@@ -224,7 +224,7 @@ TEST_P(Strangers, AFrameThatDoesNotEndInTimeEndsItsLink) {
 
 TEST_P(Strangers, FramesThatFollowEachOtherAreNoSlowFrame) {
     auto with = options();
-    with.frame_timeout = 100ms;
+    with.frame_timeout = 1s; // longer than a stall between two pieces
     start(with);
     RawPeer peer{*runtime_};
     ASSERT_TRUE(greet(peer, named(1)));
@@ -236,7 +236,7 @@ TEST_P(Strangers, FramesThatFollowEachOtherAreNoSlowFrame) {
     peer.send(tell.substr(0, 5));
     for (int i = 0; i < 40; ++i) {
         peer.send(tell.substr(5) + tell.substr(0, 5));
-        run_for(10ms);
+        run_for(50ms);
     }
     EXPECT_TRUE(run_until([&] { return victim_->sink->count() == 40; }));
     EXPECT_EQ(metric("transport.frames.timed_out"), 0);
