@@ -60,6 +60,10 @@ protected:
             runtime_->run_until(runtime_->monotonic_now() + 10ms);
         ASSERT_EQ(sink_->count, told_in_all_);
     }
+    /// Runs until all tells are acknowledged: only then are their chunks free for the next burst.
+    bool acknowledged() {
+        return run_until([this] { return a_->transport->traffic(b_->self().address()).waiting_bytes == 0; });
+    }
 
     std::unique_ptr<Node> a_;
     RecordingHandler handler_;
@@ -75,6 +79,7 @@ INSTANTIATE_TEST_SUITE_P(On, TellAllocations, testing::ValuesIn(real_backends())
 TEST_P(TellAllocations, AreNoneForTheTeller) {
     ASSERT_GT(allocations(), 0U) << "they are counted";
     for (int round = 0; round < 10; ++round) {
+        ASSERT_TRUE(acknowledged());
         ASSERT_EQ(route_.tell(tells_[0]), TellResult::Queued); // wakes the writer
         const auto before = allocations();
         for (std::size_t i = 1; i < burst / 2; ++i) route_.tell(tells_[i]);
@@ -87,6 +92,9 @@ TEST_P(TellAllocations, AreNoneForTheTeller) {
 TEST_P(TellAllocations, AreNoneForATellerEither) {
     const std::unique_ptr<Teller> teller = route_.teller();
     for (int round = 0; round < 12; ++round) {
+        if (round >= 2) {
+            ASSERT_TRUE(acknowledged());
+        }
         ASSERT_EQ(route_.tell(tells_[0]), TellResult::Queued); // wakes the writer
         const auto before = allocations();
         for (std::size_t i = 1; i < burst; ++i) teller->tell(tells_[i]);

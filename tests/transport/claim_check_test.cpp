@@ -115,6 +115,9 @@ protected:
         asker_->transport->tell(owner_->address(), Told{}.tell());
         owner_->transport->tell(asker_->address(), Told{}.tell());
         ASSERT_TRUE(run_until([&] { return owner_->sink->count() == 1 && asker_->sink->count() == 1; }));
+        // An unacknowledged tell would make the asker dial a crashed owner again and again.
+        ASSERT_TRUE(
+            run_until([&] { return asker_->transport->traffic(owner_->address()).waiting_bytes == 0; }));
         asker_->handler.links.clear();
     }
     void TearDown() override {

@@ -442,11 +442,13 @@ TEST_P(LargeTells, WaitForASinkThatKeepsTooMuchWhileMessagesPass) {
             while (tell(b->address(), "/a", bytes) == TellResult::Queued) ++told;
             return false;
         };
-        run_until(fill, std::chrono::seconds{1});
+        ASSERT_TRUE(run_until([&] {
+            fill();
+            return b->sink->bytes >= mebibyte && metric("transport.credit.withheld") >= 1;
+        }));
+        run_until(fill, std::chrono::seconds{1}); // uses up the credit that was granted before
         const std::size_t kept = b->sink->bytes;
-        EXPECT_GE(kept, mebibyte);
         EXPECT_LT(kept, 2 * with.retained_bytes_max + with.tell_window_bytes + mebibyte);
-        EXPECT_GE(metric("transport.credit.withheld"), 1);
         a_->transport->send(Destination{b->address()}, Heartbeat{a_->address(), 1, 0});
         EXPECT_TRUE(run_until([&] { return b->handler.messages.size() == 1; }));
         EXPECT_EQ(b->sink->bytes, kept);

@@ -65,7 +65,8 @@ TEST_P(Shortage, OfDescriptorsLeavesLinksAloneAndEndsByItself) {
     auto b = node();
     auto stranger = node();
     a->transport->tell(b->address(), Told{}.tell());
-    ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
+    // The link moves to a Unix socket. Closing its TCP connection later would end the shortage.
+    ASSERT_TRUE(run_until([&] { return b->sink->count() == 1 && metric("net.connections.open") == 2; }));
     std::vector<BareClient> waiting(3);
     {
         const NoDescriptors none;
