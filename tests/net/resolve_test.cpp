@@ -197,6 +197,8 @@ TEST_P(ResolverOfItsOwn, ANameKeepsItsAddressesWhileLookupsFail) {
         server_->forget_everything();
         found = co_await resolver().resolve("name", 80, Instant::max());
         EXPECT_TRUE(found.has_value());
+        // After Resolver::patience the answer comes from memory, whether or not the lookup has begun.
+        while (server_->times_asked("name") < 2) co_await runtime().sleep_for(1ms);
         EXPECT_EQ(server_->times_asked("name"), 2U) << "new addresses count as soon as there are any";
     };
     run(body());

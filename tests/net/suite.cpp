@@ -3,6 +3,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 #include <sys/resource.h>
 #include <utility>
 
@@ -14,6 +15,21 @@ Task<void> run_body(Stage& stage, Task<void> body, bool& finished) {
     co_await std::move(body);
     finished = true;
     stage.stop();
+}
+
+/// A thread stays in /proc for a moment after it was joined, but it has the flag PF_EXITING by then.
+bool has_exited(const std::filesystem::path& task) {
+    constexpr unsigned exiting = 0x4;
+    constexpr int fields_before_flags = 6; // after the name, which is in parentheses
+    std::ifstream file(task / "stat");
+    std::string line;
+    if (!std::getline(file, line)) return true;
+    std::istringstream fields(line.substr(line.rfind(')') + 1));
+    std::string skipped;
+    for (int i = 0; i < fields_before_flags; ++i) fields >> skipped;
+    unsigned flags = 0;
+    fields >> flags;
+    return (flags & exiting) != 0;
 }
 
 } // namespace
@@ -100,7 +116,7 @@ std::size_t count_threads(const std::string& name) {
         std::ifstream file(entry.path() / "comm");
         std::string comm;
         std::getline(file, comm);
-        if (name.empty() || comm == name) ++count;
+        if ((name.empty() || comm == name) && !has_exited(entry.path())) ++count;
     }
     return count;
 }

@@ -360,8 +360,8 @@ TEST_P(Cancellation, EndsEveryOperation) {
             ConnectOptions options;
             options.deadline = runtime().monotonic_now() + 50ms;
             auto connection = co_await runtime().connect(nowhere, options);
-            if (!connection) break;
-            fill.push_back(std::move(*connection));
+            // One timeout does not show that the backlog is full: this process may have stalled.
+            if (connection) fill.push_back(std::move(*connection));
         }
         const std::string text(32U << 20, 'x');
         Notifier notifier(runtime());

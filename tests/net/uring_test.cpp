@@ -340,6 +340,11 @@ TEST_F(Uring, AStormOfPostsFromManyThreadsRunsCompletelyAndWakesRarely) {
     std::vector<std::jthread> posters;
     for (int t = 0; t < threads; ++t) {
         posters.emplace_back([&, t] {
+            // The whole storm could be over before the loop has begun to run.
+            for (int i = 0; t == 0 && i < 20'000 && metric("runtime.uring.wakeups") == 0; ++i) {
+                std::this_thread::sleep_for(1ms);
+                runtime().post([] {});
+            }
             for (int i = 0; i < posts; ++i) {
                 if (i % 1000 == 0) std::this_thread::sleep_for(1ms); // the loop falls asleep
                 runtime().post([&, t, i] {
