@@ -2,8 +2,10 @@
 """Real muster-node processes for the demo and the process tests: start, read their JSON lines, wait for conditions, clean up."""
 
 import atexit
+import errno
 import json
 import os
+import random
 import signal
 import socket
 import subprocess
@@ -15,17 +17,24 @@ class Timeout(AssertionError):
     """A condition did not become true in time; the message says which, and what was seen last."""
 
 
+# Below Linux's default ephemeral range, so that no bind to port 0 and no outgoing connection takes one of them
+# before its process starts, or while that process restarts.
+_untried_ports = random.sample(range(10_000, 30_000), 20_000)
+
+
 def free_ports(count, host="127.0.0.1"):
-    """Ports nobody listens on just now."""
+    """Ports nobody listens on just now. No port is returned twice."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    sockets = []
-    for _ in range(count):
-        s = socket.socket(family, socket.SOCK_STREAM)
-        s.bind((host, 0))
-        sockets.append(s)
-    ports = [s.getsockname()[1] for s in sockets]
-    for s in sockets:
-        s.close()
+    ports = []
+    while len(ports) < count:
+        port = _untried_ports.pop()
+        with socket.socket(family, socket.SOCK_STREAM) as probe:
+            try:
+                probe.bind((host, port))
+                ports.append(port)
+            except OSError as error:
+                if error.errno != errno.EADDRINUSE:
+                    raise
     return ports
 
 
