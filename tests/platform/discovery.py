@@ -250,7 +250,7 @@ def a_terminating_pod_that_does_not_answer_holds_back_the_bootstrap(options, fol
         registry.terminate(dying)
         nodes.start(*addresses)
         wait_until("the hold is logged", lambda: "it is terminating and does not reply" in nodes.log(addresses[0]))
-        assert nodes.metrics("node.discovery.nodes") == [4] * 3
+        nodes.wait_metric("node.discovery.nodes", lambda count: count == 4)
         assert nodes.bootstraps() == 0
         registry.withdraw(dying)
         nodes.expect_one_cluster()

@@ -184,7 +184,9 @@ def an_outage_costs_a_healthy_cluster_a_warning_and_a_metric(options, folder):
             failures = cluster.metric(0, "node.lease.looks.failed") or 0
             begin()
             cluster.wait_until_lease_works(0)
-            assert cluster.metric(0, "node.lease.looks.failed") > failures, name
+            # The gauge may still be 0 from a slow reply before this outage.
+            wait_until(f"a failed check when the server is {name}",
+                       lambda: cluster.metric(0, "node.lease.looks.failed") > failures)
             end()
             cluster.wait_until_lease_works(1)
         cluster.wait_until_up(range(3))

@@ -166,8 +166,11 @@ def nobody_without_credentials_learns_anything_or_disturbs_anybody(c):
         heard = plain_answer_to(a, hello)
         assert len(heard) <= REFUSAL_BYTES, heard
     assert answer_to(a, hellos[0], certificates["good, but without a proof of the uid"], protocols=()) == b""
-    refused = metrics(c.nodes[a])["transport.tls.refused"] - before
-    assert refused == len(hellos) * (len(certificates) + 1) + 1, refused
+    # A peer may see its connection end before the node has counted the refusal.
+    expected, deadline = len(hellos) * (len(certificates) + 1) + 1, time.monotonic() + 30
+    while (refused := metrics(c.nodes[a])["transport.tls.refused"] - before) < expected:
+        assert time.monotonic() < deadline, f"{refused} of {expected} refusals are counted"
+    assert refused == expected, refused
     # On a node of its own each, since the log has a rate limit for one peer.
     answer_to(b, hellos[0], certificates["good, but without a proof of the uid"])
     plain_answer_to(b, hellos[0])
