@@ -186,6 +186,10 @@ TEST_F(TransportThreads, EachThreadsTellsArriveInOrderWhileTheLinkClosesAndOpens
                 }
                 teller->flush();
                 if (i % 500 == 0) std::this_thread::sleep_for(20ms); // long enough to be idle
+                if (i == 1000) { // all threads pause here, however far apart they are
+                    ASSERT_TRUE(eventually(
+                        [&] { return runtime_->metrics().value("transport.links.idle_closed") > 0; }));
+                }
                 if (i % 3 == 0) {
                     a->tell_when_room(to, tell_of(text), [&room](TellResult r) {
                         EXPECT_EQ(r, TellResult::Queued);
@@ -201,7 +205,6 @@ TEST_F(TransportThreads, EachThreadsTellsArriveInOrderWhileTheLinkClosesAndOpens
     for (auto& teller : tellers) teller.join();
     ASSERT_TRUE(eventually([&] { return sink->delivered >= threads * each; }));
     EXPECT_FALSE(sink->disordered);
-    EXPECT_GT(runtime_->metrics().value("transport.links.idle_closed"), 0);
     shut_down(std::move(a));
     shut_down(std::move(b));
 }
@@ -270,14 +273,13 @@ TEST_F(TransportThreads, RoutesMayBeToldThroughWhileTransportAndRuntimeDie) {
                 if (i % 100 == 0) std::this_thread::sleep_for(1ms);
             }
         });
-    std::this_thread::sleep_for(20ms);
+    EXPECT_TRUE(eventually([&] { return queued >= 1000; })) << "while there is a transport they are taken";
     on_loop([&] { a.reset(); });
     on_loop([&] { b.reset(); });
     runtime_.reset();
     EXPECT_TRUE(eventually([&] { return ended >= 100; })) << "tells know that their transport is gone";
     stop = true;
     for (auto& teller : tellers) teller.join();
-    EXPECT_GT(queued, 0) << "while there was a transport they were taken";
     const std::array<int, 2> last{0, 1};
     EXPECT_EQ(route.tell(tell_of(last)), TellResult::NoRoute);
 }
