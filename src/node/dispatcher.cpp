@@ -2,6 +2,7 @@
 #include <muster/node/dispatcher.hpp>
 
 #include "actor_watches.hpp"
+#include "base/prefetch.hpp"
 #include "delivery_port.hpp"
 #include "forwarding.hpp"
 #include "handler_table.hpp"
@@ -72,7 +73,7 @@ private:
 void prefetch_closure(const Dispatcher::Handler& handler) noexcept {
     const void* first = nullptr;
     std::memcpy(&first, static_cast<const void*>(&handler), sizeof first);
-    if (first) __builtin_prefetch(first);
+    if (first) prefetch_line(first);
 }
 
 } // namespace

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "handler_table.hpp"
 
+#include "base/prefetch.hpp"
 #include "base/split_mix64.hpp"
 #include <algorithm>
 #include <string>
@@ -163,7 +164,7 @@ void HandlerTable::find(std::span<const Query> queries) const {
     std::array<std::uint64_t, queries_max> hashes{};
     for (std::size_t i = 0; i < queries.size(); ++i) hashes[i] = handler_key(queries[i].path, Match::Exact);
     const auto prefetch_slot = [this](std::uint32_t number) {
-        __builtin_prefetch(&at(number));
+        prefetch_line(&at(number));
         return true;
     };
     const std::scoped_lock lock{mutex_};

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The handlers of a Dispatcher, found by path or by the tag of an interned text.
+#include "base/prefetch.hpp"
 #include "path_index.hpp"
 #include <array>
 #include <atomic>
@@ -115,7 +116,7 @@ public:
         const auto number = static_cast<std::uint32_t>(stamp % slots_max);
         if (number >= slots_.load(std::memory_order_acquire)) return {};
         const Slot* const slot = &at(number);
-        __builtin_prefetch(slot);
+        prefetch_line(slot);
         return {slot, stamp};
     }
 

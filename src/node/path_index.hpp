@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// A hash table from the hash of a path to a slot number. The caller stores and compares the paths.
+#include "base/prefetch.hpp"
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -16,8 +17,7 @@ public:
     static constexpr std::uint32_t none = 0xffff'ffff;
 
     void prefetch(std::uint64_t hash) const noexcept {
-        if (const Shard* const shard = used_shard(hash))
-            __builtin_prefetch(&shard->buckets[shard->home(hash)]);
+        if (const Shard* const shard = used_shard(hash)) prefetch_line(&shard->buckets[shard->home(hash)]);
     }
     /// The first slot with this hash for which `matches(slot)` holds, or `none`.
     template <class Matches>

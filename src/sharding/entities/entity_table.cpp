@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "entity_table.hpp"
 
+#include "base/prefetch.hpp"
 #include "base/split_mix64.hpp"
 #include "base/what_of.hpp"
 #include <bit>
@@ -79,7 +80,7 @@ std::string EntityTable::unload(const SaveFailed& failed) {
     std::string out(entity_header_bytes, entity_format);
     std::size_t count = 0;
     for (std::size_t i = 0; i < slots_.size(); ++i) {
-        __builtin_prefetch(slots_[home(i + prefetch_distance)].entity.get());
+        prefetch_line(slots_[home(i + prefetch_distance)].entity.get());
         Slot& slot = slots_[i];
         if (!slot.is_used()) continue;
         try {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "defined_texts.hpp"
 
+#include "base/prefetch.hpp"
 #include <algorithm>
 
 namespace muster::transport {
@@ -53,8 +54,8 @@ void DefinedTexts::prefetch(std::span<const std::uint32_t> numbers) const noexce
     for (const std::uint32_t number : numbers) {
         const DefinedText* const text = find(number);
         if (!text) continue;
-        __builtin_prefetch(text); // it may lie in two cache lines
-        __builtin_prefetch(reinterpret_cast<const char*>(text) + sizeof(DefinedText) - 1);
+        prefetch_line(text); // it may lie in two cache lines
+        prefetch_line(reinterpret_cast<const char*>(text) + sizeof(DefinedText) - 1);
     }
 }
 
