@@ -2,7 +2,8 @@
 # Stages that use muster as another project would. Sourced by tests/run.
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
-readme_program() { awk '/^```cpp$/ { copy = 1; next } copy && /^```$/ { exit } copy' README.md; }
+program_of() { awk '/^```cpp$/ { copy = 1; next } copy && /^```$/ { exit } copy' "$1"; } # PAGE: its first C++ block
+readme_program() { program_of README.md; }
 
 check_readme() { # PREFIX OUT: the README's program, with both compilers and strict warnings
     local compiler flags
@@ -21,6 +22,30 @@ check_readme() { # PREFIX OUT: the README's program, with both compilers and str
 stage_readme() {
     need default || return
     check_readme "$root/build-test/prefix" build-readme
+}
+
+# The manual's C++ blocks compile, and the commands of guide/service.md work as written.
+stage_manual() {
+    need default || return
+    local installed=$root/build-test/prefix out=$root/build-manual page=src/doc/guide/service.md
+    local -x PKG_CONFIG_PATH=$installed/lib/pkgconfig LD_LIBRARY_PATH=$installed/lib PATH=$installed/bin:$PATH
+    rm -rf "$out" && mkdir -p "$out"
+    counted snippets-self-test "$checks/snippets.py" --self-test
+    "$checks/snippets.py" "$root" >"$out/snippets.cpp"
+    # shellcheck disable=SC2046,SC2086 # flags are words
+    check "the manual's C++ blocks compile" "$logs/snippets.build" \
+        $clangxx -std=c++20 -fsyntax-only "$out/snippets.cpp" $(pkg-config --cflags muster)
+
+    program_of "$page" >"$out/words.cpp"
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    echo 'trap "kill -9 \$(jobs -p) 2>/dev/null || true" EXIT' >"$out/commands"
+    sed -n '/^## Run three nodes/,/^## /s/^    //p' "$page" >>"$out/commands"
+    check "the guide's service runs" "$logs/service" env -C "$out" timeout 300 bash -e commands || return
+    # shellcheck disable=SC2016 # an awk program
+    check "the guide's service keeps its counts while a node leaves" "$logs/service.counts" awk '
+        { print }
+        $2 ~ /^[0-9]+$/ { if ($2 <= count[$1]) lost = 1; count[$1] = $2 }
+        END { exit lost || count["apple:"] < 6 || count["pear:"] < 6 || count["plum:"] < 6 }' "$out/words3.log"
 }
 
 stage_compat() {
@@ -49,7 +74,7 @@ stage_symbols() {
 
 # A user's project that knows only an installed prefix: once the whole one, once one that has static libraries alone.
 stage_consumer() {
-    local kind build needs flags
+    local kind build needs
     need release || return
     rm -rf build-consumer && mkdir -p build-consumer
     cp -r "$prefix" build-consumer/prefix-static && rm -f build-consumer/prefix-static/lib/*.so*
@@ -75,11 +100,6 @@ stage_consumer() {
         fi
     done
     check_readme "$prefix" build-consumer
-    flags=$(PKG_CONFIG_PATH="$prefix/lib/pkgconfig" pkg-config --cflags --libs muster)
-    counted snippets-self-test "$checks/snippets.py" --self-test
-    "$checks/snippets.py" "$root" >build-consumer/snippets.cpp
-    # shellcheck disable=SC2086
-    check "what the guide shows compiles" "$logs/snippets.build" $clangxx -std=c++20 -fsyntax-only build-consumer/snippets.cpp $flags
     consumer_cmake
     consumer_subproject
     consumer_fetched
