@@ -17,7 +17,6 @@ constexpr std::array families{
     Family{"cluster.join.ignored.", "reason", "join requests ignored"},
     Family{"runtime.backend.", "backend", "1 for the event loop's back end in use"},
     Family{"sharding.messages.dropped.", "reason", "messages to shards dropped after they were accepted"},
-    Family{"sharding.messages.dropped.", "reason", "messages to shards that were dropped"},
     Family{"sharding.topics.dropped.", "reason", "messages of topics that were dropped"},
     Family{"transport.accepts.refused.", "reason",
            "handshakes refused because a connection limit was reached"},
