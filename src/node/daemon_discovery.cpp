@@ -74,6 +74,11 @@ result<void> validate_discovery(const DaemonConfig& config) {
     return {};
 }
 
+void Daemon::start_discovery() {
+    feed([&](const Now& now, Effects& out) { core_.join_by_discovery(config_.discovery->name(), now, out); });
+    tasks_.spawn(discovery_ticks());
+}
+
 net::Task<void> Daemon::discovery_ticks() {
     const std::string name = config_.discovery->name();
     Metrics& metrics = runtime_.metrics();
@@ -82,7 +87,6 @@ net::Task<void> Daemon::discovery_ticks() {
     Gauge& failing = metrics.gauge("node.discovery.failing");
     Gauge& listed = metrics.gauge("node.discovery.nodes");
     std::optional<std::string> failure; // of the last lookup
-    feed([&](const Now& now, Effects& out) { core_.join_by_discovery(name, now, out); });
     while (!tasks_.stopping()) {
         auto lookup = look_up_nodes(*config_.discovery, runtime_, core_.self().address(),
                                     runtime_.monotonic_now() + config_.discovery_timeout);

@@ -234,6 +234,7 @@ private:
     void deliver_publications();
 
     // --- daemon_discovery.cpp: DaemonConfig::discovery
+    void start_discovery();
     net::Task<void> discovery_ticks();
     void on_discovered(const std::vector<Address>& nodes, const std::vector<Address>& terminating);
     Duration discovery_pause() const;

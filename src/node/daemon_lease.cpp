@@ -122,10 +122,11 @@ bool Daemon::is_held_back(const DaemonCmd::Any& command) const {
 
 void Daemon::begin() {
     begun_ = true;
+    // First, so that a join command has the same effect before and after the start.
+    if (config_.discovery && !shutdown_.reason()) start_discovery();
     auto commands = std::exchange(held_back_, {});
     if (!shutdown_.reason())
         for (auto& command : commands) execute(std::move(command));
-    if (config_.discovery && !shutdown_.reason()) tasks_.spawn(discovery_ticks());
     for (auto& done : std::exchange(start_waiters_, {})) done({});
 }
 

@@ -341,6 +341,20 @@ TEST_F(Discovered, ASupporterThatManyNodesAskDoesNotFloodItsProposer) {
     EXPECT_EQ(std::ranges::count_if(out, is_commit), 2);
 }
 
+TEST_F(Discovered, SeedsGivenDuringOrAfterTheStartAreIgnoredWithAWarning) {
+    expect = 1;
+    SimNode& node = start(0);
+    for (const std::size_t warnings : {1U, 2U}) {
+        node.daemon().join_seed_nodes({node.address()});
+        run_for(10s);
+        EXPECT_EQ(node.log->count("cluster.join.seeds_ignored"), warnings);
+        EXPECT_EQ(bootstraps(), 0);
+    }
+    source->answer = listing({0});
+    EXPECT_TRUE(agree(world.all()));
+    EXPECT_EQ(node.log->count("cluster.join.seeds_ignored"), 2U);
+}
+
 TEST_F(Discovered, NeedsBootstrapExpectAndExcludesSeeds) {
     DaemonConfig config;
     config.discovery = source;

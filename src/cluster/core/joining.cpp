@@ -120,6 +120,11 @@ bool Joining::join_seed_nodes(std::vector<Address> seeds, const Now& now, Effect
         log(out, LogLevel::Info, "cluster.join.already_joined");
         return false;
     }
+    // Other seeds would bypass discovery's veto on a bootstrap.
+    if (discovered_ && !std::exchange(seeds, {}).empty())
+        log(out, LogLevel::Warning, "cluster.join.seeds_ignored", {},
+            {{"reason", "discovery is on, and supplies the seeds"},
+             {"advice", "use join() with the address of a member, or turn discovery off"}});
     given_up_ = false;
     overall_deadline_.reset();
     if (core_.settings().shutdown_after_unsuccessful_join_seed_nodes)
