@@ -8,6 +8,6 @@ muster_node_lib = static_library('muster_node',
         'actor_watches.cpp', 'daemon_actor_watches.cpp', 'forwarding.cpp', 'handler_table.cpp', 'path_index.cpp',
         'ownership/claims.cpp', 'ownership/holder.cpp', 'ownership/ledger.cpp', 'ownership/message.cpp', 'ownership/protocol.cpp',
         'ownership/service.cpp', 'ownership/view.cpp', 'ownership_lease.cpp',
-        'services.cpp'),
+        'send_limits.cpp', 'services.cpp'),
   include_directories: includes, cpp_args: layer_args, dependencies: [muster_transport], pic: true, override_options: layer_options)
 muster_node = declare_dependency(link_with: muster_node_lib, include_directories: includes, dependencies: [muster_transport])

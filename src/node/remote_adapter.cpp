@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/remote_adapter.hpp>
 
+#include "send_limits.hpp"
+#include "wire/tell_limits.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <string>
@@ -35,6 +37,7 @@ result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, 
                                                          std::shared_ptr<RemoteMessageSink> sink) {
     if (auto ok = config.validate(); !ok) return ok.error();
     const std::size_t frame_bytes_max = config.transport.frame_bytes_max;
+    const wire::TellLimits limits{config.transport.tell_bytes_max, config.transport.assembly_bytes_max};
     if (!config.daemon.cluster.gossip_bytes_max)
         config.daemon.cluster.gossip_bytes_max = frame_bytes_max / gossip_frame_share;
     config.daemon.join_settings.merge(config.transport.tls.join_settings());
@@ -53,6 +56,7 @@ result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, 
     }
     auto daemon = spawn_daemon(runtime, std::move(outermost), std::move(config.daemon), std::move(sink));
     if (!daemon) return daemon.error();
+    note_tell_bytes_max(*daemon, limits.completed(frame_bytes_max).tell_bytes_max);
     ClusterRemoteAdapter node(std::move(address), std::move(*daemon));
     node.atomr_address_ = std::move(atomr_address);
     return node;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What a node keeps for NodeServices.
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -16,6 +17,7 @@ struct ServiceState {
     std::map<std::string, std::weak_ptr<void>, std::less<>> objects;
     std::optional<Error> leave_error;
     std::uint64_t last_number = 0;
+    std::size_t tell_bytes_max = SIZE_MAX; ///< see tell_bytes_max_of()
 };
 
 } // namespace muster

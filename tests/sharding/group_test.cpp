@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Where the shards of a group run, what they take along, and how messages reach them.
 #include "group_fixture.hpp"
+#include "node/asks.hpp"
 
 #include <muster/cluster/state/questions.hpp>
 
@@ -242,6 +243,53 @@ TEST_F(ShardMessages, BufferedAsksWaitForRoomInTheQueueToTheOwner) {
     ASSERT_TRUE(world.run_until([&] { return answered.size() == 20; }));
     EXPECT_EQ(answered, std::vector(20, true));
     EXPECT_EQ(handled, 20U);
+}
+
+TEST_F(ShardMessages, ABufferedAskFailsOnAFullTableOfAsksAndHoldsNoTellBack) {
+    form(2, 0);
+    start_proxy(1);
+    const auto silent = world[0].daemon().receive("/user/silent", [](const Delivery&) {});
+    run_for(1s);
+    for (std::size_t i = 0; i < Asks::asks_max; ++i) {
+        world[1].daemon().async_ask(world[0].address(), {.target_path = "/user/silent"}, 1h,
+                                    [](const result<Answer>&) {});
+        if (i % 4096 == 0) run_for(10ms);
+    }
+    std::optional<result<Answer>> answer;
+    groups.at(1).async_ask(0, "", text(""), 1h, [&](result<Answer> a) { answer = std::move(a); });
+    start(0);
+    ASSERT_TRUE(settle());
+    for (std::size_t shard = 0; shard < count; ++shard)
+        EXPECT_EQ(groups.at(1).tell(shard, "", text("m")), TellResult::Queued);
+    ASSERT_TRUE(world.run_until([&] { return answer && handled == count; }, 1s));
+    EXPECT_EQ(answer->error(), Errc::limit_reached);
+}
+
+TEST_F(ShardMessages, HaveTheSameSizeLimitInTheBufferAsOnTheirWayToAnOwner) {
+    constexpr std::size_t limit = std::size_t{1} << 20;
+    world.add_host();
+    auto config = world.config(0);
+    config.transport.frame_bytes_max = limit;
+    config.transport.assembly_bytes_max = 2 * limit; // tell_bytes_max is half of it
+    world.start(0, config);
+    start(0);
+    ASSERT_EQ(groups.at(0).status().unrouted, count);
+    const std::string payload(limit, 'm');
+    const auto tell = [&](std::size_t bytes) {
+        return groups.at(0).tell(0, "", text(std::string_view{payload}.substr(0, bytes)));
+    };
+    std::size_t largest = limit;
+    while (tell(largest) == TellResult::TooLarge) --largest;
+    const std::string trace(trace_context_bytes_max + 1, 't');
+    EXPECT_EQ(groups.at(0).tell(0, "", {.trace_context = payload_of(trace)}), TellResult::TooLarge);
+    std::optional<result<Answer>> answer;
+    groups.at(0).async_ask(0, "", text(payload), 1h, [&](result<Answer> a) { answer = std::move(a); });
+    EXPECT_LT(groups.at(0).status().buffered_bytes, 2 * largest);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(answer.value().error(), Errc::too_large);
+    EXPECT_EQ(state(0).size(), largest);
+    EXPECT_EQ(metric(0, "sharding.messages.dropped.unsendable"), 0);
+    EXPECT_EQ(tell(largest + 1), TellResult::TooLarge);
 }
 
 TEST_F(ShardMessages, AsksAreAnsweredByTheOwnerOrFailWithTheCause) {

@@ -40,7 +40,7 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
             self.core_->on_returned(shard, std::move(returned), self.now());
         }));
     };
-    router_.emplace(node_, options_, message_path_, instance_, wake_later);
+    router_.emplace(node, options_, message_path_, instance_, wake_later);
     worker_ = std::make_shared<sharding::Worker>(node_, options_, message_path_,
                                                  is_host() ? *std::move(host) : ShardHost{}, lease_,
                                                  sharding::Worker::Listener{on_returned, wake_later});

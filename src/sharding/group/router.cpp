@@ -2,8 +2,10 @@
 #include "router.hpp"
 
 #include "base/setting_limits.hpp"
+#include "node/send_limits.hpp"
 #include <algorithm>
 #include <muster/net/runtime.hpp>
+#include <muster/wire/frame.hpp>
 #include <utility>
 
 namespace muster::sharding {
@@ -20,13 +22,13 @@ constexpr std::chrono::milliseconds congestion_retry_after{1};
 constexpr std::chrono::milliseconds expiry_interval_min{20};
 constexpr std::chrono::seconds confirmation_timeout{60};
 
-/// Passes the outcome on to a buffered ask, except a lack of room while it is being sent.
+/// Passes the outcome on to a buffered ask, except a full queue to the owner while it is being sent.
 class FlushedAsk final : public detail::Completable<result<Answer>> {
 public:
     explicit FlushedAsk(Router::Asker asker) : asker_(std::move(asker)) {}
 
     void complete(result<Answer> answer) override {
-        if (is_sending_ && !answer && answer.error() == Errc::limit_reached)
+        if (is_sending_ && !answer && is_queue_full(answer.error()))
             is_refused_ = true;
         else
             asker_->complete(std::move(answer));
@@ -62,10 +64,10 @@ private:
     std::atomic<bool> is_refused_{false};
 };
 
-Router::Router(NodeServices node, const ShardGroupOptions& options, std::string path, std::uint64_t instance,
-               std::function<void()> wake)
-    : node_(std::move(node)), name_(options.name), path_(std::move(path)),
-      buffer_bytes_max_(options.buffer_bytes_max), first_sequence_(instance << sequence_bits),
+Router::Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
+               std::uint64_t instance, std::function<void()> wake)
+    : node_(node), name_(options.name), path_(std::move(path)), buffer_bytes_max_(options.buffer_bytes_max),
+      tell_bytes_max_(tell_bytes_max_of(node)), first_sequence_(instance << sequence_bits),
       wake_(std::move(wake)), direct_(options.count), owners_(options.count) {}
 
 Error Router::error_of(std::size_t shard, Errc code, std::string advice) const {
@@ -92,6 +94,7 @@ void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
     const TellResult told = submit(static_cast<Shard>(shard), key, question, asker, limit);
     if (told == TellResult::Queued) return;
     if (told == TellResult::Full) return fail(Errc::limit_reached, "too many messages wait for its owner");
+    if (told == TellResult::TooLarge) return fail(Errc::too_large, "raise tell-bytes-max or send less");
     std::unique_lock lock{mutex_};
     Error why = closed_by_.value_or(error_of(shard, Errc::closed, "this node has stopped"));
     lock.unlock();
@@ -128,6 +131,10 @@ std::optional<TellResult> Router::try_buffer(Shard shard, const Outgoing& out) {
     std::unique_lock lock{mutex_};
     if (direct_[shard] != nullptr) return std::nullopt;
     if (is_closed_ || !runs) return TellResult::NoRoute;
+    if (is_too_large(out)) {
+        node_.count("transport.tells.refused.too_large");
+        return TellResult::TooLarge;
+    }
     Waiting waiting{{out.tell, out.envelope}, out.asker, deadline};
     if (buffered_bytes_ + waiting.message.bytes() > buffer_bytes_max_) {
         node_.count("sharding.messages.refused.full");
@@ -142,14 +149,24 @@ std::optional<TellResult> Router::try_buffer(Shard shard, const Outgoing& out) {
     return TellResult::Queued;
 }
 
+Tell Router::routed(const Outgoing& out) const noexcept {
+    return {.target_path = path_,
+            .manifest = out.tell.manifest,
+            .payload = payload_of(out.envelope),
+            .sender_path = out.asker ? std::nullopt : out.tell.sender_path, // an ask gets its own
+            .trace_context = out.tell.trace_context};
+}
+
+/// Whether the transport would refuse it for every owner.
+bool Router::is_too_large(const Outgoing& out) const noexcept {
+    return wire::tell_frame_bytes(routed(out)) - wire::frame_header_bytes > tell_bytes_max_ ||
+           out.tell.trace_context.size() > trace_context_bytes_max;
+}
+
 /// The lane is locked. An ask answers Queued, and reports its failure to the asker.
 TellResult Router::send(Lane& lane, const Outgoing& out) {
     Envelope::set_sequence(out.envelope, ++lane.sequence);
-    const Tell tell{.target_path = path_,
-                    .manifest = out.tell.manifest,
-                    .payload = payload_of(out.envelope),
-                    .sender_path = out.tell.sender_path,
-                    .trace_context = out.tell.trace_context};
+    const Tell tell = routed(out);
     TellResult told = TellResult::Queued;
     if (out.asker)
         node_.ask(lane.target, tell, out.timeout, out.asker);

@@ -21,8 +21,8 @@ public:
     using Asker = NodeServices::Asker;
 
     /// `wake` asks for a call of tend(), from any thread.
-    Router(NodeServices node, const ShardGroupOptions& options, std::string path, std::uint64_t instance,
-           std::function<void()> wake);
+    Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
+           std::uint64_t instance, std::function<void()> wake);
 
     // Any thread.
     TellResult tell(std::size_t shard, std::string_view key, const Tell& message);
@@ -74,6 +74,8 @@ private:
                       std::chrono::milliseconds timeout);
     std::optional<TellResult> try_send(Shard shard, const Outgoing& out);
     std::optional<TellResult> try_buffer(Shard shard, const Outgoing& out);
+    Tell routed(const Outgoing& out) const noexcept;
+    bool is_too_large(const Outgoing& out) const noexcept;
     TellResult send(Lane& lane, const Outgoing& out);
     bool flush(Shard shard, Instant now, std::size_t& budget);
     void expire(Instant now);
@@ -84,6 +86,7 @@ private:
     const std::string name_;
     const std::string path_;
     const std::size_t buffer_bytes_max_;
+    const std::size_t tell_bytes_max_; ///< of this node; an owner may have a lower one
     const std::uint64_t first_sequence_;
     const std::function<void()> wake_;
     std::vector<std::atomic<Lane*>> direct_; ///< null while the shard is paused or has buffered messages

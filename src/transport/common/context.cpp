@@ -2,6 +2,7 @@
 #include "context.hpp"
 
 #include "loop_interner.hpp"
+#include "wire/tell_limits.hpp"
 #include <algorithm>
 #include <span>
 #include <utility>
@@ -9,17 +10,15 @@
 namespace muster::transport {
 namespace {
 
-/// How many frames of full size can be assembled at a time, unless assembly_bytes_max says otherwise.
-constexpr std::size_t assembly_frames = 16;
 constexpr std::chrono::milliseconds sweep_interval_min{5};
 constexpr std::chrono::milliseconds sweep_interval_max{1000};
 
 /// Fills in the limits that follow from others.
 TcpTransportOptions completed(TcpTransportOptions options) {
-    if (options.assembly_bytes_max == 0)
-        options.assembly_bytes_max =
-            std::max(assembly_frames * options.frame_bytes_max, 2 * options.tell_bytes_max);
-    if (options.tell_bytes_max == 0) options.tell_bytes_max = options.assembly_bytes_max / 2;
+    const auto limits = wire::TellLimits{options.tell_bytes_max, options.assembly_bytes_max}.completed(
+        options.frame_bytes_max);
+    options.tell_bytes_max = limits.tell_bytes_max;
+    options.assembly_bytes_max = limits.assembly_bytes_max;
     return options;
 }
 
