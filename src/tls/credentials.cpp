@@ -4,6 +4,7 @@
 #include "certificate_names.hpp"
 #include "credentials_impl.hpp"
 #include "files.hpp"
+#include "key_file.hpp"
 #include <algorithm>
 #include <ctime>
 #include <fmt/format.h>
@@ -18,7 +19,6 @@ constexpr std::size_t authorities_bytes_max = 1024 * 1024;
 constexpr std::size_t authorities_max = 256;
 constexpr std::size_t chain_bytes_max = 64 * 1024;
 constexpr std::size_t chain_certificates_max = 6;
-constexpr std::size_t key_bytes_max = 64 * 1024;
 constexpr std::size_t crl_bytes_max = 4 * 1024 * 1024;
 constexpr std::size_t secrets_bytes_max = 64 * 1024;
 /// The one that both sides have hardware for comes first.
@@ -55,29 +55,6 @@ result<std::vector<OwnedCertificate>> certificates_of(const char* what, const st
     if (certificates.empty())
         return Error{Errc::malformed, subject, "the file contains no PEM certificate", {}};
     return certificates;
-}
-
-int refuse_password(char* /*out*/, int /*size*/, int /*writes*/, void* asked) {
-    *static_cast<bool*>(asked) = true;
-    return -1;
-}
-
-result<OwnedKey> key_of(const std::string& path) {
-    auto content = read_file("key", path, Readers::Owner, key_bytes_max);
-    if (!content) return content.error();
-    const std::string subject = subject_of("key", path);
-    const OwnedBio bio = bio_of(*content);
-    if (!bio) return Error{Errc::no_memory, subject, take_errors(), {}};
-    bool is_encrypted = false;
-    OwnedKey key{PEM_read_bio_PrivateKey(bio.get(), nullptr, refuse_password, &is_encrypted)};
-    if (key) return key;
-    const std::string reason = take_errors();
-    return Error{Errc::malformed,
-                 subject,
-                 is_encrypted ? "the key is encrypted, and passwords are not supported: decrypt it with "
-                                "openssl pkey, and keep it readable by its owner only"
-                              : "the file contains no PEM private key: " + reason,
-                 {}};
 }
 
 result<WallTime> time_of(const ASN1_TIME* time) {
@@ -229,7 +206,7 @@ result<void> identify(Credentials::Impl& impl, const std::vector<OwnedCertificat
     if (!chain) return chain.error();
     if (auto ok = read_revocations(impl, authorities, *chain); !ok) return ok;
     if (auto ok = check_size(subject, *chain, context); !ok) return ok;
-    auto key = key_of(files.key);
+    auto key = read_key(files.key);
     if (!key) return key.error();
     X509* const own = chain->front().get();
     if (X509_check_private_key(own, key->get()) != 1)

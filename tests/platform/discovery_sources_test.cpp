@@ -83,7 +83,7 @@ TEST_F(DiscoverySource, AMissingMalformedHugeOrEndlessFileIsAShortError) {
              {"a:0", "use HOST:PORT"},
              {std::string(100'000, '\0') + ":1", "use HOST:PORT"},
              {many, "at most 4096 nodes"},
-             {std::string(2'000'000, '#'), "the limit is"}}) {
+             {std::string(2'000'000, '#'), "only 1048576 are allowed"}}) {
         write(text);
         const std::string message = look_up("file:" + file).error().message();
         EXPECT_THAT(message, AllOf(HasSubstr(file), HasSubstr(cause)));

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of libmuster-platform that need no real server. leases.py also runs the lease contract against real ones.
 platform_tests = executable('muster-platform-tests',
-  files('clients_test.cpp', 'codec_test.cpp', 'discovery_sources_test.cpp', 'lease_contract_test.cpp', 'lease_protocol_test.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_platform, gtest, gmock, threads])
+  files('client_key_test.cpp', 'clients_test.cpp', 'codec_test.cpp', 'discovery_sources_test.cpp', 'lease_contract_test.cpp',
+        'lease_protocol_test.cpp', '../tls/pki.cpp'),
+  cpp_args: test_args, override_options: test_units, dependencies: [muster_platform, openssl, gtest, gmock, threads])
 test('platform', platform_tests, protocol: 'gtest', timeout: 120)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tls_client.hpp"
 
+#include "tls/key_file.hpp"
 #include "tls/openssl.hpp"
 #include <array>
 #include <fmt/format.h>
@@ -28,13 +29,18 @@ result<std::shared_ptr<const Trust>> Trust::load(const TrustFiles& files, TrustS
         return bad(files.authorities, "cannot read CA certificates in PEM form: ");
     if (!files.certificate.empty()) {
         const std::string& key = files.key.empty() ? files.certificate : files.key;
-        // Without a callback, OpenSSL prompts on the terminal for an encrypted key's password.
-        SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return -1; });
         if (SSL_CTX_use_certificate_chain_file(context, files.certificate.c_str()) != 1)
             return bad(files.certificate, "cannot read a certificate in PEM form: ");
-        if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1 ||
-            SSL_CTX_check_private_key(context) != 1)
-            return bad(key, "cannot read the certificate's unencrypted private key in PEM form: ");
+        if (files.is_interactive) {
+            if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1)
+                return bad(key, "cannot read the certificate's private key in PEM form: ");
+        } else if (const auto read = tls::read_key(key)) {
+            SSL_CTX_use_PrivateKey(context, read->get()); // the next check reports a failure
+        } else {
+            return read.error();
+        }
+        if (SSL_CTX_check_private_key(context) != 1)
+            return bad(key, "it is not the certificate's private key: ");
     }
     return std::make_shared<const Trust>(std::move(trust));
 }

@@ -16,6 +16,9 @@ struct TrustFiles {
     std::string authorities; ///< empty: the system's CAs
     std::string certificate; ///< of the client; empty: none
     std::string key;         ///< empty: in the certificate's file
+    /// For the command line: the key may have any mode or be a pipe, and OpenSSL may prompt for its password.
+    /// Otherwise the rules for a node's keys apply.
+    bool is_interactive = false;
 };
 
 /// The settings that error messages recommend.
@@ -26,7 +29,7 @@ struct TrustSettingNames {
 
 /// The CAs that a client trusts, and its certificate. Immutable; any thread.
 struct Trust {
-    /// Blocks while it reads. Errors: invalid_argument, which names the file.
+    /// Blocks while it reads. Errors name the file: invalid_argument, and those of tls::read_key().
     static result<std::shared_ptr<const Trust>> load(const TrustFiles& files, TrustSettingNames names);
 
     std::shared_ptr<ssl_ctx_st> context;

@@ -8,7 +8,7 @@
 
 namespace muster::platform {
 
-/// The content of a regular file, which may be empty. Blocks. `what` names the file in errors: "token file".
+/// tls::read_file() as text, which may be empty. Blocks. `what` names the file in errors: "token file".
 /// Errors: not_found, permission_denied, invalid_argument (not a regular file), too_large, io.
 result<std::string> read_whole_file(const std::string& what, const std::string& path, std::size_t bytes_max);
 

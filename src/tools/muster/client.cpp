@@ -59,7 +59,9 @@ result<void> read_lines(platform::BlockingLoop& loop, http::Exchange& exchange, 
 } // namespace
 
 result<Trust> make_trust(const TrustFiles& files) {
-    return http::Trust::load(files, {"--ca-file", "--client-cert"});
+    TrustFiles interactive = files;
+    interactive.is_interactive = true;
+    return http::Trust::load(interactive, {"--ca-file", "--client-cert"});
 }
 
 result<Url> parse_management_url(std::string_view text) { return Url::parse(text, management_port); }
