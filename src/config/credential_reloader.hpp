@@ -5,6 +5,7 @@
 #include <muster/config/config.hpp>
 #include <muster/management/token_files.hpp>
 #include <muster/tls/watcher.hpp>
+#include <optional>
 
 namespace muster::config {
 
@@ -19,15 +20,18 @@ public:
 
     /// Reads the present files again. The log has the outcome.
     void reload();
-    /// Switches to the credentials of a configuration that was read again and may name other files. Stops at
-    /// the first error.
+    /// Switches to the credentials of a configuration that was read again and may name other files. An error
+    /// leaves all of them as they are.
     result<void> adopt(const Config& now);
 
 private:
+    bool has_other_token_files(const Config& now) const;
+    result<void> check_tokens(const Config& now) const;
     result<void> adopt_tokens(const Config& now);
 
     net::Runtime& runtime_;
-    management::ManagementServer* const server_; ///< null if it serves only the probes
+    management::ManagementServer* const server_;                ///< null if it serves only the probes
+    const std::optional<management::ManagementOptions> served_; ///< as the server was started
     const TlsOptions node_;
     const std::shared_ptr<const tls::Credentials> https_;
     management::TokenFiles tokens_;
