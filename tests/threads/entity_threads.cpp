@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Entities and topics on real threads.
+#include "running_node.hpp"
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/use_future.hpp>
 #include <future>
 #include <gtest/gtest.h>
-#include <muster/net/asio_runtime.hpp>
-#include <muster/node/remote_adapter.hpp>
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/topics.hpp>
 #include <thread>
@@ -17,26 +16,11 @@ namespace {
 
 class EntityThreads : public testing::Test {
 protected:
-    void SetUp() override {
-        net::RuntimeOptions options;
-        options.log_sink = std::make_shared<MemoryLogSink>(1000);
-        runtime = net::make_asio_runtime(std::move(options)).value();
-        RemoteAdapterConfig config;
-        config.transport.cluster_name = "threads";
-        config.transport.listen_host = "127.0.0.1";
-        config.transport.listen_port = 0;
-        node.emplace(ClusterRemoteAdapter::start(*runtime, std::move(config)).value());
-        runtime->start_thread();
-        node->join(node->address());
-        node->async_up(boost::asio::use_future).get().value();
-    }
-
     std::atomic<int> living{0};
     int next_number = 0; ///< only for the Runtime's thread
     std::promise<void> heard_all;
     boost::asio::thread_pool pool{2};
-    std::unique_ptr<net::Runtime> runtime;
-    std::optional<ClusterRemoteAdapter> node;
+    test::RunningNode running; ///< stops before the members above are destroyed
 };
 
 /// Passes a message on for ever, and sends one from its destructor.
@@ -72,12 +56,12 @@ TEST_F(EntityThreads, MayBeDestroyedWhileEntitiesSendAndArePassivated) {
         if (repeat % 3 == 0) host.before_begin = [](std::size_t, FencingToken) { return yield_in_hook(); };
         if (repeat % 4 < 2) host.before_end = [](std::size_t) { return yield_in_hook(); };
         const ShardGroupOptions options{.name = "restless-" + std::to_string(repeat), .count = 8};
-        const std::int64_t passivated = runtime->metrics().value("sharding.entities.passivated");
+        const std::int64_t passivated = running.runtime->metrics().value("sharding.entities.passivated");
         const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes{1};
         {
-            const auto entities = Entities::start(*node, options, std::move(host)).value();
+            const auto entities = Entities::start(*running.node, options, std::move(host)).value();
             entities.tell("0", {});
-            while (runtime->metrics().value("sharding.entities.passivated") == passivated) {
+            while (running.runtime->metrics().value("sharding.entities.passivated") == passivated) {
                 ASSERT_LT(std::chrono::steady_clock::now(), deadline);
                 ASSERT_TRUE(
                     entities.async_ask("mourner", {}, std::chrono::minutes{1}, boost::asio::use_future)
@@ -90,7 +74,7 @@ TEST_F(EntityThreads, MayBeDestroyedWhileEntitiesSendAndArePassivated) {
 
 TEST_F(EntityThreads, TopicsKeepTheOrderWhileAnotherThreadSubscribes) {
     constexpr int messages = 2000;
-    auto topics = Topics::start(*node).value();
+    auto topics = Topics::start(*running.node).value();
     const auto check = [this](const Delivery& message) {
         EXPECT_EQ(message.text(), std::to_string(next_number));
         if (++next_number == messages) heard_all.set_value();

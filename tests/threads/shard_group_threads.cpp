@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Shard groups on real threads: senders, a thread pool per host, and the nodes' loops.
+#include "running_node.hpp"
 #include <array>
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
@@ -8,8 +9,6 @@
 #include <cstring>
 #include <future>
 #include <gtest/gtest.h>
-#include <muster/net/asio_runtime.hpp>
-#include <muster/node/remote_adapter.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <thread>
 
@@ -22,19 +21,7 @@ constexpr std::size_t sending_threads = 2;
 using ThreadCounts = std::array<std::uint64_t, sending_threads>;
 
 struct ThreadedNode {
-    explicit ThreadedNode(const ThreadedNode* seed) {
-        net::RuntimeOptions options;
-        options.log_sink = std::make_shared<MemoryLogSink>(1000);
-        runtime = net::make_asio_runtime(std::move(options)).value();
-        RemoteAdapterConfig config;
-        config.transport.cluster_name = "threads";
-        config.transport.listen_host = "127.0.0.1";
-        config.transport.listen_port = 0;
-        node.emplace(ClusterRemoteAdapter::start(*runtime, std::move(config)).value());
-        runtime->start_thread();
-        node->daemon().join(seed ? seed->node->address() : node->address());
-        node->daemon().async_up(boost::asio::use_future).get().value();
-    }
+    explicit ThreadedNode(const ThreadedNode* seed) : running(seed ? &seed->running : nullptr) {}
     net::Task<> begin(ShardStart start) {
         co_await boost::asio::post(boost::asio::use_awaitable);
         counts[start.shard] = {};
@@ -52,14 +39,13 @@ struct ThreadedNode {
             if (message.is_question()) message.reply(text(""));
         };
         if (on_pool) work.executor = pool.get_executor();
-        group.emplace(ShardGroup::start(node->daemon(), options(), std::move(work)).value());
+        group.emplace(ShardGroup::start(running.node->daemon(), options(), std::move(work)).value());
     }
     static ShardGroupOptions options() { return {.name = "threads", .count = threaded_shards}; }
 
     std::array<ThreadCounts, threaded_shards> counts{}; ///< without a lock: the group serializes its calls
     boost::asio::thread_pool pool{2};
-    std::unique_ptr<net::Runtime> runtime;
-    std::optional<ClusterRemoteAdapter> node;
+    test::RunningNode running; ///< stops before the members above are destroyed
     std::optional<ShardGroup> group;
 };
 
@@ -87,7 +73,8 @@ TEST(ShardGroupThreads, KeepTheOrderOfEachSendingThreadWhileShardsMove) {
     ThreadedNode first{&sender};
     ThreadedNode second{&sender};
     ThreadedNode third{&sender};
-    sender.group.emplace(ShardGroup::start_proxy(sender.node->daemon(), ThreadedNode::options()).value());
+    sender.group.emplace(
+        ShardGroup::start_proxy(sender.running.node->daemon(), ThreadedNode::options()).value());
     std::atomic<bool> goes_on{true};
     std::vector<std::thread> threads;
     threads.reserve(sending_threads);
@@ -101,9 +88,9 @@ TEST(ShardGroupThreads, KeepTheOrderOfEachSendingThreadWhileShardsMove) {
     first.host(true);
     await_shards(first);
     second.host(false);
-    EXPECT_TRUE(first.node->daemon().async_leave(boost::asio::use_future).get());
+    EXPECT_TRUE(first.running.node->daemon().async_leave(boost::asio::use_future).get());
     third.host(true);
-    EXPECT_TRUE(second.node->daemon().async_leave(boost::asio::use_future).get());
+    EXPECT_TRUE(second.running.node->daemon().async_leave(boost::asio::use_future).get());
     goes_on = false;
     for (std::thread& thread : threads) thread.join();
     for (std::size_t shard = 0; shard < threaded_shards; ++shard) EXPECT_TRUE(third.group->runs(shard));
@@ -118,8 +105,8 @@ TEST(ShardGroupThreads, MayBeDestroyedWhileTheirPoolDelivers) {
         host.group.reset();
         // A late tell of this group must not reach the next one.
         const Tell flush{.target_path = "/user/nobody"};
-        host.node->daemon()
-            .async_ask(host.node->address(), flush, std::chrono::minutes{1}, boost::asio::use_future)
+        host.running.node->daemon()
+            .async_ask(host.running.node->address(), flush, std::chrono::minutes{1}, boost::asio::use_future)
             .get();
     }
 }
