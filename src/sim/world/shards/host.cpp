@@ -34,6 +34,7 @@ public:
         std::memcpy(&message, delivery.payload().data(), sizeof message);
         history().delivered(host_.process_, shard_, message, handled_++);
         if (delivery.is_question()) delivery.reply(text("ok"));
+        host_.apply_backpressure(delivery);
     }
 
     std::optional<std::string> save() override { return state(); }
@@ -57,7 +58,8 @@ private:
 SimulatedHost::SimulatedHost(Observer& observer, World& world, std::size_t node, const Scenario& scenario,
                              FencingToken floor)
     : observer_(observer), world_(world), scenario_(scenario), process_{node, world[node].lives},
-      floor_(floor), random_(scenario.seed ^ (node << 40U) ^ (process_.life << 48U)) {
+      floor_(floor), random_(scenario.seed ^ (node << 40U) ^ (process_.life << 48U)),
+      is_slow_consumer_(random_.chance(1, 2)) {
     EntityHost host;
     host.create = [this](const EntityStart& start) { return std::make_unique<Counter>(*this, start); };
     host.before_begin = [this](std::size_t shard, FencingToken token) { return begin(shard, token); };
@@ -73,6 +75,20 @@ SimulatedHost::SimulatedHost(Observer& observer, World& world, std::size_t node,
 SimulatedHost::~SimulatedHost() { observer_.stops(*this); }
 
 Duration SimulatedHost::hook_time() { return Duration{random_.between(0, scenario_.shard_hooks.count())}; }
+
+/// Without it no message is under way when a shard is released: the protocol's two hops take longer than the
+/// message's one. A paused lane holds ordinary tells back while the protocol's priority tells pass.
+void SimulatedHost::apply_backpressure(const Delivery& delivery) {
+    constexpr Duration pause_max = std::chrono::milliseconds{300};
+    // The backlog is handled in between. Otherwise a burst would outlast the timeouts of asks and drains.
+    constexpr Duration pauses_apart = std::chrono::milliseconds{20};
+    const auto* const gate = delivery.raw().gate;
+    if (!is_slow_consumer_ || gate == nullptr || !*gate || world_.now() < next_pause_at_) return;
+    const Duration time{random_.between(0, pause_max.count())};
+    next_pause_at_ = world_.now() + time + pauses_apart;
+    // Not a timer of the node, which would count as leaked if the node ends meanwhile.
+    world_.after(time, [pause = (*gate)->hold()]() mutable { pause.reset(); });
+}
 
 // The host may be destroyed while a hook sleeps, so neither touches it afterwards.
 net::Task<> SimulatedHost::begin(std::size_t shard, FencingToken token) {

@@ -43,6 +43,7 @@ private:
     net::Task<> begin(std::size_t shard, FencingToken token);
     net::Task<> end(std::size_t shard);
     Duration hook_time();
+    void apply_backpressure(const Delivery& delivery);
     ShardHistory::Message next_message(std::size_t key) { return {process_, key, sent_[key]++}; }
 
     Observer& observer_;
@@ -51,6 +52,8 @@ private:
     const ShardHistory::Process process_;
     const FencingToken floor_;
     Random random_;
+    const bool is_slow_consumer_; ///< it pauses the lanes of its senders at times
+    Instant next_pause_at_{};
     std::map<std::size_t, std::uint64_t> sent_; ///< by key
     std::optional<Entities> entities_;
 };
