@@ -22,8 +22,8 @@ constexpr std::uint64_t given_up_after = 8;
 std::string validity_text(const X509* certificate, WallTime now) {
     const auto validity =
         certificate != nullptr ? validity_of(*certificate) : Error{Errc::malformed, {}, {}, {}};
-    if (!validity) return "its validity cannot be read";
-    return fmt::format("it is valid from {} to {}, and this machine's clock says {}", to_utc(validity->from),
+    if (!validity) return "its validity period cannot be read";
+    return fmt::format("it is valid from {} to {}, but the local time is {}", to_utc(validity->from),
                        to_utc(validity->until), to_utc(now));
 }
 
@@ -279,7 +279,8 @@ std::optional<std::string> Session::objection(const Credentials& renewed) const 
     }
     if (now.files.authorities.empty()) return std::nullopt; // HTTPS without client certificates
     if (!has_certificate()) return "it has no certificate";
-    if (used.trust.wildcards && !now.trust.wildcards) return "its name may have matched a wildcard";
+    if (used.trust.wildcards && !now.trust.wildcards)
+        return "tls-wildcards was turned off, and its certificate may have matched by a wildcard";
     return chain_objection(now, SSL_get0_peer_certificate(ssl_.get()), SSL_get_peer_cert_chain(ssl_.get()),
                            side_ == Side::Server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER);
 }

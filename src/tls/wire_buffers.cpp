@@ -16,7 +16,7 @@ const BIO_METHOD* WireBuffers::method() {
         BIO_METHOD* const m = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "muster");
         const bool complete = m != nullptr && BIO_meth_set_read(m, read) == 1 &&
                               BIO_meth_set_write(m, write) == 1 && BIO_meth_set_ctrl(m, control) == 1;
-        MUSTER_ENSURE(complete, "the table of functions takes some bytes");
+        MUSTER_ENSURE(complete, "OpenSSL can allocate a BIO_METHOD");
         return m; // for the whole life of the process
     }();
     return made;

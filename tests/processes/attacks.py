@@ -195,10 +195,10 @@ def who_has_credentials_speaks_for_itself_alone(c):
         thief = Attacker(c, a, credentials)
         with undisturbed(c, addresses, 20):
             # In another's name, in the node's own, without a proof, with that of another connection.
-            thief.is_refused(b, uid_of(c, b), thief.me, "is not the incarnation that it says it is")
-            thief.is_refused(b, uid_of(c, b), None, "does not prove its uid")
-            thief.is_refused(a, uid_of(c, a), thief.me, "is not the incarnation that it says it is")
-            thief.is_refused(nowhere, 4711, thief.me, "is not the incarnation that it says it is")
+            thief.is_refused(b, uid_of(c, b), thief.me, "sent an invalid proof of its uid")
+            thief.is_refused(b, uid_of(c, b), None, "sent no proof of its uid")
+            thief.is_refused(a, uid_of(c, a), thief.me, "sent an invalid proof of its uid")
+            thief.is_refused(nowhere, 4711, thief.me, "sent an invalid proof of its uid")
             first, second = thief.connect(), thief.connect()
             hello = first.hello("test", nowhere, thief.me.uid, a, thief.me)
             second.send(hello)
@@ -219,7 +219,7 @@ def who_has_credentials_speaks_for_itself_alone(c):
             other = tls_peer.Incarnation()
             changed = thief.connect()
             changed.send(changed.hello("test", nowhere, other.uid, a, other))
-            thief.is_refused(nowhere, thief.me.uid, other, "is not the incarnation that it says it is")
+            thief.is_refused(nowhere, thief.me.uid, other, "sent an invalid proof of its uid")
             peer.close()
             changed.close()
         for address in addresses:

@@ -175,7 +175,7 @@ def nobody_without_credentials_learns_anything_or_disturbs_anybody(c):
     answer_to(b, hellos[0], certificates["good, but without a proof of the uid"])
     plain_answer_to(b, hellos[0])
     for node, reasons in ((a, ("did not return a certificate", "certificate is refused")),
-                          (b, ("does not prove its uid", "which this node requires"))):
+                          (b, ("sent no proof of its uid", "which this node requires"))):
         for reason in reasons:
             await_log(c, node, reason)
     for wait in [flood(c, x, y) for x in addresses for y in addresses if x != y]:

@@ -227,11 +227,11 @@ TEST_F(CompactTells, ThatAreMalformedEndTheSession) {
     EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 1, '/', 'm'}, "head"));
     EXPECT_TRUE(refused({48, 0, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, 'm'}, "head"));
     EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/', 0xff}, "UTF-8"));
-    EXPECT_TRUE(refused({48, number_5, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, 'm'}, "number 5"));
-    EXPECT_TRUE(refused({21, 252, 0, 0, 16, 0, 1, '/'}, "use less than 1048576"));
+    EXPECT_TRUE(refused({48, number_5, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, 'm'}, "interned text 5"));
+    EXPECT_TRUE(refused({21, 252, 0, 0, 16, 0, 1, '/'}, "must be less than 1048576"));
     connect(false);
-    EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/', 'm'}, "no tell"));
-    EXPECT_TRUE(refused({21, 251, 0, 16, 1, '/'}, "use less than 4096"));
+    EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/', 'm'}, "not a tell"));
+    EXPECT_TRUE(refused({21, 251, 0, 16, 1, '/'}, "must be less than 4096"));
 }
 
 } // namespace

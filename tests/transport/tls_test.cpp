@@ -252,9 +252,9 @@ TEST_P(EncryptedLinks, UidIsNobodysWhoHasAnotherKey) {
         EXPECT_EQ(metric("transport.tls.refused"), before + 1);
         EXPECT_TRUE(logged_about("transport.handshake.failed", why)) << why;
     };
-    refuses(honest->self(), true, "is not the incarnation that it says it is");
-    refuses(honest->self(), false, "does not prove its uid");
-    refuses(std::nullopt, false, "does not prove its uid");
+    refuses(honest->self(), true, "sent an invalid proof of its uid");
+    refuses(honest->self(), false, "sent no proof of its uid");
+    refuses(std::nullopt, false, "sent no proof of its uid");
     EXPECT_TRUE(reaches(*honest, *victim));
     EXPECT_EQ(victim->handler.count(LinkEvent::EndedWithoutGoodbye), 0U);
     stop(*honest);
@@ -378,7 +378,7 @@ TEST_P(EncryptedLinksInVirtualTime, ExpiredCertificatesEndNoLinkBetweenMembersAn
     EXPECT_EQ(metric("transport.tls.refused"), 0);
     newcomer->handler.acquainted = {a->address()}; // a seed
     newcomer->transport->send(a->address(), InitJoin{newcomer->address(), {}});
-    EXPECT_TRUE(run_until([&] { return logged_about("transport.handshake.failed", "is no member yet"); }));
+    EXPECT_TRUE(run_until([&] { return logged_about("transport.handshake.failed", "is not a member yet"); }));
     EXPECT_EQ(
         std::ranges::count_if(a->handler.messages, [&](const auto& m) { return m.peer == newcomer->self(); }),
         0);

@@ -113,7 +113,7 @@ private:
 result<std::unique_ptr<AtomrTransport>>
 AtomrTransport::wrap(net::Runtime& runtime, std::shared_ptr<ClusterTransport> inner, AtomrOptions options) {
     namespace atomr = transport::atomr;
-    if (!inner) return Error{Errc::invalid_argument, "the inner transport", "give one", {}};
+    if (!inner) return Error{Errc::invalid_argument, "the inner transport", "pass a non-null transport", {}};
     if (auto ok = options.validate(); !ok) return ok.error();
     Address self = inner->self().address();
     if (std::ranges::find(options.peers, self) != options.peers.end())

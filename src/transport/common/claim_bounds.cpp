@@ -55,7 +55,7 @@ std::optional<std::string> ClaimBounds::objection(std::span<const std::string> r
     };
     if (!data_center_uri_.empty())
         if (const auto uri = lacks(data_center_uri_, {}))
-            return fmt::format("its certificate does not let it be in data center \"{}\": it has no URI {}",
+            return fmt::format("its certificate does not authorize data center \"{}\": it has no URI {}",
                                data_center, *uri);
     if (role_uri_.empty()) return std::nullopt;
     std::size_t count = 0;
@@ -63,11 +63,11 @@ std::optional<std::string> ClaimBounds::objection(std::span<const std::string> r
         if (is_data_center(role)) continue;
         ++count;
         if (const auto uri = lacks(role_uri_, role))
-            return fmt::format("its certificate does not give it the role \"{}\": it has no URI {}", role,
+            return fmt::format("its certificate does not authorize the role \"{}\": it has no URI {}", role,
                                *uri);
     }
     if (count == 0 && role_uri_.find(data_center_place) != std::string::npos)
-        return fmt::format("it has no role, and only the URI of a role ({}) would say its data center",
+        return fmt::format("it has no role, but its data center can be authorized only by a role URI ({})",
                            role_uri_);
     return std::nullopt;
 }

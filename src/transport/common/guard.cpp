@@ -98,7 +98,7 @@ public:
         if (!guard_.bounds_.any()) return std::nullopt;
         const tls::Session* const session = connection_.session();
         if (session == nullptr || !session->has_certificate())
-            return "it has no certificate, which would have to say what it may be";
+            return "it has no certificate to authorize its roles and data center";
         return guard_.bounds_.objection(join.roles, session->uris());
     }
 
@@ -109,14 +109,14 @@ private:
     std::optional<Error> objection(const tls::Session& session, std::span<const std::byte> extensions,
                                    const UniqueAddress& peer, const Statement& statement) const {
         const auto proof = wire::incarnation_proof(extensions);
-        if (!proof || !*proof) return refused(fmt::format("{} does not prove its uid", peer.to_string()));
+        if (!proof || !*proof) return refused(fmt::format("{} sent no proof of its uid", peer.to_string()));
         if (tls::uid_of((*proof)->key) != peer.uid() ||
             !tls::is_signed_by((*proof)->key, statement.bytes(), (*proof)->signature))
-            return refused(fmt::format("{} is not the incarnation that it says it is", peer.to_string()));
+            return refused(fmt::format("{} sent an invalid proof of its uid", peer.to_string()));
         if (auto why = guard_.objection(session, peer.address())) return why;
         // Expired certificates let nobody in, and nobody out.
         if (session.out_of_date() && !reporter_.is_member(peer))
-            return refused(fmt::format("{} is no member yet, and its certificate is not valid now: {}",
+            return refused(fmt::format("{} is not a member yet, and its certificate is not valid now: {}",
                                        peer.to_string(), *session.out_of_date()));
         return std::nullopt;
     }
@@ -276,7 +276,7 @@ net::Task<result<void>> Guard::secure(std::shared_ptr<net::Connection> connectio
     if (auto why = guard.objection(session, dialled)) co_return *why;
     // Whether it is the incarnation that is a member turns out when it has answered.
     if (session.out_of_date() && !reporter.acquainted(dialled))
-        co_return refused("the certificate of a node that is no member is not valid now: " +
+        co_return refused("the peer is not a member, and its certificate is not valid now: " +
                           *session.out_of_date());
     co_return result<void>{};
 }
@@ -286,7 +286,8 @@ std::optional<Error> Guard::objection(const tls::Session& session, const Address
     const std::string host = address.host.value_or("");
     if (options_.certificate_uri.empty()) {
         if (session.covers(host)) return std::nullopt;
-        return refused(fmt::format("the peer's certificate is not for {}: it has {}", host, session.names()));
+        return refused(
+            fmt::format("the peer's certificate does not cover {}: it has {}", host, session.names()));
     }
     const std::string uri = certificate_uri_of(options_, cluster_name_, address);
     if (std::ranges::binary_search(session.uris(), uri)) return std::nullopt;

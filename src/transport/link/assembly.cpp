@@ -12,13 +12,15 @@ Assembly::Outcome Assembly::refuse(std::string_view why) noexcept {
 }
 
 Assembly::Outcome Assembly::add(const wire::TellPartView& part, bool acquainted, Instant now) {
-    if (part.bytes.empty()) return refuse("an empty part");
+    if (part.bytes.empty()) return refuse("a fragment is empty");
     if (!is_under_way()) {
         if (const Outcome begun = begin(part, acquainted, now); begun != Outcome::More) return begun;
     } else {
-        if (part.tell != number_) return refuse("a part of another tell than the one that is under way");
-        if (part.total_bytes != total_) return refuse("a part with another total");
-        if (part.offset != came_) return refuse("a part that does not begin where the one before ended");
+        if (part.tell != number_)
+            return refuse("a fragment belongs to a different tell than the one being reassembled");
+        if (part.total_bytes != total_)
+            return refuse("a fragment's total size differs from that of the first fragment");
+        if (part.offset != came_) return refuse("a fragment does not begin where the previous one ended");
     }
     came_ += part.bytes.size();
     if (block_)
@@ -34,9 +36,9 @@ Assembly::Outcome Assembly::add(const wire::TellPartView& part, bool acquainted,
 }
 
 Assembly::Outcome Assembly::begin(const wire::TellPartView& part, bool acquainted, Instant now) {
-    if (part.tell != number_ + 1) return refuse("a part of a tell that is not the next one");
-    if (part.offset != 0) return refuse("a tell whose first part is missing");
-    if (part.total_bytes > tell_bytes_max_) return refuse("a tell above this node's tell_bytes_max");
+    if (part.tell != number_ + 1) return refuse("a fragmented tell is out of sequence");
+    if (part.offset != 0) return refuse("the first fragment of a tell is missing");
+    if (part.total_bytes > tell_bytes_max_) return refuse("a tell exceeds this node's tell_bytes_max");
     number_ = part.tell;
     total_ = part.total_bytes;
     came_ = filled_ = looked_at_ = 0;

@@ -19,12 +19,12 @@ std::optional<UniqueAddress> answer_of(const Address& asked, std::string_view cl
 }
 
 std::string taken_detail(const UniqueAddress& claimant, const UniqueAddress& owner) {
-    return fmt::format("{}{} answers there, not {}: advertise another address", taken_prefix,
+    return fmt::format("{}{} replies at that address, not {}: advertise another address", taken_prefix,
                        owner.to_string(), claimant.to_string());
 }
 
 std::string unanswered_detail(const UniqueAddress& claimant) {
-    return fmt::format("{}nobody answered as {}: peers must be able to dial the advertised address",
+    return fmt::format("{}{} did not reply at its advertised address: peers must be able to connect to it",
                        unanswered_prefix, claimant.to_string());
 }
 

@@ -42,7 +42,7 @@ wire::Hello make_hello(const Identity& mine, const Address& to) {
 
 result<wire::Hello> read_hello(const Slice& body) {
     if (!is_a(wire::FrameKind::Hello, body))
-        return Error{Errc::malformed, "the first frame is no Hello", {}, {}};
+        return Error{Errc::malformed, "the first frame is not a Hello", {}, {}};
     auto decoded = wire::decode_frame(body, {.peer_is_newer = true});
     if (!decoded) return decoded.error();
     return std::get<wire::Hello>(std::move(*decoded));
@@ -64,22 +64,23 @@ wire::HelloReply refuse(const Identity& mine, RefusalReason reason, std::string 
 
 wire::HelloReply answer_hello(const Identity& mine, const wire::Hello& hello, bool quarantined) {
     if (hello.cluster_name != mine.cluster_name)
-        return refuse(mine, RefusalReason::WrongCluster,
-                      fmt::format("this is cluster {}, not {}", mine.cluster_name, hello.cluster_name));
+        return refuse(
+            mine, RefusalReason::WrongCluster,
+            fmt::format("this node belongs to cluster {}, not {}", mine.cluster_name, hello.cluster_name));
     const auto agreement = wire::agree(mine.offer, hello.offer());
     if (!agreement)
         return refuse(mine, RefusalReason::WrongVersion,
-                      fmt::format("wire versions {} to {} are spoken here, {} to {} were offered",
+                      fmt::format("this node supports wire versions {} to {}, but {} to {} were offered",
                                   mine.offer.version_min, mine.offer.version_max, hello.version_min,
                                   hello.version_max));
     if (hello.to != mine.self.address())
         return refuse(mine, RefusalReason::WrongAddress,
-                      fmt::format("this is {}, not {}: dial the advertised address",
+                      fmt::format("this node is {}, not {}: dial the advertised address",
                                   mine.self.address().to_string(), hello.to.to_string()));
     // A claim to an address is settled by dialling it.
     if (!can_be_dialled(hello.from.address()))
         return refuse(mine, RefusalReason::WrongAddress,
-                      fmt::format("{} has no host and port: advertise an address that peers can dial",
+                      fmt::format("{} has no host and port: advertise an address that peers can connect to",
                                   hello.from.address().to_string()));
     // No other node has this address, and this node opens no connection to itself.
     if (hello.from.address() == mine.self.address())
@@ -88,7 +89,7 @@ wire::HelloReply answer_hello(const Identity& mine, const wire::Hello& hello, bo
                                   hello.from.address().to_string()));
     if (quarantined)
         return refuse(mine, RefusalReason::Quarantined,
-                      fmt::format("{} is quarantined: only a restart ends that", hello.from.to_string()));
+                      fmt::format("{} is quarantined: restart it to rejoin", hello.from.to_string()));
     wire::HelloReply reply = reply_of(mine);
     reply.answer = wire::HelloAccepted{agreement->version, agreement->features};
     return reply;
@@ -104,7 +105,8 @@ std::optional<Error> check_reply(const Identity& mine, const Address& dialled,
     if (reply.from.address() != dialled)
         return Error{Errc::mismatch,
                      fmt::format("node {}", reply.from.to_string()),
-                     fmt::format("{} was dialled: use the address the node advertises", dialled.to_string()),
+                     fmt::format("this node connected to {}: use the address that the peer advertises",
+                                 dialled.to_string()),
                      {}};
     const auto* accepted = std::get_if<wire::HelloAccepted>(&reply.answer);
     const wire::Offer& offer = mine.offer;

@@ -84,10 +84,10 @@ bool Link::frame(const FrameReader::Frame& frame, Instant now, LinkActions& out)
     if (auto* message = std::get_if<ClusterMessage>(&*decoded); message && receives())
         return on_message(std::move(*message), out);
     count(Counted::frames_malformed, out);
-    malformed(!receives() ? "only Goodbye and Credit are said on the accepting side"
+    malformed(!receives() ? "the accepting side of this link may send only Goodbye and Credit"
               : std::holds_alternative<wire::Hello>(*decoded)
-                  ? "a second Hello"
-                  : fmt::format("a frame that was not agreed upon, variant {}",
+                  ? "the peer sent a second Hello"
+                  : fmt::format("frame variant {} was not negotiated in the handshake",
                                 wire::frame_variant(frame.body).value_or(0)),
               now, out);
     return false;
@@ -112,7 +112,7 @@ bool Link::on_credit(const wire::Credit& credit, Instant now, LinkActions& out) 
         return true;
     }
     count(Counted::frames_malformed, out);
-    malformed("Credit that takes back what was granted", now, out);
+    malformed("a Credit frame lowers the credit that was already granted", now, out);
     return false;
 }
 
@@ -191,8 +191,9 @@ void Link::stuck(FrameReader::Next why, std::size_t claimed, std::size_t limit, 
                  LinkActions& out) {
     if (why == FrameReader::Next::NoRoom) {
         if (phase_ == Phase::Greeting && dials())
-            return handshake_failed(Error{Errc::no_memory, name(), "there is no room for its reply", {}},
-                                    out);
+            return handshake_failed(
+                Error{Errc::no_memory, name(), "its handshake reply does not fit in assembly_bytes_max", {}},
+                out);
         // All memory for unfinished frames is in use. A member waits until frame_timeout; a stranger may come
         // again.
         about_.acquainted = node_.acquainted(about_.peer.address());
@@ -216,8 +217,9 @@ void Link::stuck(FrameReader::Next why, std::size_t claimed, std::size_t limit, 
                                       {}},
                                 out);
     if (phase_ == Phase::Greeting && claimed >> 16U == tls_handshake)
-        return malformed("this is TLS, which is off here (setting tls)", now, out);
-    malformed(fmt::format("frame of {} bytes, {} are allowed", claimed, limit), now, out);
+        return malformed("the peer began a TLS handshake, but TLS is off on this node (setting tls)", now,
+                         out);
+    malformed(fmt::format("a frame of {} bytes exceeds the limit of {}", claimed, limit), now, out);
 }
 
 void Link::malformed(const std::string& detail, Instant now, LinkActions& out) {

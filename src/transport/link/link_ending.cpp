@@ -78,8 +78,8 @@ void Link::superseded(const UniqueAddress& by, Instant now, LinkActions& out) {
                                   {"new", by.to_string()},
                                   {"direction", std::string{direction()}}}});
     if (dials() && by != about_.peer)
-        return fail(Errc::closed, "another incarnation answers at this address", out);
-    close(GoodbyeReason::Superseded, "a later connection took over", now, out);
+        return fail(Errc::closed, "another incarnation now runs at this address", out);
+    close(GoodbyeReason::Superseded, "a newer connection replaced this one", now, out);
 }
 
 void Link::stream_ended(const std::optional<Error>& error, LinkActions& out) {
@@ -117,7 +117,10 @@ void Link::time(Instant now, LinkActions& out) {
 /// For a side that sends. True when it gives the connection up.
 bool Link::check_silence(Instant now, LinkActions& out) {
     if (outflow_.is_stuck(now, limits_.half_open_timeout)) {
-        error_ = Error{Errc::timed_out, name(), "nothing was acknowledged: the peer or the path is gone", {}};
+        error_ = Error{Errc::timed_out,
+                       name(),
+                       "sent data was not acknowledged in time: the peer or the network path is down",
+                       {}};
         outflow_.ends();
         out.emplace_back(action::CloseStream{How::Abort});
         return true;
@@ -145,14 +148,14 @@ void Link::check_frame(Instant now, LinkActions& out) {
         tells_.assembly().is_late(now, limits_.frame_timeout, grant_after_ > Duration{})) {
         count(Counted::frames_timed_out, out);
         out.emplace_back(action::Log{LogLevel::Warning, "transport.link.frame_timed_out", {}});
-        return close(GoodbyeReason::Overloaded, "a frame or a tell in parts was not complete in time", now,
-                     out);
+        return close(GoodbyeReason::Overloaded,
+                     "a frame or a fragmented tell did not arrive completely within frame_timeout", now, out);
     }
     if (dials() || grants_.is_used_up()) return; // the peer waits for this node
     const Instant last =
         served_ ? std::max(about_.last_received, outflow_.last_began()) : about_.last_received;
     if (now - last < std::max(3 * limits_.idle_timeout, limits_.half_open_timeout)) return;
-    error_ = Error{Errc::timed_out, name(), "the peer fell silent without closing", {}};
+    error_ = Error{Errc::timed_out, name(), "the peer stopped sending without closing the connection", {}};
     out.emplace_back(action::CloseStream{How::Abort});
 }
 
@@ -168,7 +171,7 @@ void Link::give_up_mute(Instant now, LinkActions& out) {
     count(Counted::links_mute, out);
     out.emplace_back(
         action::Log{LogLevel::Warning, "transport.link.mute", {{"direction", std::string{direction()}}}});
-    close(GoodbyeReason::Overloaded, "nothing comes through this connection, but a new one works", now, out);
+    close(GoodbyeReason::Overloaded, "no data arrives on this connection, but a new one works", now, out);
 }
 
 std::optional<LinkEnd> Link::loss() const noexcept {

@@ -44,7 +44,9 @@ void Link::judge_hello(const FrameReader::Frame& frame, LinkActions& out) {
     }
     about_.peer = hello->from;
     if (about_.via == Via::SameHost && !is_proven_here(*hello, out)) {
-        reply(refuse(mine, RefusalReason::Protocol, "this is no token of an open connection"), out);
+        reply(refuse(mine, RefusalReason::Protocol,
+                     "the same-host token does not belong to an open connection"),
+              out);
         about_.peer = {}; // whom it names has nothing to do with it
         return;
     }
@@ -54,10 +56,11 @@ void Link::judge_hello(const FrameReader::Frame& frame, LinkActions& out) {
     spare(node_.text_memory(), about_.acquainted, mine.offer);
     // Also for the words of a refusal.
     agree(wire::agree(mine.offer, hello->offer()).value_or(wire::agreed_by_all));
-    if (node_.stops()) return reply(refuse(mine, RefusalReason::Stopping, "this node shuts down"), out);
+    if (node_.stops()) return reply(refuse(mine, RefusalReason::Stopping, "this node is shutting down"), out);
     if (!about_.acquainted && !node_.has_place_for_stranger()) {
         count(Counted::accepts_strangers, out);
-        return reply(refuse(mine, RefusalReason::Overloaded, "the places that are left are kept for members"),
+        return reply(refuse(mine, RefusalReason::Overloaded,
+                            "the remaining inbound connections are reserved for members"),
                      out);
     }
     wire::HelloReply answer = answer_hello(mine, *hello, node_.quarantine_of(hello->from) != Quarantined::No);
@@ -310,7 +313,8 @@ void Link::leave(Outcome outcome, GoodbyeReason reason, std::string_view detail,
 void Link::handshake_failed(const Error& error, LinkActions& out) {
     phase_ = Phase::Ended;
     deadline_.reset();
-    const Error why = timed_out_ ? Error{Errc::timed_out, name(), "no reply to Hello in time", {}} : error;
+    const Error why =
+        timed_out_ ? Error{Errc::timed_out, name(), "the peer did not reply to Hello in time", {}} : error;
     count(why == Errc::timed_out ? Counted::handshakes_timed_out : Counted::handshakes_failed, out);
     if (why == Errc::mismatch) count(Counted::peers_unproven, out);
     out.emplace_back(action::Log{

@@ -52,7 +52,7 @@ void Link::grant(Instant now, LinkActions& out) {
     if (phase_ != Phase::Open || !survives(tells_.settle(about_.acquainted, out), now, out)) return;
     if (grants_.is_overrun()) {
         count(Counted::frames_malformed, out);
-        return malformed("more is told than there is credit for", now, out);
+        return malformed("the peer's tells exceed its flow-control credit", now, out);
     }
     const bool keeps_up = node_.takes_tells(about_.peer.address(), about_.acquainted);
     if (tells_.assembly().waits_for_room() || (grants_.is_due() && !keeps_up)) return withhold(now, out);

@@ -45,7 +45,7 @@ StreamFault no_room_fault(std::size_t bytes, std::size_t in_use, LinkActions& ou
     out.emplace_back(action::Log{LogLevel::Warning,
                                  "transport.link.no_room",
                                  {{"bytes", fmt::to_string(bytes)}, {"in_use", fmt::to_string(in_use)}}});
-    return {wire::GoodbyeReason::Overloaded, "too many unfinished frames"};
+    return {wire::GoodbyeReason::Overloaded, "too many partly received frames"};
 }
 
 bool TellDecoder::takes(std::span<const std::byte> body) noexcept {
@@ -73,7 +73,7 @@ TellDecoder::Outcome TellDecoder::frame(const FrameReader::Frame& frame, bool ac
     if (reader_.takes_compact_tells() && !frame.body.empty() &&
         frame.body.front() == wire::compact_tell_number)
         return undelivered_compact(frame.body, out);
-    if (!takes(frame.body)) return malformed_tell("a lane contains a frame that is no tell", out);
+    if (!takes(frame.body)) return malformed_tell("a lane contains a frame that is not a tell", out);
     if (DefineView view; view.parse(frame.body) && origin_.agreement.meets(define_needs))
         return define(view.number, view.text, acquainted, out);
     if (wire::TellPartView part;
@@ -94,7 +94,7 @@ TellDecoder::Outcome TellDecoder::frame(const FrameReader::Frame& frame, bool ac
     const auto* const tell = traced ? &traced->tell : std::get_if<wire::RemoteTell>(&*decoded);
     if (tell && !reader_.admits(tell->sender_path))
         return foreign(traced ? "TracedTell" : "RemoteTell", *tell->sender_path, out);
-    return malformed_tell(fmt::format("a frame that was not agreed upon, variant {}",
+    return malformed_tell(fmt::format("frame variant {} was not negotiated in the handshake",
                                       wire::frame_variant(frame.body).value_or(0)),
                           out);
 }
@@ -102,9 +102,9 @@ TellDecoder::Outcome TellDecoder::frame(const FrameReader::Frame& frame, bool ac
 TellDecoder::Outcome TellDecoder::undelivered(const wire::TellAll& tell, LinkActions& out) {
     const std::size_t recipients = tell.targets.size();
     if (recipients == 0 || recipients > wire::tell_all_targets_max)
-        return malformed_tell(
-            fmt::format("TellAll to {} recipients: use 1 to {}", recipients, wire::tell_all_targets_max),
-            out);
+        return malformed_tell(fmt::format("TellAll has {} recipients, but 1 to {} are allowed", recipients,
+                                          wire::tell_all_targets_max),
+                              out);
     const auto undefined =
         std::ranges::find_if(tell.targets, [&](std::uint32_t n) { return !reader_.texts().find(n); });
     const std::uint32_t target = undefined != tell.targets.end() ? *undefined : tell.targets.front();
@@ -127,10 +127,10 @@ TellDecoder::Outcome TellDecoder::undelivered(const wire::InternedTell& tell, Li
     const DefinedText* const sender = tell.sender ? look(*tell.sender, reader_.path(*tell.sender)) : nullptr;
     if (undefined)
         return malformed_tell(
-            fmt::format("InternedTell of number {}, which Define has to name first", *undefined), out);
+            fmt::format("InternedTell uses interned text {} before its Define frame", *undefined), out);
     if (sender && !reader_.admits(sender->text.view()))
         return foreign("InternedTell", sender->text.view(), out);
-    return malformed_tell("InternedTell without the number of its question", out);
+    return malformed_tell("InternedTell lacks the id of its ask", out);
 }
 
 /// The same for a CompactTell.
@@ -138,18 +138,18 @@ TellDecoder::Outcome TellDecoder::undelivered_compact(std::span<const std::byte>
     using Form = wire::CompactText::Form;
     wire::CompactTell tell;
     if (!wire::parse_compact_tell(body, tell))
-        return malformed_tell("CompactTell whose head is invalid or longer than the frame", out);
+        return malformed_tell("CompactTell has a header that is invalid or longer than the frame", out);
     std::string_view last; // the sender, in the end
     for (const wire::CompactText& text : {tell.target, tell.manifest, tell.sender}) {
         if (text.form == Form::Absent) continue;
         if (text.form == Form::Inline) {
             last = {text.bytes, text.value};
-            if (!wire::is_utf8(last)) return malformed_tell("CompactTell with a text that is not UTF-8", out);
+            if (!wire::is_utf8(last)) return malformed_tell("CompactTell has a text that is not UTF-8", out);
         } else if (const DefinedText* const defined = reader_.texts().find(text.value)) {
             last = defined->text.view();
         } else {
             return malformed_tell(
-                fmt::format("CompactTell of number {}, which Define has to name first", text.value), out);
+                fmt::format("CompactTell uses interned text {} before its Define frame", text.value), out);
         }
     }
     return foreign("CompactTell", last, out);
@@ -168,12 +168,13 @@ TellDecoder::Outcome TellDecoder::define(std::uint32_t number, std::string_view 
     switch (reader_.texts().define(number, text, acquainted)) {
     case DefinedTexts::Outcome::Taken: return std::nullopt;
     case DefinedTexts::Outcome::NumberTooHigh:
-        return malformed_tell(
-            fmt::format("Define of number {}: use less than {}", number, reader_.texts().numbers_max()), out);
+        return malformed_tell(fmt::format("Define has text number {}, which must be less than {}", number,
+                                          reader_.texts().numbers_max()),
+                              out);
     case DefinedTexts::Outcome::TextTooLong:
-        return malformed_tell(
-            fmt::format("Define of a text of {} bytes: use at most {}", bytes, wire::interned_text_bytes_max),
-            out);
+        return malformed_tell(fmt::format("Define has a text of {} bytes, but at most {} are allowed", bytes,
+                                          wire::interned_text_bytes_max),
+                              out);
     case DefinedTexts::Outcome::NoRoom: break;
     }
     // The next handshake does not agree upon interned tells while so much is in use.
@@ -197,7 +198,7 @@ TellDecoder::Outcome TellDecoder::assembled(Assembly::Outcome outcome, LinkActio
     }
     if (Tell tell; wire::parse_tell(body.bytes(), tell))
         return foreign("RemoteTell", tell.sender_path.value_or(""), out);
-    return malformed_tell("TellPart: what came in parts is no tell", out);
+    return malformed_tell("TellPart: the reassembled frame is not a tell", out);
 }
 
 } // namespace muster::transport

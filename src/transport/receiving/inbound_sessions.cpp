@@ -13,7 +13,7 @@ InboundSessions::Found InboundSessions::find(const TellOrigin& origin, const wir
                     StreamFault{wire::GoodbyeReason::Protocol, "the session belongs to another incarnation"}};
         case Judged::Stale:
             return {nullptr, StreamFault{wire::GoodbyeReason::Superseded,
-                                         "a later connection has resumed the session"}};
+                                         "a newer connection has resumed the session"}};
         case Judged::Unknown: return {};
         case Judged::Resume: return {session->is_closed() ? nullptr : session, std::nullopt};
         case Judged::Replace: remove(session); break;

@@ -93,9 +93,9 @@ std::optional<DeliveryStop> LaneDelivery::refill(FrameReader::Next why) {
     }
     if (why == FrameReader::Next::TooLarge) {
         context_.counters.frames_too_large.add();
-        carry_out(StreamFault{
-            wire::GoodbyeReason::Protocol,
-            fmt::format("frame of {} bytes, {} are allowed", reader_.claimed(), reader_.frame_bytes_max())});
+        carry_out(StreamFault{wire::GoodbyeReason::Protocol,
+                              fmt::format("a frame of {} bytes exceeds the limit of {}", reader_.claimed(),
+                                          reader_.frame_bytes_max())});
     } else if (acquainted_) {
         context_.counters.frames_waited.add();
         return DeliveryStop::NoMemory;

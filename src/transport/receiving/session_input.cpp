@@ -18,7 +18,8 @@ void SessionInput::peer_stops() {
 
 void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) {
     if (was_attached_)
-        return refuse(origin, {wire::GoodbyeReason::Protocol, "a second session on one connection"});
+        return refuse(origin,
+                      {wire::GoodbyeReason::Protocol, "the peer opened a second session on one connection"});
     const InboundSessions::Found found = sessions_.find(origin, resume);
     if (found.refusal) return refuse(origin, *found.refusal);
     reply_.emplace();
@@ -41,7 +42,9 @@ void SessionInput::refuse(const TellOrigin& origin, const StreamFault& why) {
 void SessionInput::begin(const TellOrigin& origin, const wire::Segment& segment) {
     segment_ = segment;
     expected_ = segment.bytes;
-    if (!was_attached_) return refuse(origin, {wire::GoodbyeReason::Protocol, "a segment without a session"});
+    if (!was_attached_)
+        return refuse(origin,
+                      {wire::GoodbyeReason::Protocol, "the peer sent a segment before opening a session"});
     const auto session = attached();
     if (session && !session->receiver().inbox(segment.lane).admits(segment))
         return session->fail({wire::GoodbyeReason::Protocol, "a segment exceeds its lane's credit"});

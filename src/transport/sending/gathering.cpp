@@ -39,7 +39,7 @@ bool Gathering::add(const Tell& tell, std::size_t payload_bytes, PayloadWriter w
     if (!prepare(tell, payload_bytes)) return false;
     const std::uint32_t before = tells_;
     write({head_.write(chunk_->data() + end_), payload_bytes});
-    MUSTER_ENSURE(tells_ == before, "whoever writes a payload does not tell through the same Teller");
+    MUSTER_ENSURE(tells_ == before, "a payload writer must not send tells through the same Teller");
     added();
     return true;
 }
@@ -100,7 +100,7 @@ Slice Gathering::spelled_out(std::span<const std::byte> frames) const {
             wire::InternedTellView view;
             MUSTER_ENSURE(wire::parse_tell(
                               rest.subspan(wire::frame_header_bytes, bytes - wire::frame_header_bytes), view),
-                          "what was gathered can be read");
+                          "a batched tell can be parsed");
             Tell tell{texts[view.target], texts[view.manifest], view.payload, std::nullopt};
             if (view.sender) tell.sender_path = texts[*view.sender];
             visit(tell);

@@ -35,7 +35,7 @@ Violation SessionSender::check(const LaneState& lane, const wire::LanePosition& 
 
 Violation SessionSender::resumed(const wire::Resumed& reply, Instant now) {
     if (state_ != State::Resuming) return "the peer sent Resumed without a request";
-    if (!reply.known) return established_ ? Violation{} : "the peer does not open a new session";
+    if (!reply.known) return established_ ? Violation{} : "the peer refused to open a new session";
     for (const wire::Lane id : wire::all_lanes)
         if (const Violation wrong = check(lanes_[id], reply.lanes[id])) return wrong;
     for (const wire::Lane id : wire::all_lanes) {

@@ -44,7 +44,7 @@ TEST_F(Handshake, RefusesWhatIsNoHello) {
     other.link.accepted("10.0.0.9:1", other.now);
     const auto reply = other.body(unreadable_gossip()).said_a<HelloReply>();
     ASSERT_TRUE(reply);
-    EXPECT_NE(std::get<HelloRefused>(reply->answer).detail.find("no Hello"), std::string::npos)
+    EXPECT_NE(std::get<HelloRefused>(reply->answer).detail.find("not a Hello"), std::string::npos)
         << "it is not even decoded";
 }
 

@@ -105,15 +105,15 @@ TEST_F(InternedTells, MeanTheTextThatWasDefinedLast) {
 
 TEST_F(InternedTells, OfANumberThatWasNeverDefinedEndTheLink) {
     EXPECT_FALSE(link.shows(tell(9)));
-    expect_refused(tell(9), "InternedTell of number 9");
+    expect_refused(tell(9), "InternedTell uses interned text 9");
 }
 TEST_F(InternedTells, OfAManifestThatWasNeverDefinedEndTheLink) {
     EXPECT_FALSE(link.shows(tell(target, 8)));
-    expect_refused(tell(target, 8), "InternedTell of number 8");
+    expect_refused(tell(target, 8), "InternedTell uses interned text 8");
 }
 TEST_F(InternedTells, OfASenderThatWasNeverDefinedEndTheLink) {
     EXPECT_FALSE(link.shows(tell(target, manifest, 4095)));
-    expect_refused(tell(target, manifest, 4095), "InternedTell of number 4095");
+    expect_refused(tell(target, manifest, 4095), "InternedTell uses interned text 4095");
 }
 
 TEST_F(InternedTells, NameTheirNodeOrNobodyAsSender) {
@@ -149,7 +149,7 @@ TEST_F(InternedTells, OfAQuestionWithoutItsNumberEndTheLink) {
     const wire::InternedTell asked = tell(target, manifest, 3 + wire::interned_texts_max);
     ASSERT_LT(asked.payload.size(), sizeof(std::uint64_t));
     EXPECT_FALSE(link.shows(asked));
-    expect_refused(asked, "without the number of its question");
+    expect_refused(asked, "lacks the id of its ask");
 }
 
 TEST_F(InternedTells, ToAllShowEachRecipientInTurn) {
@@ -169,21 +169,21 @@ TEST_F(InternedTells, ToAllShowEachRecipientInTurn) {
 TEST_F(InternedTells, ToAllEndTheLinkWhenOneRecipientIsNotDefined) {
     const wire::TellAll told{{target, 9}, manifest, std::nullopt, {}};
     EXPECT_FALSE(link.shows(told)) << "nor is it delivered to the others";
-    expect_refused(told, "InternedTell of number 9");
+    expect_refused(told, "InternedTell uses interned text 9");
 }
 TEST_F(InternedTells, ToAllEndTheLinkWhenTheyAreToNobody) {
     EXPECT_FALSE(link.shows(wire::TellAll{{}, manifest, std::nullopt, {}}));
-    expect_refused(wire::TellAll{{}, manifest, std::nullopt, {}}, "TellAll to 0 recipients");
+    expect_refused(wire::TellAll{{}, manifest, std::nullopt, {}}, "TellAll has 0 recipients");
 }
 TEST_F(InternedTells, ToAllEndTheLinkWhenTheyAreToTooMany) {
     const wire::TellAll told{std::vector<std::uint32_t>(257, target), manifest, std::nullopt, {}};
     EXPECT_FALSE(link.shows(told));
-    expect_refused(told, "TellAll to 257 recipients");
+    expect_refused(told, "TellAll has 257 recipients");
 }
 
 TEST_F(InternedTells, HaveNumbersBelowALimit) {
     EXPECT_TRUE(define(wire::interned_texts_max - 1, "last"));
-    expect_refused(wire::Define{wire::interned_texts_max, "one more"}, "Define of number 4096");
+    expect_refused(wire::Define{wire::interned_texts_max, "one more"}, "Define has text number 4096");
 }
 
 TEST_F(InternedTells, HaveTextsUpToALimit) {

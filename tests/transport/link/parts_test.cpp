@@ -98,23 +98,23 @@ TEST_F(TellsInParts, ThatComeTwiceEndTheLink) {
 TEST_F(TellsInParts, WhoseTotalChangesEndTheLink) {
     auto part = begin();
     part.total_bytes += 1;
-    expect_refused(part, "another total");
+    expect_refused(part, "total size differs");
 }
 TEST_F(TellsInParts, OfAnUnknownTellEndTheLink) {
     auto part = begin();
     part.tell = 2;
-    expect_refused(part, "another tell");
+    expect_refused(part, "different tell");
 }
 TEST_F(TellsInParts, WithoutABeginningEndTheLink) {
-    expect_refused(parts_of(body(50'000), 1)[1], "first part is missing");
+    expect_refused(parts_of(body(50'000), 1)[1], "first fragment of a tell is missing");
 }
 TEST_F(TellsInParts, WhoseNumberIsNotTheNextOneEndTheLink) {
-    expect_refused(parts_of(body(50'000), 7)[0], "not the next one");
+    expect_refused(parts_of(body(50'000), 7)[0], "out of sequence");
 }
 TEST_F(TellsInParts, ThatAreEmptyEndTheLink) {
     auto part = begin();
     part.bytes = {};
-    expect_refused(part, "empty part");
+    expect_refused(part, "fragment is empty");
 }
 TEST_F(TellsInParts, OfATellAboveWhatTheNodeSaidThatItTakesEndTheLink) {
     expect_refused({1, test_limits.tell_bytes_max + 1, 0, Slice::copy_of("x")}, "tell_bytes_max");
@@ -136,7 +136,7 @@ TEST_F(TellsInParts, ThatEndBehindTheTotalEndTheLink) {
 TEST_F(TellsInParts, ThatAreNoTellEndTheLink) {
     const Slice frame = *wire::encode_frame(ClusterMessage{heartbeat(peer)});
     const Slice body = frame.sub(4, frame.size() - 4);
-    expect_refused({1, body.size(), 0, body}, "no tell");
+    expect_refused({1, body.size(), 0, body}, "not a tell");
 }
 
 TEST_F(TellsInParts, InTheNameOfSomebodyElseAreDroppedAndCounted) {

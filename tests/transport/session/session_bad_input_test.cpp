@@ -122,14 +122,14 @@ TEST_P(BadSessionPeer, ThatResumesTwiceAtOnceGetsOneConnection) {
     RawPeer late{*runtime_};
     resume(late, 1, {token, 1, 2});
     send_segment(late);
-    expect_refusal(late, "a later connection has resumed");
+    expect_refusal(late, "a newer connection has resumed");
     EXPECT_EQ(own->sink->count(), 1U);
 }
 
 TEST_P(BadSessionPeer, ThatSendsASegmentWithoutASessionIsRefused) {
     resume(raw, 1, {token, 1, 2});
     send_segment(raw);
-    expect_refusal(raw, "without a session");
+    expect_refusal(raw, "before opening a session");
 }
 
 TEST_P(BadSessionPeer, ThatExceedsItsCreditEndsTheSession) {
@@ -141,7 +141,7 @@ TEST_P(BadSessionPeer, ThatExceedsItsCreditEndsTheSession) {
 TEST_P(BadSessionPeer, ThatPutsAnotherFrameIntoALaneEndsTheSession) {
     resume(raw, 1, {token, 1, 1});
     send_segment(raw, wire::Goodbye{});
-    expect_violation("no tell");
+    expect_violation("not a tell");
 }
 
 TEST_P(BadSessionPeer, ThatIsNoMemberAndNeverFinishesAFrameEndsTheSession) {
