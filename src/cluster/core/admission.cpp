@@ -320,15 +320,15 @@ void Admission::check() const {
     MUSTER_ENSURE(waiting_joins_.size() == waiting_nodes_.size(), "a node waits once for the next batch");
     // The last one alone, since this runs after every input.
     MUSTER_ENSURE(waiting_joins_.empty() || waiting_nodes_.contains(waiting_joins_.back().node),
-                  "who waits is known to wait");
+                  "every waiting join is in waiting_nodes_");
     MUSTER_ENSURE(waiting_joins_.size() <= waiting_joins_max &&
                       not_member_told_.size() <= not_member_peers_max &&
                       unproven_.size() <= UnprovenJoins::waiting_max,
-                  "what strangers take has a limit");
+                  "the state kept for non-members is bounded");
     MUSTER_ENSURE(welcomes_.empty() || !core_.is_initialized() || !core_.gossip().has_member(core_.self()),
-                  "who was admitted is welcomed before the input ends");
+                  "every admitted node is sent its Welcome before the input ends");
     MUSTER_ENSURE(expected_.size() <= early_askers_max + waiting_joins_max,
-                  "who may be expected has a limit");
+                  "the number of expected joiners is bounded");
     MUSTER_ENSURE(proofs_expected_ || unproven_.size() == 0, "without proofs no Join waits for one");
 }
 

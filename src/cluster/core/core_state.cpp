@@ -36,7 +36,8 @@ bool CoreState::begin_exiting_tasks() noexcept {
 }
 
 void CoreState::begin_incarnation(const UniqueAddress& fresh) {
-    MUSTER_ENSURE(phase_ == CorePhase::AwaitingIncarnation, "nobody asked for a new incarnation");
+    MUSTER_ENSURE(phase_ == CorePhase::AwaitingIncarnation,
+                  "a new incarnation begins only when the core has requested one");
     MUSTER_ENSURE(fresh.address() == self_.address() && fresh.uid() != self_.uid(),
                   "an incarnation is the same address with another uid");
     self_ = fresh;
@@ -48,7 +49,7 @@ void CoreState::check() const {
     held_.check();
     MUSTER_ENSURE(membership()->self == self_, "the installed state is this incarnation's");
     if (!is_initialized()) {
-        MUSTER_ENSURE(gossip().members().empty(), "a node that has not joined knows of nobody");
+        MUSTER_ENSURE(gossip().members().empty(), "a node that has not joined has no members");
         return;
     }
     MUSTER_ENSURE(gossip().has_member(self_) || gossip().members().empty(),

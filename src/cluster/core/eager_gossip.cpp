@@ -311,11 +311,11 @@ void EagerGossip::check() const {
         !core_.gossip().has_member(core_.self()))
         return;
     MUSTER_ENSURE(looked_at_ == core_.membership() && acks_done_for_ == core_.membership(),
-                  "what is installed is looked at and acknowledged before the input ends");
+                  "an installed state is processed and acknowledged before the input ends");
     MUSTER_ENSURE(version_ == gossip().version_id(), "forwarding and repair are about the installed version");
     MUSTER_ENSURE(is_leader() || !books_.is_anybody_awaited(), "only a leader waits for acks");
     MUSTER_ENSURE(forward_at_ || (!forward_due_ && !books_.is_anybody_owed()),
-                  "what is due is sent, or has a timer");
+                  "gossip that is due has been sent or has a timer");
     MUSTER_ENSURE(repairs_ <= repairs_max, "a version is repaired a few times");
 }
 

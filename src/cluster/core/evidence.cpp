@@ -109,9 +109,8 @@ std::optional<Reachability> Evidence::begin_doubt(const Now& now, Effects& out) 
          {"compared", std::to_string(doubt_.compared())},
          {"window_ms", ms_text(doubt_.window())},
          {"taken_back", std::to_string(taken_back)},
-         {"advice", "most connections of this node ended at once, so its own network is suspected (a proxy "
-                    "that restarts?); "
-                    "heartbeats decide who is unreachable"}});
+         {"advice", "most connections of this node ended at once, so its own network is suspected (such as a "
+                    "restarting proxy); only heartbeats mark members unreachable"}});
     return unless_same(std::move(table), core_.gossip().reachability());
 }
 
@@ -240,13 +239,13 @@ void Evidence::check() const {
     for (const auto& [node, due] : due_) {
         const PeerLink* link = links_.find(node);
         MUSTER_ENSURE(link != nullptr && (link->open == 0 || link->replaced || link->has_ended),
-                      "nobody is accused whose connection stands");
+                      "a member with a working connection is not reported as dead");
         MUSTER_ENSURE(core_.gossip().has_member(node), "only members are accused");
     }
     for (const auto& [node, written] : rows_) {
         const PeerLink* link = links_.find(node);
         MUSTER_ENSURE(link == nullptr || link->open == 0,
-                      "a connection that came back voids what its end said");
+                      "a reconnection clears the evidence of the earlier disconnect");
     }
 }
 

@@ -235,8 +235,9 @@ void FailureReports::set_timer_of_next(const Now& now, Effects& out) const {
 }
 
 void FailureReports::check() const {
-    MUSTER_ENSURE(is_on_ || (subjects_.empty() && ended_.empty()), "without fast-failover nobody asks");
-    MUSTER_ENSURE(subjects_.size() <= subjects_max, "more than these are the resolver's");
+    MUSTER_ENSURE(is_on_ || (subjects_.empty() && ended_.empty()),
+                  "failure reports are kept only with fast-failover");
+    MUSTER_ENSURE(subjects_.size() <= subjects_max, "fast failover tracks at most subjects_max members");
     for (const auto& [node, s] : subjects_)
         for (const auto& [who, found] : s.reports)
             MUSTER_ENSURE(core_.gossip().has_member(who), "only members report");

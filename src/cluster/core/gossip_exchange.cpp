@@ -296,7 +296,7 @@ bool GossipExchange::retires(Effects& out) {
 
 void GossipExchange::check() const {
     MUSTER_ENSURE(is_spent_ || !core_.is_initialized() || !is_beyond_its_counters(),
-                  "who counts beyond the limit retires");
+                  "a node whose counters exceed the limit stops");
 }
 
 } // namespace muster

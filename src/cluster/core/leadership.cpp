@@ -94,9 +94,9 @@ Leadership::Wait Leadership::wait(Effects& out) {
 }
 
 void Leadership::check() const {
-    MUSTER_ENSURE(std::ranges::is_sorted(exiting_confirmed_), "convergence searches it");
+    MUSTER_ENSURE(std::ranges::is_sorted(exiting_confirmed_), "the exit confirmations are sorted");
     MUSTER_ENSURE(std::ranges::adjacent_find(exiting_confirmed_) == exiting_confirmed_.end(),
-                  "who confirms again says nothing new");
+                  "each exit confirmation is stored once");
 }
 
 } // namespace muster

@@ -104,7 +104,7 @@ bool Leaving::say_farewell(Effects& out) {
 bool Leaving::on_timer(Effects& out) {
     if (farewell_ == Farewell::None) return false;
     if (farewells_sent_ < farewells_max) return say_farewell(out);
-    end_farewell("nobody answered", out);
+    end_farewell("no member replied", out);
     return true;
 }
 
@@ -160,9 +160,11 @@ void Leaving::stop() noexcept {
 
 void Leaving::check() const {
     MUSTER_ENSURE(!held_ || core_.is_initialized(), "only a member's leave is held");
-    MUSTER_ENSURE(farewell_ == Farewell::None || farewells_sent_ > 0, "a farewell that is awaited was said");
-    MUSTER_ENSURE(farewells_sent_ <= farewells_max, "a farewell is repeated a few times");
-    MUSTER_ENSURE(farewell_ != Farewell::OwnDown || given_up_, "only who gives up tells of its own Down");
+    MUSTER_ENSURE(farewell_ == Farewell::None || farewells_sent_ > 0,
+                  "an exit notice is sent before its acknowledgement is awaited");
+    MUSTER_ENSURE(farewells_sent_ <= farewells_max, "an exit notice is sent at most farewells_max times");
+    MUSTER_ENSURE(farewell_ != Farewell::OwnDown || given_up_,
+                  "a node announces its own Down only after it has given up leaving");
 }
 
 } // namespace muster

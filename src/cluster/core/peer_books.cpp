@@ -169,11 +169,12 @@ void PeerBooks::check(const Gossip& gossip) const {
         awaited += book.is_awaited ? 1 : 0;
         owed += book.is_owed ? 1 : 0;
         MUSTER_ENSURE(gossip.has_member(node) || book.unknown_ack || book.is_owed,
-                      "only members have books, and strangers whose membership may be on its way");
-        MUSTER_ENSURE(book.acked_to_pass <= pass_ && book.acked_again_term <= term_, "books are of the past");
+                      "gossip state is kept only for members and for nodes that may be joining");
+        MUSTER_ENSURE(book.acked_to_pass <= pass_ && book.acked_again_term <= term_,
+                      "no acknowledgement is newer than the current pass and term");
     }
     MUSTER_ENSURE(acks == acks_ && unknown == unknown_acks_ && awaited == awaited_ && owed == owed_.size(),
-                  "the sums are those of the books");
+                  "the totals match the per-peer state");
 }
 
 } // namespace muster

@@ -41,7 +41,8 @@ void Quarantine::check() const {
     MUSTER_ENSURE(numbers_.size() == nodes_.size(), "every removed incarnation has one timer");
     for (const auto& [node, number] : numbers_) {
         const auto timer = nodes_.find(number);
-        MUSTER_ENSURE(timer != nodes_.end() && timer->second == node, "a timer is of whom it was set for");
+        MUSTER_ENSURE(timer != nodes_.end() && timer->second == node,
+                      "a timer belongs to the node that it was set for");
         MUSTER_ENSURE(number < next_, "the number of a timer is not given again");
     }
 }

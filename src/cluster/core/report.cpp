@@ -108,19 +108,20 @@ void Leadership::explain_waiting(ConvergenceReport& r, std::vector<UniqueAddress
     if (joins != 0 && core_.is_preparing_for_shutdown()) {
         say(numbered(joins, "joining member") + " cannot be admitted: the cluster is preparing for shutdown");
     } else if (joins != 0 && !would_admit) {
-        say(numbered(joins, "joining member") + " wait for min-nr-of-members " +
+        say(numbered(joins, "joining member") + " waiting for min-nr-of-members " +
             std::to_string(settings.min_nr_of_members) +
             (settings.role_min_nr_of_members.empty() ? "" : " and the minimum of each role"));
     } else if (joins != 0 && !r.converged) {
-        say(numbered(joins, "joining member") + " wait" + until_converged);
+        say(numbered(joins, "joining member") + " waiting" + until_converged);
     }
-    if (leavers != 0 && !r.converged) say(numbered(leavers, "leaving member") + " wait" + until_converged);
+    if (leavers != 0 && !r.converged) say(numbered(leavers, "leaving member") + " waiting" + until_converged);
     if (is_leave_held) say("this node cannot leave while a member is unreachable");
     if (exiting != 0)
-        say(numbered(exiting, "exiting member") + " wait to confirm their exit or to be unreachable");
-    if (downed != 0) say(numbered(downed, "downed member") + " wait to be unreachable" + until_converged);
+        say(numbered(exiting, "exiting member") + " waiting for exit confirmation or to become unreachable");
+    if (downed != 0)
+        say(numbered(downed, "downed member") + " waiting to become unreachable" + until_converged);
     for (const UnreachableReport& u : r.unreachable)
-        if (u.blocks) say(short_name(u.node) + " must be downed or come back");
+        if (u.blocks) say(short_name(u.node) + " must be downed or become reachable");
 }
 
 } // namespace muster

@@ -275,7 +275,7 @@ DowningVerdict verdict_on(const DowningStrategy& strategy, const SbrModel& model
         indirect.decision = DowningDecision::Stay;
         indirect.acquire_delay = {};
         indirect.rule =
-            "whatever is wrong has to do with members that are Down already: wait for their removal";
+            "every failure involves a member that is already Down, so the resolver waits for its removal";
         return indirect;
     }
     if (!blame.lost.empty()) {

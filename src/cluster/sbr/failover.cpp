@@ -70,9 +70,9 @@ private:
     Votes all_;
 };
 
-constexpr std::string_view rule_ended = "its operating system says that the process has ended";
-constexpr std::string_view rule_majority =
-    "it refuses more than half of all members, who all stay, and nobody has a connection with it";
+constexpr std::string_view rule_ended = "the member's operating system reports that its process has ended";
+constexpr std::string_view rule_majority = "the member refuses connections from a majority that is Up and "
+                                           "reachable, and no such member is connected to it";
 
 } // namespace
 
@@ -80,7 +80,7 @@ DowningVerdict decide_failover(const FailoverCount& count, const SbrModel& model
                                std::span<const FailureEvidence> evidence) {
     const Assembly assembly(count, model, evidence);
     DowningVerdict verdict;
-    verdict.rule = "nobody who may be gone is unreachable";
+    verdict.rule = "no member that may have crashed is unreachable";
     std::vector<UniqueAddress> witnesses;
     std::string_view rule;
     for (const FailureEvidence& e : evidence) {
@@ -89,13 +89,13 @@ DowningVerdict decide_failover(const FailoverCount& count, const SbrModel& model
         if (e.has_ended) {
             rule = rule_ended;
         } else if (!sorted_contains(e.refused, model.self())) {
-            verdict.rule = "the leader itself has no evidence";
+            verdict.rule = "the member has not refused a connection from the leader";
             continue;
         } else if (!assembly.staying(e.connected).empty()) {
-            verdict.rule = "a member has a connection with it";
+            verdict.rule = "another member is still connected to the member";
             continue;
         } else if (!assembly.is_majority(assembly.votes_of(refused))) {
-            verdict.rule = "no more than half of all members hold evidence and stay";
+            verdict.rule = "the Up and reachable members whose connections were refused are not a majority";
             continue;
         } else {
             rule = rule_majority;

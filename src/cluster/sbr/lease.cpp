@@ -27,8 +27,8 @@ std::string LeaseAnswer::reason() const {
     if (outcome == LeaseOutcome::Failed) return error ? error->message() : "the lease's backend failed";
     if (!watch) return "another owner holds the lease";
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(watch->unchanged_for).count();
-    return watch->owner + " holds the lease: its grant was seen unchanged for " + std::to_string(ms) +
-           " of " + std::to_string(watch->time_to_live.count()) + " ms";
+    return watch->owner + " holds the lease: no renewal was seen for " + std::to_string(ms) + " of " +
+           std::to_string(watch->time_to_live.count()) + " ms";
 }
 
 std::string lease_owner(std::string_view host_port) { return std::string(host_port); }

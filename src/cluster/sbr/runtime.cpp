@@ -337,7 +337,7 @@ LogFields SbrRuntime::about_decision(LogFields fields) const {
 // --- quorum observers
 
 void SbrRuntime::add_quorum_observer(std::shared_ptr<QuorumObserver> observer) {
-    MUSTER_ENSURE(observer != nullptr, "an observer to tell");
+    MUSTER_ENSURE(observer != nullptr, "a quorum observer must not be null");
     // Without observers the quorum was not tracked, so the first observer starts from "kept".
     if (observers_.empty()) told_quorum_ = true;
     const bool is_lost = !told_quorum_;
@@ -515,12 +515,14 @@ DowningVerdict SbrRuntime::verdict_when_unstable(const Now& now) const {
                            without_them.decision == DowningDecision::DownIndirectlyConnected ||
                            needs_lease(without_them.decision);
         if (is_safe && stays) {
-            without_them.rule = "reachability kept changing, and a few members explain all of it: they go";
+            without_them.rule =
+                "reachability kept changing, and every change involves a few members, so they are downed";
             return without_them;
         }
     }
     verdict.decision = DowningDecision::DownAll;
-    verdict.rule = "reachability kept changing beyond stable-after and down-all-when-unstable: nobody stays";
+    verdict.rule = "reachability kept changing beyond stable-after and down-all-when-unstable, so all "
+                   "members are downed";
     return verdict;
 }
 
@@ -681,9 +683,9 @@ SbrAction SbrRuntime::quarantined_by_remote(const UniqueAddress& remote, const N
         return sbr_action::None{};
     }
     const bool is_member = model_.find(remote) != nullptr || foreign_.contains(remote);
-    out.push_back(
-        log(LogLevel::Warning, sbr_code::quarantined, remote.to_string(),
-            about_decision({{"consequence", is_member ? "this node goes down" : "ignored: not a member"}})));
+    out.push_back(log(
+        LogLevel::Warning, sbr_code::quarantined, remote.to_string(),
+        about_decision({{"consequence", is_member ? "this node downs itself" : "ignored: not a member"}})));
     if (!is_member) return sbr_action::None{};
     DowningVerdict verdict;
     verdict.decision = DowningDecision::DownSelfQuarantinedByRemote;

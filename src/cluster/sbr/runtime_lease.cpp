@@ -113,8 +113,9 @@ bool SbrRuntime::is_on_this_side(std::string_view owner) const {
 
 /// No other side can have the lease then, and who has it since an earlier decision decides itself.
 SbrAction SbrRuntime::leave_to_owner(const LeaseAnswer::Watch& watch, const Now& now, Effects& out) {
-    out.push_back(lease_log(LogLevel::Info, "with another member of this side",
-                            about_decision({{"owner", watch.owner}, {"consequence", "it decides"}})));
+    out.push_back(
+        lease_log(LogLevel::Info, "held by another member of this side",
+                  about_decision({{"owner", watch.owner}, {"consequence", "the owner makes the decision"}})));
     wait_.reset();
     restart_stable(now);
     return unstash(sbr_action::None{}, now, out);
@@ -138,9 +139,9 @@ std::string SbrRuntime::lease_wait(const Now& now) const {
         return std::to_string(std::chrono::duration_cast<std::chrono::seconds>(d).count());
     };
     const LeaseAnswer::Watch& watch = *wait_->watch;
-    return "the resolver waits for its lease: " + watch.owner + " has a grant, seen unchanged for " +
+    return "the resolver waits for its lease: " + watch.owner + " holds it, and no renewal was seen for " +
            seconds(watch.unchanged_for + (now.monotonic - wait_->watched)) + " s of the " +
-           seconds(watch.time_to_live) + " s after which it has expired";
+           seconds(watch.time_to_live) + " s after which it expires";
 }
 
 std::string SbrRuntime::lease_overdue() const {
@@ -148,7 +149,7 @@ std::string SbrRuntime::lease_overdue() const {
     if (wait_->step == LeaseWait::Step::Checking)
         return "the backend did not answer a check within " + limit + " ms";
     if (wait_->step == LeaseWait::Step::Watching)
-        return "the grant of " + wait_->watch->owner + " was watched for too long";
+        return "the lease of " + wait_->watch->owner + " was not seen to expire in time";
     return "the backend did not answer within " + limit + " ms";
 }
 
@@ -170,7 +171,7 @@ SbrAction SbrRuntime::lease_not_obtained(std::string why, const Now& now, Effect
                                   {"decision", std::string(to_string(reverse_of(verdict.decision)))}})));
     verdict.decision = reverse_of(verdict.decision);
     verdict.acquire_delay = {};
-    verdict.rule = "the lease was not obtained: the other side may have it, so this one goes";
+    verdict.rule = "the lease was not obtained and the other side may hold it, so this side is downed";
     return unstash(act(std::move(verdict), SbrTrigger::LeaseDenied, now, out, {}, std::move(why)), now, out);
 }
 

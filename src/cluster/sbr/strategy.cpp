@@ -76,9 +76,9 @@ DowningVerdict verdict(Decision decision, std::string_view rule, const Sides& si
 }
 
 constexpr std::string_view rule_indirect =
-    "nodes call each other unreachable while information still flows between them: they go";
+    "indirectly connected members are downed: they are marked unreachable but still exchange gossip";
 constexpr std::string_view rule_nobody_counts =
-    "no member counts (role, weights): nobody can decide, so nobody stays";
+    "no member is counted (see role and weights), so all members are downed";
 
 std::string with_settings(std::string_view name, std::vector<std::string> settings) {
     std::string text(name);
@@ -121,16 +121,18 @@ DowningVerdict confirm_majority(const SbrModel& model, const Electorate& elector
     const Sides sides = sides_of(model, electorate, {.not_possibly_exiting = true}, {.possibly_up = true});
     const std::vector<Member> certain = electorate.of(model.members({.not_possibly_exiting = true}));
     if (certain.empty())
-        return verdict(Decision::DownAll,
-                       "majority here, but all that count are leaving: the other side may stay too", sides);
+        return verdict(
+            Decision::DownAll,
+            "this side has the majority, but all counted members are leaving, so both sides could survive",
+            sides);
     const Member lowest = pessimistic_lowest(model, electorate, certain);
     if (majority(sides.weight_here, sides.weight_there, model.is_unreachable(lowest.unique_address())) ==
         Decision::DownUnreachable)
         return won;
-    return verdict(
-        Decision::DownAll,
-        "majority here, but with joining and leaving members the other side may count itself one too", sides,
-        lowest);
+    return verdict(Decision::DownAll,
+                   "this side has the majority, but with joining and leaving members the other side may also "
+                   "count a majority",
+                   sides, lowest);
 }
 
 DowningVerdict decide_majority(const SbrModel& model, const Electorate& electorate) {
@@ -143,12 +145,14 @@ DowningVerdict decide_majority(const SbrModel& model, const Electorate& electora
     const bool lowest_is_there = model.is_unreachable(lowest.unique_address());
     const bool tie = sides.weight_here == sides.weight_there;
     if (majority(sides.weight_here, sides.weight_there, lowest_is_there) == Decision::DownReachable)
-        return tie ? verdict(Decision::DownReachable, "equal sides, and the lowest address is on the other",
-                             sides, lowest)
+        return tie ? verdict(Decision::DownReachable,
+                             "the sides are equal, and the lowest address is on the other side", sides,
+                             lowest)
                    : verdict(Decision::DownReachable, "the majority is on the other side", sides);
     return confirm_majority(model, electorate,
                             tie ? verdict(Decision::DownUnreachable,
-                                          "equal sides, and the lowest address is on this one", sides, lowest)
+                                          "the sides are equal, and the lowest address is on this side",
+                                          sides, lowest)
                                 : verdict(Decision::DownUnreachable, "the majority is on this side", sides));
 }
 
@@ -160,10 +164,9 @@ bool too_many(std::uint64_t total, std::uint64_t quorum_size) noexcept { return 
 DowningVerdict decide_quorum(const SbrModel& model, const Electorate& electorate, std::uint64_t quorum_size) {
     const Sides sides = sides_of(model, electorate);
     if (too_many(sides.weight_here + sides.weight_there, quorum_size))
-        return verdict(Decision::DownAll,
-                       "more than 2 * quorum-size - 1 count: two sides could have the quorum, so "
-                       "nobody stays",
-                       sides);
+        return verdict(
+            Decision::DownAll,
+            "more than 2 * quorum-size - 1 members are counted, so both sides could have the quorum", sides);
     if (model.has_indirectly_connected())
         return verdict(Decision::DownIndirectlyConnected, rule_indirect, sides);
     return sides.weight_here >= quorum_size
@@ -198,16 +201,17 @@ DowningVerdict confirm_oldest(const SbrModel& model, const Electorate& electorat
     const std::vector<Member> certain = electorate.of(model.members({.not_possibly_exiting = true}));
     if (certain.empty())
         return verdict(Decision::DownAll,
-                       "the oldest is here, but all that count are leaving: the other side may "
-                       "stay too",
+                       "the oldest member is on this side, but all counted members are leaving, so both "
+                       "sides could survive",
                        sides);
     const Member& eldest = oldest_of(certain);
     const bool here = !model.is_unreachable(eldest.unique_address());
     if (oldest_rule(here, sides.here.size(), sides.there.size(), down_if_alone) == Decision::DownUnreachable)
         return won;
-    return verdict(Decision::DownAll,
-                   "this side would stay, but with joining and leaving members the other may think so too",
-                   sides, eldest);
+    return verdict(
+        Decision::DownAll,
+        "this side would survive, but with joining and leaving members the other side may decide the same",
+        sides, eldest);
 }
 
 } // namespace
@@ -273,13 +277,14 @@ DowningVerdict KeepOldestStrategy::decide(const SbrModel& model) const {
     const bool here = !model.is_unreachable(eldest.unique_address());
     if (oldest_rule(here, sides.here.size(), sides.there.size(), down_if_alone_) == Decision::DownReachable)
         return verdict(Decision::DownReachable,
-                       here ? "the oldest is here but alone, so the others stay"
-                            : "the oldest is on the other side",
+                       here ? "the oldest member is alone on this side, so the other side survives"
+                            : "the oldest member is on the other side",
                        sides, eldest);
     return confirm_oldest(model, electorate, down_if_alone_,
                           verdict(Decision::DownUnreachable,
-                                  here ? "the oldest is on this side"
-                                       : "the oldest is on the other side but alone, so this side stays",
+                                  here
+                                      ? "the oldest member is on this side"
+                                      : "the oldest member is alone on the other side, so this side survives",
                                   sides, eldest));
 }
 
@@ -298,9 +303,10 @@ DowningVerdict KeepReferee::decide(const SbrModel& model) const {
     if (referee == sides.here.end())
         return verdict(Decision::DownReachable, "the referee is not on this side", sides);
     if (sides.here.size() < down_all_if_less_than_nodes_)
-        return verdict(Decision::DownAll,
-                       "the referee is here, but fewer nodes than down-all-if-less-than-nodes", sides,
-                       *referee);
+        return verdict(
+            Decision::DownAll,
+            "the referee is on this side, but the side has fewer members than down-all-if-less-than-nodes",
+            sides, *referee);
     return verdict(Decision::DownUnreachable, "the referee is on this side", sides, *referee);
 }
 std::string KeepReferee::warning(const SbrModel& model) const {
@@ -312,7 +318,7 @@ std::string KeepReferee::warning(const SbrModel& model) const {
 }
 
 DowningVerdict DownAllStrategy::decide(const SbrModel& model) const {
-    return verdict(Decision::DownAll, "down-all: any unreachable node ends everybody",
+    return verdict(Decision::DownAll, "down-all: all members are downed when any member is unreachable",
                    sides_of(model, {{}, everybody_once()}));
 }
 
@@ -331,10 +337,11 @@ DowningVerdict LeaseMajorityStrategy::decide(const SbrModel& model) const {
     const bool tie = sides.here.size() == sides.there.size();
     const bool minority = !counted.empty() && (tie ? model.is_unreachable(counted.front().unique_address())
                                                    : sides.there.size() > sides.here.size());
-    DowningVerdict v = verdict(Decision::AcquireLeaseAndDownUnreachable,
-                               minority ? "the minority is here: it asks for the lease after a delay"
-                                        : "whoever gets the lease stays",
-                               sides);
+    DowningVerdict v =
+        verdict(Decision::AcquireLeaseAndDownUnreachable,
+                minority ? "this side is the minority, so it tries to acquire the lease after a delay"
+                         : "the side that acquires the lease survives",
+                sides);
     if (minority) v.acquire_delay = delay_;
     if (tie && !counted.empty()) v.deciding_node = counted.front().unique_address();
     return v;

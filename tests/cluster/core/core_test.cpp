@@ -844,7 +844,7 @@ TEST(Report, SaysWhoHasNotSeenWhoIsUnreachableAndWhatTheLeaderWaitsFor) {
     EXPECT_EQ(report.unreachable.front().node, c);
     EXPECT_EQ(report.unreachable.front().observers, std::vector{b});
     EXPECT_TRUE(report.unreachable.front().blocks);
-    EXPECT_NE(report.to_string().find("c:2551 must be downed or come back"), std::string::npos)
+    EXPECT_NE(report.to_string().find("c:2551 must be downed or become reachable"), std::string::npos)
         << report.to_string();
     EXPECT_NE(report.to_string().find("1 joining member"), std::string::npos) << report.to_string();
 }

@@ -743,8 +743,8 @@ TEST(LeaseRuntime, SaysWhoseGrantItWatchesAndForHowLong) {
     Resolver r = three_nodes(lease_settings());
     EXPECT_EQ(r.runtime.lease_wait(at(0)), "");
     r.lease(100, ask_for_lease(r), watching(10'000));
-    EXPECT_EQ(r.runtime.lease_wait(at(5100)), "the resolver waits for its lease: x:1 has a grant, seen "
-                                              "unchanged for 15 s of the 30 s after which it has expired");
+    EXPECT_EQ(r.runtime.lease_wait(at(5100)), "the resolver waits for its lease: x:1 holds it, and no "
+                                              "renewal was seen for 15 s of the 30 s after which it expires");
 }
 
 TEST(LeaseRuntime, ARemovedNodeAsksNoMoreAboutAGrantThatItWatched) {
