@@ -176,7 +176,8 @@ bool Fabric::step() {
         process.queued_ = false;
         if (process.paused() || process.closing()) continue;
         if (process.defer_turn()) return true; // the next event may lie beyond the caller's time limit
-        MUSTER_ENSURE(++turns_ <= options_.turns_per_instant_max, "what is simulated lets time pass");
+        MUSTER_ENSURE(++turns_ <= options_.turns_per_instant_max,
+                      "simulated code must not spin without letting virtual time advance");
         trace(TraceEvent::Kind::Turn,
               Segment{.kind = {}, .from = {}, .to = process.host(), .connection = process.number()});
         process.turn();

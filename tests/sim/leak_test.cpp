@@ -128,24 +128,26 @@ TEST_F(Leak, NothingIsSaidOfWhoGaveEverythingBack) {
 
 TEST_F(Leak, AListenerThatIsKeptIsFound) {
     EXPECT_EQ(complaint_of_one_that_stopped(keep_a_listener),
-              "node 2, life 1, has ended and left 1 listener");
+              "node 2, incarnation 1, has stopped and leaked 1 listener");
     hoard = {};
     EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_listener),
-              "node 2, life 1, has ended and left 1 listener");
+              "node 2, incarnation 1, has stopped and leaked 1 listener");
 }
 
 TEST_F(Leak, AStreamThatIsKeptIsFound) {
-    EXPECT_EQ(complaint_of_one_that_stopped(keep_a_stream), "node 2, life 1, has ended and left 1 stream");
+    EXPECT_EQ(complaint_of_one_that_stopped(keep_a_stream),
+              "node 2, incarnation 1, has stopped and leaked 1 stream");
     hoard = {};
-    EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_stream), "node 2, life 1, has ended and left 1 stream");
+    EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_stream),
+              "node 2, incarnation 1, has stopped and leaked 1 stream");
 }
 
 TEST_F(Leak, AChunkThatIsKeptIsFound) {
     EXPECT_EQ(complaint_of_one_that_stopped(keep_a_chunk),
-              "node 2, life 1, has ended and left 1 buffer of 65536 bytes");
+              "node 2, incarnation 1, has stopped and leaked 1 buffer of 65536 bytes");
     hoard = {};
     EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_chunk),
-              "node 2, life 1, has ended and left 1 buffer of 65536 bytes");
+              "node 2, incarnation 1, has stopped and leaked 1 buffer of 65536 bytes");
 }
 
 TEST_F(Leak, AReceiveBufferThatASinkKeepsIsFound) {
@@ -162,13 +164,14 @@ TEST_F(Leak, AReceiveBufferThatASinkKeepsIsFound) {
     world->run_for(1s);
     ASSERT_EQ(hoard.buffers.size(), 1U);
     const std::string said = complaint_after([this] { world->crash(2); });
-    EXPECT_TRUE(said.starts_with("node 2, life 1, has ended and left 1 buffer of ")) << said;
+    EXPECT_TRUE(said.starts_with("node 2, incarnation 1, has stopped and leaked 1 buffer of ")) << said;
 }
 
 /// How many executor copies a spawned coroutine holds depends on Asio's version.
 const std::string left_a_coroutine =
-    BOOST_VERSION < 108300 ? "node 2, life 1, has ended and left 2 unfinished coroutines and operations"
-                           : "node 2, life 1, has ended and left 1 unfinished coroutine or operation";
+    BOOST_VERSION < 108300
+        ? "node 2, incarnation 1, has stopped and leaked 2 unfinished coroutines and operations"
+        : "node 2, incarnation 1, has stopped and leaked 1 unfinished coroutine or operation";
 
 TEST_F(Leak, ACoroutineThatSomebodyHoldsIsFound) {
     const std::string expected = left_a_coroutine;
@@ -179,13 +182,14 @@ TEST_F(Leak, ACoroutineThatSomebodyHoldsIsFound) {
 
 TEST_F(Leak, AnAssociationIsFound) {
     EXPECT_EQ(complaint_of_one_that_stopped(keep_an_association),
-              "node 2, life 1, has ended and left 1 association");
+              "node 2, incarnation 1, has stopped and leaked 1 association");
     EXPECT_EQ(complaint_of_one_that_was_killed(keep_an_association),
-              "node 2, life 1, has ended and left 1 association");
+              "node 2, incarnation 1, has stopped and leaked 1 association");
 }
 
 TEST_F(Leak, ATimerOfWhoStoppedInOrderIsFound) {
-    EXPECT_EQ(complaint_of_one_that_stopped(keep_a_timer), "node 2, life 1, has ended and left 1 timer");
+    EXPECT_EQ(complaint_of_one_that_stopped(keep_a_timer),
+              "node 2, incarnation 1, has stopped and leaked 1 timer");
     EXPECT_EQ(complaint_of_one_that_was_killed(keep_a_timer), "") << "it died with its process";
 }
 
@@ -200,7 +204,7 @@ TEST_F(Leak, WhoNeverComesToRestIsFound) {
     Runtime& runtime = *(*world)[2].runtime;
     (*world)[2].application = std::shared_ptr<void>(nullptr, [&runtime](void*) { never_rest(runtime); });
     EXPECT_EQ(complaint_after([this] { world->leave(2); }),
-              "node 2, life 1, has ended and does not come to rest");
+              "node 2, incarnation 1, has stopped but still has pending work");
 }
 
 TEST_F(Leak, WhoStillRunsAtTheEndIsNamedWithWhatItHolds) {
@@ -212,7 +216,8 @@ TEST_F(Leak, WhoStillRunsAtTheEndIsNamedWithWhatItHolds) {
         FAIL() << "node 2 runs";
     } catch (const Violation& violation) {
         EXPECT_EQ(violation.invariant, "leak");
-        EXPECT_TRUE(violation.detail.starts_with("node 2, life 1, still runs, with ")) << violation.detail;
+        EXPECT_TRUE(violation.detail.starts_with("node 2, incarnation 1, is still running, with "))
+            << violation.detail;
         EXPECT_NE(violation.detail.find(" timers, "), std::string::npos) << violation.detail;
         EXPECT_NE(violation.detail.find("2 listeners"), std::string::npos)
             << "its own and that of its node: " << violation.detail;

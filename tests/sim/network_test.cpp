@@ -69,7 +69,7 @@ TEST(SimTime, ALoopThatLetsNoTimePassIsOurOwnBug) {
             again();
             network.run_for(1s);
         },
-        "lets time pass");
+        "letting virtual time advance");
 }
 
 TEST(SimTime, ThreadsAreNotSimulated) {

@@ -363,7 +363,7 @@ TEST(WorldRecord, ShowsLivesStatusesFaultsReachabilityAndMessages) {
         });
     };
     for (std::size_t node = 0; node < 5; ++node) {
-        EXPECT_EQ(has(EntryKind::Life, node, "life 1", Phase::Begin), 1U);
+        EXPECT_EQ(has(EntryKind::Life, node, "incarnation 1", Phase::Begin), 1U);
         EXPECT_GE(has(EntryKind::Status, node, "Up", Phase::Point), 5U);
     }
     EXPECT_EQ(has(EntryKind::Life, 3, "crash", Phase::End), 1U);

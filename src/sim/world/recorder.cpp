@@ -18,7 +18,7 @@ std::string describe(const Segment& segment, const std::string& frames) {
     case Segment::Kind::Finish: return "closes connection #" + std::to_string(segment.connection);
     case Segment::Kind::Reset: return "resets connection #" + std::to_string(segment.connection);
     default:
-        return (frames.empty() ? "a part of a frame" : frames) + ", " + std::to_string(segment.bytes) +
+        return (frames.empty() ? "part of a frame" : frames) + ", " + std::to_string(segment.bytes) +
                " bytes";
     }
 }
@@ -99,11 +99,12 @@ void Recorder::add_status(Instant when, std::size_t node, const Member& member, 
     const auto [seen, is_new] = seen_.try_emplace({node, *subject}, uid);
     if (!is_new && seen->second != uid && member.status() == MemberStatus::Removed) {
         // The machine's next life is known already, and its status is not that of the previous one.
-        return add({.kind = EntryKind::Note,
-                    .when = when,
-                    .node = node,
-                    .other = *subject,
-                    .text = "sees an earlier life of node " + std::to_string(*subject) + " " + status});
+        return add(
+            {.kind = EntryKind::Note,
+             .when = when,
+             .node = node,
+             .other = *subject,
+             .text = "sees an earlier incarnation of node " + std::to_string(*subject) + " " + status});
     }
     seen->second = uid;
     add({.kind = EntryKind::Status,

@@ -75,10 +75,11 @@ LinkFaults links_at(Scenario::Distance distance) {
 }
 
 std::string describe(const World::Node& node) {
-    std::string text = fmt::format("node {} {}, life {}:", node.index, node.address.host_port(), node.lives);
+    std::string text =
+        fmt::format("node {} {}, incarnation {}:", node.index, node.address.host_port(), node.lives);
     if (!node.running())
         return text +
-               (node.reason ? fmt::format(" stopped, {}\n", to_string(*node.reason)) : " does not run\n");
+               (node.reason ? fmt::format(" stopped, {}\n", to_string(*node.reason)) : " not running\n");
     const auto snapshot = node.snapshot();
     const Gossip& g = snapshot.state->latest();
     text += fmt::format(" uid {}{}{}{}, version {}\n ", snapshot.self().uid().value,
@@ -542,7 +543,7 @@ private:
                               const auto blamed = gossip.reachability().all_unreachable_from(snapshot.self());
                               if (!blamed.empty())
                                   world_->checker().report("blamed-for-own-fault",
-                                                           fmt::format("node {} calls {} unreachable", n,
+                                                           fmt::format("node {} marks {} unreachable", n,
                                                                        blamed.front().to_string()));
                           }
                       });
@@ -918,7 +919,8 @@ private:
                 world_->crash(n);
         }
         if (!world_->run_until([this] { return world_->running().empty(); }, stop_patience))
-            throw Violation("no-stop", fmt::format("nodes {} still run", join(world_->running(), ", ")),
+            throw Violation("no-stop",
+                            fmt::format("nodes {} are still running", join(world_->running(), ", ")),
                             world_->now());
     }
 

@@ -131,7 +131,7 @@ public:
     void text(std::string_view name, std::string& target) {
         const json::value* v = take(name);
         if (!v) return;
-        if (!v->is_string()) bad(path(name), "use a text");
+        if (!v->is_string()) bad(path(name), "use a string");
         target = std::string(std::string_view(v->get_string()));
     }
     void numbers(std::string_view name, std::vector<std::size_t>& target) {

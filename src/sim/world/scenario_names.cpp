@@ -164,24 +164,26 @@ std::string describe(const Fault& m) {
     switch (m.kind) {
     case Kind::Start: return fmt::format("first start: {}", who);
     case Kind::Crash: return fmt::format("crash: {}{}", who, name_return(m, "restart"));
-    case Kind::PowerOff: return fmt::format("power off: {}{}", who, name_return(m, "on again"));
-    case Kind::Leave: return fmt::format("leave: {}{}", who, name_return(m, "back"));
+    case Kind::PowerOff: return fmt::format("power off: {}{}", who, name_return(m, "power on"));
+    case Kind::Leave: return fmt::format("leave: {}{}", who, name_return(m, "rejoin"));
     case Kind::Pause: return fmt::format("pause: {}", who);
     case Kind::Stutter:
-        return fmt::format("stutter: {}; stops and runs for {} each", who, short_time(amount));
+        return fmt::format("stutter: {}; alternately paused and running for {}", who, short_time(amount));
     case Kind::ClockDrift: return fmt::format("clock drift: {}; {}", who, clock_rate(m.amount));
     case Kind::Partition: return fmt::format("partition: {} and {}", who, name_others(m, "all others"));
     case Kind::OneWay:
-        return fmt::format("one-way: nothing from {} to {}", who, name_others(m, "all others"));
+        return fmt::format("one-way partition: packets from {} to {} are dropped", who,
+                           name_others(m, "all others"));
     case Kind::FlipFlop:
-        return fmt::format("flip-flop: nothing to {}; {} on and off", who, short_time(amount));
-    case Kind::Lossy: return fmt::format("lossy: {}; {} of what is sent there", who, percent(m.amount, 1e3));
+        return fmt::format("flip-flop: packets to {} are dropped; {} on and off", who, short_time(amount));
+    case Kind::Lossy:
+        return fmt::format("packet loss: {}; {} of inbound packets", who, percent(m.amount, 1e3));
     case Kind::Slow: return fmt::format("slow: {}; {}", who, short_time(amount));
-    case Kind::Narrow: return fmt::format("narrow: {}; {}", who, byte_rate(m.amount));
+    case Kind::Narrow: return fmt::format("bandwidth limit: {}; {}", who, byte_rate(m.amount));
     case Kind::Corrupt:
-        return fmt::format("corrupt: {}; {} of what is sent there", who, percent(m.amount, 1e6));
+        return fmt::format("corruption: {}; {} of inbound packets", who, percent(m.amount, 1e6));
     case Kind::Break:
-        return fmt::format("broken connections: {}; {} of what is sent there", who, percent(m.amount, 1e6));
+        return fmt::format("broken connections: {}; {} of inbound packets", who, percent(m.amount, 1e6));
     case Kind::Reset: return fmt::format("reset: all connections of {}", who);
     case Kind::RollingRestart:
         return fmt::format("rolling restart: {}; one every {}", who, short_time(m.length));
@@ -196,20 +198,21 @@ std::string describe(const Fault& m) {
     case Kind::StaleDns: return fmt::format("stale DNS after the next start: {}", who);
     case Kind::Heal: return fmt::format("heal: link faults of {}", who);
     case Kind::ProxyRestart: return fmt::format("proxy restarts: {}", who);
-    case Kind::Overload: return fmt::format("overload: {}; {} a message", who, short_time(amount));
+    case Kind::Overload: return fmt::format("overload: {}; {} per message", who, short_time(amount));
     case Kind::Stuck:
         return fmt::format("stuck: the connection from {} to {}", name_one(m.nodes, 0), name_one(m.nodes, 1));
     case Kind::Reject: return fmt::format("reject: between {} and {}", who, name_others(m, "all others"));
     case Kind::ProxyStall: return fmt::format("proxy accepts and forwards nothing: {}", who);
     case Kind::Claimant:
-        return fmt::format("claimant: a process with the address of {}{}", who,
+        return fmt::format("duplicate address: another process advertises the address of {}{}", who,
                            m.nodes.size() > 1 ? " each" : "");
-    case Kind::WrongAddress: return fmt::format("wrong addresses: {} ask {} to join", m.amount, who);
+    case Kind::WrongAddress:
+        return fmt::format("wrong addresses: {} unreachable processes ask {} to join", m.amount, who);
     case Kind::Expiry: return fmt::format("certificates expire: {}", who);
-    case Kind::ClockOff: return fmt::format("clock off: {}; {:+} h", who, m.amount);
+    case Kind::ClockOff: return fmt::format("clock offset: {}; {:+} h", who, m.amount);
     case Kind::Foreign: return fmt::format("credentials of another cluster: {}", who);
     case Kind::ForgedReset:
-        return fmt::format("forged resets: between {} and {}; each {}", who, name_others(m, "all others"),
+        return fmt::format("forged resets: between {} and {}; every {}", who, name_others(m, "all others"),
                            short_time(amount));
     }
     return who;

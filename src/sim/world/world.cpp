@@ -44,7 +44,8 @@ std::string partition_of(const std::vector<std::size_t>& left) {
     return fmt::format("partition: {} and all others", name_nodes(left));
 }
 std::string partition_of(const std::vector<std::size_t>& from, const std::vector<std::size_t>& to) {
-    return fmt::format("one-way: nothing from {} to {}", name_nodes(from), name_nodes(to));
+    return fmt::format("one-way partition: packets from {} to {} are dropped", name_nodes(from),
+                       name_nodes(to));
 }
 
 std::string ip_of(const Network& network, HostId host) {
@@ -220,7 +221,7 @@ void World::restart(std::size_t index, Duration delay) {
 void World::leave(std::size_t index) {
     Node& node = *nodes_.at(index);
     if (!node.running()) return;
-    note(index, "is told to leave");
+    note(index, "is asked to leave");
     // A node that is not a member yet has nothing to leave, but ends all the same.
     if (node.snapshot().joined)
         node.daemon().leave();
@@ -421,20 +422,22 @@ std::string World::disagreement_of(const Node& node, const std::vector<UniqueAdd
     if (!snapshot.joined) return "has not joined";
     const auto members = snapshot.members();
     if (members.size() != expected.size())
-        return fmt::format("knows {} members, {} nodes run", members.size(), expected.size());
+        return fmt::format("sees {} members, but {} nodes are running", members.size(), expected.size());
     for (std::size_t i = 0; i < members.size(); ++i) {
         const Member& member = members[i];
         if (member.unique_address() != expected[i])
-            return fmt::format("has the member {}, which does not run", member.unique_address().to_string());
+            return fmt::format("has the member {}, which is not running",
+                               member.unique_address().to_string());
         if (member.status() != MemberStatus::Up)
-            return fmt::format("sees {} {}", member.unique_address().to_string(), to_string(member.status()));
+            return fmt::format("sees {} as {}", member.unique_address().to_string(),
+                               to_string(member.status()));
     }
     // Rows that say Reachable may be left of an observer whose unreachable subject was removed (protocol.md
     // §4.2).
     if (!snapshot.state->latest().reachability().all_unreachable_or_terminated().empty())
-        return "knows of unreachable members";
-    if (!snapshot.leader) return "knows no leader";
-    if (!snapshot.converged) return "has not seen that all have seen";
+        return "sees unreachable members";
+    if (!snapshot.leader) return "sees no leader";
+    if (!snapshot.converged) return "has not converged";
     return {};
 }
 

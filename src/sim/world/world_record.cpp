@@ -61,7 +61,7 @@ void World::note_start(const Node& node) {
     recorder_->add({.kind = EntryKind::Life,
                     .when = now(),
                     .node = node.index,
-                    .text = fmt::format("life {} at {}", node.lives, node.address.to_string()),
+                    .text = fmt::format("incarnation {} at {}", node.lives, node.address.to_string()),
                     .phase = Phase::Begin});
 }
 

@@ -48,7 +48,7 @@ void CheckerState::check_accusations(std::size_t node) {
         accused.emplace(row.subject, since);
         if (world.now() - since > accused_max)
             note("accused-although-alive",
-                 fmt::format("node {} has called {}, which runs, unreachable for {} s", node,
+                 fmt::format("node {} has marked the running node {} unreachable for {} s", node,
                              row.subject.to_string(), (world.now() - since) / 1s));
     }
     v.accuses_living = std::move(accused);

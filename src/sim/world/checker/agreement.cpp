@@ -31,9 +31,10 @@ void CheckerState::check_agreement() {
             first_node = node;
         }
         if (gossip->version_id() != first->version_id())
-            note("no-agreement", fmt::format("nodes {} and {} hold different versions", first_node, node));
+            note("no-agreement",
+                 fmt::format("nodes {} and {} have different gossip versions", first_node, node));
         if (gossip->overview().seen.count() != gossip->members().size())
-            note("no-agreement", fmt::format("node {} does not know that everybody has seen", node));
+            note("no-agreement", fmt::format("the seen set of node {} lacks some members", node));
     }
 }
 
@@ -63,8 +64,9 @@ void CheckerState::check_watched() {
         const std::size_t wanted = std::min(center.monitored_by, center.members - 1);
         if (const std::size_t found_ones = watchers[viewer(node).self]; found_ones < wanted)
             note("unwatched",
-                 fmt::format("node {} is heartbeat by {} of its data center, at least {} are promised", node,
-                             found_ones, wanted));
+                 fmt::format(
+                     "node {} is monitored by {} members of its data center, but at least {} are required",
+                     node, found_ones, wanted));
     }
 }
 
@@ -77,8 +79,8 @@ void CheckerState::tell_everybody() {
             const TellResult answer = world.checker().tell(running[i], to);
             told_at_rest.insert({running[i], to});
             if (answer != TellResult::Queued)
-                note("tell-lost-at-rest",
-                     fmt::format("node {} may not tell node {}: {}", running[i], to, to_string(answer)));
+                note("tell-lost-at-rest", fmt::format("a tell from node {} to node {} was not accepted: {}",
+                                                      running[i], to, to_string(answer)));
         }
     }
 }
@@ -88,7 +90,7 @@ void CheckerState::check_all_arrived() {
         const TellStream& stream = streams[{viewer(from).self, to}];
         if (stream.delivered[stream.sent % recipients] != stream.sent)
             note("tell-lost-at-rest",
-                 fmt::format("the last tell of node {} to node {} did not arrive", from, to));
+                 fmt::format("the last tell from node {} to node {} did not arrive", from, to));
     }
 }
 
@@ -106,7 +108,7 @@ void Checker::at_rest() {
     s.tell_everybody();
     s.world.run_for(6s);
     s.check_agreement();
-    if (version() != before) s.note("not-at-rest", "nothing happens any more, but the version has changed");
+    if (version() != before) s.note("not-at-rest", "the gossip version changed although the cluster is idle");
     s.check_all_arrived();
     if (s.sessions) s.sessions->at_rest();
     s.throw_found();

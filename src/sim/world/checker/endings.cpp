@@ -56,7 +56,7 @@ void CheckerState::check_downed(std::size_t node) {
     // A second in which the node is paused does not count: it cannot stop then.
     if (++v.down_seconds > downed_seconds_max)
         note("downed-lives",
-             fmt::format("node {} has known itself Down for {} s in which it ran", node, v.down_seconds));
+             fmt::format("node {} is still running {} s after it saw itself Down", node, v.down_seconds));
 }
 
 /// In a healthy network a member whose process is gone is noticed after some six seconds (protocol.md §12.5).
@@ -87,7 +87,7 @@ void CheckerState::check_deaths(std::size_t node) {
         const auto [since, fresh] = v.takes_for_alive.try_emplace(m.unique_address(), world.now());
         if (world.now() - since->second > limit)
             note("death-unnoticed",
-                 fmt::format("node {} has held {}, whose process is gone, for reachable for {} s", node,
+                 fmt::format("node {} has considered {}, whose process has ended, reachable for {} s", node,
                              m.unique_address().to_string(), (world.now() - since->second) / 1s));
     }
 }

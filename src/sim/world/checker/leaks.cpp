@@ -38,9 +38,10 @@ void Checker::left_behind(std::size_t node, const LeakCounter& leak_counter, boo
     State& s = *state_;
     const auto lives = s.world[node].lives;
     if (!settled)
-        s.note("leak", fmt::format("node {}, life {}, has ended and does not come to rest", node, lives));
+        s.note("leak",
+               fmt::format("node {}, incarnation {}, has stopped but still has pending work", node, lives));
     if (const auto left = what_is_left(leak_counter); !left.empty())
-        s.note("leak", fmt::format("node {}, life {}, has ended and left {}", node, lives, left));
+        s.note("leak", fmt::format("node {}, incarnation {}, has stopped and leaked {}", node, lives, left));
 }
 
 void Checker::at_end() {
@@ -48,15 +49,16 @@ void Checker::at_end() {
     s.throw_found();
     auto& network = s.world.network();
     for (const std::size_t node : s.world.running())
-        s.note("leak", fmt::format("node {}, life {}, still runs, with {}", node, s.world[node].lives,
-                                   what_is_left(*s.world[node].runtime->leak_counter())));
+        s.note("leak",
+               fmt::format("node {}, incarnation {}, is still running, with {}", node, s.world[node].lives,
+                           what_is_left(*s.world[node].runtime->leak_counter())));
     s.throw_found();
     network.run_until([&network] { return network.connections() == 0 && network.events() == 0; },
                       s.world.now() + network_idle_max);
     if (const auto open = network.connections(); open != 0)
-        s.note("leak", fmt::format("{} ends of connections are open", open));
+        s.note("leak", fmt::format("{} connection endpoints are still open", open));
     if (const auto events = network.events(); events != 0)
-        s.note("leak", fmt::format("{} events are still to happen", events));
+        s.note("leak", fmt::format("{} network events are still pending", events));
     s.throw_found();
 }
 

@@ -25,7 +25,7 @@ void CheckerState::check_limits(std::size_t node) {
         const auto value = metrics.value(name);
         if (value > static_cast<std::int64_t>(limit))
             note("limit-exceeded",
-                 fmt::format("{} of node {} is {}, {} are allowed", name, node, value, limit));
+                 fmt::format("{} of node {} is {}, but the limit is {}", name, node, value, limit));
     };
     at_most("transport.links.inbound", limits.inbound_connections_max);
     at_most("transport.links.outbound", limits.associations_max);
@@ -43,9 +43,9 @@ void CheckerState::check_limits(std::size_t node) {
                                                 : limits.association_bytes_max);
     if (waiting > 0 && static_cast<std::size_t>(waiting) * v.tell_bytes_min > allowed)
         note("limit-exceeded",
-             fmt::format(
-                 "{} tells of at least {} bytes wait at node {} for {} peers, {} bytes are allowed for each",
-                 waiting, v.tell_bytes_min, node, v.told.size(), limits.association_bytes_max));
+             fmt::format("{} tells of at least {} bytes are queued at node {} for {} peers, but the limit is "
+                         "{} bytes per peer",
+                         waiting, v.tell_bytes_min, node, v.told.size(), limits.association_bytes_max));
 }
 
 } // namespace muster::sim

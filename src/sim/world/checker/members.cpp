@@ -50,7 +50,8 @@ void CheckerState::check_changes(std::size_t node, const Gossip& before, const M
     for (const Tombstone& t : before.tombstones())
         if (after.has_member(t.node))
             note("removed-reappears",
-                 fmt::format("{} is a member again for node {}", t.node.to_string(), node));
+                 fmt::format("the removed node {} is a member again in the view of node {}",
+                             t.node.to_string(), node));
 }
 
 void CheckerState::check_rows(std::size_t node, const Gossip& before, const Gossip& after) {
@@ -60,26 +61,26 @@ void CheckerState::check_rows(std::size_t node, const Gossip& before, const Goss
         const auto now = after.reachability().status(row.observer, row.subject);
         if (now != ReachabilityStatus::Terminated)
             note("terminated-undone",
-                 fmt::format("node {}: the row of {} about {} went from Terminated to {}", node,
-                             row.observer.to_string(), row.subject.to_string(), to_string(now)));
+                 fmt::format("node {}: the reachability record of {} about {} went from Terminated to {}",
+                             node, row.observer.to_string(), row.subject.to_string(), to_string(now)));
     }
 }
 
 void CheckerState::check_member(std::size_t node, const Member& before, const Member& after) {
     const auto name = after.unique_address().to_string();
     if (merge_priority(after.status()) < merge_priority(before.status()))
-        note("status-went-back", fmt::format("{} was {} for node {} and is {}", name,
+        note("status-went-back", fmt::format("{} was {} in the view of node {} and went back to {}", name,
                                              to_string(before.status()), node, to_string(after.status())));
     if (after.up_number() > before.up_number())
-        note("status-went-back", fmt::format("the up_number of {} went from {} to {} for node {}", name,
-                                             before.up_number(), after.up_number(), node));
+        note("status-went-back", fmt::format("the up_number of {} went from {} to {} in the view of node {}",
+                                             name, before.up_number(), after.up_number(), node));
 }
 
 void CheckerState::check_gone(std::size_t node, const Member& gone, const Gossip& before,
                               const Gossip& after) {
     const auto name = gone.unique_address().to_string();
     if (!after.is_tombstoned(gone.unique_address())) {
-        note("vanished", fmt::format("{} vanished for node {} without a tombstone", name, node));
+        note("vanished", fmt::format("{} vanished from the view of node {} without a tombstone", name, node));
         return;
     }
     viewer(node).removed.insert_or_assign(gone.unique_address(),
@@ -105,7 +106,8 @@ void CheckerState::check_gone(std::size_t node, const Member& gone, const Gossip
 /// The first state of a node: the node must be a member of it, admitted by a node it asked.
 void CheckerState::check_entry(std::size_t node, const MembershipState& state) {
     if (!state.latest().has_member(state.self)) {
-        note("joined-without-asking", fmt::format("node {} took a state of which it is no member", node));
+        note("joined-without-asking",
+             fmt::format("node {} accepted a gossip in which it is not a member", node));
         return;
     }
     std::string asked, welcomed;
@@ -117,8 +119,9 @@ void CheckerState::check_entry(std::size_t node, const MembershipState& state) {
     }
     // The welcomer is named with its uid.
     if (!welcomed.empty() && !welcomed.starts_with(asked))
-        note("joined-without-asking",
-             fmt::format("node {} asked {} and took the welcome of {}", node, asked, welcomed));
+        note(
+            "joined-without-asking",
+            fmt::format("node {} sent its Join to {} but accepted a Welcome from {}", node, asked, welcomed));
 }
 
 /// Each member is a process that ran at its address: the published state of its own came first.
@@ -126,8 +129,9 @@ void CheckerState::check_strangers(std::size_t node, const Gossip* before, const
     for (const Member& m : state.members())
         if ((before == nullptr || !before->has_member(m.unique_address())) &&
             incarnation(m.unique_address()) == nullptr)
-            note("stranger-admitted", fmt::format("node {} has the member {}, which never ran there", node,
-                                                  m.unique_address().to_string()));
+            note("stranger-admitted",
+                 fmt::format("node {} has the member {}, but no such incarnation ever ran", node,
+                             m.unique_address().to_string()));
 }
 
 } // namespace muster::sim

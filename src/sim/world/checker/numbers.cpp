@@ -18,7 +18,7 @@ void CheckerState::check_numbers(std::size_t node, const MembershipState& state)
         const auto dc = std::string(m.data_center());
         if (!fresh && m.status() != MemberStatus::Down && at->second->status() != MemberStatus::Down &&
             !numbers_may_repeat.contains(dc))
-            note("number-twice", fmt::format("for node {} both {} and {} have number {}", node,
+            note("number-twice", fmt::format("in the view of node {}, both {} and {} have up_number {}", node,
                                              at->second->unique_address().to_string(),
                                              m.unique_address().to_string(), m.up_number()));
         if (!numbered.insert(m.unique_address()).second) continue;

@@ -50,8 +50,9 @@ void CheckerState::check_split() {
     }
     for (const auto& [dc, sides] : alive)
         if (!sides[0].empty() && !sides[1].empty())
-            note("both-sides-live", fmt::format("of data center {} nodes {} and {} run", dc,
-                                                join(sides[0], ","), join(sides[1], ",")));
+            note("both-sides-live",
+                 fmt::format("both sides of the partition survived in data center {}: nodes {} and {}", dc,
+                             join(sides[0], ","), join(sides[1], ",")));
     split.reset();
 }
 
@@ -67,12 +68,12 @@ void CheckerState::check_protected(std::size_t node, const MembershipState& stat
         if (!known || known->ended || !is_protected(known->node) || viewer(known->node).self != subject)
             return;
         if (viewer(known->node).left) return;
-        note("healthy-downed", fmt::format("node {} holds node {} {}", node, known->node, what));
+        note("healthy-downed", fmt::format("node {} sees the healthy node {} {}", node, known->node, what));
     };
     for (const Member& m : g.members())
-        if (m.status() == MemberStatus::Down) look(m.unique_address(), "for Down");
+        if (m.status() == MemberStatus::Down) look(m.unique_address(), "as Down");
     for (const Tombstone& t : g.tombstones())
-        if (!viewer(node).removed.contains(t.node)) look(t.node, "for removed");
+        if (!viewer(node).removed.contains(t.node)) look(t.node, "as Removed");
 }
 
 } // namespace muster::sim

@@ -119,11 +119,13 @@ void CheckerState::check_decision(std::size_t node, const SbrDecisionRecord& dec
     // Fresh evidence takes time, but no fixed amount.
     const Duration listens = std::min(Duration(1), least);
     if (v.woke != Instant{} && v.pauses <= SbrRuntime::oversleeps_excused && world.now() - v.woke < listens)
-        note("decided-too-early", fmt::format("node {} decided {} ms after its process had stood still", node,
-                                              (world.now() - v.woke) / 1ms));
+        note("decided-too-early",
+             fmt::format("node {} decided only {} ms after its process resumed from a stall", node,
+                         (world.now() - v.woke) / 1ms));
     if (changed == Instant{} || world.now() - changed >= least) return;
-    note("decided-too-early", fmt::format("node {} decided {} ms after a change, stable-after is {} ms", node,
-                                          (world.now() - changed) / 1ms, resolver->stable_after.count()));
+    note("decided-too-early",
+         fmt::format("node {} decided {} ms after a change, but stable-after is {} ms", node,
+                     (world.now() - changed) / 1ms, resolver->stable_after.count()));
 }
 
 } // namespace muster::sim

@@ -118,25 +118,26 @@ void CheckerState::delivered(std::size_t node, std::string_view target_path, con
     const auto bytes = payload.bytes();
     for (std::size_t i = sizeof(head); i < bytes.size(); ++i)
         if (bytes[i] != filling(head.number, i))
-            return note("tell-changed", fmt::format("byte {} of a tell to node {}", i, node));
+            return note("tell-changed", fmt::format("byte {} of a tell to node {} is corrupted", i, node));
     if (head.from >= viewers.size())
         return note("tell-changed", fmt::format("a tell to node {} has no sender", node));
     if (head.to != node)
         return note("tell-wrong-node",
-                    fmt::format("a tell of node {} to node {} reached node {}", head.from, head.to, node));
+                    fmt::format("a tell from node {} to node {} reached node {}", head.from, head.to, node));
     if (target_path != path_of(head.number))
-        return note("tell-wrong-recipient", fmt::format("number {} of node {} reached {} at node {}",
-                                                        head.number, head.from, target_path, node));
+        return note("tell-wrong-recipient",
+                    fmt::format("tell {} from node {} reached the wrong path {} at node {}", head.number,
+                                head.from, target_path, node));
     const UniqueAddress sender(world[head.from].address, Uid{head.uid});
     const auto at = streams.find({sender, node});
     if (at == streams.end() || head.number > at->second.sent)
         return note("tell-changed",
-                    fmt::format("{} never sent number {} to node {}", sender.to_string(), head.number, node));
+                    fmt::format("{} never sent tell {} to node {}", sender.to_string(), head.number, node));
     TellStream& stream = at->second;
     std::uint64_t& delivered = stream.delivered[head.number % recipients];
     if (head.number <= delivered)
         return note(head.number == delivered ? "tell-twice" : "tell-order",
-                    fmt::format("number {} of {} reached node {} after number {}", head.number,
+                    fmt::format("tell {} from {} reached node {} after tell {}", head.number,
                                 sender.to_string(), node, delivered));
     const Incarnation* former = stream.receiver ? incarnation(*stream.receiver) : nullptr;
     const bool was_alive =
@@ -166,7 +167,7 @@ void CheckerState::check_incarnation(std::size_t node, const TellStream& stream,
     const UniqueAddress& here = viewer(node).self;
     if (*stream.receiver == here || ended != stream.links_ended) return;
     note("tell-wrong-incarnation",
-         fmt::format("number {} of {}, accepted for {}, reached {}", number, sender.to_string(),
+         fmt::format("tell {} from {} was accepted for {} but reached {}", number, sender.to_string(),
                      stream.receiver->to_string(), here.to_string()));
 }
 
@@ -177,8 +178,8 @@ void CheckerState::check_quarantine(std::size_t node, const UniqueAddress& sende
     const Duration after =
         at->second.was_down ? 0s : settings[node].daemon.cluster.quarantine_removed_node_after + 2s;
     if (world.now() > at->second.when + after)
-        note("removed-acts",
-             fmt::format("a tell of {} reached node {}, which had removed it", sender.to_string(), node));
+        note("removed-acts", fmt::format("a tell from {} reached node {}, which had removed the sender",
+                                         sender.to_string(), node));
 }
 
 } // namespace muster::sim

@@ -34,7 +34,7 @@ void CheckerState::check_version(std::size_t node, const MembershipState& state)
                                [](const Member& a, const Member& b) { return a.same_content(b); }) &&
             g.reachability() == other.reachability() && g.version() == other.version();
         if (!equal) {
-            note("version-content", fmt::format("node {} holds another content of version {}", node,
+            note("version-content", fmt::format("node {} has different content for gossip version {}", node,
                                                 g.version_id().to_string()));
             return;
         }
@@ -60,7 +60,7 @@ void CheckerState::remember_version(std::size_t node, const Gossip& gossip) {
         gossip.version().size() == 0 || versions_by_clock.try_emplace(clock, gossip.version_id()).second;
     if (!fresh)
         note("clock-content",
-             fmt::format("node {} made version {} with the clock of version {}", node,
+             fmt::format("node {} created gossip version {} with the vector clock of version {}", node,
                          gossip.version_id().to_string(), versions_by_clock.at(clock).to_string()));
     version_order.emplace_back(gossip.version_id(), clock);
     if (version_order.size() <= versions_max) return;

@@ -8,7 +8,7 @@ namespace muster::sim {
 namespace {
 
 std::string name_process(ShardHistory::Process process) {
-    return fmt::format("node {} (life {})", process.node, process.life);
+    return fmt::format("node {} (incarnation {})", process.node, process.life);
 }
 
 } // namespace
@@ -62,9 +62,9 @@ void ShardHistory::failed(Process process) {
 ShardHistory::Shard* ShardHistory::owned(Process owner, std::size_t shard, const char* act) {
     const auto at = shards_.find(shard);
     if (at != shards_.end() && at->second.owner == owner && !at->second.has_ended) return &at->second;
-    const std::string why = at == shards_.end() ? "before any begin"
+    const std::string why = at == shards_.end() ? "before any node began it"
                             : at->second.owner == owner
-                                ? "after its end"
+                                ? "after ending it"
                                 : "after " + name_process(at->second.owner) + " began it";
     report_("shard-two-owners", fmt::format("{} {} shard {} {}", name_process(owner), act, shard, why));
     return nullptr;
@@ -75,15 +75,15 @@ void ShardHistory::runs(Process owner, std::size_t shard) {
 }
 
 void ShardHistory::created(Process owner, std::size_t shard, std::size_t key, StateOrigin origin) {
-    Shard* const known = owned(owner, shard, "creates an entity of");
+    Shard* const known = owned(owner, shard, "creates an entity in");
     if (known == nullptr || origin == StateOrigin::HandedOver) return;
     const EntityState before = std::exchange(known->entities[key], {});
     if (before.handled == 0 || before.may_be_forgotten || (before.may_be_lost && origin == StateOrigin::Lost))
         return;
-    report_("shard-state",
-            fmt::format("entity {} of shard {} starts on {} without its state, and {}", key, shard,
-                        name_process(owner),
-                        before.may_be_lost ? "is not told of the loss" : "no holder of it has failed"));
+    report_("shard-state", fmt::format("entity {} of shard {} starts on {} without its state, and {}", key,
+                                       shard, name_process(owner),
+                                       before.may_be_lost ? "is not notified of the loss"
+                                                          : "no node that held the state has failed"));
 }
 
 void ShardHistory::accepted(const Message& message) {
@@ -92,7 +92,7 @@ void ShardHistory::accepted(const Message& message) {
 
 void ShardHistory::delivered(Process owner, std::size_t shard, const Message& message,
                              std::uint64_t handled) {
-    Shard* const known = owned(owner, shard, "handles a message of");
+    Shard* const known = owned(owner, shard, "handles a message for");
     if (known == nullptr) return;
     known->has_run = true;
     EntityState& entity = known->entities[message.key];
@@ -103,7 +103,7 @@ void ShardHistory::delivered(Process owner, std::size_t shard, const Message& me
     Stream& stream = streams_[{message.sender, message.key}];
     if (stream.last && message.number <= *stream.last)
         report_("entity-order",
-                fmt::format("entity {} on {} gets message {} of {} after message {}", message.key,
+                fmt::format("entity {} on {} received message {} from {} after message {}", message.key,
                             name_process(owner), message.number, name_process(message.sender), *stream.last));
     stream.last = message.number;
     stream.under_way.erase(message.number);
@@ -112,9 +112,10 @@ void ShardHistory::delivered(Process owner, std::size_t shard, const Message& me
 void ShardHistory::expect_all_delivered() {
     for (const auto& [route, stream] : streams_)
         if (!stream.under_way.empty())
-            return report_("entity-lost", fmt::format("entity {} misses {} tells of {}, from number {}",
-                                                      route.second, stream.under_way.size(),
-                                                      name_process(route.first), *stream.under_way.begin()));
+            return report_("entity-lost",
+                           fmt::format("entity {} never received {} tells from {}, starting at number {}",
+                                       route.second, stream.under_way.size(), name_process(route.first),
+                                       *stream.under_way.begin()));
 }
 
 } // namespace muster::sim

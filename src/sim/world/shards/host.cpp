@@ -93,8 +93,10 @@ void SimulatedHost::apply_backpressure(const Delivery& delivery) {
 // The host may be destroyed while a hook sleeps, so neither touches it afterwards.
 net::Task<> SimulatedHost::begin(std::size_t shard, FencingToken token) {
     if (token <= floor_)
-        world_.checker().report("shard-token", fmt::format("node {} begins shard {} at or below its floor",
-                                                           process_.node, shard));
+        world_.checker().report(
+            "shard-token",
+            fmt::format("node {} begins shard {} with a fencing token at or below its token floor",
+                        process_.node, shard));
     observer_.begins(*this, shard, token);
     if (const Duration time = hook_time(); time > Duration::zero()) co_await node().runtime->sleep_for(time);
 }

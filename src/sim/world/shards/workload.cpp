@@ -202,7 +202,8 @@ private:
                             fmt::format("node {} asks entity {}: {}", asker, key, reply.error().message());
                 });
             }
-        if (!world_.run_until([&] { return round->waiting == 0; }, 11s)) return "an ask outlasts its timeout";
+        if (!world_.run_until([&] { return round->waiting == 0; }, 11s))
+            return "an ask is still pending after its timeout";
         return round->failure;
     }
 

@@ -63,7 +63,7 @@ function fillLegend() {
     for (const status of model.statuses) item(status.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toLowerCase(), status);
     item('none', 'process without a status');
     item('fault', 'fault');
-    item('unreachable', 'called unreachable');
+    item('unreachable', 'marked unreachable');
     item('message', 'message');
     item('lost', 'lost message');
     const words = (sign, text) => {
@@ -77,9 +77,9 @@ function fillLegend() {
         $('legend').append(li);
     };
     words('|', 'a process starts');
-    words('✕', 'it ends');
-    words('◆', 'fault of an instant');
-    words('', 'Upper bar: what the node calls itself; lower bar: what the others call it, by their share; ' +
+    words('✕', 'a process ends');
+    words('◆', 'instantaneous fault');
+    words('', 'Upper bar: the status in its own view; lower bar: its status in the other views, in proportion; ' +
               'below: messages sent, or their number where there are many.');
 }
 
@@ -122,14 +122,14 @@ function statusText(status) {
 
 function viewsText(lane, when) {
     const alive = lane.lives.some(life => life.from <= when && when < life.to);
-    const lines = [alive ? `calls itself: ${statusText(lane.own.get(when))}` : 'no process'];
+    const lines = [alive ? `own status: ${statusText(lane.own.get(when))}` : 'no process'];
     const counts = lane.others.get(when) ?? [];
     const others = counts.map((n, status) => n > 0 ? `${n} × ${model.statuses[status]}` : '').filter(Boolean);
-    if (others.length > 0) lines.push(`others call it: ${others.join(', ')}`);
+    if (others.length > 0) lines.push(`seen by others as: ${others.join(', ')}`);
     const by = lane.unreachable.get(when) ?? [];
-    if (by.length > 0) lines.push(`called unreachable by ${nodeList(by)}`);
+    if (by.length > 0) lines.push(`marked unreachable by ${nodeList(by)}`);
     const accuses = lane.accuses.get(when) ?? [];
-    if (accuses.length > 0) lines.push(`calls unreachable: ${nodeList(accuses)}`);
+    if (accuses.length > 0) lines.push(`marks unreachable: ${nodeList(accuses)}`);
     for (const band of lane.faults.concat(model.everywhere))
         if (band.from <= when && when < band.to) lines.push(`fault: ${band.text}`);
     return lines;
@@ -145,7 +145,7 @@ function entryText(mark) {
     switch (mark.kind) {
     case 'Life': return mark.phase === phases.begin ? `a process starts${mark.text ? ': ' + mark.text : ''}` : `the process ends: ${mark.text}`;
     case 'Status': return about ? `sees${about} as ${mark.text}` : `becomes ${mark.text}`;
-    case 'Reachability': return mark.phase === phases.begin ? `calls${about} unreachable` : `no longer calls${about} unreachable`;
+    case 'Reachability': return mark.phase === phases.begin ? `marks${about} unreachable` : `no longer marks${about} unreachable`;
     case 'Fault': return mark.phase === phases.end ? `fault ends${mark.text ? ': ' + mark.text : ''}` : `fault: ${mark.text}`;
     default: return mark.text;
     }
@@ -161,7 +161,7 @@ function faultText(fault) {
 
 function messageText(i) {
     const {sender, receiver, text, lost, from, to} = model.messages;
-    const fate = lost[i] ? 'lost' : `${formatTime(to[i] - from[i], 1000)} on its way`;
+    const fate = lost[i] ? 'lost' : `${formatTime(to[i] - from[i], 1000)} in flight`;
     return `${model.laneName(sender[i])} to ${model.laneName(receiver[i])}: ${model.texts[text[i]]} (${fate})`;
 }
 
