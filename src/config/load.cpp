@@ -112,7 +112,7 @@ public:
         if (auto ok = check_start(config); !ok)
             return EarlyExit{on_one_line(with_place(in_terms_of_flags(settings_, ok.error()))),
                              ExitCode::CannotStart};
-        return EarlyExit{"the settings are good\n", ExitCode::Stopped, config.warnings};
+        return EarlyExit{"the settings are valid\n", ExitCode::Stopped, config.warnings};
     }
 
 private:
@@ -208,9 +208,9 @@ private:
             if (!changed_.contains(setting.name) || !may_touch(setting) || !needed.holds || needed.holds())
                 continue;
             if (needed.is_error && needed.is_error())
-                return refusal(setting.name, "goes with " + needed.text);
+                return refusal(setting.name, "it requires " + needed.text);
             if (given_.at(setting.name).from != "program")
-                warn(setting.name, "goes with " + needed.text + "; it is ignored");
+                warn(setting.name, "it requires " + needed.text + "; it is ignored");
         }
         return {};
     }

@@ -36,7 +36,7 @@ Error out_of_range(std::string_view text, const std::string& range) {
 /// Blanks at either end stay, because a released node has kept them too.
 std::string blanks_warning(const Items& items) {
     for (const std::string& item : items)
-        if (ascii::trimmed(item) != item) return fmt::format("'{}' begins or ends with a blank", item);
+        if (ascii::trimmed(item) != item) return fmt::format("'{}' begins or ends with whitespace", item);
     return {};
 }
 

@@ -41,7 +41,7 @@ result<std::shared_ptr<Lease>> make_lease(const Draft& draft, std::string owner)
     if (draft.lease_backend == "file")
         return std::shared_ptr<Lease>{std::make_shared<FileLease>(
             draft.lease_file, std::move(owner), FileLease::system_monotonic(), draft.lease_time_to_live)};
-    if (!draft.lease_file.empty()) return refusal("lease-file", "goes with --lease-backend file");
+    if (!draft.lease_file.empty()) return refusal("lease-file", "it requires --lease-backend file");
     if (draft.lease_backend == "etcd" && draft.etcd.endpoints.empty())
         return refusal("lease-backend", "etcd needs --etcd-endpoint");
     platform::LeaseOptions options;

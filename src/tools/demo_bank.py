@@ -74,7 +74,7 @@ def rolling_restart(program: str, folder: pathlib.Path, say: Callable[[str], Non
     say(f"{BRANCHES} branches run {shards} shards; SQLite holds {accounts} accounts")
     teller = bank.start_teller(teller_address)
     call(teller, f"load {DEPOSITS_PER_SECOND}")
-    say(f"a teller sends {DEPOSITS_PER_SECOND} deposits of one cent a second")
+    say(f"a teller sends {DEPOSITS_PER_SECOND} one-cent deposits per second")
     for number, address in enumerate(addresses, 1):
         leave(bank.branches.pop(address))
         say(f"branch {number} has handed over its shards and exited")

@@ -52,7 +52,7 @@ class Demo:
     def start(self):
         count, backend = self.options.nodes, self.options.backend
         secured = " over TLS" if self.options.tls else ""
-        self.screen.title(f"{count} processes become a cluster{secured} (backend {backend})")
+        self.screen.title(f"{count} processes form a cluster{secured} (backend {backend})")
         addresses = [f"127.0.0.1:{port}" for port in mp.free_ports(count)]
         seeds = [argument for seed in addresses[:3] for argument in ("--seed", seed)]
         tls = self.make_certificates() if self.options.tls else []
@@ -63,14 +63,14 @@ class Demo:
             self.nodes[address], self.labels[address] = node, node.name
         for address, node in self.nodes.items():
             line = node.wait_event("listening")
-            self.screen.step(f"{node.name} listens at {address} (pid {line['pid']}, {line['backend']})",
+            self.screen.step(f"{node.name} listens on {address} (pid {line['pid']}, {line['backend']})",
                              at=line["received_at"])
 
     def make_certificates(self):
         pki = f"{self.log_dir}/pki"
         made = subprocess.run([pathlib.Path(__file__).with_name("test_pki"), pki], stderr=subprocess.PIPE, text=True)
         assert made.returncode == 0, made.stderr.strip()
-        self.screen.step("an authority has issued a certificate for 127.0.0.1")
+        self.screen.step("a test CA has issued a certificate for 127.0.0.1")
         return ["--tls-ca", f"{pki}/ca.pem", "--tls-cert", f"{pki}/127.0.0.1.pem", "--tls-key", f"{pki}/127.0.0.1.key"]
 
     def follow(self, observer, wanted, timeout=30.0):
@@ -101,7 +101,7 @@ class Demo:
         self.observer = next(iter(self.nodes.values()))
         self.position = 0
         self.follow(self.observer, {("MemberUp", address) for address in self.nodes})
-        self.everywhere(f"all {len(self.nodes)} nodes say: {len(self.nodes)} members, everybody Up, converged",
+        self.everywhere(f"all {len(self.nodes)} nodes report {len(self.nodes)} members, all Up and converged",
                         mp.everybody_up(self.nodes))
 
     def tells(self):
@@ -134,7 +134,7 @@ class Demo:
         self.screen.step(f"{node.name} is dead")
         for other in self.nodes.values():
             line = other.wait_event("UnreachableMember", victim, since=marks[other])
-            self.screen.step(f"{other.name} calls {node.name} unreachable", YELLOW, at=line["received_at"])
+            self.screen.step(f"{other.name} marks {node.name} unreachable", YELLOW, at=line["received_at"])
         self.follow(self.observer, {(e, victim) for e in ("MemberDowned", "MemberRemoved")})
         self.everywhere(f"the other {len(self.nodes)} nodes have removed it", mp.everybody_up(self.nodes))
 
@@ -148,7 +148,7 @@ class Demo:
         code = node.wait_exit()
         if code != 0:
             raise AssertionError(f"{node.name} exited with {code} instead of 0")
-        self.screen.step(f"{node.name} has exited with 0")
+        self.screen.step(f"{node.name} has exited with code 0")
         self.everywhere(f"the other {len(self.nodes)} nodes agree", mp.everybody_up(self.nodes))
 
     def finish(self):
@@ -161,16 +161,16 @@ class Demo:
         codes = [node.wait_exit() for node in self.nodes.values()]
         if any(codes):
             raise AssertionError(f"exit codes at the end: {codes} instead of all 0")
-        self.screen.step("everybody has left; all exited with 0", GREEN)
+        self.screen.step("all nodes have left and exited with code 0", GREEN)
 
     def run(self):
         for step in (self.start, self.joins, self.tells, self.kill, self.leave, self.finish):
             step()
         if self.options.bank:
-            self.screen.title("A bank of a million accounts answers throughout a rolling restart")
+            self.screen.title("A bank of a million accounts stays available during a rolling restart")
             demo_bank.rolling_restart(self.options.bank, pathlib.Path(self.log_dir), self.screen.step)
         shutil.rmtree(self.log_dir, ignore_errors=True)  # kept when a step failed
-        print(f"\n{GREEN}{BOLD}The demo saw every step{PLAIN} in {time.monotonic() - self.screen.began:.1f} s.")
+        print(f"\n{GREEN}{BOLD}The demo completed every step{PLAIN} in {time.monotonic() - self.screen.began:.1f} s.")
 
 
 def main():
@@ -183,7 +183,7 @@ def main():
     parser.add_argument("--tls", action="store_true", help="encrypt all links, with certificates made for this run")
     options = parser.parse_args()
     if not 4 <= options.nodes <= 20:
-        parser.error("--nodes must be 4 to 20: one dies, one leaves, and a majority stays")
+        parser.error("--nodes must be 4 to 20: one is killed, one leaves, and a majority must remain")
     mp.clean_up_on_exit()
     demo = Demo(options)
     try:

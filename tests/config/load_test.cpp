@@ -159,8 +159,9 @@ TEST(Load, WarnsOfASettingWithoutEffect) {
                            {"--management-writes", "--management-listen=off"},
                            {"--atomr-queue-bytes-max=1MiB"}};
     for (const Items& flags : cases)
-        EXPECT_THAT(loaded(flags).warnings,
-                    ElementsAre(HasSubstr(flags.front().substr(0, flags.front().find('=')) + ": goes with")));
+        EXPECT_THAT(
+            loaded(flags).warnings,
+            ElementsAre(HasSubstr(flags.front().substr(0, flags.front().find('=')) + ": it requires")));
     EXPECT_THAT(loaded({"--stable-after=20s", "--strategy=off"}).warnings, IsEmpty())
         << "that is its default";
 }
@@ -240,7 +241,7 @@ TEST(CheckConfig, FindsWhatWouldStopAStart) {
         flags.emplace_back("--check-config");
         EXPECT_THAT(output_of(ExitCode::CannotStart, flags), HasSubstr(value));
     }
-    EXPECT_EQ(output_of(ExitCode::Stopped, {"--check-config"}), "the settings are good\n");
+    EXPECT_EQ(output_of(ExitCode::Stopped, {"--check-config"}), "the settings are valid\n");
 }
 
 TEST(LeaseBackend, SelectsTheStoreOrNamesWhatIsMissing) {
@@ -256,7 +257,7 @@ TEST(LeaseBackend, SelectsTheStoreOrNamesWhatIsMissing) {
     const std::vector<std::pair<Items, std::string>> refusals = {
         {{"--lease-backend=etcd"}, "needs --etcd-endpoint"},
         {{"--lease-backend=etcd", "--etcd-endpoint=127.0.0.1:70000"}, "1 to 65535"},
-        {{"--lease-backend=etcd", "--lease-file=lease"}, "goes with --lease-backend file"},
+        {{"--lease-backend=etcd", "--lease-file=lease"}, "it requires --lease-backend file"},
         {{"--lease-backend=kubernetes", "--kubernetes-api-url=http://127.0.0.1:1",
           "--kubernetes-namespace=test", "--kubernetes-token-file=/no/such"},
          "token file /no/such"}};

@@ -64,7 +64,7 @@ int main(int argc, char** argv) {
             serve(std::nullopt, {words.begin() + 1, words.end()});
         else
             throw std::invalid_argument(
-                "use: bank branch FILE LISTEN [SEED..], or bank teller LISTEN SEED..");
+                "usage: bank branch FILE LISTEN [SEED..], or bank teller LISTEN SEED..");
     } catch (const std::exception& error) {
         std::cerr << "bank: " << error.what() << '\n';
         return 1;

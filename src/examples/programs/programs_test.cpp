@@ -35,7 +35,7 @@ TEST(Registry, OneFindsWhatTheOtherHasSet) {
         EXPECT_TRUE(registry.ada.prints(name + ": of " + name)) << registry.ada.output();
     }
     registry.ada.say("get nothing");
-    EXPECT_TRUE(registry.ada.prints("nobody has set it")) << registry.ada.output();
+    EXPECT_TRUE(registry.ada.prints("the name is not set")) << registry.ada.output();
 }
 
 TEST(Shards, MoveWithTheirCountsWhenANodeLeaves) {

@@ -23,7 +23,7 @@ int main(int argc, char** argv) {
                                         std::string command, name, value;
                                         words >> command >> name;
                                         if (command == "set") std::getline(words >> std::ws, kept[name]);
-                                        if (!kept.contains(name)) return asked.fail("nobody has set it");
+                                        if (!kept.contains(name)) return asked.fail("the name is not set");
                                         asked.reply(muster::text(kept[name]));
                                     })
                            .value();

@@ -59,7 +59,7 @@ const NodeApp::Command NodeApp::commands[] = {
     {"why", "print why the cluster has not converged", &NodeApp::command_why},
     {"decisions", "print the resolver's latest decisions and their inputs", &NodeApp::command_decisions},
     {"forget-data-center NAME",
-     "declare that lost data center stopped, so that tombstones expire again on this node",
+     "declare a lost data center stopped, so that tombstones expire again on this node",
      &NodeApp::command_forget_data_center},
     {"help", "print these commands", &NodeApp::command_help},
 };
@@ -80,7 +80,7 @@ void NodeApp::on_line(const std::string& line) {
         const Words words = usage.back() == "TEXT" ? split(line, usage.size()) : given;
         const std::size_t words_min = usage.size() - (usage.back().starts_with('[') ? 1 : 0);
         if (words.size() < words_min || words.size() > usage.size())
-            return print_error(fmt::format("write: {}", command.usage));
+            return print_error(fmt::format("usage: {}", command.usage));
         return (this->*command.run)(words);
     }
     print_error(fmt::format("unknown command '{}'; type help for a list", given.front()));
