@@ -56,7 +56,7 @@ TEST(World, TheDisagreementNamesTheNodeAndTheReason) {
     ASSERT_TRUE(world.run_until_agreed(30s));
     EXPECT_EQ(world.disagreement(), "");
     world.crash(1);
-    EXPECT_EQ(world.disagreement(), "node 0: knows 2 members, 1 nodes run");
+    EXPECT_EQ(world.disagreement(), "node 0: sees 2 members, but 1 nodes are running");
 }
 
 TEST(World, ACrashIsKnownAtOnceByItsResetConnections) {
@@ -418,7 +418,7 @@ TEST(World, AnotherSeedGivesAnotherRun) { EXPECT_NE(eventful(1), eventful(2)); }
 TEST(World, TheRunIsTheSameOnEveryCompiler) {
     // The hash covers every byte that was sent, so it changes with the protocol and with the encoding. Take
     // the new value then, once a debug build by g++ and a release build by clang agree on it.
-    EXPECT_EQ(eventful(1), 1512868710214858986u);
+    EXPECT_EQ(eventful(1), 5956292849621096698u);
 }
 
 } // namespace

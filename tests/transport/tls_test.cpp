@@ -205,8 +205,8 @@ TEST_P(EncryptedLinks, CertificateOfAnotherHostSpeaksForNobodyHere) {
     const Shared elsewhere = authority_.credentials("elsewhere", {.names = {"IP:10.1.1.1", "DNS:127.0.0.1"}});
     auto here = node(with(certificates_));
     auto thief = node(with(elsewhere));
-    expect_refused(*thief, *here, "not for 127.0.0.1");
-    expect_refused(*here, *thief, "not for 127.0.0.1");
+    expect_refused(*thief, *here, "does not cover 127.0.0.1");
+    expect_refused(*here, *thief, "does not cover 127.0.0.1");
     stop_all({here.get(), thief.get()});
 }
 

@@ -148,7 +148,7 @@ TEST_F(GossipExchangeTest, WhileLessThanHalfHaveSeenThereAreExtraRounds) {
 TEST_F(GossipExchangeTest, AnIncarnationWhoseRowsPassTheLimitRetiresOnce) {
     const auto beyond = static_cast<std::int64_t>(incarnation_counter_max) + 1;
     core.held().install(core.gossip().with_reachability(Reachability{{}, {{a, beyond}}}));
-    EXPECT_DEATH(exchange.check(), "retires");
+    EXPECT_DEATH(exchange.check(), "counters exceed the limit");
     EXPECT_TRUE(exchange.retires(out));
     EXPECT_FALSE(exchange.retires(out));
     EXPECT_EQ(counted(out, "cluster.incarnation.spent"), 1U);
