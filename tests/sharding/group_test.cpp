@@ -200,6 +200,28 @@ TEST_F(ShardMessages, OfALeavingSenderAllArriveAndLaterOnesAreRefused) {
     EXPECT_TRUE(leaves.at(2));
 }
 
+TEST_F(ShardMessages, ThatALeavingHostSendsToAnotherGroupDuringItsHandOverArrive) {
+    form(2, 1);
+    start_proxy(1);
+    const auto end = [&](std::size_t shard) {
+        EXPECT_EQ(groups.at(1).tell(shard, "", text("last")), TellResult::Queued);
+        return std::string{};
+    };
+    const ShardGroupOptions other{.name = "other", .count = count};
+    const auto leaving =
+        ShardGroup::start(world[1].daemon(), other, {.begin = [](const ShardStart&) {}, .end = end}).value();
+    const auto staying = ShardGroup::start(world[0].daemon(), other,
+                                           {.begin = [](const ShardStart&) {},
+                                            .end = [](std::size_t) { return std::string{}; }})
+                             .value();
+    ASSERT_TRUE(settle());
+    const std::vector moving = leaving.status().running;
+    ASSERT_FALSE(moving.empty());
+    handled = 0;
+    EXPECT_TRUE(leave(1));
+    EXPECT_EQ(handled, moving.size());
+}
+
 TEST_F(ShardMessages, WaitForAnOwnerWithinTheBufferLimit) {
     form(2, 0);
     options.buffer_bytes_max = 10'000;

@@ -69,6 +69,7 @@ private:
     void remove_shutdown_tasks();
     void on_shutdown(ShutdownPhase phase, UniqueFunction<void()> done);
     Instant tend_leave(Instant now);
+    bool is_handing_over(Instant now) const;
     void finish();
 
     // group_port.cpp: sharding::Port

@@ -2,6 +2,7 @@
 /// A shard group in coordinated shutdown: it hands its shards over, delivers its last messages, and then says
 /// goodbye.
 #include "group_impl.hpp"
+#include <algorithm>
 #include <array>
 
 namespace muster {
@@ -62,6 +63,10 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
     if (shutdown_waiters_.empty() || core_->is_halted() || !core_->has_handed_over(now))
         return Instant::max();
     if (!flush_deadline_) {
+        // The shards of this node's other groups may send to this one until they have ended.
+        const auto hands_over = [now](const auto& group) { return group->is_handing_over(now); };
+        if (std::ranges::any_of(sharding::GroupRegistry::groups(node_), hands_over))
+            return now + confirm_poll_interval;
         flush_deadline_ = now + options_.drain_timeout;
         router_->close({Errc::closed, "shard group " + options_.name, "this node has left it"});
     }
@@ -71,6 +76,10 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
     if (now < *flush_deadline_ && !is_confirmed_) return now + confirm_poll_interval;
     core_->halt();
     return now;
+}
+
+bool ShardGroup::Impl::is_handing_over(Instant now) const {
+    return !shutdown_waiters_.empty() && core_ && !core_->is_halted() && !core_->has_handed_over(now);
 }
 
 void ShardGroup::Impl::finish() {

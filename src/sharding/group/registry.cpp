@@ -3,6 +3,8 @@
 
 #include "../report.hpp"
 #include "group_impl.hpp"
+#include <algorithm>
+#include <iterator>
 
 namespace muster::sharding {
 namespace {
@@ -36,15 +38,19 @@ std::shared_ptr<GroupRegistry> GroupRegistry::of(ClusterDaemonHandle& node) {
         registry_name, [&node] { return std::make_shared<GroupRegistry>(node); });
 }
 
-std::vector<ShardGroupStatus> GroupRegistry::statuses(const NodeServices& node) {
-    std::vector<ShardGroupStatus> all;
+std::vector<std::shared_ptr<ShardGroup::Impl>> GroupRegistry::groups(const NodeServices& node) {
+    std::vector<std::shared_ptr<ShardGroup::Impl>> all;
     const auto registry = node.find<GroupRegistry>(registry_name);
     if (!registry) return all;
-    std::unique_lock lock{registry->mutex_};
-    const auto groups = registry->groups_;
-    lock.unlock();
-    for (const auto& [name, weak] : groups)
-        if (const auto group = weak.lock()) all.push_back(group->status());
+    const std::scoped_lock lock{registry->mutex_};
+    for (const auto& [name, weak] : registry->groups_)
+        if (auto group = weak.lock()) all.push_back(std::move(group));
+    return all;
+}
+
+std::vector<ShardGroupStatus> GroupRegistry::statuses(const NodeServices& node) {
+    std::vector<ShardGroupStatus> all;
+    std::ranges::transform(groups(node), std::back_inserter(all), &ShardGroup::Impl::status);
     return all;
 }
 

@@ -15,6 +15,7 @@ public:
     explicit GroupRegistry(ClusterDaemonHandle& node);
     /// Creates it if the node has none.
     static std::shared_ptr<GroupRegistry> of(ClusterDaemonHandle& node);
+    static std::vector<std::shared_ptr<ShardGroup::Impl>> groups(const NodeServices& node);
     static std::vector<ShardGroupStatus> statuses(const NodeServices& node);
 
     void add(const std::string& name, std::weak_ptr<ShardGroup::Impl> group);
