@@ -4,6 +4,8 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/use_awaitable.hpp>
 #include <gmock/gmock.h>
 #include <stdexcept>
 
@@ -51,6 +53,29 @@ protected:
         run_for(1s);
     }
 
+    /// For a host on `context`, whose calls block it with run_for(). Stops when `is_done` or after 10 s more.
+    bool drive(boost::asio::io_context& context, const std::function<bool()>& is_done) {
+        for (int step = 0; step < 1000 && !is_done(); ++step) {
+            context.restart();
+            context.poll();
+            run_for(10ms);
+        }
+        return is_done();
+    }
+    /// The fixture's host on `context`. Its end is a coroutine that is suspended once.
+    ShardHost suspending_host_of(std::size_t node, boost::asio::io_context& context) {
+        ShardHost host = host_of(node);
+        host.executor = context.get_executor();
+        host.async_end = [this, &context, end = std::exchange(host.end, {})](
+                             std::size_t shard) -> boost::asio::awaitable<std::string> {
+            co_await boost::asio::post(context, boost::asio::use_awaitable);
+            if (end_blocks_for > 0s) run_for(end_blocks_for);
+            co_return end(shard);
+        };
+        return host;
+    }
+
+    Duration end_blocks_for{};
     Duration begin_takes = 10ms;
     Duration end_takes = 10ms;
     bool obeys_cancellation = true;
@@ -359,6 +384,55 @@ TEST_F(GroupBadInput, AStuckExecutorLosesNoQueuedMessage) {
         return handled == queued;
     });
     EXPECT_EQ(handled, queued);
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, EndsThatWaitForEachOtherOnTheExecutorDoNotTimeOut) {
+    boost::asio::io_context context;
+    options.call_timeout = 1s;
+    form(2, 0);
+    start(0, suspending_host_of(0, context));
+    ASSERT_TRUE(drive(context, [&] { return running() == count; }));
+    end_blocks_for = 400ms;
+    start(1);
+    start_leave(0);
+    EXPECT_TRUE(drive(context, [&] { return shards_on(1).size() == count; }));
+    for (std::size_t shard = 0; shard < count; ++shard)
+        EXPECT_EQ(begins[shard].back().start.origin, StateOrigin::HandedOver) << shard;
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, SlowMessagesToOtherShardsDoNotMakeAnEndTimeOut) {
+    boost::asio::io_context context;
+    options.call_timeout = 1s;
+    form(2, 0);
+    ShardHost host = suspending_host_of(0, context);
+    host.receive = [&](std::size_t, std::string_view, const Delivery&) { run_for(100ms); };
+    start(0, host);
+    ASSERT_TRUE(drive(context, [&] { return running() == count; }));
+    start(1);
+    run_for(1s); // the ends now wait for the executor
+    const std::size_t staying = shards_on(0).at(0);
+    for (int i = 0; i < 30; ++i) groups.at(0).tell(staying, "", text("m"));
+    run_for(100ms);
+    EXPECT_TRUE(drive(context, [&] { return running() == count; }));
+    EXPECT_FALSE(shards_on(1).empty());
+    EXPECT_EQ(metric(0, "sharding.end.failed"), 0);
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, AnEndThatBlocksTheExecutorTimesOut) {
+    boost::asio::io_context context;
+    options.call_timeout = 1s;
+    options.count = 1;
+    form(2, 0);
+    start(0, suspending_host_of(0, context));
+    ASSERT_TRUE(drive(context, [&] { return running() == 1; }));
+    end_blocks_for = 1500ms;
+    start(1);
+    start_leave(0);
+    EXPECT_TRUE(drive(context, [&] { return !shards_on(1).empty(); }));
+    EXPECT_THAT(last_failure(0), HasSubstr("call_timeout"));
     groups.clear();
 }
 

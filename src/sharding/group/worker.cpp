@@ -112,13 +112,20 @@ void Worker::run_slice() {
     is_stalled_ = false;
     for (std::size_t jobs = 0; is_stopped_ || (jobs < slice_jobs_max && now() - start < slice_time_max);
          ++jobs)
-        if (!run_job()) break;
+        if (!run_job() || has_suspended_call()) break;
     {
         const std::scoped_lock lock{mutex_};
         is_scheduled_ = !actions_.empty() || (!inbox_.is_empty() && !is_stalled_);
         if (is_scheduled_) schedule();
     }
     if (is_stalled_) listener_.on_stalled();
+}
+
+/// A slice on the application's executor has no time limit, and no coroutine resumes before it ends.
+bool Worker::has_suspended_call() {
+    if (!has_executor_) return false;
+    const std::scoped_lock lock{mutex_};
+    return !calls_.empty();
 }
 
 bool Worker::run_job() {
@@ -224,6 +231,7 @@ boost::asio::any_io_executor Worker::executor() {
 
 Worker::Signal Worker::start_call(Shard shard) {
     const std::scoped_lock lock{mutex_};
+    busy_for_.reset();
     return (calls_[shard] = {std::make_shared<boost::asio::cancellation_signal>(), std::nullopt}).signal;
 }
 
@@ -231,6 +239,7 @@ void Worker::finish_call(Shard shard, const std::exception_ptr& thrown, std::str
     {
         const std::scoped_lock lock{mutex_};
         calls_.erase(shard);
+        busy_for_.reset();
     }
     listener_.on_returned(shard, thrown ? Returned{Returned::Kind::Threw, what_of(thrown)}
                                         : Returned{Returned::Kind::Succeeded, std::move(state)});
@@ -283,18 +292,34 @@ void Worker::end(Shard shard) {
     finish_call(shard, thrown, std::move(state));
 }
 
+/// mutex_ is held.
+void Worker::probe_executor() {
+    if (!has_executor_ || is_stopped_ || std::exchange(is_probing_, true)) return;
+    boost::asio::post(strand_, [self = shared_from_this()] {
+        const std::scoped_lock lock{self->mutex_};
+        self->is_probing_ = false;
+        self->busy_for_.reset();
+    });
+}
+
 std::vector<Shard> Worker::age_calls(Duration elapsed) {
     std::vector<Shard> overdue;
     {
         const std::scoped_lock lock{mutex_};
+        const auto add_elapsed = [elapsed](std::optional<Duration>& time) {
+            time = time ? *time + elapsed : Duration{};
+        };
+        if (is_probing_) add_elapsed(busy_for_);
         for (auto& [shard, call] : calls_) {
             if (call.age >= call_timeout_) continue;
-            call.age = call.age ? *call.age + elapsed : Duration{};
-            if (call.age < call_timeout_) continue;
+            if (!is_probing_) add_elapsed(call.age);
+            if (call.age.value_or(Duration{}) + busy_for_.value_or(Duration{}) < call_timeout_) continue;
+            call.age = call_timeout_;
             overdue.push_back(shard);
             actions_.push_back(
                 {[signal = call.signal] { signal->emit(boost::asio::cancellation_type::terminal); }});
         }
+        if (!calls_.empty()) probe_executor();
     }
     if (!overdue.empty()) wake();
     return overdue;

@@ -48,6 +48,7 @@ public:
     bool pauses_senders() const noexcept { return inbox_.has_pauses(); }
     void age_pauses(Duration elapsed) { inbox_.age_pauses(elapsed); }
     /// Adds `elapsed` to the age of the calls under way. Cancels and returns those that reach call_timeout.
+    /// Waiting for a busy executor counts only until that responds, or another call starts or returns.
     std::vector<Shard> age_calls(Duration elapsed);
 
 private:
@@ -64,6 +65,8 @@ private:
 
     void schedule();
     void run_slice();
+    bool has_suspended_call();
+    void probe_executor();
     bool run_job();
     bool run_action();
     bool run_message();
@@ -103,6 +106,8 @@ private:
     std::size_t posted_ = 0; ///< the application's share of actions_
     std::map<Shard, Call> calls_;
     bool is_scheduled_ = false;
+    bool is_probing_ = false;          ///< a probe waits on strand_
+    std::optional<Duration> busy_for_; ///< how long, since the last start or return of a call
 };
 
 } // namespace muster::sharding
