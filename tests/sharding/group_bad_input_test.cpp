@@ -436,6 +436,35 @@ TEST_F(GroupBadInput, AnEndThatBlocksTheExecutorTimesOut) {
     groups.clear();
 }
 
+TEST_F(GroupBadInput, AFloodToOneBufferedShardDoesNotStarveTheOthersOfItsOwner) {
+    boost::asio::io_context context;
+    options.buffer_bytes_max = 20'000'000;
+    form(2, 0);
+    start_proxy(1);
+    const std::string message(500'000, 'm');
+    const auto flood = [&] {
+        while (groups.at(1).tell(0, "", text(message)) == TellResult::Queued) {
+        }
+    };
+    ASSERT_EQ(groups.at(1).tell(1, "", text("m")), TellResult::Queued);
+    flood();
+    bool has_arrived = false;
+    ShardHost host = host_of(0);
+    host.executor = context.get_executor();
+    host.receive = [&](std::size_t shard, std::string_view, const Delivery&) {
+        has_arrived = has_arrived || shard == 1;
+    };
+    start(0, host);
+    for (int step = 0; step < 100 && !has_arrived; ++step) {
+        context.restart();
+        context.poll();
+        run_for(100ms);
+        flood();
+    }
+    EXPECT_TRUE(has_arrived);
+    groups.clear();
+}
+
 TEST_F(GroupBadInput, AnActionThatPostsItselfDoesNotStarveMessages) {
     boost::asio::io_context context;
     form(1, 0);

@@ -18,6 +18,9 @@ constexpr std::size_t reused_envelope_bytes_max = std::size_t{64} << 10;
 /// Per loop iteration. A shard that has been started is finished.
 constexpr std::size_t flushed_messages_max = 4096;
 constexpr std::chrono::milliseconds congestion_retry_after{1};
+/// A buffer that has waited this long for room accepts no more. Otherwise a flood keeps it from emptying, and
+/// the owner's other shards get nothing.
+constexpr std::chrono::seconds congested_buffer_closes_after{1};
 /// Each expiry scans the whole buffer.
 constexpr std::chrono::milliseconds expiry_interval_min{20};
 constexpr std::chrono::seconds confirmation_timeout{60};
@@ -124,10 +127,9 @@ std::optional<TellResult> Router::try_send(Shard shard, const Outgoing& out) {
 }
 
 std::optional<TellResult> Router::try_buffer(Shard shard, const Outgoing& out) {
-    Instant deadline = Instant::max();
-    const bool runs = node_.with_runtime([&](net::Runtime& runtime) {
-        if (out.asker) deadline = runtime.monotonic_now() + out.timeout;
-    });
+    Instant now{};
+    const bool runs = node_.with_runtime([&](net::Runtime& runtime) { now = runtime.monotonic_now(); });
+    const Instant deadline = out.asker ? Instant{now + out.timeout} : Instant::max();
     std::unique_lock lock{mutex_};
     if (direct_[shard] != nullptr) return std::nullopt;
     if (is_closed_ || !runs) return TellResult::NoRoute;
@@ -136,7 +138,9 @@ std::optional<TellResult> Router::try_buffer(Shard shard, const Outgoing& out) {
         return TellResult::TooLarge;
     }
     Waiting waiting{{out.tell, out.envelope}, out.asker, deadline};
-    if (buffered_bytes_ + waiting.message.bytes() > buffer_bytes_max_) {
+    const auto closes = closes_at_.find(shard);
+    if (buffered_bytes_ + waiting.message.bytes() > buffer_bytes_max_ ||
+        (closes != closes_at_.end() && now >= closes->second)) {
         node_.count("sharding.messages.refused.full");
         return TellResult::Full;
     }
@@ -242,6 +246,7 @@ void Router::route(Shard shard, NodeId owner) {
         lane->route = std::move(resolved);
     }
     const std::scoped_lock lock{mutex_};
+    closes_at_.erase(shard);
     const bool must_flush = lane != nullptr && buffers_.contains(shard);
     direct_[shard] = must_flush ? nullptr : lane;
     if (must_flush)
@@ -296,13 +301,17 @@ bool Router::flush(Shard shard, Instant now, std::size_t& budget) {
                                          : std::chrono::milliseconds{};
             const auto ask = next.asker ? std::make_shared<FlushedAsk>(next.asker) : nullptr;
             const TellResult told = send(lane, {next.message.view<Tell>(), next.message.envelope, ask, left});
-            if (told == TellResult::Full || (ask && !ask->finish_sending())) return false;
+            if (told == TellResult::Full || (ask && !ask->finish_sending())) {
+                closes_at_.try_emplace(shard, now + congested_buffer_closes_after);
+                return false;
+            }
             if (told != TellResult::Queued) node_.count("sharding.messages.dropped.unsendable");
         }
         release(next);
         budget -= std::min<std::size_t>(budget, 1);
     }
     buffers_.erase(shard);
+    closes_at_.erase(shard);
     direct_[shard] = &lane;
     return true;
 }

@@ -93,8 +93,9 @@ private:
     std::atomic<bool> is_closed_{false};
     std::atomic<std::size_t> buffered_bytes_{0};
 
-    std::mutex mutex_; ///< of the next three, and of setting direct_; taken before a lane's
+    std::mutex mutex_; ///< of the next four, and of setting direct_; taken before a lane's
     std::map<Shard, std::list<Waiting>> buffers_;
+    std::map<Shard, Instant> closes_at_; ///< of buffers that wait for room in their owner's queue
     Instant next_deadline_ = Instant::max();
     std::optional<Error> closed_by_;
 
