@@ -370,6 +370,18 @@ def the_command_line_shows_and_changes_a_cluster(c):
 
 
 @test
+def a_wrong_token_ends_every_command_with_status_4(c):
+    token = pathlib.Path(c.log_dir, "read-token")
+    token.write_text(TOKEN)
+    (address,) = c.form(1, "--management-listen", "127.0.0.1:0", "--management-read-token-file", str(token))
+    urls = [url_of(c, address)]
+    for args in (["leave"], ["down", address, "--wait"], ["--wait-for", "converged", "--timeout", "3", "status"]):
+        code, _, err = muster(c, *args, urls=urls, token="not-the-right-one")
+        assert code == 4 and "HTTP 401" in err, (args, code, err)
+    assert muster(c, "members", urls=urls)[0] == 0, "the wait has locked this address out"
+
+
+@test
 def top_draws_the_cluster_and_leaves_the_terminal_as_it_was(c):
     addresses = c.form(2)
     ours, its = pty.openpty()

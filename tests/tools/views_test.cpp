@@ -123,6 +123,12 @@ TEST(MusterOptions, RefuseAValueThatAShellHasLeftEmpty) {
     }
 }
 
+TEST(MusterOptions, NameAMistypedCommand) {
+    const std::vector<const char*> args{"muster", "--json", "membrs"};
+    const auto parsed = parse_muster_options(static_cast<int>(args.size()), args.data());
+    EXPECT_THAT(std::get<MusterEarlyExit>(parsed).output, HasSubstr("'membrs' is not a command"));
+}
+
 TEST(Url, TakesWhatPeopleWrite) {
     const auto parts = [](const char* text) {
         const auto url = parse_management_url(text);

@@ -14,7 +14,10 @@ json::value parsed(std::string_view body) {
 }
 
 json::value look(Client& client, std::string_view path, std::string& trouble) {
-    const auto answer = client.get(path);
+    return look(client.get(path), trouble);
+}
+
+json::value look(const result<Answer>& answer, std::string& trouble) {
     if (!answer) {
         trouble = answer.error().message();
         return nullptr;
@@ -23,6 +26,11 @@ json::value look(Client& client, std::string_view path, std::string& trouble) {
     if (answer->status == 200) return value;
     trouble = text_at(value, "message");
     return nullptr;
+}
+
+std::string refusal_text(const Answer& answer) {
+    const std::string why = text_at(parsed(answer.body), "message");
+    return answer.url + " returned HTTP " + std::to_string(answer.status) + (why.empty() ? "" : ": ") + why;
 }
 
 const json::value& at(const json::value& object, std::string_view name) {

@@ -14,6 +14,10 @@ namespace muster::tools {
 boost::json::value parsed(std::string_view body);
 /// What the node says at a path; null when it does not answer, or refuses: `trouble` has the reason then.
 boost::json::value look(Client& client, std::string_view path, std::string& trouble);
+/// The same for an answer that has already arrived.
+boost::json::value look(const result<Answer>& answer, std::string& trouble);
+/// "URL returned HTTP 401: MESSAGE"
+std::string refusal_text(const Answer& answer);
 
 const boost::json::value& at(const boost::json::value& object, std::string_view name);
 const boost::json::array& list_at(const boost::json::value& object, std::string_view name);

@@ -38,9 +38,11 @@ MusterExit fail(const Error& error) {
         std::fprintf(stderr, "muster: %s\n", for_terminal(problem_text(error)).c_str());
         return MusterExit::Usage;
     }
-    const bool has_said_why = error == Errc::unreachable && error.advice.empty();
+    const bool is_denied = error == Errc::permission_denied;
+    const bool has_said_why = (is_denied || error == Errc::unreachable) && error.advice.empty();
     std::fprintf(stderr, "muster: %s\n",
                  for_terminal(has_said_why ? error.subject : error.message()).c_str());
+    if (is_denied) return MusterExit::NotPermitted;
     return error == Errc::timed_out ? MusterExit::TimedOut : MusterExit::Unreachable;
 }
 
@@ -51,9 +53,7 @@ bool print(std::string_view text) {
 
 /// Says why a node refused, and with which status to exit.
 MusterExit refused(const Answer& answer) {
-    const std::string why = text_at(parsed(answer.body), "message");
-    std::fprintf(stderr, "muster: %s returned HTTP %d%s%s\n", answer.url.c_str(), answer.status,
-                 why.empty() ? "" : ": ", for_terminal(why).c_str());
+    std::fprintf(stderr, "muster: %s\n", for_terminal(refusal_text(answer)).c_str());
     const bool not_permitted =
         answer.status == 401 || answer.status == 403 || answer.status == 405 || answer.status == 429;
     return not_permitted ? MusterExit::NotPermitted : MusterExit::Refused;
@@ -109,28 +109,18 @@ std::string message_view(const boost::json::value& answer, bool) {
     return for_terminal(text_at(answer, "message")) + '\n';
 }
 
-/// The address of the node that answers: `leave` without an address means it.
-result<std::string> own_address(Client& client) {
-    const auto members = client.get("/cluster/members");
-    if (!members) return members.error();
-    const std::string self = text_at(parsed(members->body), "selfNode");
-    if (members->status != 200 || self.empty())
-        return Error{Errc::not_found,
-                     members->url,
-                     "the response does not contain the node's address; a read token may be required",
-                     {}};
-    return self;
-}
-
 MusterExit change_member(Client& client, const MusterOptions& options) {
     std::string address = options.argument;
     // The only node that is asked cannot tell that it is gone.
     const bool may_end = options.wait && options.client.urls.size() == 1;
     std::string own;
     if (address.empty() || may_end) {
-        auto found = own_address(client);
-        if (!found) return fail(found.error());
-        own = std::move(*found);
+        const auto members = client.get("/cluster/members");
+        if (!members || members->status != 200) return show(members, options, members_view);
+        own = text_at(parsed(members->body), "selfNode");
+        if (own.empty())
+            return fail(
+                Error{Errc::not_found, members->url, "the response does not contain the node's address", {}});
         if (address.empty()) address = own;
     }
     const auto answer =

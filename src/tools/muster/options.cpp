@@ -204,6 +204,9 @@ std::variant<MusterOptions, MusterEarlyExit> parse_muster_options(int argc, cons
     } catch (const CLI::Success& asked) {
         return MusterEarlyExit{asked.what(), false};
     } catch (const CLI::ParseError& error) {
+        const auto unknown = app.remaining();
+        if (app.get_subcommands().empty() && !unknown.empty() && !unknown.front().starts_with('-'))
+            return MusterEarlyExit{fmt::format("'{}' is not a command; see --help", unknown.front()), true};
         return MusterEarlyExit{error.what(), true};
     }
     return options;

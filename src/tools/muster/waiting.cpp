@@ -86,7 +86,11 @@ result<void> wait_for(Client& client, const std::vector<Condition>& conditions,
     const auto deadline = std::chrono::steady_clock::now() + timeout;
     for (;;) {
         std::string trouble;
-        const json::value members = look(client, "/cluster/members", trouble);
+        const auto answer = client.get("/cluster/members");
+        // Repeating a wrong token would lock this address out, also for clients with the right one.
+        if (answer && answer->status == 401)
+            return Error{Errc::permission_denied, refusal_text(*answer), {}, {}};
+        const json::value members = look(answer, trouble);
         const json::value why = look(client, "/cluster/why", trouble);
         for (const Condition& condition : conditions)
             if (auto ok = check_cluster(condition, members); !ok) return ok;

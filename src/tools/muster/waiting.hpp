@@ -15,7 +15,8 @@ bool is_fulfilled(const Condition& condition, const boost::json::value& members,
                   const boost::json::value& why);
 
 /// Waits until all conditions hold at once. Nodes that do not answer meanwhile are asked again: they may be
-/// about to start. Errors: timed_out, with what is still missing, and those of check_cluster().
+/// about to start. Errors: timed_out, with what is still missing, permission_denied for a missing or
+/// wrong token, and those of check_cluster().
 result<void> wait_for(Client& client, const std::vector<Condition>& conditions,
                       std::chrono::milliseconds timeout);
 /// Waits until the node that answers has stopped: it says so, or answers no more. Errors: timed_out.
