@@ -238,6 +238,13 @@ TEST_F(StoreClient, EtcdLogsInAgainWhenItsTokenExpires) {
     EXPECT_EQ(server.requests().size(), 6U);
 }
 
+TEST_F(StoreClient, EtcdPasswordExcludesTheByteOrderMarkAndTheLineEnd) {
+    std::ofstream{secret_file} << "\xEF\xBB\xBF# two words\r\n";
+    const ScriptedServer server{reply_with(200, R"({"header":{"revision":"1"},"token":"t"})")};
+    EXPECT_EQ(ask(*etcd_lease({server.url()}, "user"), &Lease::check).outcome, LeaseOutcome::NotHeld);
+    EXPECT_THAT(server.requests().at(0), HasSubstr(R"("password":"# two words")"));
+}
+
 TEST_F(StoreClient, EtcdNeverOverwritesAKeyThatIsNotALease) {
     const ScriptedServer server{reply_with(
         200,

@@ -92,7 +92,8 @@ TEST(Serialize, RefusesLineBreaksAndOversizedFields) {
 TEST(HttpUrl, RefusesBadPortsAndNeverRepeatsAPassword) {
     for (const char* const bad : {"h:0", "h:65536", "h:-1", "h:1x", "a b"})
         EXPECT_FALSE(Url::parse(bad)) << bad;
-    EXPECT_THAT(Url::parse("https://user:secret@h").error().message(), testing::Not(HasSubstr("secret")));
+    for (const char* const url : {"https://user:secret@h", "grpc://user:secret@h", "http://user:secret/2@h"})
+        EXPECT_THAT(Url::parse(url).error().message(), testing::Not(HasSubstr("secret")));
 }
 
 } // namespace

@@ -71,6 +71,8 @@ TEST_F(DiscoverySource, TheNameOfAKubernetesSourceIncludesTheNamespace) {
 TEST_F(DiscoverySource, AFileListsOneNodePerLine) {
     write("# nodes\n\n 127.0.0.1:1 # first\r\n[::1]:2\n\tNode.test:3");
     EXPECT_EQ(look_up("file:" + file).value(), (Listed{{"127.0.0.1", 1}, {"::1", 2}, {"node.test", 3}}));
+    write("\xEF\xBB\xBF" + std::string{"127.0.0.1:1\r\n"});
+    EXPECT_EQ(look_up("file:" + file).value(), (Listed{{"127.0.0.1", 1}}));
     write("");
     EXPECT_EQ(look_up("file:" + file).value(), Listed{});
 }
@@ -81,6 +83,9 @@ TEST_F(DiscoverySource, AMissingMalformedHugeOrEndlessFileIsAShortError) {
     for (const auto& [text, cause] : std::vector<std::pair<std::string, std::string>>{
              {"a:1\nb\n", "line 2"},
              {"a:0", "use HOST:PORT"},
+             {"a:1\n$(POD_NAME).x:1", "line 2"},
+             {"127.0.0.:1", "line 1"},
+             {"\xFF\xFE#", "UTF-16"},
              {std::string(100'000, '\0') + ":1", "use HOST:PORT"},
              {many, "at most 4096 nodes"},
              {std::string(2'000'000, '#'), "only 1048576 are allowed"}}) {

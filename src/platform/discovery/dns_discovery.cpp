@@ -122,7 +122,9 @@ MadeDiscovery make_dns_source(std::string name, std::optional<std::uint16_t> por
 
 MadeDiscovery make_dns_discovery(std::string_view name_and_port, const DiscoveryOptions& options) {
     const auto node = parse_discovered_node(name_and_port);
-    if (!node) return bad_discovery_setting("use dns:NAME:PORT with a port from 1 to 65535");
+    if (!node)
+        return bad_discovery_setting("use dns:NAME:PORT with a port from 1 to 65535 and a DNS name, not \"" +
+                                     printable(name_and_port, 80) + '"');
     return make_dns_source(node->host, node->port, options);
 }
 

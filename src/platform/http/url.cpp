@@ -11,15 +11,18 @@ namespace muster::platform::http {
 
 result<Url> Url::parse(std::string_view text, std::uint16_t default_port) {
     const auto bad = [text](std::string advice) {
-        return Error{Errc::invalid_argument, fmt::format("URL '{}'", printable(text)), std::move(advice), {}};
+        const bool may_hold_password = text.find('@') != std::string_view::npos;
+        return Error{Errc::invalid_argument,
+                     may_hold_password ? "URL" : fmt::format("URL '{}'", printable(text)),
+                     std::move(advice),
+                     {}};
     };
     Url url;
     url.tls = text.starts_with("https://");
     if (url.tls || text.starts_with("http://")) text.remove_prefix(text.find("//") + 2);
     std::string_view authority = text.substr(0, text.find('/'));
-    // This message omits the URL, which may hold a password.
     if (authority.find('@') != std::string_view::npos)
-        return Error{Errc::invalid_argument, "URL", "it must not contain a user name or password", {}};
+        return bad("it must not contain a user name or password");
     if (!is_visible_ascii(text)) return bad("it must not contain spaces or control characters");
     url.base = text.substr(authority.size());
     while (url.base.ends_with('/')) url.base.pop_back();

@@ -101,7 +101,7 @@ result<boost::json::value> EtcdClient::call_endpoint(const std::string& path, co
 result<void> EtcdClient::log_in(Instant deadline) {
     const auto password = loop_.run(password_file_.read(deadline));
     if (!password) return Error{Errc::io, "login", password.error().message(), {}};
-    const std::string text{without_trailing_newlines(*password)};
+    const std::string text{without_trailing_newlines(without_byte_order_mark(*password))};
     const auto reply = object_of(
         post("/v3/auth/authenticate", boost::json::object{{"name", user_}, {"password", text}}, deadline));
     if (!reply) {
