@@ -103,6 +103,14 @@ private:
     SourceText source_;
 };
 
+/// toml++ guesses the type of an unquoted value such as 20s from its first character, and reports that type.
+const char* advice_for(std::string_view description) {
+    for (const std::string_view type : {"integer", "floating-point", "boolean", "date", "time", "value"})
+        if (description.substr(0, description.find(':')).ends_with(type))
+            return "; put text, addresses, durations and sizes in quotes";
+    return "";
+}
+
 } // namespace
 
 result<GivenSettings> parse_config(std::string_view text, std::string_view file, const Settings& known) {
@@ -114,7 +122,7 @@ result<GivenSettings> parse_config(std::string_view text, std::string_view file,
     } catch (const toml::parse_error& error) {
         return Error{Errc::invalid_argument,
                      fmt::format("{}:{}", file, error.source().begin.line),
-                     to_utf8(error.description()),
+                     to_utf8(error.description()) + advice_for(error.description()),
                      {}};
     } catch (const std::logic_error& error) {
         return Error{Errc::invalid_argument, std::string{file}, error.what(), {}};

@@ -32,4 +32,8 @@ Items environment_items(std::string_view value, const Setting& setting);
 GivenSettings read_environment(const std::vector<std::string>& environment, const Settings& known,
                                std::vector<std::string>& warnings);
 
+/// Problems that several sources report.
+inline constexpr std::string_view content_for_file = "give the path of a file, not its content";
+inline constexpr std::string_view list_without_item = "the list has no item; is a variable not set?";
+
 } // namespace muster::config

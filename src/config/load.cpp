@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
 #include <muster/ensure.hpp>
@@ -150,6 +151,13 @@ private:
         return {};
     }
 
+    /// A pipe that was read at the start now seems empty, or blocks the thread that handles signals.
+    result<void> check_rereadable(std::string_view name, const std::string& file) const {
+        std::error_code ignored;
+        if (is_first_ || !std::filesystem::is_fifo(file, ignored)) return {};
+        return refusal(name, file + " is a pipe, which is read only at the start");
+    }
+
     /// merge() keeps what is there, so the order is that of precedence.
     result<void> gather() {
         draft_.config.warnings = std::move(line_.warnings);
@@ -158,6 +166,7 @@ private:
         std::string file = line_.config_file;
         if (file.empty()) file = environment_value(sources_->environment, "MUSTER_CONFIG");
         if (!file.empty()) {
+            if (auto ok = check_rereadable("config", file); !ok) return ok;
             auto in_file = read_config(file, settings_);
             if (!in_file) return in_file.error();
             std::erase_if(*in_file, [](const auto& entry) { return entry.second.values.empty(); });
@@ -176,8 +185,13 @@ private:
             const Value& value = setting.value;
             if (value.shape == Value::Shape::Single && given.values.size() > 1)
                 return refusal(name, "it takes one value, not a list");
-            auto parsed = value.parse(value.shape == Value::Shape::CommaList ? split_items(given.values)
-                                                                             : given.values);
+            // The error of opening it would put a private key into the log.
+            if (value.type == "FILE" && given.values.front().find("-----BEGIN") != std::string::npos)
+                return refusal(name, content_for_file);
+            const Items items =
+                value.shape == Value::Shape::CommaList ? split_items(given.values) : given.values;
+            if (items.empty()) warn(name, list_without_item);
+            auto parsed = value.parse(items);
             const bool may_be_ignored = setting.requirement.holds && !setting.requirement.is_error;
             if (!parsed && may_be_ignored && may_touch(setting) && is_out_of_range(parsed.error())) {
                 out_of_range_[name] = problem_text(parsed.error());
@@ -198,7 +212,10 @@ private:
     }
 
     result<void> resolve() {
-        auto ok = resolve_security(draft_, given_);
+        const CredentialFiles& files = draft_.config.files;
+        auto ok = check_rereadable("management-read-token-file", files.read_token);
+        if (ok) ok = check_rereadable("management-write-token-file", files.write_token);
+        if (ok) ok = resolve_security(draft_, given_);
         if (ok) ok = resolve_node(draft_, given_);
         for (const auto& [name, problem] : out_of_range_)
             if (!ok || settings_.find(name)->requirement.holds()) return refusal(name, problem);

@@ -25,12 +25,6 @@ Value host_port_or_off(std::string& host, std::uint16_t& port) {
     return value;
 }
 
-Value comma_list(Items& field, std::string type) {
-    Value value = list(field, std::move(type));
-    value.shape = Value::Shape::CommaList;
-    return value;
-}
-
 void add_tls(Settings& s, Draft& d) {
     auto& options = d.config.node.transport.tls;
     auto& files = d.config.files;
@@ -152,6 +146,11 @@ void add_management_limits(Settings& s, management::ManagementOptions& m) {
           "Maximum time to send each part of a response.");
 }
 
+/// Whether `text` is the content of a secret file, or a secret without its id. No error may repeat that.
+bool is_secret(const std::string& text) {
+    return tls::Credentials::of_secrets(text) || tls::Credentials::of_secrets("id " + text);
+}
+
 result<void> load_node_credentials(const CredentialFiles& files, TlsOptions& options) {
     const bool has_certificates = has_any(files.certificates);
     if (has_certificates && !files.secret.empty() && files.also_takes.empty())
@@ -172,7 +171,9 @@ result<void> load_node_credentials(const CredentialFiles& files, TlsOptions& opt
     }
     if (!files.secret.empty()) {
         auto secrets = tls::Credentials::load_secrets(files.secret);
-        if (!secrets) return refusal("tls-secret", secrets.error().message());
+        if (!secrets)
+            return refusal("tls-secret", is_secret(files.secret) ? std::string{content_for_file}
+                                                                 : secrets.error().message());
         (has_certificates ? options.also_takes : options.credentials) = std::move(*secrets);
     }
     if (files.also_takes == "certificates") std::swap(options.credentials, options.also_takes);

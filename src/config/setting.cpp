@@ -170,6 +170,12 @@ Value list(std::vector<std::string>& field, std::string type) {
             [&field] { return field; }};
 }
 
+Value comma_list(Items& field, std::string type) {
+    Value value = list(field, std::move(type));
+    value.shape = Value::Shape::CommaList;
+    return value;
+}
+
 Value boolean(bool& field) { return boolean_of(field, false); }
 Value negated(bool& field) { return boolean_of(field, true); }
 

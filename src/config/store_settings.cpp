@@ -3,6 +3,7 @@
 #include "draft.hpp"
 
 #include "base/problem_text.hpp"
+#include "value_parts.hpp"
 #include <muster/node/file_lease.hpp>
 
 namespace muster::config {
@@ -25,7 +26,7 @@ void add_store_settings(Settings& s, Draft& d) {
           "Namespace of the objects that the node uses. The default is the pod's.");
 
     s.group("etcd", Level::Expert, with_backend("etcd"));
-    s.add("etcd-endpoint", list(d.etcd.endpoints, "URL"),
+    s.add("etcd-endpoint", comma_list(d.etcd.endpoints, "URL"),
           "Client URL of an etcd member. Give one for each member.");
     s.add("etcd-ca-file", text(d.etcd.ca_file, "FILE"),
           "CA of etcd, in PEM form. The default is the system's CAs.");

@@ -12,6 +12,8 @@ bool is_out_of_range(const Error& error);
 /// A Value with one item, which `parse` gets without blanks around it.
 Value single(Value::Kind kind, std::string type, std::function<result<Parsed>(const std::string&)> parse,
              std::function<Items()> print);
+/// A list whose items contain no comma, so that commas separate them in flags and files too.
+Value comma_list(Items& field, std::string type);
 /// The canonical form of a duration: "1500ms".
 std::string duration_text(std::chrono::milliseconds time);
 /// Reads a duration, warns if it has no unit, and hands it to `store` on assignment. For the error, `words`

@@ -51,6 +51,13 @@ TEST(ConfigFile, NamesTheLineAndTheNearestSetting) {
     EXPECT_NE(error_of("\xff\xfe = 1"), "");
 }
 
+TEST(ConfigFile, AdvisesQuotesForTextWithoutThem) {
+    for (const char* const line : {"stable-after = 20s", "listen = 127.0.0.1:1", "listen = off",
+                                   "seed = [a:1]", "listen = first:1", "listen = node:1"})
+        EXPECT_THAT(error_of(line), HasSubstr("in quotes")) << line;
+    EXPECT_THAT(error_of("listen = 'a'\nlisten = 'b'"), testing::Not(HasSubstr("in quotes")));
+}
+
 TEST(ConfigFile, GivesNoEmptyText) {
     const auto settings = parse_config("listen = ''\nseed = ['', 'b:2']", "n.toml", known);
     ASSERT_TRUE(settings) << settings.error().message();

@@ -3,7 +3,9 @@
 #include <muster/config/config.hpp>
 
 #include "config/draft.hpp"
+#include "config/sources.hpp"
 #include "scratch_file.hpp"
+#include <array>
 #include <gmock/gmock.h>
 
 namespace muster::config {
@@ -124,6 +126,50 @@ TEST(Load, WarnsOfUnknownVariablesButNotOfThoseOfKubernetes) {
                             "MUSTER_X_PORT_1_SCTP_ADDR=10.0.0.1", "MUSTER_TOKEN=t", "MUSTER_URL=u", "HOME=/"})
                     .warnings,
                 IsEmpty());
+}
+
+TEST(Load, WarnsOfAListOfUnsetVariables) {
+    EXPECT_THAT(loaded({}, {"MUSTER_SEED= ,"}).warnings,
+                ElementsAre(AllOf(HasSubstr("MUSTER_SEED"), HasSubstr("no item"))));
+    EXPECT_THAT(loaded({"--seed", ","}).warnings,
+                ElementsAre(AllOf(HasSubstr("--seed"), HasSubstr("no item"))));
+    EXPECT_THAT(loaded({}, {"MUSTER_SEED=", "MUSTER_ROLE=a,"}).warnings, IsEmpty());
+}
+
+TEST(Load, WarnsOfBracketsAroundTheItemsOfAVariable) {
+    EXPECT_THAT(loaded({}, {R"(MUSTER_ROLE=["a","b"])"}).warnings,
+                ElementsAre(AllOf(HasSubstr("MUSTER_ROLE"), HasSubstr("brackets"))));
+    EXPECT_THAT(loaded({}, {"MUSTER_SEED=[::1]:1,[::1]:2"}).warnings, IsEmpty());
+}
+
+TEST(Load, NeverRepeatsAKeyOrSecretThatStandsInPlaceOfItsFile) {
+    const std::string digits(64, 'a');
+    const std::string key = "-----BEGIN PRIVATE KEY-----\n" + digits + "\n-----END PRIVATE KEY-----";
+    for (const Items& variables :
+         {Items{"MUSTER_TLS_KEY=" + key, "MUSTER_TLS_CA=/no/ca", "MUSTER_TLS_CERT=/no/cert"},
+          Items{"MUSTER_ETCD_KEY=" + key}, Items{"MUSTER_TLS_SECRET=first " + digits},
+          Items{"MUSTER_TLS_SECRET=" + digits}})
+        EXPECT_THAT(output_of(ExitCode::Usage, {}, variables),
+                    AllOf(HasSubstr("not its content"), Not(HasSubstr(digits))));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--tls-secret=/no/" + digits}), HasSubstr("/no/" + digits));
+}
+
+TEST(Load, RefusesToReadAPipeAgain) {
+    const ScratchFile token{"a-token-that-is-long-enough"};
+    for (const auto& [flag, content] : std::vector<std::pair<std::string, std::string>>{
+             {"--config", "management-read-token-file = '" + token.path() + "'"},
+             {"--management-read-token-file", "a-token-that-is-long-enough"},
+             {"--management-write-token-file", "a-token-that-is-long-enough"}}) {
+        std::array<int, 2> ends{};
+        ASSERT_EQ(::pipe(ends.data()), 0);
+        ASSERT_GT(::write(ends[1], content.data(), content.size()), 0);
+        ::close(ends[1]);
+        const Loaded again = load_again(loaded({flag, "/dev/fd/" + std::to_string(ends[0])}).sources);
+        ::close(ends[0]);
+        const auto* const refused = std::get_if<EarlyExit>(&again);
+        ASSERT_NE(refused, nullptr) << flag;
+        EXPECT_THAT(refused->output, AllOf(HasSubstr(flag), HasSubstr("is a pipe")));
+    }
 }
 
 TEST(Load, WarnsOfEveryDurationWithoutAUnit) {
@@ -257,6 +303,7 @@ TEST(LeaseBackend, SelectsTheStoreOrNamesWhatIsMissing) {
     const std::vector<std::pair<Items, std::string>> refusals = {
         {{"--lease-backend=etcd"}, "needs --etcd-endpoint"},
         {{"--lease-backend=etcd", "--etcd-endpoint=127.0.0.1:70000"}, "1 to 65535"},
+        {{"--lease-backend=etcd", "--etcd-endpoint=http://127.0.0.1:1/,127.0.0.1:0"}, "URL '127.0.0.1:0'"},
         {{"--lease-backend=etcd", "--lease-file=lease"}, "it requires --lease-backend file"},
         {{"--lease-backend=kubernetes", "--kubernetes-api-url=http://127.0.0.1:1",
           "--kubernetes-namespace=test", "--kubernetes-token-file=/no/such"},
