@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes results of bench/run into the documentation, between <!-- bench: NAME --> and <!-- bench: end -->.
 
-    bench/publish.py bench-results/actors.json
+    bench/publish.py bench-results/*.json
 
 Nothing is written if a result is incomplete or comes from a --quick run."""
 
@@ -15,14 +15,17 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, entities, markdown  # noqa: E402
+from suite import actor_report, actors, entities, markdown, published  # noqa: E402
 
 # For each benchmark: the page, the name of the block there, and the function that renders it.
 BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
     actors.NAME: [("src/doc/performance.md", "actors", actor_report.details),
                   ("README.md", "actors", actor_report.headline)],
     entities.NAME: [("src/doc/performance.md", "entities", entities.details)],
+    **{name: [("src/doc/performance.md", name, published.ratio_table)] for name in published.RATIOS},
+    **{name: [("src/doc/performance.md", name, one.render)] for name, one in published.TABLES.items()},
 }
+BLOCKS["silence"].append(("README.md", "silence", published.TABLES["silence"].render))
 
 
 def render(result: dict[str, Any], root: Path, pages: dict[Path, str]) -> None:

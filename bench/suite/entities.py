@@ -53,23 +53,24 @@ def details(result: Result) -> str:
     def ratios(case: str, base: str, key: str) -> list[float]:
         return [value / other for value, other in zip(values(case, key), values(base, key))]
 
-    def row(what: str, figures: list[float], unit: str = "", target: str = "") -> list[str]:
+    def row(what: str, figures: list[float], unit: str = "") -> list[str]:
         shown = statistics.median(figures), max(figures)
-        return [what, *(f"{figure(value)} {unit}".strip() for value in shown), target]
+        return [what, *(f"{figure(value)} {unit}".strip() for value in shown)]
 
     stable_after = runs["silent"][0]["stable_after_s"]
     rows = [
         row("CPU per tell, a million entities", values("entity-1m", "cpu_ns_per_msg"), "ns"),
-        row("The same, relative to `actor-100k`", ratios("entity-1m", "actor-100k", "cpu_ns_per_msg"), target="1.3"),
-        row("Rolling restart: longest delay of a message", values("rolling", "delay_ms_max"), "ms", "50 ms"),
+        row("The same, relative to `actor-100k`", ratios("entity-1m", "actor-100k", "cpu_ns_per_msg")),
+        row("Rolling restart: longest delay of a message", values("rolling", "delay_ms_max"), "ms"),
         row("The same before the restart begins", values("rolling", "calm_delay_ms_max"), "ms"),
-        row("Rolling restart: messages lost", values("rolling", "lost"), target="0"),
-        row("SIGKILL with fast failover, until all shards answer", values("killed", "failover_s"), "s", "1 s"),
-        row("SIGSTOP, until all shards answer", values("silent", "failover_s"), "s", f"{stable_after + 5:.0f} s"),
+        row("Rolling restart: messages lost", values("rolling", "lost")),
+        row("SIGKILL with fast failover, until all shards answer", values("killed", "failover_s"), "s"),
+        row(f"SIGSTOP with `stable-after` {stable_after:.0f} s, until all shards answer",
+            values("silent", "failover_s"), "s"),
         row("CPU to start, spread and move 10 000 shards", values("shards-10k", "cpu_ms"), "ms"),
-        row("The same, relative to 1 000 shards", ratios("shards-10k", "shards-1k", "cpu_ms"), target="12"),
+        row("The same, relative to 1 000 shards", ratios("shards-10k", "shards-1k", "cpu_ms")),
     ]
     build, hardware = result["build"], result["machine"]
     return (f"{result['method']['rounds']} rounds. Commit {build['commit']}, {build['compiler']}, "
             f"-O{build['optimization']}, {hardware['cores']} cores ({hardware['cpu']}).\n\n"
-            + table(["Figure", "Median", "Worst", "Target"], rows))
+            + table(["Figure", "Median", "Worst"], rows))

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The part of the suite that performance.md shows (`bench/run --published`), and its tables."""
+
+from dataclasses import dataclass, replace
+from typing import Any, Union
+
+from . import actors, entities
+from .markdown import figure, table
+from .questions import QUESTIONS, Question
+from .scaling import SCALINGS, Scaling
+
+Result = dict[str, Any]
+
+ROUNDS = 3
+WINDOW_MS = 300
+
+
+@dataclass(frozen=True)
+class ScalingTable:
+    heading: str
+    counts: tuple[int, ...]
+    rows: dict[str, tuple[str, str]]  # by the name of the line: the row's label and unit
+
+    def narrowed(self, scaling: Scaling) -> Scaling:
+        """Only these rows and counts, in one round. memberlist takes seconds per trial, so it gets fewer counts."""
+        lines = tuple(replace(line, counts=self.counts[:1] if line.peer and scaling.name != "joins" else ())
+                      for line in scaling.lines if line.name in self.rows)
+        return replace(scaling, lines=lines, counts=self.counts, rounds_max=1)
+
+    def render(self, result: Result) -> str:
+        medians = {(point["nodes"], line["name"]): line["p50"] for point in result["points"] for line in point["lines"]}
+        missing = [name for name in self.rows if (self.counts[0], name) not in medians]
+        if missing:
+            raise ValueError(f"{result['question']} lacks '{missing[0]}' at {self.counts[0]} nodes")
+        rows = ([label, *(figure(medians[count, name]) + unit if (count, name) in medians else ""
+                          for count in self.counts)] for name, (label, unit) in self.rows.items())
+        return table([self.heading, *(f"{count:,} nodes".replace(",", " ") for count in self.counts)], rows)
+
+
+TABLES = {
+    "joins": ScalingTable("Until all are Up after a simultaneous start", (10, 100), {
+        "one process": ("muster", " ms"),
+        "memberlist": ("memberlist", " ms")}),
+    "agreement": ScalingTable("Until every node sees", (10, 100), {
+        "one node joins": ("a new member Up", " ms"),
+        "one node leaves": ("a member Leaving", " ms"),
+        "one node leaves: removed": ("that member removed", " ms")}),
+    "crashes": ScalingTable("From SIGKILL until every node sees the member", (10, 50, 100), {
+        "every node": ("unreachable", " ms"),
+        "every node, same host": ("unreachable, exit confirmed by the operating system", " ms"),
+        "fast-failover: removed everywhere": ("removed, with `fast-failover`", " ms")}),
+    "silence": ScalingTable("From SIGSTOP until every node sees it unreachable", (10, 50, 100), {
+        "SIGSTOP, every node": ("default settings", " ms"),
+        "preset local: SIGSTOP, every node": ("preset `local`", " ms"),
+        "memberlist: SIGSTOP, every node": ("memberlist", " ms")}),
+    "steady": ScalingTable("Per idle node", (10, 100), {
+        "CPU, ms a second": ("CPU", " ms/s"),
+        "sent, bytes a second": ("sent", " B/s"),
+        "sent with TCP and IP, bytes a second": ("sent, with TCP/IP overhead", " B/s"),
+        "open descriptors": ("descriptors, mean", "")}),
+    "gossip": ScalingTable("Rate", (10, 100, 1000, 10000), {
+        "rounds at rest": ("idle rounds", "/s"),
+        "deltas": ("deltas", "/s"),
+        "whole gossips": ("full gossips", "/s"),
+        "merges": ("concurrent merges", "/s")}),
+    "gossip-bytes": ScalingTable("Frame", (10, 100, 1000, 10000), {
+        "rounds at rest": ("idle round", " B"),
+        "deltas": ("delta", " B"),
+        "whole gossips": ("full gossip", " B")}),
+}
+# These compare with raw sockets in the same round.
+RATIOS = ("ping-pong", "tells-tls")
+
+NAMES = [actors.NAME, entities.NAME, *RATIOS, *TABLES]
+ASKED: dict[str, Union[Question, Scaling]] = {one.name: one for one in QUESTIONS if one.name in RATIOS}
+ASKED.update({one.name: TABLES[one.name].narrowed(one) for one in SCALINGS if one.name in TABLES})
+
+
+def ratio_table(result: Result) -> str:
+    """A row for each library and a column for each payload."""
+    points = result["points"]
+    names = [side["name"] for side in points[0]["sides"]]
+    rows = ([name, *(figure(point["sides"][i]["ratio"], 2) for point in points)] for i, name in enumerate(names))
+    measure = "Rate" if result["higher_is_better"] else "Time"
+    heading = f"{measure} relative to {result['limit'].removeprefix('limit: ')}"
+    return table([heading, *(point["label"] for point in points)], rows)
