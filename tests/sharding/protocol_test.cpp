@@ -64,6 +64,20 @@ TEST(ShardProtocol, KeepsOneOwnerRisingTokensAndFreshStatesWhileNodesCrash) {
     }
 }
 
+TEST(ShardProtocol, WaitsForTheRemovalOfAHostWhoseAddressAnotherProcessHasTaken) {
+    ProtocolWorld world{1, 8};
+    for (std::int32_t age = 1; age <= 2; ++age) world.join(true, age);
+    world.run_for(1s);
+    const std::size_t kept = world.nodes[0]->running.size();
+    ASSERT_LT(kept, world.count);
+    world.nodes[1]->is_displaced = true;
+    world.run_for(15s);
+    EXPECT_EQ(world.nodes[0]->running.size(), kept);
+    world.crash(1);
+    world.run_for(1s);
+    EXPECT_EQ(world.nodes[0]->running.size(), world.count);
+}
+
 TEST(ShardProtocol, MovesShardsWithMessagesThatGrowWithTheShardsPlusTheMembers) {
     constexpr std::int32_t members = 30;
     ProtocolWorld world{1, 1500};

@@ -52,6 +52,7 @@ public:
         bool send(const UniqueAddress& to, const std::string& segment) override {
             ++world_.segments;
             Node& other = world_.node(id_of(to));
+            if (is_displaced || other.is_displaced) return true;
             const int copies =
                 world_.chance(world_.loss_percent) ? 0 : 1 + world_.chance(world_.loss_percent);
             for (int i = 0; i < copies; ++i)
@@ -59,9 +60,10 @@ public:
             return true;
         }
         void greet(const UniqueAddress& to, const Profile& own) override {
+            if (is_displaced) return;
             later([this, &other = world_.node(id_of(to)), own] {
-                Greeted outcome{.has_replied = other.core.has_ended()};
-                if (!other.is_stopped) outcome = other.core.on_greeting(address, own);
+                Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
+                if (!other.is_stopped && !other.is_displaced) outcome = other.core.on_greeting(address, own);
                 other.later([] {});
                 other.post(*this,
                            [this, &other, outcome] { core.on_greeted(other.address, outcome, world_.now); });
@@ -84,6 +86,8 @@ public:
         bool has_lease() override { return true; }
         void take_over(Epoch floor) override {
             later([this, floor] {
+                const auto withholds = [](const auto& one) { return one->is_displaced && !one->is_stopped; };
+                if (std::ranges::any_of(world_.nodes, withholds)) return take_over(floor);
                 update_members();
                 core.on_takeover(world_.lease_epoch_ = std::max(world_.lease_epoch_, floor) + 1);
             });
@@ -173,6 +177,7 @@ public:
         std::map<Incident, std::size_t> incidents;
         bool is_leaving = false;
         bool is_stopped = false;
+        bool is_displaced = false; ///< cut off, while a process without the group has its address
     };
 
     ProtocolWorld(std::uint64_t seed, std::uint32_t shard_count)

@@ -2,6 +2,7 @@
 #include "coordinator.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace muster::sharding {
 namespace {
@@ -25,7 +26,7 @@ void Coordinator::on(NodeId, const Leaving&) { is_outdated_ = true; }
 
 void Coordinator::on_takeover(Epoch lease_epoch) {
     awaits_takeover_ = false;
-    is_cleared_ = true;
+    is_cleared_ = !std::exchange(is_takeover_stale_, false);
     is_outdated_ = true;
     // Another group's floor may have raised the lease's epoch beyond what fits.
     highest_ = std::max(highest_, std::min(lease_epoch, Epoch{3} << (61 - round_bits)) << round_bits);

@@ -18,6 +18,12 @@ public:
     void on(NodeId from, const Leaving& leaving);
     /// The removed member may still run shards, so none is created before the next on_takeover().
     void on_removal() noexcept { is_cleared_ = false; }
+    /// The same for a member that has not said goodbye. A takeover that it has already answered does not
+    /// count.
+    void on_unconfirmed_exit() noexcept {
+        is_cleared_ = false;
+        is_takeover_stale_ = awaits_takeover_;
+    }
     /// No removed member has a lease any more. `lease_epoch` is above all earlier ones in the cluster.
     void on_takeover(Epoch lease_epoch);
     void resign() noexcept { round_.reset(); }
@@ -40,6 +46,7 @@ private:
     Epoch highest_ = 0;         ///< the next epoch is above it
     bool is_cleared_ = false;
     bool awaits_takeover_ = false;
+    bool is_takeover_stale_ = false;
     Instant next_round_at_{};
     Instant due_ = Instant::max();
 };

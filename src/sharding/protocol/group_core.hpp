@@ -19,7 +19,7 @@ public:
         return roster_.on_greeting(from, theirs);
     }
     void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
-        roster_.on_greeted(by, outcome, now);
+        if (roster_.on_greeted(by, outcome, now)) coordinator_.on_unconfirmed_exit();
     }
     void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {
         roster_.on_segment(from, bytes, now);

@@ -115,24 +115,29 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
     return {true, own_profile()};
 }
 
-void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
+bool Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
     Entry* const entry = find(by);
-    if (!entry || has_ended()) return;
+    if (!entry || has_ended()) return false;
     const auto greeted_instance = std::exchange(entry->greeted_instance, std::nullopt);
     // While two incarnations are members, the reply may be the other one's.
     const auto has_address = [&](const auto& one) { return one.second.member.address() == by.address(); };
     if (!outcome.has_replied || std::ranges::count_if(entries_, has_address) > 1) {
         if (entry->must_reply) entry->greet_at = now + greet_again_after;
-        return;
+        return false;
     }
-    if (outcome.profile && matches(*outcome.profile))
+    bool is_gone = false;
+    if (outcome.profile && matches(*outcome.profile)) {
         admit(*entry, *outcome.profile);
-    else if (outcome.profile && phase_ == Phase::Greeting)
-        return refuse(by, *outcome.profile);
-    else if (entry->profile && greeted_instance == entry->profile->instance)
-        dismiss(*entry); // an instance that has appeared since the greeting stays
+    } else if (outcome.profile && phase_ == Phase::Greeting) {
+        refuse(by, *outcome.profile);
+        return false;
+    } else { // an instance that has appeared since the greeting stays
+        is_gone = entry->profile && greeted_instance == entry->profile->instance;
+    }
+    if (is_gone) dismiss(*entry);
     entry->must_reply = false;
     check_ready();
+    return is_gone;
 }
 
 void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {

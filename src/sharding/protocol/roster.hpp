@@ -43,7 +43,8 @@ public:
     bool on_members(std::span<const Member> members, Instant now);
     /// The reply to a greeting.
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
-    void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
+    /// True if a participant was dismissed. The reply may have come from another process at its address.
+    bool on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
     void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now);
     /// Messages wait until this node is ready.
     std::optional<Received> take_message();
