@@ -93,6 +93,16 @@ TEST_F(ShardsOnGroup, PlaceTenThousandAsBeforeWithoutAskingEveryMember) {
     EXPECT_EQ(losses, 0);
 }
 
+TEST_F(ShardsOnGroup, RunOnTheBootstrapNodeOnceTheyRunOnAJoiner) {
+    for (std::size_t node = 0; node < 2; ++node) world.add_node();
+    world.start_all();
+    for (std::size_t node = 0; node < 2; ++node) start_shards(node);
+    ASSERT_TRUE(world.run_until([&] { return at(1).running != 0; }, 5s));
+    EXPECT_NE(at(0).running, 0U);
+    world.run_for(1s);
+    EXPECT_EQ(all_begins, std::vector<int>(count, 1)) << "each begins in its place";
+}
+
 TEST_F(ShardsOnGroup, KeepLargeStatesWhenTwoNodesLeaveTogether) {
     padding = 1'000'000;
     count = 12;

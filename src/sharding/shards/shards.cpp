@@ -84,7 +84,7 @@ void Shards::Impl::stop() noexcept {
     const std::scoped_lock lock{mutex_};
     has_stopped_ = true;
     group.swap(group_);
-    for (Registration* const registration : {&inbox_, &service_inbox_, &lease_changes_, &takeover_})
+    for (Registration* const registration : {&inbox_, &service_inbox_, &lease_changes_, &takeover_, &grace_})
         registration->end();
     changes_.unsubscribe();
     node_.remove_shutdown_task(ShutdownPhase::ClusterExiting, path_); // others of this name may come
@@ -122,7 +122,8 @@ void Shards::Impl::on_assigned(ShardStart start) {
     if (has_stopped_) return;
     shards_[i].epoch = start.token.epoch;
     shards_[i].is_takeover = is_takeover;
-    const bool begins_now = mode_ == Mode::Direct && !awaits_margin(i);
+    if (!others_.empty()) end_grace();
+    const bool begins_now = mode_ == Mode::Direct && !grace_ && !awaits_margin(i);
     if (begins_now && !local_.runs(i)) {
         local_.copy(i).is_owed = false; // the group has the state until the shard has begun
         local_.begin(i, start.token.epoch);
@@ -136,6 +137,7 @@ std::string Shards::Impl::on_unassigned(std::size_t shard) {
     const bool passes_wait_on = !has_stopped_ && awaits_margin(shard);
     shards_[shard].is_assigned = false;
     shards_[shard].is_takeover = false;
+    end_grace();
     if (has_older_member_) return {}; // the group has no say yet
     shards_[shard].is_ours = false;
     stop_asking(shard);
@@ -187,8 +189,8 @@ void Shards::Impl::look_later(Look& look, std::chrono::milliseconds delay) {
 
 bool Shards::Impl::may_begin(std::size_t shard) {
     const Shard& one = shards_[shard];
-    return !has_stopped_ && one.is_ours && !one.is_asked_for && !one.has_failed && !local_.runs(shard) &&
-           lease_.is_valid() && !awaits_margin(shard);
+    return !has_stopped_ && !grace_ && one.is_ours && !one.is_asked_for && !one.has_failed &&
+           !local_.runs(shard) && lease_.is_valid() && !awaits_margin(shard);
 }
 
 /// The lease covers only programs that check runs(). A cut-off owner gets its end() when it downs itself.

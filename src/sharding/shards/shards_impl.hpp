@@ -90,6 +90,8 @@ private:
     void use_asks();
     bool holds_outside_group() const;
     void poll();
+    /// The group has placed shards since another member joined, or the time is up.
+    void end_grace();
     void on_polled(const result<Answer>& reply);
     void end_poll();
     void poll_after(std::chrono::milliseconds pause);
@@ -129,6 +131,7 @@ private:
     UniqueFunction<void()> exit_; ///< lets this node exit
     Look soon_, again_;
     Registration inbox_, service_inbox_, lease_changes_, takeover_, retry_;
+    Registration grace_; ///< set while a bootstrap node waits for joiners; nothing begins
     SubscriptionHandle changes_;
 };
 

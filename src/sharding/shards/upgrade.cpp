@@ -84,7 +84,8 @@ void Shards::Impl::poll() {
                                      }));
         return;
     }
-    if (std::exchange(starts_with_node_, false) && others_.empty()) return poll_after(bootstrap_grace);
+    if (std::exchange(starts_with_node_, false) && others_.empty())
+        grace_ = node_.call_after(bootstrap_grace, unless_stopped([](Impl& self) { self.end_grace(); }));
     poll_.is_clean = true;
     poll_.missing = others_.size();
     if (others_.empty()) return end_poll();
@@ -94,6 +95,12 @@ void Shards::Impl::poll() {
             shard_reply_timeout,
             unless_stopped([](Impl& self, const result<Answer>& reply) { self.on_polled(reply); }));
     look_later(again_, ask_again_after);
+}
+
+void Shards::Impl::end_grace() {
+    if (!grace_) return;
+    grace_.end();
+    look_later(soon_, {});
 }
 
 void Shards::Impl::on_polled(const result<Answer>& reply) {
