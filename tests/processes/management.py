@@ -378,6 +378,14 @@ def a_wrong_token_ends_every_command_with_status_4(c):
     for args in (["leave"], ["down", address, "--wait"], ["--wait-for", "converged", "--timeout", "3", "status"]):
         code, _, err = muster(c, *args, urls=urls, token="not-the-right-one")
         assert code == 4 and "HTTP 401" in err, (args, code, err)
+    ours, its = pty.openpty()
+    try:
+        top = subprocess.run([pathlib.Path(c.options.node).parent / "muster", "--url", urls[0], "top"], stdin=its, stdout=its,
+                             stderr=subprocess.PIPE, env={**os.environ, "MUSTER_TOKEN": "not-the-right-one"}, timeout=30)
+    finally:
+        os.close(its)
+        os.close(ours)
+    assert top.returncode == 4 and b"HTTP 401" in top.stderr, top
     assert muster(c, "members", urls=urls)[0] == 0, "the wait has locked this address out"
 
 

@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <fmt/format.h>
 #include <map>
+#include <optional>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <termios.h>
@@ -100,8 +101,8 @@ bool wants_end(std::chrono::milliseconds within) {
 } // namespace
 
 MusterExit run_top(Client& client, const MusterOptions& options) {
-    const Screen screen;
-    if (!screen.is_terminal()) {
+    std::optional<Screen> screen{std::in_place};
+    if (!screen->is_terminal()) {
         std::fputs("muster: top needs a terminal; use --watch instead\n", stderr);
         return MusterExit::Usage;
     }
@@ -109,7 +110,13 @@ MusterExit run_top(Client& client, const MusterOptions& options) {
     const auto interval = options.watch.value_or(std::chrono::milliseconds{1000});
     do {
         std::string trouble;
-        const auto members = look(client, "/cluster/members", trouble);
+        const auto answer = client.get("/cluster/members");
+        if (answer && answer->status == 401) { // repeating a wrong token would lock this address out
+            screen.reset();
+            std::fprintf(stderr, "muster: %s\n", for_terminal(refusal_text(*answer)).c_str());
+            return MusterExit::NotPermitted;
+        }
+        const auto members = look(answer, trouble);
         const auto why = look(client, "/cluster/why", trouble);
         const auto peers = look(client, "/cluster/peers", trouble);
         const auto metrics = client.get("/metrics");
