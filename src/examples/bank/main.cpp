@@ -10,6 +10,7 @@
 #include "branch.hpp"
 #include "teller.hpp"
 #include <boost/asio/use_future.hpp>
+#include <cstdlib>
 #include <iostream>
 #include <muster/node/remote_adapter.hpp>
 #include <muster/runtime.hpp>
@@ -50,7 +51,11 @@ void serve(const std::optional<std::string>& ledger, const std::vector<std::stri
             std::cout << answer(*teller, line) << std::endl;
     }
     teller.reset();
-    node.async_leave(boost::asio::use_future).get().value();
+    const auto left = node.async_leave(boost::asio::use_future).get();
+    if (left) return;
+    // Reads of the ledger may still be under way, and they refer to the branch.
+    std::cerr << "bank: " << left.error().message() << '\n';
+    std::_Exit(1);
 }
 
 } // namespace
