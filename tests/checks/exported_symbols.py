@@ -22,14 +22,14 @@ SHARED = re.compile(r'(?:guard variable for )?boost::asio::(?:detail::call_stack
                     r'error::get_\w+_category\(\)::instance$)')
 # Two of these do no harm: services are found by type_info, tables and constants hold the same in both.
 HARMLESS = re.compile(r'(?:guard variable for )?boost::asio::(?:detail::execution_context_service_base<.*>::id$|'
-                      r'(?:execution|deferred|detail::\w+_t<)|.*::(?:loc|fns|fns_with_execute|fns_with_blocking_execute)$)|'
+                      r'detail::posix_global_impl<boost::asio::system_context>::|(?:execution|deferred|detail::\w+_t<)|.*::(?:loc|fns|fns_with_execute|fns_with_blocking_execute)$)|'
                       r'(?:guard variable for )?boost::beast::.*::loc(?:_\d+)?$|(?:vtable|VTT|typeinfo|typeinfo name) for ')
 DATA = 'bBdDuVvrRgGsS'
 
 
 def listed(library, *options):
     """(type, name) of every symbol that the library defines."""
-    out = subprocess.run(['nm', '--defined-only', '--demangle', *options, library], capture_output=True, text=True, check=True).stdout
+    out = subprocess.run(['nm', '--defined-only', '--demangle', '--no-recurse-limit', *options, library], capture_output=True, text=True, check=True).stdout
     rows = [line.split(' ', 2) for line in out.splitlines() if line.count(' ') >= 2]
     return [(kind, name) for _, kind, name in rows]
 
