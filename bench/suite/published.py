@@ -81,6 +81,5 @@ def ratio_table(result: Result) -> str:
     points = result["points"]
     names = [side["name"] for side in points[0]["sides"]]
     rows = ([name, *(figure(point["sides"][i]["ratio"], 2) for point in points)] for i, name in enumerate(names))
-    measure = "Rate" if result["higher_is_better"] else "Time"
-    heading = f"{measure} relative to {result['limit'].removeprefix('limit: ')}"
+    heading = f"Speed relative to {result['limit'].removeprefix('limit: ')}"
     return table([heading, *(point["label"] for point in points)], rows)
