@@ -173,7 +173,7 @@ TEST_F(LeaseNode, WaitsForTheEndOfAGrantThatNobodyKnowsToBeAliveAndSaysSo) {
     std::string report;
     node.daemon().not_converged_report([&](const ConvergenceReport& r) { report = r.to_string(); });
     world.network.run_for(1s);
-    EXPECT_NE(report.find("dead:1 has a grant"), std::string::npos) << report;
+    EXPECT_NE(report.find("dead:1 holds it"), std::string::npos) << report;
     EXPECT_NE(report.find("of the 40 s"), std::string::npos) << report;
     lease->on_acquire = LeaseAnswer(LeaseOutcome::Held);
     ASSERT_TRUE(world.run_until([&] { return world.agree({&node}); }));

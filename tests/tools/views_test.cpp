@@ -16,7 +16,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::Not;
 
-const boost::json::value members =
+const boost::json::value two_members =
     boost::json::parse(R"({"selfNode":"akka.tcp://s@a:1","leader":"akka.tcp://s@a:1",
   "members":[{"node":"akka.tcp://s@a:1","nodeUid":"1","status":"Up","roles":["dc-default"]},
              {"node":"akka.tcp://s@b:22","nodeUid":"2","status":"Joining","roles":[]}],
@@ -30,11 +30,11 @@ TEST(Table, AlignsItsColumnsAndCannotSteerTheTerminal) {
 }
 
 TEST(MembersView, ShowsWhoAnswersLeadsAndIsUnreachable) {
-    const std::string text = members_view(members, false);
+    const std::string text = members_view(two_members, false);
     EXPECT_THAT(text, HasSubstr("a:1   Up       dc-default  answers, leader"));
     EXPECT_THAT(text, HasSubstr("b:22  Joining"));
     EXPECT_THAT(text, Not(HasSubstr("\x1b")));
-    EXPECT_THAT(members_view(members, true), HasSubstr("\x1b[32mUp\x1b[0m"));
+    EXPECT_THAT(members_view(two_members, true), HasSubstr("\x1b[32mUp\x1b[0m"));
 }
 
 TEST(Views, TakeAnythingThatANodeMaySay) {
@@ -51,7 +51,7 @@ TEST(Views, TakeAnythingThatANodeMaySay) {
 
 TEST(WaitFor, HoldsOnlyWhenANodeHasAnswered) {
     const auto why = boost::json::parse(R"({"converged":false})");
-    const auto holds = [&](const char* condition, const boost::json::value& seen = members) {
+    const auto holds = [&](const char* condition, const boost::json::value& seen = two_members) {
         return is_fulfilled(Condition::parse(condition).value(), seen, why);
     };
     EXPECT_TRUE(holds("up=a:1"));
@@ -69,12 +69,12 @@ TEST(WaitFor, HoldsOnlyWhenANodeHasAnswered) {
 
 TEST(WaitFor, ComparesAddressesAsValues) {
     for (const std::string name : {"B:22", "s@b:22", "S@B:022", "AKKA.TCP://s@b:22", "b.:22", " b:22\n"})
-        EXPECT_FALSE(is_fulfilled(Condition::parse("gone=" + name).value(), members, {})) << name;
+        EXPECT_FALSE(is_fulfilled(Condition::parse("gone=" + name).value(), two_members, {})) << name;
     for (const std::string name : {"b", "$(POD_NAME):22", "http://b:22", "b:22/user/x", "a:1,b:22"})
         EXPECT_FALSE(Condition::parse("gone=" + name)) << name;
-    EXPECT_TRUE(check_cluster(Condition::parse("gone=s@c:3").value(), members));
-    EXPECT_FALSE(check_cluster(Condition::parse("gone=other@b:22").value(), members));
-    EXPECT_FALSE(check_cluster(Condition::parse("gone=pekko://s@b:22").value(), members));
+    EXPECT_TRUE(check_cluster(Condition::parse("gone=s@c:3").value(), two_members));
+    EXPECT_FALSE(check_cluster(Condition::parse("gone=other@b:22").value(), two_members));
+    EXPECT_FALSE(check_cluster(Condition::parse("gone=pekko://s@b:22").value(), two_members));
 }
 
 TEST(MusterOptions, WatchEveryTwoSecondsUnlessToldOtherwise) {
