@@ -94,7 +94,7 @@ Value integer(Number& field, std::uint64_t min = 0, std::uint64_t max = std::num
 /// The condition under which a setting has an effect. Evaluated once all settings are stored. A setting that
 /// differs from its default while the condition is false gets a warning.
 struct Requirement {
-    std::string text;                 ///< completes "goes with": "--strategy keep-referee"
+    std::string text;                 ///< completes "it requires": "--strategy keep-referee"
     std::function<bool()> holds;      ///< empty: always
     std::function<bool()> is_error{}; ///< whether to refuse instead of warn; empty: never
 };

@@ -52,7 +52,7 @@ struct ShardGroupOptions {
     /// Messages that wait on this node for an owner, with about 200 bytes of overhead each. Beyond it
     /// tell() answers Full.
     std::size_t buffer_bytes_max = std::size_t{64} << 20;
-    /// The longest time for a begin or an end.
+    /// The longest time for a begin or an end, not counting other work that the executor completes.
     std::chrono::milliseconds call_timeout{10'000};
     /// How long a move waits for the messages that were sent before it. Then it is postponed. A leaving host
     /// hands over anyway, drops those messages, and its leave fails.
@@ -99,9 +99,9 @@ public:
 
     /// Sends a message to the shard's owner, or buffers it while there is none. Ignores the target and the
     /// priority of `message`. Full: the buffer or the queue to the owner is full. TooLarge: the key or the
-    /// message. NoRoute: no such shard, the group was refused, or the node has left. The size limit
-    /// depends on the owner, so a buffered message is checked only when it is sent. If it is too large then,
-    /// it is dropped and counted (sharding.messages.dropped.unsendable).
+    /// message. NoRoute: no such shard, the group was refused, or the node has left. A buffered message
+    /// is checked against this node's size limit at once, and against the owner's when it is sent. If it is
+    /// too large then, it is dropped and counted (sharding.messages.dropped.unsendable).
     TellResult tell(std::size_t shard, std::string_view key, const Tell& message) const;
     /// As ClusterDaemonHandle::async_ask, in order with tell(). `timeout` includes the time in the buffer.
     /// Further errors: mismatch (the group was refused), invalid_argument (no such shard).
