@@ -207,8 +207,9 @@ def promtool():
     if found or kept.exists():
         return found or kept
     with tempfile.TemporaryDirectory(prefix="muster-promtool-") as folder:
-        done = subprocess.run(f"cd {folder} && apt-get -qq download prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar x ./usr/bin/promtool",
-                              shell=True, capture_output=True, text=True, timeout=120)
+        download = "apt-get -qq download promtool || apt-get -qq download prometheus"  # Debian 13, Debian 12
+        done = subprocess.run(f"({download}) && dpkg-deb --fsys-tarfile prom*.deb | tar x ./usr/bin/promtool",
+                              cwd=folder, shell=True, capture_output=True, text=True, timeout=120)
         unpacked = pathlib.Path(folder, "usr/bin/promtool")
         if not unpacked.exists():
             return print(f"not run: promtool (promtool: {' '.join(done.stderr.split())[-200:]}; set MUSTER_PROMTOOL)")
