@@ -100,7 +100,7 @@ def draw_scaling(answer: dict, path: Path) -> None:
     axes.set_xlabel("nodes")
     axes.set_ylabel(answer["unit"])
     axes.grid(axis="y", color="#dddddd", linewidth=0.6)
-    finish(figure, axes, f"{answer['title']}\nlines: median of the trials; shaded: from the least to the 99th of 100", path)
+    finish(figure, axes, f"{answer['title']}\nlines: median of the trials; shaded: minimum to p99", path)
 
 
 def draw_bars(answer: dict, path: Path) -> None:
@@ -118,4 +118,4 @@ def draw_bars(answer: dict, path: Path) -> None:
     axes.invert_yaxis()
     axes.set_xlim(0, max(1, axes.get_xlim()[1]))
     axes.set_xlabel(answer["unit"])
-    finish(figure, axes, f"{answer['title']}\nbars: median of the trials; lines: from the least to the 99th of 100", path)
+    finish(figure, axes, f"{answer['title']}\nbars: median of the trials; lines: minimum to p99", path)

@@ -39,7 +39,7 @@ class ScalingTable:
 
 TABLES = {
     "joins": ScalingTable("Until all are Up after a simultaneous start", (10, 100), {
-        "one process": ("muster", " ms"),
+        "muster": ("muster", " ms"),
         "memberlist": ("memberlist", " ms")}),
     "agreement": ScalingTable("Until every node sees", (10, 100), {
         "one node joins": ("a new member Up", " ms"),

@@ -122,7 +122,7 @@ QUESTIONS = (
               Program("muster, epoll", "tell_throughput", ("backend=epoll", "mode=stream", "payload=64"))),
              tuple(Point(str(k), (f"paths={k}",), 4_000_000) for k in (1, 100, 4_000, 20_000))),
     Question("latency", "How late a tell comes, 64 bytes, at a share of the highest rate of each", "share of the own highest rate",
-             "us (99 of 100)", Program("limit: blocking sockets", "peer_limit", ("pin=0",)),
+             "us (p99)", Program("limit: blocking sockets", "peer_limit", ("pin=0",)),
              (Program("muster, io_uring", "tell_throughput", ("backend=uring", "pin=0"), 0.4),
               Program("muster, epoll", "tell_throughput", ("backend=epoll", "pin=0"), 0.4)),
              tuple(Point(f"{round(100 * share)} %", ("payload=64",), 8_000_000, rate_share=share) for share in (0.1, 0.5, 0.8)),

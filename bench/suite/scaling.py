@@ -65,9 +65,9 @@ SCALINGS = (
             tuple(Line(name, f"{kind}s_a_second") for name, kind in _GOSSIP), program="gossip_throughput"),
     Scaling("gossip-bytes", "The size of one frame of gossip", "bytes", ("trials=0",), _GOSSIP_COUNTS,
             tuple(Line(name, f"{kind}_bytes") for name, kind in _GOSSIP[:3]), rounds_max=1, program="gossip_throughput"),
-    Scaling("joins", "From the start of all nodes at once until each sees all Up", "ms", ("ask=join",), _COUNTS, (
-        Line("one process", "join_ms"),
-        Line("a process each, with the start of its loop", "join_ms", **_PROCESSES),
+    Scaling("joins", "Time until all nodes are Up after a simultaneous start", "ms", ("ask=join",), _COUNTS, (
+        Line("muster", "join_ms"),
+        Line("muster, one process per node, including its start", "join_ms", **_PROCESSES),
         Line("memberlist", "join_ms", **{**_MEMBERLIST, "quick": True})), runs=3, rounds_max=5),
     Scaling("agreement", "From a change until every node has seen it", "ms", ("ask=change",), _COUNTS, (
         Line("one node joins", "join_seen_ms"),

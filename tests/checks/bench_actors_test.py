@@ -130,12 +130,12 @@ class Suite(unittest.TestCase):
         self.json.write_text(json.dumps({'question': 'joins', 'points': points}))
 
     def test_a_table_by_node_count_has_units_and_empty_cells(self):
-        self.write_joins(('one process', 12.34), ('memberlist', 2345.6))
+        self.write_joins(('muster', 12.34), ('memberlist', 2345.6))
         self.assertEqual(self.publish().returncode, 0)
         self.assertIn('| muster | 12.3 ms | |\n| memberlist | 2 350 ms | |\n', self.pages(self.root)[1])
 
     def test_a_table_that_lacks_a_row_is_not_published(self):
-        self.write_joins(('one process', 12.34))
+        self.write_joins(('muster', 12.34))
         self.assert_refused("joins lacks 'memberlist'")
 
     def test_another_json_file_is_not_published(self):
