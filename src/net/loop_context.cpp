@@ -25,7 +25,13 @@ private:
     LoopContext& loop_;
 };
 
-LoopContext::~LoopContext() { close(); }
+LoopContext::~LoopContext() {
+    close();
+    if (inbox_empty()) return;
+    // A Runtime and its workers are closed one after the other, and may post to each other meanwhile.
+    const Scope scope(*this);
+    destroy_queued();
+}
 
 bool LoopContext::running_in_this_thread() const noexcept {
     return thread_call_stack::contains(const_cast<LoopContext*>(this)) != nullptr;

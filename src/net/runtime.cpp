@@ -26,4 +26,9 @@ Task<result<void>> Runtime::sleep_for(Duration duration) {
     return sleep_until(forever ? Instant::max() : now + duration);
 }
 
+result<Runtime*> Runtime::worker(std::size_t) {
+    return Error{Errc::not_supported, "workers of the " + std::string{backend()} + " Runtime",
+                 "use a Runtime from make_runtime(), or no workers"};
+}
+
 } // namespace muster::net

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/setting_limits.hpp"
 #include "base/split_mix64.hpp"
-#include "base/what_of.hpp"
 #include "daemon_impl.hpp"
 #include "downing.hpp"
 #include "ownership/service.hpp"
@@ -17,12 +16,6 @@ using Daemon = ClusterDaemonHandle::Daemon;
 
 namespace {
 
-/// The sink itself, if it is a Dispatcher, else one that passes on to it.
-std::shared_ptr<Dispatcher> dispatcher_of(std::shared_ptr<RemoteMessageSink> sink) {
-    auto own = std::dynamic_pointer_cast<Dispatcher>(sink);
-    return own ? own : std::make_shared<Dispatcher>(std::move(sink));
-}
-
 /// Subscribers are called on the Runtime's thread, whoever subscribes. After the end of the node there is no
 /// way to that thread any more: then they are called on the subscribing one.
 ClusterEventBus::Options bus_options(const std::shared_ptr<RuntimeGate>& gate) {
@@ -35,7 +28,7 @@ ClusterEventBus::Options bus_options(const std::shared_ptr<RuntimeGate>& gate) {
         });
         if (!is_posted) work();
     };
-    options.on_failure = [gate](std::exception_ptr thrown) { note_thrown(*gate, std::move(thrown)); };
+    options.on_failure = [gate](const std::exception_ptr& thrown) { note_thrown(*gate, thrown); };
     return options;
 }
 
@@ -76,13 +69,6 @@ result<void> validate_phases(const DaemonConfig& config) {
 
 } // namespace
 
-void note_thrown(RuntimeGate& gate, std::exception_ptr thrown) {
-    gate.pass([&](net::Runtime& runtime) {
-        runtime.metrics().counter("node.subscribers.threw").add();
-        runtime.log().warning("node.subscriber.threw", {}, {{"what", what_of(std::move(thrown))}});
-    });
-}
-
 result<void> DaemonConfig::validate() const {
     ClusterSettings fitted = cluster;
     fit_mutual_monitoring(fitted.failure_detector);
@@ -94,6 +80,11 @@ result<void> DaemonConfig::validate() const {
             Errc::invalid_argument, "setting transport-shutdown-timeout", "use at most 8760 hours", {}};
     if (reply_timeout.count() <= 0 || reply_timeout > setting_duration_max)
         return Error{Errc::invalid_argument, "setting reply-timeout", "use 1 ms to 8760 hours", {}};
+    if (workers > net::Runtime::workers_max)
+        return Error{Errc::invalid_argument, "setting workers",
+                     "use at most " + std::to_string(net::Runtime::workers_max)};
+    if (worker_timeout < WorkerMonitor::stuck_after || worker_timeout > setting_duration_max)
+        return Error{Errc::invalid_argument, "setting worker-timeout", "use 1 s to 8760 hours"};
     if (auto ok = validate_phases(*this); !ok) return ok;
     if (auto ok = validate_downing(*this); !ok) return ok;
     if (auto ok = validate_discovery(*this); !ok) return ok;
@@ -158,14 +149,15 @@ std::chrono::milliseconds DaemonConfig::shutdown_time_max() const {
 }
 
 Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
-               std::shared_ptr<RemoteMessageSink> sink)
+               std::shared_ptr<RemoteMessageSink> sink, std::vector<net::Runtime*> workers)
     : runtime_(runtime), gate_(std::make_shared<RuntimeGate>(runtime)), executor_(runtime.executor()),
-      transport_(std::move(transport)), config_(std::move(config)),
-      dispatcher_(dispatcher_of(std::move(sink))), random_(make_random()),
+      transport_(std::move(transport)), config_(std::move(config)), random_(make_random()),
       core_(transport_->self(), config_.cluster, random_,
             config_compat(config_, transport_->self().address().system)),
       quorum_observers_(config_.quorum_observers), bus_(bus_options(gate_)), published_(runtime),
-      finished_(runtime), tasks_(runtime), main_(runtime), asks_(runtime.metrics(), RandomSource(random_)()),
+      finished_(runtime), tasks_(runtime), main_(runtime),
+      messaging_(runtime, std::move(workers), gate_, *transport_, config_, std::move(sink),
+                 RandomSource(random_)()),
       removal_margin_(removal_margin(config_)), shutdown_(phases_of(config_)) {
     if (transport_->proves_addresses()) {
         core_.expect_proofs();
@@ -178,9 +170,32 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     make_resolver();
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
     snapshot_.state = core_.state();
+    messaging_.set_state(core_.state());
 }
 
 Daemon::~Daemon() = default;
+
+bool Daemon::bind_dispatcher() {
+    return messaging_.bind(ownership::manifest,
+                           [this](const ReceivedTell& tell) { ownership_->on_tell(tell); });
+}
+
+void Daemon::unbind_dispatcher() {
+    ownership_->close();
+    messaging_.unbind();
+}
+
+bool Daemon::are_removals_settled() {
+    bool settled = true;
+    const DaemonSnapshot now = snapshot();
+    with_runtime([&](net::Runtime& runtime) { settled = now.are_removals_settled(runtime.monotonic_now()); });
+    return settled;
+}
+
+void Daemon::end_asks_to(const UniqueAddress& node) {
+    const std::optional<Member> there = member_at(*core_.state(), node.address());
+    messaging_.end_asks_to(node, there && there->unique_address() != node);
+}
 
 RandomSource Daemon::make_random() {
     std::uint64_t state = 0;
@@ -348,6 +363,7 @@ void Daemon::carry_out(effect::Send& e) { transport_->send(e.to, e.message); }
 void Daemon::carry_out(effect::Publish& e) {
     if (config_.observer) config_.observer(e.state);
     note_removals(e.events);
+    messaging_.set_state(e.state);
     update_snapshot(e);
     update_monitored();
     measure_tombstones();
@@ -357,7 +373,8 @@ void Daemon::carry_out(effect::Publish& e) {
     update_departed();
     tell_resolver(e);
     ownership_->on_published(e, snapshot_.converged, resolver_ ? &resolver_->model() : nullptr);
-    on_published(e);
+    // A core that stops withdraws all members, which says nothing of them.
+    if (!core_.is_stopped()) messaging_.watches().on_published(*e.state, e.events);
     publications_.push_back({std::move(e.state), std::move(e.events)});
     published_.notify();
     if (config_.cluster.publish_stats_interval == std::chrono::milliseconds::zero()) publish_stats();
@@ -427,10 +444,7 @@ void Daemon::carry_out(effect::Quarantine& e) {
     transport_->quarantine(e.node, e.harmless);
     // Not at the removal, which overtakes the last replies of a node that leaves gracefully.
     if (!core_.is_stopped()) end_asks_to(e.node);
-    if (!core_.is_stopped() && actor_watches_.knows(e.node)) {
-        actor_watches_.on_removed(e.node);
-        tend_actor_watches();
-    }
+    if (!core_.is_stopped()) messaging_.watches().on_removed(e.node);
     // A node that left in order is quarantined some time after its removal; by then its successor may be a
     // member, for which an earlier expect() had no effect.
     for (const Member& successor : core_.state()->latest().find_all(e.node.address()))
@@ -452,6 +466,7 @@ void Daemon::carry_out(effect::NewIncarnation&) {
     transport_->renew_incarnation(uid);
     feed([&](const Now& now, Effects& out) { core_.on_new_incarnation(transport_->self(), now, out); });
     make_resolver(); // the new resolver has seen no member yet
+    messaging_.set_state(core_.state());
     const std::lock_guard lock(snapshot_mutex_);
     snapshot_.state = core_.state();
 }

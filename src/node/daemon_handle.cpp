@@ -111,21 +111,31 @@ Registration ClusterDaemonHandle::watch_node(const UniqueAddress& node,
         patience = std::clamp(*unreachable_for, std::chrono::milliseconds(0),
                               std::chrono::milliseconds(setting_duration_max));
     auto watch = std::make_shared<Watch>(node, daemon_->guarded(std::move(callback)), patience);
-    daemon_->post_or_run([watch](Daemon& d) mutable { d.watch(std::move(watch)); });
+    daemon_->post_or_run(
+        [watch](Daemon& d) mutable { d.messaging().watches().watch_node(std::move(watch)); });
     return Registration(std::move(watch));
 }
 
 Registration ClusterDaemonHandle::call_after(std::chrono::milliseconds delay,
                                              std::function<void()> callback) {
-    const Duration wait =
-        std::clamp(delay, std::chrono::milliseconds(0), std::chrono::milliseconds(setting_duration_max));
-    auto call = std::make_shared<LaterCall>(daemon_->guarded(std::move(callback)));
-    daemon_->post([call, wait](Daemon& d) mutable { d.call_after(wait, std::move(call)); });
-    return Registration(std::move(call));
+    const Messaging& messaging = daemon_->messaging();
+    return messaging.call_after(messaging.current_loop(), delay, std::move(callback));
+}
+
+Registration ClusterDaemonHandle::watch(const ActorAddress& actor, std::function<void(ActorFate)> callback) {
+    return daemon_->messaging().watch(actor, std::move(callback));
+}
+
+std::span<net::Runtime* const> ClusterDaemonHandle::workers() const noexcept {
+    return daemon_->messaging().workers();
+}
+
+std::vector<WorkerStatus> ClusterDaemonHandle::worker_statuses() const {
+    return daemon_->messaging().worker_statuses();
 }
 
 Registration ClusterDaemonHandle::on_session_ended(std::function<void(const SessionEnd&)> callback) {
-    return daemon_->session_observers().add(daemon_->guarded(std::move(callback)));
+    return daemon_->messaging().session_observers().add(daemon_->guarded(std::move(callback)));
 }
 
 detail::StartReply ClusterDaemonHandle::start_reply(const ActorAddress& to) const {
@@ -134,7 +144,7 @@ detail::StartReply ClusterDaemonHandle::start_reply(const ActorAddress& to) cons
     return {executor(), std::make_shared<detail::ReplyRoute>(std::move(route))};
 }
 
-Dispatcher& ClusterDaemonHandle::dispatcher() const { return daemon_->dispatcher(); }
+Dispatcher& ClusterDaemonHandle::dispatcher() const { return *daemon_->messaging().dispatcher(); }
 
 bool ClusterDaemonHandle::are_removals_settled() const { return daemon_->are_removals_settled(); }
 
@@ -174,23 +184,15 @@ void ClusterDaemonHandle::remove_quorum_observer(std::shared_ptr<QuorumObserver>
 }
 
 TellResult ClusterDaemonHandle::tell(const Address& to, const Tell& message) const {
-    auto answer = TellResult::NoRoute;
-    daemon_->with_transport([&](ClusterTransport& transport) { answer = transport.tell(to, message); });
-    return answer;
+    return daemon_->messaging().tell(to, message);
 }
 
 TellResult ClusterDaemonHandle::tell(const ActorAddress& to, Tell message) const {
     message.target_path = to.path();
-    auto answer = TellResult::NoRoute;
-    daemon_->with_transport([&](ClusterTransport& transport) { answer = transport.tell_actor(to, message); });
-    return answer;
+    return daemon_->messaging().tell_actor(to, message);
 }
 
-TellRoute ClusterDaemonHandle::route(const Address& to) const {
-    TellRoute route;
-    daemon_->with_transport([&](ClusterTransport& transport) { route = transport.route(to); });
-    return route;
-}
+TellRoute ClusterDaemonHandle::route(const Address& to) const { return daemon_->messaging().route(to); }
 
 std::size_t ClusterDaemonHandle::tell_members(std::string_view path, Tell message,
                                               std::string_view role) const {
@@ -201,7 +203,9 @@ std::size_t ClusterDaemonHandle::tell_members(std::string_view path, Tell messag
     return accepted;
 }
 
-boost::asio::any_io_executor ClusterDaemonHandle::executor() const { return daemon_->executor(); }
+boost::asio::any_io_executor ClusterDaemonHandle::executor() const {
+    return daemon_->messaging().current_loop().executor();
+}
 
 namespace {
 
@@ -246,22 +250,6 @@ void ClusterDaemonHandle::start_up(const std::shared_ptr<Daemon>& daemon, Waiter
     daemon->post_or_run([done = std::move(done)](Daemon& d) mutable { d.when_up(std::move(done)); });
 }
 
-Error tell_error(TellResult answer, const std::string& to) {
-    switch (answer) {
-    case TellResult::Queued: break;
-    case TellResult::Full:
-        return {Errc::limit_reached, to, "too many tells are waiting for queue space to that node", {}};
-    case TellResult::NoRoute: return {Errc::not_found, to, "no association: shut down or quarantined", {}};
-    case TellResult::Unreachable:
-        return {Errc::unreachable,
-                to,
-                "the node is unreachable, and the queue of tells to its address is full",
-                {}};
-    case TellResult::TooLarge: return {Errc::too_large, to, "raise frame-bytes-max or send less", {}};
-    }
-    return {};
-}
-
 void ClusterDaemonHandle::start_tell(const std::shared_ptr<Daemon>& daemon, const Address& to,
                                      const Tell& tell, Done done) {
     if (!to.host || !to.port) {
@@ -275,13 +263,12 @@ void ClusterDaemonHandle::start_tell(const std::shared_ptr<Daemon>& daemon, cons
         if (result == TellResult::Queued) return done({});
         done(tell_error(result, to.to_string()));
     };
-    daemon->with_transport(
-        [&](ClusterTransport& transport) { transport.tell_when_room(to, tell, std::move(answer)); });
+    daemon->messaging().tell_when_room(to, tell, std::move(answer));
 }
 
 void ClusterDaemonHandle::start_ask(const std::shared_ptr<Daemon>& daemon, const ActorAddress& to,
                                     const Tell& question, std::chrono::milliseconds timeout, Asker asker) {
-    daemon->ask(to, question, timeout, std::move(asker));
+    daemon->messaging().ask(to, question, timeout, std::move(asker), Messaging::Send::Gathered);
 }
 
 namespace {
@@ -318,8 +305,14 @@ result<ClusterDaemonHandle> spawn_daemon(net::Runtime& runtime, std::shared_ptr<
              {"acceptable_pause_ms", std::to_string(detector.acceptable_heartbeat_pause.count())},
              {"alone_after_ms", std::to_string(detector.alone_after.count())},
              {"fast_monitors", std::to_string(detector.fast_monitors)}});
-    auto daemon = std::make_shared<ClusterDaemonHandle::Daemon>(runtime, std::move(transport),
-                                                                std::move(config), std::move(sink));
+    std::vector<net::Runtime*> workers;
+    while (workers.size() < config.workers) {
+        auto worker = runtime.worker(workers.size());
+        if (!worker) return std::move(worker).error();
+        workers.push_back(*worker);
+    }
+    auto daemon = std::make_shared<ClusterDaemonHandle::Daemon>(
+        runtime, std::move(transport), std::move(config), std::move(sink), std::move(workers));
     if (!daemon->bind_dispatcher())
         return Error{Errc::invalid_argument, "sink", "give each node a Dispatcher of its own", {}};
     // The posted action holds the daemon: a handle that is dropped at once still stops a started daemon.

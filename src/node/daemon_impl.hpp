@@ -3,14 +3,9 @@
 /// The running node: waits, feeds the pure values of cluster/, and carries out their effects
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
-#include "actor_watches.hpp"
-#include "asks.hpp"
-#include "delivery_port.hpp"
-#include "later_calls.hpp"
-#include "runtime_gate.hpp"
+#include "common/callbacks.hpp"
+#include "messaging/messaging.hpp"
 #include "service_state.hpp"
-#include "session_observers.hpp"
-#include "watches.hpp"
 #include <deque>
 #include <exception>
 #include <list>
@@ -35,11 +30,6 @@ namespace ownership {
 class Service;
 }
 
-/// Why a tell was not accepted.
-Error tell_error(TellResult answer, const std::string& to);
-/// Counts and logs what a callback of the application threw; nothing once the node has ended.
-void note_thrown(RuntimeGate& gate, std::exception_ptr thrown);
-
 /// The part of DaemonConfig::validate() that concerns discovery.
 result<void> validate_discovery(const DaemonConfig& config);
 
@@ -50,7 +40,7 @@ class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
-           std::shared_ptr<RemoteMessageSink> sink);
+           std::shared_ptr<RemoteMessageSink> sink, std::vector<net::Runtime*> workers);
     ~Daemon() override;
 
     // --- any thread
@@ -83,23 +73,14 @@ public:
     /// A callback of the application in a form that throws nothing: what it throws goes to note_thrown().
     template <class Callback>
     auto guarded(Callback callback) const {
-        return [gate = gate_, callback = std::move(callback)](auto&&... told) mutable {
-            try {
-                callback(std::forward<decltype(told)>(told)...);
-            } catch (...) {
-                note_thrown(*gate, std::current_exception());
-            }
-        };
+        return muster::guarded(gate_, std::move(callback));
     }
     boost::asio::any_io_executor executor() const noexcept { return executor_; }
-    Dispatcher& dispatcher() const noexcept { return *dispatcher_; }
-    const std::shared_ptr<Replies>& replies() const noexcept { return port_->replies; }
-    Delivery::Port* port() const noexcept { return port_.get(); }
+    Messaging& messaging() noexcept { return messaging_; }
+    const std::shared_ptr<Replies>& replies() const noexcept { return messaging_.port()->replies; }
     const std::shared_ptr<ownership::Service>& ownership() const noexcept { return ownership_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
-    SessionObservers& session_observers() noexcept { return session_observers_; }
-    void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asker asker);
     bool are_removals_settled();
     std::vector<std::shared_ptr<const SbrDecisionRecord>> decisions() const;
     std::vector<UniqueAddress> monitored() const;
@@ -108,6 +89,7 @@ public:
     // --- Runtime's thread
     /// Makes this node the dispatcher's. False when that belongs to another one.
     bool bind_dispatcher();
+    void unbind_dispatcher();
     /// The coroutine that keeps the daemon alive from spawn to its end, and notices when the Runtime is
     /// destroyed first.
     class Stake;
@@ -117,10 +99,6 @@ public:
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
     void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task);
     void remove_shutdown_task(ShutdownPhase phase, const std::string& name);
-    void watch(std::shared_ptr<Watch> watch);
-    void watch_actor(const std::shared_ptr<ActorWatch>& watch);
-    void unwatch_actor(const ActorWatch& watch);
-    void call_after(Duration delay, std::shared_ptr<LaterCall> call);
     using UpWaiter = detail::Completer<result<void>>;
     void when_up(UpWaiter waiter);
     /// Calls `done` once the node has begun to join, or cannot start.
@@ -147,7 +125,7 @@ public:
     bool is_acquainted(const Address& address) const override;
     bool is_member(const UniqueAddress& node) const override;
     bool keeps_link(const UniqueAddress& peer) const override { return core_.keeps_link(peer); }
-    void on_session_ended(const SessionEnd& end) override { session_observers_.notify(end); }
+    void on_session_ended(const SessionEnd& end) override { messaging_.session_observers().notify(end); }
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);
@@ -197,6 +175,7 @@ private:
     void update_snapshot(const effect::Publish& published);
     void update_monitored();
     void expect_newcomers(const std::vector<ClusterEvent>& events);
+    void end_asks_to(const UniqueAddress& node);
     RandomSource make_random();
 
     // --- daemon_measures.cpp: metrics of the state
@@ -205,22 +184,6 @@ private:
     void measure_tombstones();
     void measure_identity();
     void measure_convergence(const std::vector<ClusterEvent>& events);
-
-    // --- daemon_questions.cpp: questions to other nodes, and who watches them
-    void on_answer(std::uint64_t number, const ReceivedTell& tell);
-    void expire_asks();
-    void on_published(const effect::Publish& published);
-    void end_asks_to(const UniqueAddress& node);
-    void tell_watchers(std::vector<Watches::Told> told);
-    void end_questions();
-    void make_later_calls();
-
-    // --- daemon_actor_watches.cpp: watches of actors
-    /// False if the tell is malformed or not from a member.
-    bool on_watch_tell(const ReceivedTell& tell);
-    std::optional<std::uint64_t> watched_handler(std::string_view path);
-    bool send_watch_message(const UniqueAddress& to, const WatchMessage& message);
-    void tend_actor_watches();
 
     // --- daemon_tasks.cpp: the coroutines that wait
     net::Task<void> run(std::unique_ptr<Stake> stake);
@@ -291,7 +254,6 @@ private:
     boost::asio::any_io_executor executor_;
     std::shared_ptr<ClusterTransport> transport_;
     DaemonConfig config_;
-    std::shared_ptr<Dispatcher> dispatcher_; ///< the transport's sink
     RandomSource random_;
     ClusterCore core_;
     std::vector<std::shared_ptr<QuorumObserver>> quorum_observers_;
@@ -313,20 +275,9 @@ private:
     net::TaskGroup tasks_; ///< everything periodic
     net::TaskGroup main_;  ///< run(), which owns this object while it runs
 
-    Asks asks_;
-    std::shared_ptr<Delivery::Port> port_; ///< of dispatcher_, while it belongs to this node
-    net::TimerId ask_timer_ = net::TimerId::None;
-    SessionObservers session_observers_;
+    Messaging messaging_;
     ServiceState services_;
     std::shared_ptr<ownership::Service> ownership_; ///< never null
-    Watches watches_;
-    net::TimerId watch_timer_ = net::TimerId::None;
-    ActorWatches actor_watches_;
-    std::uint64_t watched_handlers_ = 0; ///< the last HandlerLife::id
-    bool actor_watch_retries_ = false;   ///< its timer is set
-    bool actor_watch_repeats_ = false;   ///< its timer is set
-    LaterCalls later_calls_;
-    net::TimerId later_timer_ = net::TimerId::None; ///< of the next one
 
     GossipPtr measured_;                 ///< the state that the tombstone gauges describe
     std::optional<Instant> diverged_at_; ///< until all have seen the state again
@@ -387,7 +338,7 @@ public:
     Stake(const Stake&) = delete;
     Stake& operator=(const Stake&) = delete;
     ~Stake() {
-        daemon_->end_questions();
+        daemon_->unbind_dispatcher();
         daemon_->gate_->close();
         daemon_->replies()->close();
         daemon_->transport_.reset();

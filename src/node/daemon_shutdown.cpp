@@ -41,6 +41,9 @@ void Daemon::add_membership_tasks() {
         if (!core_.is_stopped()) feed([&](const Now& now, Effects& out) { core_.stop(now, out); });
         done();
     });
+    if (config_.workers != 0)
+        add_shutdown_task(ShutdownPhase::BeforeActorSystemTerminate, "workers",
+                          [this](TaskDone done) { messaging_.drain_workers(std::move(done)); });
     add_shutdown_task(ShutdownPhase::ActorSystemTerminate, "transport",
                       [this](TaskDone done) { close_transport(std::move(done)); });
 }

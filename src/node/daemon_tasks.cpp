@@ -25,7 +25,8 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     const auto& settings = config_.cluster;
     if (resolver_)
         core_.expect_removal_margin(std::min(resolver_->settings().stable_after, removal_margin(config_)));
-    transport_->start(*this, dispatcher_);
+    transport_->start(*this, messaging_.dispatcher());
+    messaging_.start();
     tasks_.spawn(publisher());
     tasks_.spawn(join_ticks());
     tasks_.spawn(periodic(settings.gossip_interval, &ClusterCore::tick_gossip));
@@ -53,17 +54,12 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     tasks_.cancel();
     co_await tasks_.join();
     for (auto& [key, timer] : std::exchange(timers_, {})) runtime_.cancel(timer);
-    for (const net::TimerId timer : {leave_timer_, settle_timer_, ask_timer_, watch_timer_, later_timer_})
+    for (const net::TimerId timer : {leave_timer_, settle_timer_})
         if (timer != net::TimerId::None) runtime_.cancel(timer);
     lease_asked_.reset(); // a late answer begins nothing
     settle_waiters_.clear();
-    later_calls_.clear();
-    actor_watches_ = ActorWatches{};
     ended_ = true;
-    asks_.close();
-    std::vector<Watches::Told> own;
-    watches_.close(core_.self(), own);
-    tell_watchers(std::move(own));
+    messaging_.stop();
     const ShutdownReason reason = end_reason();
     {
         const std::lock_guard lock(snapshot_mutex_);

@@ -6,15 +6,11 @@
 namespace muster {
 
 std::size_t tell_bytes_max_of(const ClusterDaemonHandle& node) {
-    ServiceState& state = ClusterDaemonHandle::Daemon::of(node)->services();
-    const std::scoped_lock lock{state.mutex};
-    return state.tell_bytes_max;
+    return ClusterDaemonHandle::Daemon::of(node)->messaging().port()->tell_bytes_max;
 }
 
 void note_tell_bytes_max(const ClusterDaemonHandle& node, std::size_t bytes) {
-    ServiceState& state = ClusterDaemonHandle::Daemon::of(node)->services();
-    const std::scoped_lock lock{state.mutex};
-    state.tell_bytes_max = bytes;
+    ClusterDaemonHandle::Daemon::of(node)->messaging().port()->tell_bytes_max = bytes;
 }
 
 bool is_queue_full(const Error& refusal) {

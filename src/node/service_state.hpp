@@ -17,7 +17,6 @@ struct ServiceState {
     std::map<std::string, std::weak_ptr<void>, std::less<>> objects;
     std::optional<Error> leave_error;
     std::uint64_t last_number = 0;
-    std::size_t tell_bytes_max = SIZE_MAX; ///< see tell_bytes_max_of()
 };
 
 } // namespace muster

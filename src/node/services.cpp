@@ -30,6 +30,16 @@ void NodeServices::count(std::string_view counter, std::uint64_t amount) const {
 
 boost::asio::any_io_executor NodeServices::executor() const { return daemon_->executor(); }
 
+boost::asio::any_io_executor NodeServices::current_executor() const {
+    return messaging().current_loop().executor();
+}
+
+Registration NodeServices::call_after(std::chrono::milliseconds delay, std::function<void()> callback) const {
+    return messaging().call_after(*messaging().loops().front(), delay, std::move(callback));
+}
+
+Messaging& NodeServices::messaging() const noexcept { return daemon_->messaging(); }
+
 const DaemonConfig& NodeServices::config() const noexcept { return daemon_->config(); }
 
 bool NodeServices::runs_older_release(const UniqueAddress& member) const {
@@ -46,7 +56,7 @@ TellRoute NodeServices::route(const Address& to) const {
 
 void NodeServices::ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds timeout,
                        Asker asker) const {
-    daemon_->ask(to, question, timeout, std::move(asker));
+    messaging().ask(to, question, timeout, std::move(asker), Messaging::Send::AtOnce);
 }
 
 void NodeServices::remove_shutdown_task(ShutdownPhase phase, std::string name) const {
@@ -56,7 +66,7 @@ void NodeServices::remove_shutdown_task(ShutdownPhase phase, std::string name) c
 }
 
 Delivery NodeServices::delivery(const ReceivedTell& tell, std::string_view path) const noexcept {
-    return {tell, path, daemon_->port()};
+    return {tell, path, messaging().port().get()};
 }
 
 void NodeServices::fail_leave(Error why) const {

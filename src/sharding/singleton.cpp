@@ -13,7 +13,8 @@ ShardGroupOptions singleton_options(ShardGroupOptions options) {
 ShardHost singleton_shard_host(SingletonHost host) {
     ShardHost shard{.begin = std::move(host.begin),
                     .async_begin = std::move(host.async_begin),
-                    .executor = std::move(host.executor)};
+                    .executor = std::move(host.executor),
+                    .on_workers = host.on_workers};
     if (host.end) shard.end = [end = std::move(host.end)](std::size_t) { return end(); };
     if (host.async_end) shard.async_end = [end = std::move(host.async_end)](std::size_t) { return end(); };
     if (host.receive)

@@ -43,6 +43,7 @@ void Process::turn() {
         Process& process;
         ~Sleep() { process.sleep(); }
     } sleep_after{*this};
+    const net::OnWorker on_worker{worker_};
     run_until(now(), AtLimit::Return);
 }
 
@@ -113,6 +114,17 @@ void Process::set_clock(Clock clock) noexcept {
     world_base_ = fabric_.now() + busy_for();
     clock_ = clock;
     disarm(); // its deadline was computed with the old clock
+    fabric_.make_runnable(*this);
+}
+
+void Process::follow(const Process& parent, net::CurrentWorker worker) noexcept {
+    runtime_ = parent.runtime_;
+    worker_ = worker;
+    paused_ = paused_ || parent.paused_;
+    local_base_ = parent.local_base_;
+    world_base_ = parent.world_base_;
+    clock_ = parent.clock_;
+    disarm();
     fabric_.make_runnable(*this);
 }
 

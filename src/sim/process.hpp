@@ -3,6 +3,7 @@
 /// One simulated process: a loop that runs when the Fabric gives it a turn.
 #include "fabric.hpp"
 #include "leak_counter.hpp"
+#include "net/worker_loops.hpp"
 #include <muster/net/loop_context.hpp>
 #include <muster/net/waiter.hpp>
 
@@ -47,6 +48,8 @@ public:
         return fabric_.wall_at(fabric_.now() + busy_for()) + clock_.wall_offset;
     }
     void set_clock(Clock clock) noexcept;
+    /// Makes this loop a worker of `parent`'s process, with its clock as it is now.
+    void follow(const Process& parent, net::CurrentWorker worker) noexcept;
     void pause() noexcept { paused_ = true; }
     void resume();
     bool paused() const noexcept { return paused_; }
@@ -68,6 +71,7 @@ private:
     HostId host_;
     std::uint64_t number_ = 0;
     Runtime* runtime_ = nullptr;
+    net::CurrentWorker worker_;
     std::shared_ptr<ProcessLeakCounter> leak_counter_;
     boost::asio::any_io_executor executor_;
     net::ParkingLot* parking_lot_;

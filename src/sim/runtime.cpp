@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/asio/this_coro.hpp>
 #include <fmt/format.h>
+#include <map>
 #include <muster/ensure.hpp>
 #include <vector>
 
@@ -94,9 +95,21 @@ public:
         process_.measure(metrics_->histogram("runtime.timer.lateness_ns"));
     }
 
+    /// A worker of `parent`.
+    SimRuntime(SimRuntime& parent, std::size_t index)
+        : metrics_(parent.metrics_), chunks_(parent.chunks_), fabric_(parent.fabric_),
+          process_(fabric_, parent.host(), std::make_shared<ProcessLeakCounter>(metrics_, chunks_)),
+          random_(fabric_.fork_random()), log_(stderr_log_sink(), [this] { return process_.wall_now(); }, {}),
+          resolve_queue_max_(parent.resolve_queue_max_), parent_(&parent) {
+        process_.follow(parent.process_, {index, this});
+    }
+
     ~SimRuntime() override {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed from inside itself");
+        is_ending_ = true;
         process_.terminate();
+        for (const auto& [index, worker] : workers_) worker->process_.terminate();
+        workers_.clear();
         for (const auto& listener : listeners_) {
             if (const auto alive = listener.lock()) alive->close();
         }
@@ -128,25 +141,52 @@ public:
     bool in_runtime_thread() const noexcept override { return process_.running_in_this_thread(); }
 
     void run() override {
+        if (parent_) return;
         fabric_.run_while([] { return true; }, Instant::max(), false);
     }
     void run_until(Instant when) override {
+        if (parent_) return;
         fabric_.run_while([] { return true; }, process_.to_world(when), true);
     }
-    void stop() noexcept override { fabric_.stop(); }
-    void start_thread() override { MUSTER_ENSURE(false, "a simulated world runs on its caller's thread"); }
+    void stop() noexcept override {
+        if (!parent_) fabric_.stop();
+    }
+    void start_thread() override {
+        MUSTER_ENSURE(parent_ != nullptr, "a simulated world runs on its caller's thread");
+    }
+    result<net::Runtime*> worker(std::size_t index) override {
+        if (parent_) return parent_->worker(index);
+        if (auto ok = net::check_worker(index, is_ending_); !ok) return std::move(ok).error();
+        auto& worker = workers_[index];
+        if (!worker) worker = std::make_unique<SimRuntime>(*this, index);
+        return worker.get();
+    }
 
-    Logger& log() noexcept override { return log_; }
+    Logger& log() noexcept override { return parent_ ? parent_->log_ : log_; }
     Metrics& metrics() noexcept override { return *metrics_; }
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
 
     HostId host() const noexcept override { return process_.host(); }
-    void pause() noexcept override { process_.pause(); }
-    void resume() noexcept override { process_.resume(); }
+    void pause() noexcept override {
+        process_.pause();
+        for (const auto& [index, worker] : workers_) worker->pause();
+    }
+    void resume() noexcept override {
+        process_.resume();
+        for (const auto& [index, worker] : workers_) worker->resume();
+    }
     bool paused() const noexcept override { return process_.paused(); }
-    void set_clock(Clock clock) noexcept override { process_.set_clock(clock); }
+    void set_clock(Clock clock) noexcept override {
+        if (parent_) return parent_->set_clock(clock);
+        process_.set_clock(clock);
+        for (const auto& [index, worker] : workers_) worker->process_.follow(process_, {index, worker.get()});
+    }
     std::shared_ptr<const LeakCounter> leak_counter() const override { return process_.leak_counter(); }
-    bool settle() override { return process_.settle(); }
+    bool settle() override {
+        bool is_settled = process_.settle();
+        for (const auto& [index, worker] : workers_) is_settled = worker->settle() && is_settled;
+        return workers_.empty() ? is_settled : process_.settle() && is_settled;
+    }
     void spend(Duration cost) noexcept override { process_.spend(cost); }
 
 private:
@@ -161,6 +201,9 @@ private:
     std::vector<std::weak_ptr<ListenSocket>> listeners_;
     std::size_t resolve_queue_max_;
     std::size_t resolving_ = 0;
+    SimRuntime* const parent_ = nullptr; ///< of a worker
+    std::map<std::size_t, std::unique_ptr<SimRuntime>> workers_;
+    bool is_ending_ = false;
 };
 
 net::Task<result<std::vector<net::Endpoint>>> SimRuntime::resolve(std::string host, std::uint16_t port,

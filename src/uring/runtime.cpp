@@ -22,7 +22,8 @@ WallTime read_wall_clock() noexcept {
 } // namespace
 
 Runtime::Runtime(const Options& options)
-    : log_(options.log_sink ? options.log_sink : stderr_log_sink(), read_wall_clock, options.log) {
+    : log_(options.log_sink ? options.log_sink : stderr_log_sink(), read_wall_clock, options.log),
+      workers_(*this, options.idle) {
     log_.count_into(metrics_);
 }
 
@@ -49,6 +50,7 @@ result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
 }
 
 Runtime::~Runtime() {
+    workers_.stop();
     if (thread_.joinable()) {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed by its own thread");
         stop();
@@ -57,6 +59,7 @@ Runtime::~Runtime() {
     resolver_.reset(); // nothing comes in from its thread any more
     // The coroutines die while everything they use is there, also through this Runtime.
     if (context_) context_->shut_down();
+    workers_.terminate();
 }
 
 WallTime Runtime::wall_now() const noexcept { return read_wall_clock(); }

@@ -2,6 +2,7 @@
 #pragma once
 /// net::Runtime on a Context.
 #include "context.hpp"
+#include "net/worker_loops.hpp"
 #include <muster/net/resolver.hpp>
 #include <muster/net/runtime.hpp>
 #include <thread>
@@ -35,6 +36,7 @@ public:
     Logger& log() noexcept override { return log_; }
     Metrics& metrics() noexcept override { return metrics_; }
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
+    result<net::Runtime*> worker(std::size_t index) override { return workers_.get(index); }
 
 private:
     explicit Runtime(const Options& options);
@@ -45,6 +47,7 @@ private:
     std::unique_ptr<Context> context_;
     std::optional<net::Resolver> resolver_;
     std::thread thread_;
+    net::WorkerLoops workers_;
 };
 
 } // namespace muster::uring

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Where the shards of a group run, what they take along, and how messages reach them.
 #include "group_fixture.hpp"
-#include "node/asks.hpp"
+#include "node/messaging/asks.hpp"
 
 #include <muster/cluster/state/questions.hpp>
 

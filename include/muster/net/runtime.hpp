@@ -184,6 +184,16 @@ public:
     virtual Logger& log() noexcept = 0;                              ///< any thread
     virtual Metrics& metrics() noexcept = 0;                         ///< any thread
     virtual const std::shared_ptr<ChunkPool>& chunks() noexcept = 0; ///< any thread
+
+    static constexpr std::size_t workers_max = 256;
+    /// A further loop on a thread of its own, which starts with the first call for its index. Any thread.
+    /// It shares this Runtime's clock, log and metrics, and runs until this Runtime is destroyed: its own
+    /// run(), run_until(), stop() and start_thread() do nothing. An exception that leaves one of its handlers
+    /// is logged. The nodes of a Runtime share its workers (DaemonConfig::workers).
+    ///
+    /// Errors: invalid_argument from workers_max on, no_descriptors, no_memory, a lack of threads, closed
+    /// (this Runtime is being destroyed), not_supported (an application's own Runtime).
+    virtual result<Runtime*> worker(std::size_t index);
 };
 
 /// Options of every implementation.

@@ -11,6 +11,7 @@
 #include <boost/asio/execution/outstanding_work.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/prefer.hpp>
+#include <boost/asio/query.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <exception>
 #include <memory>
@@ -34,6 +35,9 @@ public:
     virtual void complete_at_once(T value) { complete(std::move(value)); }
     /// Whether nobody waits any more: completed, or cancelled by the caller.
     virtual bool is_over() const noexcept = 0;
+    /// The execution context on which the caller waits; null if that is unknown. If it is a worker, then
+    /// complete_at_once() is called there.
+    virtual const void* context() const noexcept { return nullptr; }
 };
 
 /// Completes once: with a value from the library, or with Errc::cancelled by the caller, whichever comes
@@ -56,7 +60,10 @@ public:
         : executor_(std::in_place,
                     boost::asio::prefer(boost::asio::get_associated_executor(handler, fallback),
                                         boost::asio::execution::outstanding_work.tracked)),
-          handler_(std::in_place, std::move(handler)) {}
+          handler_(std::in_place, std::move(handler)) {
+        if constexpr (std::is_same_v<Tracked, boost::asio::any_io_executor>)
+            context_ = &boost::asio::query(*executor_, boost::asio::execution::context);
+    }
 
     /// Called once, right after construction, on the initiating thread.
     void watch_cancellation() {
@@ -84,6 +91,7 @@ public:
         }
     }
     bool is_over() const noexcept override { return claimed_.load(std::memory_order_relaxed); }
+    const void* context() const noexcept override { return context_; }
 
 private:
     /// Only the side that gets the executor touches the rest. The handler that it submits counts as the work.
@@ -106,6 +114,7 @@ private:
 
     std::optional<Tracked> executor_;
     std::optional<Handler> handler_;
+    const void* context_ = nullptr;
     std::atomic<bool> claimed_{false};
 };
 

@@ -26,6 +26,7 @@
 #include <muster/node/in_memory_lease.hpp> // IWYU pragma: export
 #include <muster/transport/transport.hpp>
 #include <optional>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -142,6 +143,11 @@ struct DaemonConfig {
     std::chrono::milliseconds discovery_join_interval{500};
     /// A lookup that takes longer has failed.
     std::chrono::milliseconds discovery_timeout{5000};
+    /// Further loops for the application, each on a thread of its own (guide/threads.md). At most
+    /// net::Runtime::workers_max. available_workers() fits them to the machine.
+    std::size_t workers = 0;
+    /// A worker that stays in one call for this long has failed, and so does /alive. From 1 s to a year.
+    std::chrono::milliseconds worker_timeout{30'000};
 
     /// The first setting outside its range.
     result<void> validate() const;
@@ -153,6 +159,20 @@ struct DaemonConfig {
     /// The longest a shutdown takes, the application's own tasks aside. 66 s with the defaults, 78 s with
     /// lease-majority.
     std::chrono::milliseconds shutdown_time_max() const;
+};
+
+/// One less than the CPUs that this process may use, by its affinity mask and its cgroup quota; at least 1.
+std::size_t available_workers();
+
+/// One worker of a node, sampled twice a second.
+struct WorkerStatus {
+    double load = 0;               ///< the share of the last sample's time that went to mailboxes, 0 to 1
+    std::uint64_t handled = 0;     ///< tells since the start
+    std::size_t waiting_bytes = 0; ///< of tells that the worker has not looked at yet
+    /// How long it has been in one call; 0 below a second.
+    std::chrono::milliseconds stuck_for{0};
+    std::string stuck_in{};  ///< the mailbox of that call; empty for a timer or a coroutine
+    bool has_failed = false; ///< stuck_for has reached DaemonConfig::worker_timeout
 };
 
 /// A consistent snapshot of a daemon.
@@ -225,12 +245,18 @@ public:
     ClusterDaemonHandle(ClusterDaemonHandle&&) noexcept;
     ClusterDaemonHandle& operator=(ClusterDaemonHandle&&) noexcept;
 
+    /// Joins the cluster of the node at `to`, or bootstraps a new one if that is this node. A member ignores
+    /// it. async_up() tells when the node is Up.
     void join(const Address& to);
+    /// Joins through the first seed that answers, as with ClusterSettings::seed_nodes.
     void join_seed_nodes(std::vector<Address> seeds);
     /// This node leaves gracefully, as async_leave() does: coordinated shutdown runs from its first phase and
     /// leaves in phase cluster-leave. A node that has not joined yet stops joining.
     void leave();
+    /// Asks the member at this address to leave gracefully.
     void leave(const Address& node);
+    /// Marks the member at this address Down: the leader removes it, and it stops when it learns of that.
+    /// Use it for a process that is known to have ended; the resolver decides on unreachable members.
     void down(const Address& node);
     void prepare_for_full_shutdown();
     /// As ClusterCore::forget_data_center(), on this node only: call it on every node of the data center.
@@ -304,19 +330,26 @@ public:
     /// Calls back once, when the handler that serves `actor` has ended or its node is removed. That is after
     /// the ordinary tells that the actor has sent to this node were delivered. Both nodes must be members,
     /// and may be the same. A node has at most 262 144 watches, and accepts as many. Watches end without a
-    /// call when this node stops.
+    /// call when this node stops. Called on a worker, it calls back there, after that worker's handlers have
+    /// got those tells.
     Registration watch(const ActorAddress& actor, std::function<void(ActorFate)> callback);
 
     /// Calls back once, on the Runtime's thread, after this time, unless the Registration or the node ends
-    /// before. In a simulated world that is the world's time.
+    /// before. In a simulated world that is the world's time. Called on a worker, it calls back there.
     Registration call_after(std::chrono::milliseconds delay, std::function<void()> callback);
+
+    /// The DaemonConfig::workers loops of this node, for coroutines and timers. They live as long as the
+    /// node's Runtime. An async_ function that is called on a worker completes there by default.
+    std::span<net::Runtime* const> workers() const noexcept;
+    /// By index.
+    std::vector<WorkerStatus> worker_statuses() const;
 
     /// Hands the tells to a path of this node to `handler` from now on, on the Runtime's thread: see
     /// Dispatcher::receive, which also names the errors.
     result<Registration> receive(std::string path, Dispatcher::Handler handler) {
         return dispatcher().receive(std::move(path), std::move(handler));
     }
-    /// The same on an executor, behind a bounded mailbox.
+    /// The same on a worker or an executor, behind a bounded mailbox.
     result<Registration> receive(std::string path, Dispatcher::Handler handler, MailboxOptions mailbox) {
         return dispatcher().receive(std::move(path), std::move(handler), std::move(mailbox));
     }
@@ -329,9 +362,14 @@ public:
     /// That includes this node's own shutdown, before on_stopped().
     Registration on_session_ended(std::function<void(const SessionEnd&)> callback);
     Dispatcher& dispatcher() const;
+    /// Copies `message` into the queue to the node `to`, for the handler of `message.target_path`. It never
+    /// waits: check the result for Full, or use async_tell(). A worker gathers its tells, and sends them when
+    /// its handlers have run for a slice of time.
     TellResult tell(const Address& to, const Tell& message) const;
-    /// `message.target_path` does not matter.
+    /// The same for an actor. `message.target_path` does not matter.
     TellResult tell(const ActorAddress& to, Tell message) const;
+    /// The queue to a node, looked up once, with batches and multicast. Its tells keep their order with
+    /// those of tell(). It answers NoRoute once this node has ended.
     TellRoute route(const Address& to) const;
     /// Tells the actors with this path on all members of this data center that are Up and have `role` (empty:
     /// any), this node among them. How many of these tells were accepted.
@@ -405,7 +443,7 @@ public:
     /// | not_found            | no handler is registered at the path, or the node has no route       |
     /// | reset                | the process that was asked has ended                                 |
     /// | closed               | the recipient failed, or this node has stopped                       |
-    /// | limit_reached        | the way there is full, or 65 536 questions of this node wait         |
+    /// | limit_reached        | the way there is full, or 65 536 questions of this loop wait         |
     /// | too_large, cancelled | as for async_tell                                                    |
     ///
     /// The recipient's node reports limit_reached for a full mailbox, and too_large, limit_reached or

@@ -43,6 +43,8 @@ public:
     public:
         virtual ~Entry() = default;
         virtual void end() noexcept = 0;
+        /// After end(): returns once no call is running on another thread.
+        virtual void wait() noexcept {}
     };
 
     Registration() noexcept = default;
@@ -58,6 +60,14 @@ public:
     }
     void end() noexcept {
         if (const auto entry = std::move(entry_)) entry->end();
+    }
+    /// Ends a handler or a topic's subscriber, and blocks until a call on another thread has returned. Then
+    /// its state may be destroyed. That call must not wait for this thread. Other callbacks are only ended.
+    void end_and_wait() noexcept {
+        if (const auto entry = std::move(entry_)) {
+            entry->end();
+            entry->wait();
+        }
     }
     /// Leaves it in force for as long as the node lives.
     void detach() noexcept { entry_.reset(); }
@@ -153,6 +163,7 @@ public:
     const ReceivedTell& raw() const noexcept { return tell_; }
 
 private:
+    friend class SinkMailbox;
     friend class TypedNode;
     detail::StartReply start_reply() const;
 
@@ -167,6 +178,36 @@ struct Answer {
     std::string manifest;
     Slice payload; ///< shares the memory that it arrived in
     UniqueAddress from;
+};
+
+class HandlerMailbox;
+
+/// A handler behind a mailbox, without a path: for a recipient that the application's own sink looks up.
+/// Movable; any thread. Its destructor ends it as that of a Registration does.
+///
+///     for (const muster::ReceivedTell& tell : tells) actor_of(tell).mailbox.put(muster::Delivery::of(tell));
+class SinkMailbox {
+public:
+    SinkMailbox() noexcept = default;
+    ~SinkMailbox() { end(); }
+    SinkMailbox(SinkMailbox&&) noexcept = default;
+    SinkMailbox& operator=(SinkMailbox&& other) noexcept {
+        if (this != &other) {
+            end();
+            mailbox_ = std::move(other.mailbox_);
+        }
+        return *this;
+    }
+
+    /// Copies the tell into the mailbox, whose limits apply. After end() the tell is dropped and counted.
+    void put(const Delivery& tell) const;
+    // As the functions of Registration.
+    void end() const noexcept;
+    void end_and_wait() const noexcept;
+
+private:
+    friend class Dispatcher;
+    std::shared_ptr<HandlerMailbox> mailbox_;
 };
 
 /// The sink of a node: hands each tell to the handler of its path, and what has none to another sink or to
@@ -187,15 +228,19 @@ public:
     /// Errors: those of ActorAddress::check_path, invalid_argument for a path that has a handler already and
     /// for an empty handler.
     result<Registration> receive(std::string path, Handler handler);
-    /// The same for slow or blocking work: `handler` runs on `mailbox.executor`, one call at a time and in
-    /// order per sending node, also on a thread pool. Tells in the mailbox are still handled after the node
-    /// or its Runtime is gone; replies then answer NoRoute. Ending the Registration drops and counts them,
-    /// and fails the asks among them. Further error: invalid_argument for an option outside its range.
+    /// The same on a worker (on_worker()), or for blocking work on `mailbox.executor`, which may be a thread
+    /// pool. `handler` runs one call at a time and in order per sender. Tells in the mailbox are still
+    /// handled after the node has ended, on an executor also after the Runtime is gone; replies then answer
+    /// NoRoute. Ending the Registration drops and counts them, and fails the asks among them. Further error:
+    /// invalid_argument for an option outside its range, and for a worker that the node does not have.
     result<Registration> receive(std::string path, Handler handler, MailboxOptions mailbox);
     /// As receive(), for every path that begins with `prefix`, which must end in '/'. A handler of the exact
     /// path comes first, then the longest prefix. With `mailbox`, all these paths share one.
     result<Registration> receive_prefix(const std::string& prefix, Handler handler,
                                         std::optional<MailboxOptions> mailbox = {});
+    /// A mailbox that the caller fills. `name` is for the log. Errors: invalid_argument for an empty handler,
+    /// and as receive() for the options.
+    result<SinkMailbox> make_mailbox(std::string name, Handler handler, MailboxOptions options);
     /// Sees every tell that neither a handler nor `rest` takes. These are counted
     /// (node.tells.dropped.no_sink), and questions among them answered with Errc::not_found. It also sees
     /// tells that Delivery::forward drops at the hop limit. Any thread.

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Options for a handler that runs on an executor, behind a bounded mailbox (Dispatcher::receive).
+/// Options for a handler that runs on a worker or an executor, behind a bounded mailbox
+/// (Dispatcher::receive).
 #include <muster/language.hpp> // first
 
 #include <boost/asio/any_io_executor.hpp>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 namespace muster {
 
@@ -14,7 +16,7 @@ namespace muster {
 enum class MailboxOverflow : std::uint8_t {
     /// Pauses the sending node's lane until the mailbox is half empty, so its tell() eventually answers Full.
     /// Tells on that lane to other recipients wait, too. The rest of the current batch is still accepted:
-    /// up to 16 tells per lane.
+    /// up to 16 tells per lane. A worker of this node gets Full at once.
     Backpressure,
     /// Drops new tells and counts them (node.mailbox.dropped.full). An ask fails with Errc::limit_reached.
     Reject,
@@ -35,6 +37,14 @@ struct MailboxOptions {
     /// long), it counts as stopped: the lanes resume, and new tells are rejected until it runs again. Time
     /// inside this mailbox's handler does not count. More than 0, at most a year.
     std::chrono::milliseconds executor_timeout{30'000};
+    /// In place of `executor`: the index of the node's worker that runs the handler, or any_worker.
+    std::optional<std::size_t> worker{};
 };
+
+/// Lets the node choose: the workers get such mailboxes in turn. Without workers the node's loop runs them.
+inline constexpr std::size_t any_worker = SIZE_MAX;
+
+/// `node.receive("/user/greeter", handler, muster::on_worker())`
+inline MailboxOptions on_worker(std::size_t index = any_worker) { return {.worker = index}; }
 
 } // namespace muster

@@ -46,6 +46,9 @@ private:
     std::optional<Address> atomr_address_;
 };
 
+/// A running node, as start_node() and config::Service make it.
+using Node = ClusterRemoteAdapter;
+
 /// Starts a node of the cluster `cluster` with the settings that most have. It listens at `listen`,
 /// "host:port" with a literal address that the others can dial, and joins through `seeds`: the same list on
 /// every node, each entry exactly as that node has it in `listen`. The first one founds the cluster when no

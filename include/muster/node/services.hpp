@@ -11,6 +11,8 @@
 
 namespace muster {
 
+class Messaging;
+
 /// A reference to a node. Copyable, for any thread. It may outlive the node, its handle and its Runtime, and
 /// does not keep the node running.
 class NodeServices {
@@ -30,12 +32,17 @@ public:
     void count(std::string_view counter, std::uint64_t amount = 1) const;
     /// Valid while the Runtime lives.
     boost::asio::any_io_executor executor() const;
+    /// That of the calling worker, and executor() on any other thread.
+    boost::asio::any_io_executor current_executor() const;
+    /// As ClusterDaemonHandle::call_after, but always on the Runtime's thread.
+    Registration call_after(std::chrono::milliseconds delay, std::function<void()> callback) const;
     const DaemonConfig& config() const noexcept;
     /// Whether `member` runs 5f064bc, which has no services and may never answer. That is known from the
     /// first connection with it. On the Runtime's thread only.
     bool runs_older_release(const UniqueAddress& member) const;
 
-    // As the functions of ClusterDaemonHandle.
+    // As the functions of ClusterDaemonHandle. On a worker they send at once, and keep no order with the
+    // tells that it has gathered.
     DaemonSnapshot snapshot() const;
     TellRoute route(const Address& to) const;
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds timeout,
@@ -62,6 +69,9 @@ public:
     std::shared_ptr<T> find(std::string_view name) const {
         return std::static_pointer_cast<T>(find_or_make(name, {}));
     }
+
+    /// Internal: for the library's own layers.
+    Messaging& messaging() const noexcept;
 
 private:
     std::shared_ptr<void> find_or_make(std::string_view name,

@@ -18,7 +18,7 @@ class EntityTable;
 }
 
 /// The base class of an application's entities. All entities of one type on one node run one call at a time,
-/// on EntityHost::executor.
+/// on EntityHost::executor. With EntityHost::on_workers that holds for the entities of one shard.
 class Entity {
 public:
     Entity() = default;
@@ -80,6 +80,8 @@ struct EntityHost {
     /// replies. If it fails, the shard's states are lost. The destructor of Entities does not call it.
     std::function<boost::asio::awaitable<void>(std::size_t shard)> before_end{};
     boost::asio::any_io_executor executor{}; ///< as ShardHost::executor
+    /// As ShardHost::on_workers. The functions above must then be safe to call for several shards at once.
+    bool on_workers = false;
 };
 
 /// One type of entities on one node. Keys are any bytes, up to ShardGroup::key_bytes_max, and are hashed to

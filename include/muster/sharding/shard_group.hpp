@@ -36,6 +36,9 @@ struct ShardHost {
     std::function<std::size_t()> entities{};
     /// Absent: the Runtime's thread. It may be a thread pool. Its context must outlive the group.
     boost::asio::any_io_executor executor{};
+    /// In place of `executor`: shard s runs on the node's worker s % workers, or on its loop if it has none.
+    /// The functions then run one at a time per worker, and at the same time for shards of different workers.
+    bool on_workers = false;
 };
 
 struct ShardGroupOptions {
@@ -116,7 +119,9 @@ public:
     /// this call. An exception is counted. Actions alternate with waiting messages. False if `action` will
     /// not run: on a proxy, once the group has stopped, or beyond 65,536 waiting actions (counted as
     /// sharding.actions.refused.full).
-    bool post(UniqueFunction<void()> action) const;
+    bool post(UniqueFunction<void()> action) const { return post(0, std::move(action)); }
+    /// The same for a host on workers, on the worker of `shard`. False also if there is no such shard.
+    bool post(std::size_t shard, UniqueFunction<void()> action) const;
 
     class Impl; ///< internal
     /// The initiation of async_ask, for wrappers that decode the answer. It may outlive the group.

@@ -19,6 +19,7 @@ struct SingletonHost {
     std::function<boost::asio::awaitable<std::string>()> async_end{};
     std::function<void(const Delivery&)> receive{}; ///< optional
     boost::asio::any_io_executor executor{};
+    bool on_workers = false; ///< on the first one
 };
 
 /// A ShardGroup with one shard. It begins on the oldest host, and stays there until that host leaves or is

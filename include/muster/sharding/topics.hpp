@@ -46,6 +46,10 @@ public:
     /// Errors: invalid_argument or too_large for an empty handler or a name that is not 1 to name_bytes_max
     /// bytes of UTF-8 without control characters, limit_reached beyond subscribed_max.
     result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler);
+    /// The same behind a mailbox of its own, such as on_worker(). Further errors: those of
+    /// Dispatcher::make_mailbox.
+    result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler,
+                                   MailboxOptions mailbox);
 
     /// Tells `message` to the nodes that subscribe to `topic`, this one included. It never waits: a node
     /// whose queue is full misses the message. Errors: those of subscribe() for the name.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/own_thread.hpp"
 #include "net/descriptor_table.hpp"
+#include "net/worker_loops.hpp"
 #include "sockets.hpp"
 #include <cerrno>
 #include <muster/net/asio_runtime.hpp>
@@ -25,7 +26,7 @@ public:
         : loop_(std::move(loop)), shared_(std::make_shared<epoll::Shared>(*loop_)),
           log_(options.log_sink ? std::move(options.log_sink) : stderr_log_sink(), &read_wall_clock,
                options.log),
-          resolver_(std::in_place, *this, options.resolve_queue_max) {
+          resolver_(std::in_place, *this, options.resolve_queue_max), workers_(*this, options.idle) {
         shared_->metrics.gauge("runtime.backend.epoll").set(1);
         log_.count_into(shared_->metrics);
         loop_->configure(options.idle, shared_->metrics);
@@ -33,6 +34,7 @@ public:
 
     ~AsioRuntime() override {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed from inside itself");
+        workers_.stop();
         if (thread_.joinable()) {
             loop_->stop();
             thread_.join();
@@ -40,6 +42,7 @@ public:
         resolver_.reset();
         // Coroutines are destroyed while everything that their destructors may call still exists.
         loop_->terminate();
+        workers_.terminate();
     }
 
     std::string_view backend() const noexcept override { return "epoll"; }
@@ -94,6 +97,7 @@ public:
     Logger& log() noexcept override { return log_; }
     Metrics& metrics() noexcept override { return shared_->metrics; }
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
+    result<Runtime*> worker(std::size_t index) override { return workers_.get(index); }
 
 private:
     std::unique_ptr<epoll::EpollLoop> loop_;
@@ -102,6 +106,7 @@ private:
     Logger log_;
     std::optional<Resolver> resolver_;
     std::thread thread_;
+    WorkerLoops workers_;
 };
 
 result<std::unique_ptr<Runtime>> make(result<std::unique_ptr<epoll::EpollLoop>> loop,

@@ -7,6 +7,7 @@
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <mutex>
+#include <shared_mutex>
 #include <utility>
 
 namespace muster {
@@ -30,19 +31,20 @@ result<void> check_entity_host(const std::string& name, const EntityHost& host) 
 /// Connects HostedEntities to a ShardGroup. The group's functions own this object, and stop() ends the group.
 class Entities::Impl : public std::enable_shared_from_this<Impl> {
 public:
-    Impl(ClusterDaemonHandle& node, EntityHost host)
-        : executor(NodeServices{node}.executor()), node_(node), host_(std::move(host)) {}
+    Impl(ClusterDaemonHandle& node, EntityHost host) : services(node), node_(node), host_(std::move(host)) {}
 
     result<void> start(ShardGroupOptions options) {
         // No shard begins before the group is known.
         const std::scoped_lock lock{shards_mutex_};
-        if (host_.create) hosted_.emplace(NodeServices{node_}, view_, options.name, host_);
+        if (host_.create) hosted_.emplace(services, view_, options, host_);
         auto started = hosted_ ? ShardGroup::start(node_, std::move(options), shard_host())
                                : ShardGroup::start_proxy(node_, std::move(options));
         if (!started) return std::move(started).error();
         group_address = &group_.emplace(*std::move(started));
         is_running = true;
-        if (host_.idle_timeout) sweep_after(sweep_period());
+        if (!host_.idle_timeout) return {};
+        timers_.resize(hosted_->parts());
+        for (std::size_t part = 0; part < hosted_->parts(); ++part) sweep_after(part, sweep_period());
         return {};
     }
 
@@ -50,7 +52,7 @@ public:
         {
             const std::scoped_lock lock{timer_mutex_};
             is_running = false;
-            timer_.end();
+            timers_.clear();
         }
         group_.reset();
         const std::scoped_lock lock{shards_mutex_};
@@ -58,7 +60,7 @@ public:
         if (hosted_) hosted_->discard_all();
     }
 
-    const boost::asio::any_io_executor executor;
+    const NodeServices services;
     /// Entities may send while stop() waits for them, and from their destructors after it. So they check
     /// `is_running`, and do not read the optional that stop() resets.
     std::atomic<bool> is_running{false};
@@ -71,7 +73,8 @@ private:
             .receive = [self](std::size_t shard, std::string_view key,
                               const Delivery& message) { self->hosted_->receive(shard, key, message); },
             .entities = [self] { return self->hosted_->size(); },
-            .executor = std::exchange(host_.executor, {})};
+            .executor = std::exchange(host_.executor, {}),
+            .on_workers = host_.on_workers};
         if (host_.before_begin)
             host.async_begin = [self](ShardStart start) { return async_begin(self, std::move(start)); };
         else
@@ -84,12 +87,12 @@ private:
     }
 
     void begin(ShardStart start) {
-        const std::scoped_lock lock{shards_mutex_};
+        const std::shared_lock lock{shards_mutex_};
         if (!has_stopped_) hosted_->begin(std::move(start));
     }
 
     std::string end(std::size_t shard) {
-        const std::scoped_lock lock{shards_mutex_};
+        const std::shared_lock lock{shards_mutex_};
         return hosted_->end(shard);
     }
 
@@ -114,7 +117,7 @@ private:
     }
 
     std::string finish_end(std::size_t shard, FencingToken token, const std::exception_ptr& failure) {
-        const std::scoped_lock lock{shards_mutex_};
+        const std::shared_lock lock{shards_mutex_};
         if (has_stopped_ || hosted_->token(shard) != token) // the group has given up on this call
             throw ErrorException{Error{Errc::cancelled, "before_end"}};
         if (!failure) return hosted_->end(shard);
@@ -126,20 +129,20 @@ private:
         constexpr auto sweeps = sharding::HostedEntities::sweeps_per_timeout;
         return (*host_.idle_timeout + std::chrono::milliseconds{sweeps - 1}) / sweeps;
     }
-    void sweep_after(std::chrono::milliseconds delay) {
+    void sweep_after(std::size_t part, std::chrono::milliseconds delay) {
         const std::scoped_lock lock{timer_mutex_};
         if (!is_running) return;
-        timer_ = node_.call_after(delay, [weak = weak_from_this()] {
-            if (const auto self = weak.lock()) self->post_sweep();
+        timers_[part] = services.call_after(delay, [weak = weak_from_this(), part] {
+            if (const auto self = weak.lock()) self->post_sweep(part);
         });
     }
-    /// These actions overtake messages, so the parts of a sweep are not posted one from the other.
-    void post_sweep() {
+    /// These actions overtake messages, so the steps of a sweep are not posted one from the other.
+    void post_sweep(std::size_t part) {
         const std::scoped_lock lock{timer_mutex_};
         if (!is_running) return;
-        ShardGroup::Impl::post_own(*group_address, [self = shared_from_this()] {
-            const bool is_over = self->hosted_->sweep_some(*self->group_address);
-            self->sweep_after(is_over ? self->sweep_period() : std::chrono::milliseconds{0});
+        ShardGroup::Impl::post_own(*group_address, part, [self = shared_from_this(), part] {
+            const bool is_over = self->hosted_->sweep_some(*self->group_address, part);
+            self->sweep_after(part, is_over ? self->sweep_period() : std::chrono::milliseconds{0});
         });
     }
 
@@ -148,10 +151,11 @@ private:
     const Entities view_{this, nullptr};
     std::optional<sharding::HostedEntities> hosted_; ///< absent on a proxy
     std::optional<ShardGroup> group_;
-    std::mutex shards_mutex_; ///< between start(), stop() and the coroutines that resume meanwhile
+    /// start() and stop() exclude the begins and ends of shards, whose coroutines may resume meanwhile.
+    std::shared_mutex shards_mutex_;
     bool has_stopped_ = false;
     std::mutex timer_mutex_;
-    Registration timer_;
+    std::vector<Registration> timers_; ///< by part
 };
 
 Entities::Entities(Impl* impl, std::shared_ptr<Impl> owned) noexcept
@@ -190,7 +194,9 @@ TellResult Entities::tell(std::string_view key, const Tell& message) const {
 
 const ShardGroup& Entities::group() const noexcept { return *impl_->group_address; }
 
-Entities::StartAsk Entities::asks() const { return {impl_->executor, impl_->shared_from_this()}; }
+Entities::StartAsk Entities::asks() const {
+    return {impl_->services.current_executor(), impl_->shared_from_this()};
+}
 
 void Entities::StartAsk::start(std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
                                std::shared_ptr<detail::Completable<result<Answer>>> asker) const {

@@ -2,14 +2,16 @@
 #include "hosted_entities.hpp"
 
 #include "base/what_of.hpp"
+#include <algorithm>
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
 
-HostedEntities::HostedEntities(NodeServices node, const Entities& entities, std::string name,
+HostedEntities::HostedEntities(NodeServices node, const Entities& entities, const ShardGroupOptions& options,
                                const EntityHost& host)
-    : node_(std::move(node)), entities_(entities), name_(std::move(name)), create_(host.create),
-      entities_max_(host.entities_max) {
+    : node_(std::move(node)), entities_(entities), name_(options.name), create_(host.create),
+      entities_max_(host.entities_max), shards_(options.count),
+      sweeps_(host.on_workers ? std::clamp<std::size_t>(node_.config().workers, 1, options.count) : 1) {
     node_.with_runtime([this](net::Runtime& runtime) {
         runtime.fill_entropy(std::as_writable_bytes(std::span{&seed_, 1}));
         started_ = &runtime.metrics().counter("sharding.entities.started");
@@ -20,10 +22,10 @@ HostedEntities::HostedEntities(NodeServices node, const Entities& entities, std:
 
 void HostedEntities::begin(ShardStart start) {
     auto table = EntityTable::load(seed_, std::move(start.state), start.origin == StateOrigin::Lost).value();
-    if (start.shard >= shards_.size()) shards_.resize(start.shard + 1);
     discard(start.shard); // its end may have timed out
     add_to_size(static_cast<std::int64_t>(table->size()));
-    shards_[start.shard] = {std::move(table), start.token, sweeps_};
+    const Sweep& sweep = sweeps_[start.shard % parts()];
+    shards_[start.shard] = {std::move(table), &sweep, start.token, sweep.count};
 }
 
 std::string HostedEntities::end(std::size_t shard) {
@@ -56,7 +58,7 @@ void HostedEntities::receive(std::size_t shard, std::string_view key, const Deli
     } else if (!slot->entity) [[unlikely]] {
         table.wake(*slot, create(shard, key, slot));
     }
-    slot->mark = sweeps_;
+    slot->mark = shards_[shard].sweep->count;
     try {
         slot->entity->receive(message);
     } catch (...) {
@@ -66,24 +68,23 @@ void HostedEntities::receive(std::size_t shard, std::string_view key, const Deli
     if (EntityTable::is_passivating(*slot->entity)) passivate(table, *slot);
 }
 
-bool HostedEntities::sweep_some(const ShardGroup& group) {
+bool HostedEntities::sweep_some(const ShardGroup& group, std::size_t part) {
     constexpr std::size_t steps_max = 1024;
-    if (!std::exchange(is_sweeping_, true)) ++sweeps_;
-    for (std::size_t step = 0; step < steps_max && sweep_shard_ < shards_.size(); ++step) {
+    Sweep& sweep = sweeps_[part];
+    if (!sweep.is_under_way) sweep = {.count = sweep.count + 1, .is_under_way = true, .shard = part};
+    for (std::size_t step = 0; step < steps_max && sweep.shard < shards_.size(); ++step) {
         // A shard that is suspended or ending may belong to another node soon, so its entities do nothing.
-        EntityTable* const table = shards_[sweep_shard_].table.get();
-        if (table && sweep_slot_ < table->slots().size() && group.runs(sweep_shard_)) {
-            if (!passivate_if_idle(sweep_shard_, table->slots()[sweep_slot_])) ++sweep_slot_;
+        EntityTable* const table = shards_[sweep.shard].table.get();
+        if (table && sweep.slot < table->slots().size() && group.runs(sweep.shard)) {
+            if (!passivate_if_idle(sweep.shard, table->slots()[sweep.slot])) ++sweep.slot;
             continue;
         }
         if (table) table->shrink();
-        ++sweep_shard_;
-        sweep_slot_ = 0;
+        sweep.shard += parts();
+        sweep.slot = 0;
     }
-    if (sweep_shard_ < shards_.size()) return false;
-    sweep_shard_ = 0;
-    is_sweeping_ = false;
-    return true;
+    sweep.is_under_way = sweep.shard < shards_.size();
+    return !sweep.is_under_way;
 }
 
 std::unique_ptr<Entity> HostedEntities::create(std::size_t shard, std::string_view key,
@@ -109,12 +110,13 @@ void HostedEntities::passivate(EntityTable& table, EntityTable::Slot& slot) {
 
 bool HostedEntities::passivate_if_idle(std::size_t shard, EntityTable::Slot& slot) {
     const std::uint32_t used_at = slot.entity ? slot.mark : shards_[shard].begun_at;
-    if (!slot.is_used() || sweeps_ - used_at <= sweeps_per_timeout) return false;
+    const std::uint32_t sweeps = shards_[shard].sweep->count;
+    if (!slot.is_used() || sweeps - used_at <= sweeps_per_timeout) return false;
     EntityTable& table = *shards_[shard].table;
     try {
         // Only the entity knows whether its state may be dropped.
         if (!slot.entity) table.wake(slot, create(shard, table.key_of(slot), &slot));
-        slot.mark = sweeps_;
+        slot.mark = sweeps;
         if (!slot.entity->on_idle()) return false;
     } catch (...) {
         note_thrown(slot.entity ? "on_idle" : "create", table.key_of(slot),

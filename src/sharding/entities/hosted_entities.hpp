@@ -7,14 +7,16 @@
 
 namespace muster::sharding {
 
-/// One call at a time, as a ShardGroup calls its host. size() is for any thread.
+/// Shard s belongs to part s % parts. Each part gets one call at a time, as a ShardGroup calls its host.
+/// size() is for any thread.
 class HostedEntities {
 public:
     /// An entity is idle once this many whole sweep periods have passed without a message.
     static constexpr std::uint32_t sweeps_per_timeout = 4;
 
     /// `entities` must outlive this object.
-    HostedEntities(NodeServices node, const Entities& entities, std::string name, const EntityHost& host);
+    HostedEntities(NodeServices node, const Entities& entities, const ShardGroupOptions& options,
+                   const EntityHost& host);
 
     /// Throws ErrorException for a malformed state.
     void begin(ShardStart start);
@@ -26,14 +28,22 @@ public:
     void discard_all() noexcept;
     /// Throws what the entity or its creation throws.
     void receive(std::size_t shard, std::string_view key, const Delivery& message);
-    /// Passivates idle entities in a bounded part of the running shards. True when a whole sweep is over.
-    bool sweep_some(const ShardGroup& group);
+    /// Passivates idle entities in a bounded share of one part. True when its whole sweep is over.
+    bool sweep_some(const ShardGroup& group, std::size_t part);
+    std::size_t parts() const noexcept { return sweeps_.size(); }
 
     std::size_t size() const noexcept { return size_.load(std::memory_order_relaxed); }
 
 private:
+    struct alignas(64) Sweep {
+        std::uint32_t count = 0; ///< how many have started; wraps
+        bool is_under_way = false;
+        std::size_t shard = 0;
+        std::size_t slot = 0;
+    };
     struct Shard {
         std::unique_ptr<EntityTable> table; ///< null unless the shard has begun
+        const Sweep* sweep = nullptr;       ///< of its part
         FencingToken token;
         std::uint32_t begun_at = 0; ///< in sweeps; the last use of its dormant states
     };
@@ -57,12 +67,9 @@ private:
     Counter* passivated_ = nullptr;
     Gauge* held_ = nullptr;
 
-    std::vector<Shard> shards_; ///< grows to the highest shard that has begun
-    std::atomic<std::size_t> size_{0};
-    std::uint32_t sweeps_ = 0; ///< how many have started; wraps
-    bool is_sweeping_ = false;
-    std::size_t sweep_shard_ = 0;
-    std::size_t sweep_slot_ = 0;
+    std::vector<Shard> shards_;
+    std::vector<Sweep> sweeps_; ///< by part
+    alignas(64) std::atomic<std::size_t> size_{0};
 };
 
 } // namespace muster::sharding

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "group_impl.hpp"
 
-#include "node/service_path.hpp"
+#include "node/common/service_path.hpp"
 #include <algorithm>
 #include <iterator>
 #include <muster/net/runtime.hpp>
@@ -41,9 +41,9 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
         }));
     };
     router_.emplace(node, options_, message_path_, instance_, wake_later);
-    worker_ = std::make_shared<sharding::Worker>(node_, options_, message_path_,
-                                                 is_host() ? *std::move(host) : ShardHost{}, lease_,
-                                                 sharding::Worker::Listener{on_returned, wake_later});
+    hosting_ = std::make_unique<sharding::Hosting>(node_, options_, message_path_,
+                                                   is_host() ? *std::move(host) : ShardHost{}, lease_,
+                                                   sharding::HostListener{on_returned, wake_later});
     is_woken_ = true; // no tend() before the group is sure to start
     if (auto ok = listen(node); !ok) return ok;
     registry_ = sharding::GroupRegistry::of(node);
@@ -56,8 +56,8 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
 
 result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
     // The handlers own the group until stop() ends them. That spares each message a weak_ptr::lock().
-    auto messages =
-        node.receive(message_path_, [self = shared_from_this()](const Delivery& d) { self->on_message(d); });
+    auto messages = node.receive(
+        message_path_, [self = shared_from_this()](const Delivery& d) { self->hosting_->receive(d); });
     if (!messages) return std::move(messages).error();
     auto control =
         node.receive(control_path_, [self = shared_from_this()](const Delivery& d) { self->on_control(d); });
@@ -65,7 +65,7 @@ result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
     registrations_.push_back(*std::move(control));
     registrations_.push_back(*std::move(messages));
     if (lease_)
-        registrations_.push_back(lease_->on_change(input([](Impl& self, bool) { self.worker_->wake(); })));
+        registrations_.push_back(lease_->on_change(input([](Impl& self, bool) { self.hosting_->retry(); })));
     member_events_ = node.events().subscribe(EventCategory::Member, input([](Impl&, const ClusterEvent&) {}));
     return {};
 }
@@ -73,7 +73,7 @@ result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
 void ShardGroup::Impl::stop() {
     is_stopped_ = true;
     router_->close({Errc::closed, "shard group " + options_.name, "it was stopped on this node"});
-    worker_->stop();
+    hosting_->stop();
     router_->drop_buffered();
     member_events_.unsubscribe();
     remove_shutdown_tasks();
@@ -116,8 +116,7 @@ void ShardGroup::Impl::tend() {
     Instant due = core_ ? core_->tend(time) : Instant::max();
     due = std::min(due, router_->tend(time));
     due = std::min(due, tend_leave(time));
-    polls_pause_ = worker_->pauses_senders();
-    if (calls_ > 0 || lacks_lease_ || polls_pause_ || worker_->is_stalled() || router_->buffered_bytes() > 0)
+    if (calls_ > 0 || lacks_lease_ || hosting_->needs_poll() || router_->buffered_bytes() > 0)
         due = std::min(due, polled_at_ + group_poll_interval);
     publish_status();
     set_timer(is_finished_ ? Instant::max() : due);
@@ -129,9 +128,7 @@ void ShardGroup::Impl::poll(Instant now) {
     // A stall of the whole process does not count against a call.
     const Duration elapsed =
         std::min<Duration>(now - std::exchange(polled_at_, now), 2 * group_poll_interval);
-    for (const Shard shard : worker_->age_calls(elapsed)) core_->on_overdue(shard, now);
-    worker_->age_pauses(elapsed);
-    if (worker_->is_stalled()) worker_->wake();
+    for (const Shard shard : hosting_->poll(elapsed)) core_->on_overdue(shard, now);
 }
 
 void ShardGroup::Impl::set_timer(Instant due) {
@@ -189,15 +186,6 @@ void ShardGroup::Impl::on_control(const Delivery& delivery) {
         {.manifest = sharding::greeting_manifest, .payload = payload_of(profile), .priority = true}));
 }
 
-void ShardGroup::Impl::on_message(const Delivery& delivery) {
-    const auto sender = delivery.from() ? handled_.find(sharding::id_of(*delivery.from())) : handled_.end();
-    if (sender == handled_.end())
-        worker_->receive(delivery, nullptr);
-    else
-        worker_->receive(delivery, sender->second);
-    if (worker_->pauses_senders() && !std::exchange(polls_pause_, true)) wake();
-}
-
 void ShardGroup::Impl::publish_status() {
     const auto bytes = static_cast<std::int64_t>(router_->buffered_bytes());
     if (bytes != gauged_bytes_ || running_ != gauged_running_)
@@ -224,11 +212,11 @@ ShardGroupStatus ShardGroup::Impl::status() const {
     status.count = options_.count;
     status.is_host = is_host();
     for (std::size_t shard = 0; shard < options_.count; ++shard)
-        if (worker_->table().has(shard)) status.running.push_back(shard);
-    status.is_suspended = !status.running.empty() && !worker_->has_lease();
+        if (hosting_->table().has(shard)) status.running.push_back(shard);
+    status.is_suspended = !status.running.empty() && !hosting_->has_lease();
     status.unrouted = router_->unrouted();
     status.buffered_bytes = router_->buffered_bytes();
-    status.entities = worker_->entities();
+    status.entities = hosting_->entities();
     return status;
 }
 

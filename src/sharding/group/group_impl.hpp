@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// A running shard group: it feeds GroupCore on the Runtime's thread, and connects it to the node, the Router
-/// and the Worker.
+/// and the Hosting.
 #include "../protocol/group_core.hpp"
+#include "hosting.hpp"
 #include "registry.hpp"
 #include "router.hpp"
-#include "worker.hpp"
 
 namespace muster {
 
@@ -21,7 +21,7 @@ public:
     static result<ShardGroup> start_placed_as(std::string name, ClusterDaemonHandle& node,
                                               ShardGroupOptions options, ShardHost host);
     /// ShardGroup::post for the library's own actions: never refused, and ahead of waiting messages.
-    static void post_own(const ShardGroup& group, UniqueFunction<void()> action);
+    static void post_own(const ShardGroup& group, std::size_t shard, UniqueFunction<void()> action);
     /// True for an empty role.
     static bool has_role(const NodeServices& node, const std::string& role);
 
@@ -31,7 +31,7 @@ public:
     ShardGroupStatus status() const;
     const NodeServices& node() const noexcept { return node_; }
     sharding::Router& router() noexcept { return *router_; }
-    sharding::Worker& worker() noexcept { return *worker_; }
+    sharding::Hosting& hosting() noexcept { return *hosting_; }
     bool is_host() const noexcept { return lease_.has_value(); }
 
 private:
@@ -59,7 +59,6 @@ private:
     void set_timer(Instant due);
     void update_members();
     void on_control(const Delivery& delivery);
-    void on_message(const Delivery& delivery);
     void publish_status();
     void release_loop_state();
     Instant now() const;
@@ -101,7 +100,7 @@ private:
     // Set by start().
     std::optional<OwnershipLease> lease_; ///< of a host
     std::optional<sharding::Router> router_;
-    std::shared_ptr<sharding::Worker> worker_;
+    std::unique_ptr<sharding::Hosting> hosting_;
 
     // Only start() and stop() use these.
     std::shared_ptr<sharding::GroupRegistry> registry_;
@@ -114,14 +113,12 @@ private:
     // The Runtime's thread.
     std::optional<sharding::GroupCore> core_; ///< once the node is a member; its uid may change before
     std::shared_ptr<const MembershipState> membership_;
-    std::map<NodeId, sharding::Handled> handled_;
     Registration takeover_;
     net::TimerId timer_{};
     Instant timer_due_ = Instant::max();
     Instant polled_at_{};
     std::size_t calls_ = 0; ///< of begin and end that have not returned
     bool lacks_lease_ = false;
-    bool polls_pause_ = false; ///< the inbox pauses a sender, and tend() knows it
     std::int64_t running_ = 0;
     std::int64_t gauged_running_ = 0;
     std::int64_t gauged_bytes_ = 0;

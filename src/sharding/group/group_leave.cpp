@@ -100,7 +100,7 @@ void ShardGroup::Impl::finish() {
                   {{"group", options_.name}, {"cause", failure->message()}});
         node_.fail_leave(*std::move(failure));
     }
-    worker_->wake(); // drops what waits for the lease
+    hosting_->retry(); // drops what waits for the lease
     for (auto& done : std::exchange(shutdown_waiters_, {})) done();
 }
 

@@ -79,22 +79,21 @@ void ShardGroup::Impl::greet(const UniqueAddress& to, const sharding::Profile& o
 
 void ShardGroup::Impl::add_peer(const UniqueAddress& peer) {
     router_->add_host(peer);
-    handled_[sharding::id_of(peer)] = std::make_shared<std::atomic<std::uint64_t>>(0);
+    hosting_->add_sender(sharding::id_of(peer));
 }
 
 void ShardGroup::Impl::remove_peer(NodeId peer) {
     router_->remove_host(peer);
-    handled_.erase(peer);
+    hosting_->remove_sender(peer);
 }
 
 std::uint64_t ShardGroup::Impl::last_handled(NodeId sender) {
-    const auto found = handled_.find(sender);
     // A sender that is gone starts another round, in which nobody waits for it.
-    return found == handled_.end() ? 0 : found->second->load(std::memory_order_acquire);
+    return hosting_->last_handled(sender);
 }
 
 bool ShardGroup::Impl::has_lease() {
-    lacks_lease_ = !worker_->has_lease();
+    lacks_lease_ = !hosting_->has_lease();
     return !lacks_lease_;
 }
 
@@ -108,17 +107,18 @@ void ShardGroup::Impl::take_over(sharding::Epoch floor) {
 void ShardGroup::Impl::call_begin(ShardStart start) {
     ++calls_;
     if (start.origin == StateOrigin::Lost) node_.count("sharding.shards.lost");
-    worker_->call_begin(std::move(start));
+    sharding::HostQueue& queue = hosting_->queue_of(start.shard);
+    queue.call_begin(std::move(start));
 }
 
 void ShardGroup::Impl::call_end(Shard shard) {
     ++calls_;
-    worker_->call_end(shard);
+    hosting_->queue_of(shard).call_end(shard);
 }
 
 void ShardGroup::Impl::set_running(Shard shard, std::optional<FencingToken> token) {
-    running_ += (token ? 1 : 0) - (worker_->table().has(shard) ? 1 : 0);
-    worker_->set_running(shard, token);
+    running_ += (token ? 1 : 0) - (hosting_->table().has(shard) ? 1 : 0);
+    hosting_->set_running(shard, token);
 }
 
 void ShardGroup::Impl::report(sharding::Incident incident, const Error& error) {

@@ -2,6 +2,8 @@
 #include "router.hpp"
 
 #include "base/setting_limits.hpp"
+#include "node/common/tell_bytes.hpp"
+#include "node/mailbox/mailbox.hpp"
 #include "node/send_limits.hpp"
 #include <algorithm>
 #include <muster/net/runtime.hpp>
@@ -38,6 +40,7 @@ public:
     }
     void complete_at_once(result<Answer> answer) override { asker_->complete_at_once(std::move(answer)); }
     bool is_over() const noexcept override { return is_refused_ || asker_->is_over(); }
+    const void* context() const noexcept override { return asker_->context(); }
     /// False if the ask was refused, and has to be sent again.
     bool finish_sending() noexcept {
         is_sending_ = false;
@@ -66,6 +69,10 @@ private:
     std::atomic<bool> is_over_{false};
     std::atomic<bool> is_refused_{false};
 };
+
+std::size_t Router::Waiting::bytes() const noexcept {
+    return mail::Mailbox::overhead_bytes + envelope.size() + content_bytes(tell.view());
+}
 
 Router::Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
                std::uint64_t instance, std::function<void()> wake)
@@ -137,16 +144,19 @@ std::optional<TellResult> Router::try_buffer(Shard shard, const Outgoing& out) {
         node_.count("transport.tells.refused.too_large");
         return TellResult::TooLarge;
     }
-    Waiting waiting{{out.tell, out.envelope}, out.asker, deadline};
+    const KeptTell borrowed{{.manifest = out.tell.manifest,
+                             .sender_path = out.tell.sender_path,
+                             .trace_context = out.tell.trace_context}};
+    Waiting waiting{borrowed, out.envelope, out.asker, deadline};
     const auto closes = closes_at_.find(shard);
-    if (buffered_bytes_ + waiting.message.bytes() > buffer_bytes_max_ ||
+    if (buffered_bytes_ + waiting.bytes() > buffer_bytes_max_ ||
         (closes != closes_at_.end() && now >= closes->second)) {
         node_.count("sharding.messages.refused.full");
         return TellResult::Full;
     }
     const bool wakes = buffers_.empty() || deadline < next_deadline_;
     next_deadline_ = std::min(next_deadline_, deadline);
-    buffered_bytes_ += waiting.message.bytes();
+    buffered_bytes_ += waiting.bytes();
     buffers_[shard].push_back(std::move(waiting));
     lock.unlock();
     if (wakes) wake_();
@@ -287,7 +297,7 @@ bool Router::confirm() {
     return is_confirmed;
 }
 
-void Router::release(const Waiting& waiting) noexcept { buffered_bytes_ -= waiting.message.bytes(); }
+void Router::release(const Waiting& waiting) noexcept { buffered_bytes_ -= waiting.bytes(); }
 
 /// False if the lane is full.
 bool Router::flush(Shard shard, Instant now, std::size_t& budget) {
@@ -300,7 +310,7 @@ bool Router::flush(Shard shard, Instant now, std::size_t& budget) {
             const auto left = next.asker ? std::chrono::ceil<std::chrono::milliseconds>(next.deadline - now)
                                          : std::chrono::milliseconds{};
             const auto ask = next.asker ? std::make_shared<FlushedAsk>(next.asker) : nullptr;
-            const TellResult told = send(lane, {next.message.view<Tell>(), next.message.envelope, ask, left});
+            const TellResult told = send(lane, {next.tell.view(), next.envelope, ask, left});
             if (told == TellResult::Full || (ask && !ask->finish_sending())) {
                 closes_at_.try_emplace(shard, now + congested_buffer_closes_after);
                 return false;

@@ -2,7 +2,6 @@
 #pragma once
 /// Router: sends messages to the owners of their shards, and buffers those of paused shards.
 #include "envelope.hpp"
-#include "kept_message.hpp"
 #include <atomic>
 #include <deque>
 #include <list>
@@ -59,7 +58,11 @@ private:
         std::shared_ptr<Confirmation> confirmation;
     };
     struct Waiting {
-        KeptMessage message;
+        /// What it counts against buffer_bytes_max.
+        std::size_t bytes() const noexcept;
+
+        KeptTell tell; ///< without its target and payload
+        std::string envelope;
         Asker asker; ///< null for a tell
         Instant deadline;
     };

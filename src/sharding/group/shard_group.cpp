@@ -36,6 +36,8 @@ result<std::shared_ptr<ShardGroup::Impl>> start_group(ClusterDaemonHandle& node,
     if (auto ok = validate_group(options); !ok) return std::move(ok).error();
     if (host && (!host->begin == !host->async_begin || !host->end == !host->async_end))
         return bad_group_option(options, "give either begin or async_begin, and either end or async_end");
+    if (host && host->on_workers && host->executor)
+        return bad_group_option(options, "set on_workers or an executor, not both");
     if (node.snapshot().stopped)
         return Error{Errc::closed, "shard group " + options.name, "the node has ended"};
     const Error taken = bad_group_option(options, "this node already has a group of that name");
@@ -83,13 +85,13 @@ ShardGroup::~ShardGroup() {
     if (impl_) impl_->stop();
 }
 
-bool ShardGroup::runs(std::size_t shard) const noexcept { return impl_ && impl_->worker().runs(shard); }
+bool ShardGroup::runs(std::size_t shard) const noexcept { return impl_ && impl_->hosting().runs(shard); }
 
 std::optional<FencingToken> ShardGroup::token(std::size_t shard) const noexcept {
-    return impl_ ? impl_->worker().token(shard) : std::nullopt;
+    return impl_ ? impl_->hosting().token(shard) : std::nullopt;
 }
 
-std::size_t ShardGroup::count() const noexcept { return impl_ ? impl_->worker().table().size() : 0; }
+std::size_t ShardGroup::count() const noexcept { return impl_ ? impl_->hosting().table().size() : 0; }
 
 std::size_t ShardGroup::shard_of(std::string_view key) const noexcept {
     return impl_ ? Hasher{"muster.shard"}.add(key).finish().low % count() : 0;
@@ -101,17 +103,18 @@ TellResult ShardGroup::tell(std::size_t shard, std::string_view key, const Tell&
     return impl_ ? impl_->router().tell(shard, key, message) : TellResult::NoRoute;
 }
 
-bool ShardGroup::post(UniqueFunction<void()> action) const {
-    return impl_ && impl_->is_host() && impl_->worker().post(std::move(action));
+bool ShardGroup::post(std::size_t shard, UniqueFunction<void()> action) const {
+    return shard < count() && impl_->is_host() && impl_->hosting().queue_of(shard).post(std::move(action));
 }
 
-void ShardGroup::Impl::post_own(const ShardGroup& group, UniqueFunction<void()> action) {
-    if (group.impl_ && group.impl_->is_host()) group.impl_->worker().post_own(std::move(action));
+void ShardGroup::Impl::post_own(const ShardGroup& group, std::size_t shard, UniqueFunction<void()> action) {
+    if (group.impl_ && group.impl_->is_host())
+        group.impl_->hosting().queue_of(shard).post_own(std::move(action));
 }
 
 ShardGroup::StartAsk ShardGroup::asks() const {
     if (!impl_) return {boost::asio::system_executor{}, nullptr};
-    return {impl_->node().executor(), impl_};
+    return {impl_->node().current_executor(), impl_};
 }
 
 void ShardGroup::StartAsk::start(std::size_t shard, std::string_view key, const Tell& question,

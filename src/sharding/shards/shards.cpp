@@ -3,7 +3,7 @@
 
 #include "../group/group_impl.hpp"
 #include "base/what_of.hpp"
-#include "node/service_path.hpp"
+#include "node/common/service_path.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
 #include <muster/cluster/state/questions.hpp>

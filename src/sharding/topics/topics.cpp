@@ -96,7 +96,7 @@ public:
         messages_.end();
         members_.unsubscribe();
         decltype(subscribers_) ended;
-        const std::scoped_lock lock{mutex_};
+        std::unique_lock lock{mutex_};
         has_stopped_ = true;
         retry_.end();
         ended.swap(subscribers_);
@@ -104,13 +104,25 @@ public:
             const std::string bytes = encode(send.update);
             static_cast<void>(node_.tell(send.to.address(), directory_tell(topic_goodbye_manifest, bytes)));
         }
+        lock.unlock();
+        for (const auto& [topic, list] : ended)
+            for (const auto& subscriber : *list) subscriber->mailbox.end();
     }
 
-    result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler) {
+    result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler,
+                                   std::optional<MailboxOptions> mailbox) {
         if (auto ok = check_topic(topic); !ok) return std::move(ok).error();
         const std::string name{topic};
         if (!handler) return Error{Errc::invalid_argument, "subscriber of " + name, "give a handler"};
-        const auto subscriber = std::make_shared<Subscriber>(weak_from_this(), name, std::move(handler));
+        const auto subscriber = std::make_shared<Subscriber>(weak_from_this(), name);
+        if (mailbox) {
+            auto made = node_.dispatcher().make_mailbox(std::string{topic_prefix} + name, std::move(handler),
+                                                        *mailbox);
+            if (!made) return std::move(made).error();
+            subscriber->mailbox = *std::move(made);
+        } else {
+            subscriber->handler = std::move(handler);
+        }
         const std::scoped_lock lock{mutex_};
         if (subscribers_.size() == subscribed_max && !subscribers_.contains(name))
             return Error{Errc::limit_reached, "topic " + name,
@@ -163,24 +175,31 @@ public:
         const std::scoped_lock lock{mutex_};
         return has_stopped_ ? nullptr : directory_.subscribers(topic);
     }
-    boost::asio::any_io_executor executor() const { return services_.executor(); }
+    boost::asio::any_io_executor executor() const { return services_.current_executor(); }
 
 private:
     struct Subscriber final : Registration::Entry {
-        Subscriber(std::weak_ptr<Impl> o, std::string t, Dispatcher::Handler h)
-            : owner(std::move(o)), topic(std::move(t)), handler(std::move(h)) {}
+        Subscriber(std::weak_ptr<Impl> o, std::string t) : owner(std::move(o)), topic(std::move(t)) {}
         void end() noexcept override {
             has_ended.store(true, std::memory_order_release);
+            mailbox.end();
             if (const auto impl = owner.lock()) impl->unsubscribe(*this);
+        }
+        void wait() noexcept override {
+            mailbox.end_and_wait();
+            if (!handler) return;
+            if (const auto impl = owner.lock()) const std::scoped_lock between_calls{impl->delivery_mutex_};
         }
         const std::weak_ptr<Impl> owner;
         const std::string topic;
-        const Dispatcher::Handler handler;
+        // One of these is set before the first message.
+        Dispatcher::Handler handler;
+        SinkMailbox mailbox;
         std::atomic<bool> has_ended{false};
     };
     using Subscribers = std::vector<std::shared_ptr<Subscriber>>;
 
-    /// An async_publish under way. Its tells complete on the Runtime's thread.
+    /// An async_publish under way. Its tells complete on one loop.
     struct Publication {
         Publication(std::size_t nodes, std::shared_ptr<detail::Completable<result<void>>> caller)
             : missing(nodes), complete(std::move(caller)) {}
@@ -219,10 +238,14 @@ private:
         const auto list = found == subscribers_.end() ? nullptr : found->second;
         lock.unlock();
         if (!list) return services_.count("sharding.topics.dropped.unsubscribed");
+        const std::scoped_lock delivering{delivery_mutex_};
         for (const auto& subscriber : *list) {
             if (has_stopped_ || subscriber->has_ended.load(std::memory_order_acquire)) continue;
             try {
-                subscriber->handler(message);
+                if (subscriber->handler)
+                    subscriber->handler(message);
+                else
+                    subscriber->mailbox.put(message);
             } catch (...) {
                 note_thrown(topic, what_of(std::current_exception()));
             }
@@ -266,18 +289,21 @@ private:
         if (!now) return;
         for (const auto& send : directory_.take_sends(*now)) {
             const std::string bytes = encode(send.update);
-            node_.async_ask(send.to.address(), directory_tell(topic_update_manifest, bytes),
-                            topic_update_timeout,
-                            directory_input([peer = send.to, id = send.id](Impl& self, const auto& answer) {
-                                self.on_answer(peer, id, answer);
-                            }));
+            auto on_answer = directory_input([peer = send.to, id = send.id](Impl& self, const auto& answer) {
+                self.on_answer(peer, id, answer);
+            });
+            // On the node's loop, also if a worker has subscribed.
+            services_.ask(
+                ActorAddress::of(send.to.address(), topic_directory_path).value(),
+                directory_tell(topic_update_manifest, bytes), topic_update_timeout,
+                detail::pending_completion<result<Answer>>(std::move(on_answer), services_.executor()));
         }
         const auto next = directory_.next_retry();
         if (next == std::exchange(retry_at_, next)) return;
         retry_.end();
         if (next)
-            retry_ = node_.call_after(std::chrono::ceil<std::chrono::milliseconds>(*next - *now),
-                                      directory_input([](Impl& self) { self.retry_at_.reset(); }));
+            retry_ = services_.call_after(std::chrono::ceil<std::chrono::milliseconds>(*next - *now),
+                                          directory_input([](Impl& self) { self.retry_at_.reset(); }));
     }
 
     /// Nothing once the node has ended.
@@ -310,6 +336,7 @@ private:
     Registration messages_, updates_;
     SubscriptionHandle members_;
 
+    std::recursive_mutex delivery_mutex_; ///< held while subscribers without a mailbox run
     mutable std::mutex mutex_;
     std::atomic<bool> has_stopped_{false};
     topics::Directory directory_;
@@ -339,7 +366,12 @@ Topics::~Topics() {
 }
 
 result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handler handler) {
-    return impl_->subscribe(topic, std::move(handler));
+    return impl_->subscribe(topic, std::move(handler), std::nullopt);
+}
+
+result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handler handler,
+                                       MailboxOptions mailbox) {
+    return impl_->subscribe(topic, std::move(handler), std::move(mailbox));
 }
 
 result<Topics::Published> Topics::publish(std::string_view topic, const Tell& message) const {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "replies.hpp"
 
-#include "tell_bytes.hpp"
+#include "node/common/tell_bytes.hpp"
 #include "via_path.hpp"
 #include <string>
 #include <vector>
@@ -70,7 +70,7 @@ Replies::Drop Replies::drop_of(TellResult result) noexcept {
 
 TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait) {
     TellResult told = TellResult::NoRoute;
-    const bool runs = node_.pass([&](net::Runtime&, ClusterTransport& transport) {
+    const bool runs = node_.pass([&](net::Runtime&, const Sender& transport) {
         // A reply must not overtake those that wait: the first one to an ask counts.
         told = has_queue(to, reply) ? TellResult::Full : transport.tell(to, reply);
         if (told == TellResult::Queued) {
@@ -126,7 +126,7 @@ void Replies::pump_after(Duration delay, const Key& key) {
 }
 
 void Replies::pump(const Key& key) {
-    node_.pass([&](net::Runtime&, ClusterTransport& transport) {
+    node_.pass([&](net::Runtime&, const Sender& transport) {
         constexpr int replies_per_iteration = 64;
         for (int i = 0; i < replies_per_iteration; ++i) {
             const WaitingPtr first = first_or_erase(key);
@@ -163,7 +163,7 @@ void Replies::on_room(const Key& key, const WaitingPtr& offered, TellResult resu
 
 /// Does nothing for a reply that has finished already.
 void Replies::finish(const WaitingPtr& waiting, std::optional<Drop> drop) {
-    node_.pass([&](net::Runtime&, ClusterTransport&) {
+    node_.pass([&](net::Runtime&, const Sender&) {
         std::unique_lock lock{mutex_};
         if (!waiting || !waiting->place) return;
         Queue& queue = queues_.at(waiting->key);
@@ -199,7 +199,7 @@ void Replies::report(const Address& to, const Tell& reply, Drop drop, const Call
 
 void Replies::reject(const Address& to, std::string_view ask_path, AskFailure failure,
                      std::string_view cause) {
-    node_.pass([&](net::Runtime&, ClusterTransport& transport) {
+    node_.pass([&](net::Runtime&, const Sender& transport) {
         const std::string payload = ask_failure_payload(failure, cause);
         const Tell notice{
             .target_path = ask_path, .manifest = ask_failed_manifest, .payload = payload_of(payload)};
@@ -211,9 +211,9 @@ void Replies::reject(const Address& to, std::string_view ask_path, AskFailure fa
 /// Inside node_.pass(). The transport limits how many notices wait.
 void Replies::send_notice(const Address& to, Tell notice) {
     notice.priority = true;
-    node_.transport->tell_when_room(to, notice, [self = shared_from_this()](TellResult result) {
+    node_.sender->tell_when_room(to, notice, [self = shared_from_this()](TellResult result) {
         if (result == TellResult::Queued) return;
-        self->node_.pass([&](net::Runtime&, ClusterTransport&) { self->notices_dropped_.add(); });
+        self->node_.pass([&](net::Runtime&, const Sender&) { self->notices_dropped_.add(); });
     });
 }
 

@@ -2,10 +2,12 @@
 #pragma once
 /// What a Dispatcher uses of the node that it belongs to. Mailboxes keep it beyond the end of the node.
 #include "asks.hpp"
+#include "loop_messaging.hpp"
 #include "node_access.hpp"
+#include "published_state.hpp"
 #include "replies.hpp"
 #include "wire/ask_path.hpp"
-#include <muster/cluster/state/membership.hpp>
+#include <array>
 #include <muster/metrics.hpp>
 #include <muster/node/dispatcher.hpp>
 #include <muster/transport/transport.hpp>
@@ -32,7 +34,17 @@ struct HandlerLife;
 /// What a node uses of its Dispatcher.
 class NodeHandlers {
 public:
+    struct Recipient {
+        std::shared_ptr<mail::Mailbox> mailbox;
+        std::size_t loop = 0;
+        bool is_exact = false; ///< so no other handler can take over the path
+    };
+
     virtual ~NodeHandlers() = default;
+    /// As Dispatcher::deliver_batch.
+    virtual void dispatch(std::span<const ReceivedTell> tells) = 0;
+    /// The mailbox on one of the node's loops that serves the path, if there is one.
+    virtual Recipient recipient_of(std::string_view path) = 0;
     /// Null if no handler serves the path.
     virtual std::shared_ptr<HandlerLife> life_of(std::string_view path) = 0;
     /// Calls the dead-letter hook, and passes on what it throws.
@@ -41,9 +53,9 @@ public:
 
 class Delivery::Port : public std::enable_shared_from_this<Port> {
 public:
-    Port(NodeAccess access, std::shared_ptr<Replies> sender, Metrics& metrics)
-        : node(std::move(access)), replies(std::move(sender)), mailboxes(metrics),
-          unhandled(metrics.counter("node.tells.dropped.no_sink")),
+    Port(NodeAccess access, std::shared_ptr<Replies> sender, Loops all_loops, Metrics& metrics)
+        : node(std::move(access)), replies(std::move(sender)), loops(std::move(all_loops)),
+          mailboxes(metrics), unhandled(metrics.counter("node.tells.dropped.no_sink")),
           forwards(metrics.counter("node.forwards")),
           forwards_failed(metrics.counter("node.forwards.dropped.failed")),
           forwards_looped(metrics.counter("node.forwards.dropped.hop_limit")),
@@ -65,8 +77,28 @@ public:
         return state && (state->latest().has_member(peer) || state->latest().is_tombstoned(peer));
     }
 
+    /// The last published state; null once the node has ended. Any thread.
+    std::shared_ptr<const MembershipState> membership() const {
+        return loops.front()->is_stopped() ? nullptr : published.state();
+    }
+    /// Counts and logs. Any thread.
+    void note_handler_failed(std::string_view target, const std::string& what) const;
+    /// For the Dispatcher, while it delivers. Valid until the next call.
+    const mail::Origin& origin_of(const ReceivedTell& tell) {
+        if (!last_origin_ || !last_origin_->is_of(tell)) [[unlikely]]
+            find_origin(tell);
+        return *last_origin_;
+    }
+    /// The origins refer to this object.
+    void forget_origins() noexcept;
+
     const NodeAccess node;
     const std::shared_ptr<Replies> replies;
+    const Loops loops;
+    PublishedState published;
+    std::atomic<std::size_t> tell_bytes_max{SIZE_MAX}; ///< of the transport, if it is known
+    std::atomic<std::uint64_t> handlers_added{0};
+    std::atomic<std::size_t> placed{0}; ///< mailboxes on any_worker
     // The counters are valid while the Dispatcher delivers, and inside node.pass().
     const MailboxCounters mailboxes;
     Counter& unhandled;
@@ -78,14 +110,16 @@ public:
 
     // Set before the node starts.
     std::weak_ptr<NodeHandlers> handlers;
-    /// The last published state; null once the node has ended. Any thread.
-    std::function<std::shared_ptr<const MembershipState>()> membership;
     // For the Dispatcher, while it delivers.
     std::function<void(std::uint64_t number, const ReceivedTell&)> on_answer;
     std::function<bool(const ReceivedTell&)> on_watch_tell; ///< false if the tell is refused
-};
 
-class Mailbox;
+private:
+    void find_origin(const ReceivedTell& tell);
+
+    std::array<std::shared_ptr<const mail::Origin>, 64> origins_; ///< by a hash of the gate
+    const mail::Origin* last_origin_ = nullptr;
+};
 
 /// Where an async_reply goes, and what it pauses while it waits.
 struct detail::ReplyRoute {
@@ -95,7 +129,7 @@ struct detail::ReplyRoute {
     std::optional<std::string> sender_path{};
     Address peer{}; ///< from which the request came
     std::shared_ptr<DeliveryGate> gate{};
-    std::weak_ptr<Mailbox> mailbox{};
+    std::weak_ptr<mail::Mailbox> mailbox{};
 };
 
 } // namespace muster

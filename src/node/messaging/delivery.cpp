@@ -3,9 +3,11 @@
 #include <muster/node/dispatcher.hpp>
 
 #include "base/setting_limits.hpp"
+#include "base/split_mix64.hpp"
 #include "delivery_port.hpp"
 #include "forwarding.hpp"
-#include "mailbox.hpp"
+#include "handler_mailbox.hpp"
+#include "outlet.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
 
@@ -14,7 +16,7 @@ namespace {
 
 /// Stops further requests from `peer` while a reply waits. A peer without sessions keeps its credit, which
 /// its own replies need.
-Replies::Holds pause_requests(const Address& peer, DeliveryGate* gate, Mailbox* mailbox) {
+Replies::Holds pause_requests(const Address& peer, DeliveryGate* gate, mail::Mailbox* mailbox) {
     Replies::Holds holds;
     if (gate && gate->has_session()) holds.lane = gate->hold();
     if (mailbox) holds.mailbox = mailbox->pause(peer);
@@ -22,6 +24,25 @@ Replies::Holds pause_requests(const Address& peer, DeliveryGate* gate, Mailbox* 
 }
 
 } // namespace
+
+void Delivery::Port::note_handler_failed(std::string_view target, const std::string& what) const {
+    node.gate->pass([&](net::Runtime& runtime) {
+        mailboxes.failed->add();
+        runtime.log().error("node.mailbox.threw", {}, {{"target", std::string{target}}, {"error", what}});
+    });
+}
+
+void Delivery::Port::find_origin(const ReceivedTell& tell) {
+    const auto gate = reinterpret_cast<std::uintptr_t>(tell.gate ? tell.gate->get() : nullptr);
+    auto& origin = origins_[SplitMix64(gate)() % origins_.size()];
+    if (!origin || !origin->is_of(tell)) origin = mail::origin_of(tell, shared_from_this());
+    last_origin_ = origin.get();
+}
+
+void Delivery::Port::forget_origins() noexcept {
+    last_origin_ = nullptr;
+    origins_ = {};
+}
 
 ActorAddress Delivery::sender() const {
     if (!tell_.sender_path) return {};
@@ -62,8 +83,10 @@ detail::StartReply Delivery::start_reply() const {
     if (call_)
         start.fallback = *call_->executor;
     else if (port_)
-        port_->node.pass(
-            [&](net::Runtime& runtime, ClusterTransport&) { start.fallback = runtime.executor(); });
+        port_->node.pass([&](net::Runtime& runtime, const Sender& sender) {
+            const Outlet* const outlet = sender.outlet();
+            start.fallback = outlet ? outlet->loop().executor() : runtime.executor();
+        });
     if (!start.fallback) start.fallback = boost::asio::system_executor{}; // a Dispatcher without a node
 
     const ReplyTarget target{tell_, port_};

@@ -5,12 +5,13 @@
 #include "base/prefetch.hpp"
 #include "delivery_port.hpp"
 #include "forwarding.hpp"
+#include "handler_mailbox.hpp"
 #include "handler_table.hpp"
-#include "mailbox.hpp"
-#include "service_path.hpp"
+#include "node/common/service_path.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
 #include <array>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstring>
 #include <exception>
 #include <mutex>
@@ -85,20 +86,26 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     struct Entry final : Registration::Entry {
         void end() noexcept override {
             const auto impl = owner.lock();
-            auto life = impl ? impl->table.remove(number) : nullptr;
+            auto life = impl ? impl->remove(number, mailbox != nullptr) : nullptr;
             if (mailbox) mailbox->end(std::move(life));
         }
+        void wait() noexcept override {
+            if (mailbox) return mailbox->wait();
+            if (const auto impl = owner.lock()) const std::scoped_lock between_batches{impl->delivery_mutex};
+        }
         std::weak_ptr<Impl> owner;
-        std::shared_ptr<Mailbox> mailbox;
+        std::shared_ptr<HandlerMailbox> mailbox;
         std::uint32_t number = 0;
+    };
+    struct Placed {
+        std::shared_ptr<HandlerMailbox> mailbox;
+        Match match;
     };
 
     explicit Impl(std::shared_ptr<RemoteMessageSink> r) : rest(std::move(r)) {}
 
     result<Registration> add(const std::string& path, Match match, Handler handler,
                              std::optional<MailboxOptions> mailbox) {
-        if (auto ok = mailbox ? Mailbox::validate(path, *mailbox) : result<void>{}; !ok)
-            return std::move(ok).error();
         const bool is_root = match == Match::Prefix && path == "/";
         if (auto ok = is_root ? result<void>{} : ActorAddress::check_path(path); !ok)
             return std::move(ok).error();
@@ -111,14 +118,57 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             return bad(R"(end a prefix with '/', as in "/user/account/")");
         auto entry = std::make_shared<Entry>();
         if (mailbox) {
-            entry->mailbox = std::make_shared<Mailbox>(path, std::move(handler), *std::move(mailbox));
-            handler = [this, queue = entry->mailbox](const Delivery& next) { queue->put(next.raw(), port); };
+            auto opened = open_mailbox(path, std::move(handler), *mailbox);
+            if (!opened) return std::move(opened).error();
+            entry->mailbox = *std::move(opened);
+            handler = [queue = entry->mailbox, this](const Delivery& next) {
+                queue->put_delivered(next.raw(), port);
+            };
         }
+        const std::scoped_lock lock{placed_mutex};
         auto number = table.add(path, match, std::move(handler));
         if (!number) return std::move(number).error();
+        if (entry->mailbox && entry->mailbox->inbox()) placed.emplace(*number, Placed{entry->mailbox, match});
+        if (bound) ++bound->handlers_added;
         entry->owner = weak_from_this();
         entry->number = *number;
         return Registration{std::move(entry)};
+    }
+
+    std::shared_ptr<HandlerLife> remove(std::uint32_t number, bool has_mailbox) noexcept {
+        if (has_mailbox) {
+            const std::scoped_lock lock{placed_mutex};
+            placed.erase(number);
+        }
+        return table.remove(number);
+    }
+
+    result<std::shared_ptr<HandlerMailbox>> open_mailbox(std::string name, Handler handler,
+                                                         const MailboxOptions& options) {
+        std::unique_lock lock{placed_mutex};
+        const std::shared_ptr<Delivery::Port> node = bound;
+        lock.unlock();
+        return HandlerMailbox::open(std::move(name), std::move(handler), options, node, runners);
+    }
+
+    Recipient recipient_of(std::string_view path) override {
+        if (is_reserved(path)) return {};
+        Found found;
+        const HandlerTable::Query query{path, &found};
+        const std::scoped_lock lock{placed_mutex};
+        if (placed.empty()) return {};
+        table.find({&query, 1});
+        const auto one = found.slot ? placed.find(found.number()) : placed.end();
+        if (one == placed.end() || !one->second.mailbox->is_on_loop_of(bound.get())) return {};
+        return {one->second.mailbox, one->second.mailbox->loop(), one->second.match == Match::Exact};
+    }
+
+    void dispatch(std::span<const ReceivedTell> tells) override {
+        const std::scoped_lock lock{delivery_mutex};
+        const DeliveringNode delivering{port};
+        const mail::ExecutorRunner::Batch batch;
+        if (rest && table.size() == 0 && !has_reserved(tells)) return rest->deliver_batch(tells);
+        deliver(tells);
     }
 
     std::shared_ptr<HandlerLife> life_of(std::string_view path) override {
@@ -281,7 +331,12 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     HandlerTable table;
     std::mutex hook_mutex;
     std::shared_ptr<const Handler> dead_letters;
-    Delivery::Port* port = nullptr; ///< Runtime's thread
+    Delivery::Port* port = nullptr;      ///< Runtime's thread
+    std::recursive_mutex delivery_mutex; ///< only Registration::end_and_wait() contends for it
+    mail::ExecutorRunners runners;
+    std::mutex placed_mutex;               ///< of the next two; held while a handler is added
+    std::shared_ptr<Delivery::Port> bound; ///< `port` for other threads
+    boost::unordered_flat_map<std::uint32_t, Placed> placed; ///< the mailboxes on loops, by their slot
 };
 
 Delivery Delivery::of(const ReceivedTell& tell) noexcept {
@@ -307,6 +362,32 @@ result<Registration> Dispatcher::receive_prefix(const std::string& prefix, Handl
     return impl_->add(prefix, Impl::Match::Prefix, std::move(handler), std::move(mailbox));
 }
 
+result<SinkMailbox> Dispatcher::make_mailbox(std::string name, Handler handler, MailboxOptions options) {
+    if (!handler) return Error{Errc::invalid_argument, "mailbox of " + name, "pass a non-empty handler"};
+    auto opened = impl_->open_mailbox(std::move(name), std::move(handler), options);
+    if (!opened) return std::move(opened).error();
+    SinkMailbox made;
+    made.mailbox_ = *std::move(opened);
+    return made;
+}
+
+void SinkMailbox::end() const noexcept {
+    if (mailbox_ && !mailbox_->has_ended()) mailbox_->end(nullptr);
+}
+
+void SinkMailbox::end_and_wait() const noexcept {
+    end();
+    if (mailbox_) mailbox_->wait();
+}
+
+void SinkMailbox::put(const Delivery& tell) const {
+    if (!mailbox_) return;
+    if (tell.call_) return mailbox_->put(tell.raw(), *tell.call_->origin);
+    if (tell.port_ == delivering_port) return mailbox_->put_delivered(tell.raw(), tell.port_);
+    mailbox_->put(tell.raw(),
+                  *mail::origin_of(tell.raw(), tell.port_ ? tell.port_->shared_from_this() : nullptr));
+}
+
 void Dispatcher::on_dead_letter(Handler hook) {
     std::shared_ptr<const Handler> next = hook ? std::make_shared<const Handler>(std::move(hook)) : nullptr;
     const std::scoped_lock lock{impl_->hook_mutex};
@@ -327,16 +408,16 @@ void Dispatcher::deliver(std::string_view target_path, std::string_view manifest
 
 void Dispatcher::deliver_batch(std::span<const ReceivedTell> tells) {
     const std::shared_ptr<Impl> impl = impl_; // a handler may destroy this object
-    const DeliveringNode delivering{impl->port};
-    if (impl->rest && impl->table.size() == 0 && !impl->has_reserved(tells))
-        return impl->rest->deliver_batch(tells);
-    impl->deliver(tells);
+    impl->dispatch(tells);
 }
 
 bool Dispatcher::bind(Delivery::Port* port) noexcept {
     if (port && impl_->port) return false;
     impl_->port = port;
     if (port) port->handlers = impl_;
+    std::shared_ptr<Delivery::Port> next = port ? port->shared_from_this() : nullptr;
+    const std::scoped_lock lock{impl_->placed_mutex};
+    impl_->bound.swap(next);
     return true;
 }
 

@@ -72,6 +72,8 @@ public:
         std::uint64_t stamp = 0;
         /// False once the handler has ended, or a more specific one may have taken over the path.
         bool is_current() const noexcept { return slot->stamp.load() == stamp; }
+        /// As add() has returned it.
+        std::uint32_t number() const noexcept { return static_cast<std::uint32_t>(stamp % slots_max); }
     };
     struct Query {
         std::string_view path;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "asks.hpp"
 
-#include "via_path.hpp"
 #include <algorithm>
 #include <string>
 
@@ -96,7 +95,7 @@ std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> 
     }
     const auto place = static_cast<std::uint64_t>(slot - slots_.data());
     std::uint64_t number = 0;
-    while (number == 0) number = (sequence_++ << slot_bits | place) % forwarded_ask_bit;
+    while (number == 0) number = (sequence_++ << slot_bits | place) % number_limit;
     before = std::move(slot->question);
     slot->question.emplace(to, uid, std::move(asker));
     slot->number = number;

@@ -39,6 +39,9 @@ public:
     /// Waiting questions of one node; a further one fails at once.
     static constexpr std::size_t asks_max = 65'536;
 
+    /// Numbers are below it.
+    static constexpr std::uint64_t number_limit = std::uint64_t{1} << 53U;
+
     /// `first`: random, so that an answer to an earlier incarnation finds nobody.
     Asks(Metrics& metrics, std::uint64_t first, std::size_t max = asks_max);
     ~Asks() { close(); }

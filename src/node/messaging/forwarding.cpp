@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "forwarding.hpp"
 
-#include "daemon_impl.hpp"
+#include "node/common/callbacks.hpp"
 #include <fmt/format.h>
 #include <iterator>
 #include <string>
@@ -71,7 +71,7 @@ void show_dead_letter_later(const Delivery& lost, Delivery::Port& port) {
 
 /// Counts a forward that was not sent, and fails its ask.
 Error drop_forward(const ReplyTarget& origin, const Delivery::Port& port, Counter& counter, Error why) {
-    port.node.pass([&](net::Runtime&, ClusterTransport&) { counter.add(); });
+    port.node.pass([&](net::Runtime&, const Sender&) { counter.add(); });
     if (!origin || !awaits_answer(origin.path())) return why;
     AskFailure failure = AskFailure::Failed;
     if (why.code == Errc::limit_reached) failure = AskFailure::LimitReached;
@@ -98,7 +98,7 @@ result<void> send_forward(const Delivery& delivery, const ActorAddress& to, Tell
     message.target_path = to.path();
     message.sender_path = std::string_view{sender.data(), sender.size()};
     TellResult told = TellResult::NoRoute;
-    port.node.pass([&](net::Runtime&, ClusterTransport& transport) {
+    port.node.pass([&](net::Runtime&, const Sender& transport) {
         told = transport.tell_actor(to, message);
         if (told == TellResult::Queued) port.forwards.add();
     });

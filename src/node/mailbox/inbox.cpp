@@ -1,0 +1,344 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "inbox.hpp"
+
+#include "base/prefetch.hpp"
+#include <algorithm>
+#include <utility>
+
+namespace muster::mail {
+namespace {
+
+/// A slice serves the blocks for this long, and then the ready mailboxes.
+constexpr std::chrono::microseconds half_slice{250};
+/// What one recipient may use of a slice.
+constexpr std::chrono::microseconds recipient_share{100};
+/// Bounds a slice where handlers take no time, as in the simulator.
+constexpr std::size_t slice_letters_max = 8192;
+/// Calls that take less on average are timed in batches.
+constexpr std::chrono::microseconds quick_call{2};
+constexpr std::size_t timed_batch_max = 32;
+/// Letters between the prefetch of a mailbox and that of its recipient's memory, and from there to the call.
+constexpr std::size_t prefetch_letters = 6;
+constexpr std::size_t free_blocks_max = 32;
+
+/// Reads ahead of the letter that is being handled.
+class Prefetcher {
+public:
+    explicit Prefetcher(Block& block) noexcept : block_(block), far_(block.begin()), near_(block.begin()) {}
+
+    /// The mailbox whose first lines were requested prefetch_letters ago; null at the end.
+    const Mailbox* advance() noexcept {
+        if (far_ < block_.used()) {
+            const Letter& letter = block_.at(far_);
+            far_ += letter.size;
+            prefetch_line(letter.mailbox);
+            prefetch_line(reinterpret_cast<const void*>( // NOLINT(performance-no-int-to-ptr)
+                reinterpret_cast<std::uintptr_t>(letter.mailbox) + sizeof(Mailbox)));
+        }
+        if (++steps_ <= prefetch_letters || near_ >= block_.used()) return nullptr;
+        const Letter& letter = block_.at(near_);
+        near_ += letter.size;
+        return letter.mailbox;
+    }
+
+private:
+    Block& block_;
+    std::size_t far_;
+    std::size_t near_;
+    std::size_t steps_ = 0;
+};
+
+} // namespace
+
+void Outbox::open(std::size_t size) {
+    flush();
+    if (size <= Block::full_size) inbox_.take_free_block(open_);
+    if (open_.empty()) open_.emplace_back(std::max(size, Block::full_size));
+}
+
+void Outbox::flush() noexcept {
+    if (!open_.empty()) inbox_.publish(open_);
+}
+
+/// A loop that is closed destroys its jobs without running them.
+class Inbox::Job {
+public:
+    Job(std::shared_ptr<Inbox> inbox, net::Runtime& runtime) noexcept
+        : inbox_(std::move(inbox)), runtime_(&runtime) {}
+    Job(Job&&) noexcept = default;
+    Job& operator=(Job&&) = delete;
+    Job(const Job&) = delete;
+    Job& operator=(const Job&) = delete;
+    ~Job() {
+        if (inbox_) inbox_->close();
+    }
+    void operator()() { std::exchange(inbox_, nullptr)->run(*runtime_); }
+
+private:
+    std::shared_ptr<Inbox> inbox_;
+    net::Runtime* runtime_;
+};
+
+/// The time and the letters of one run().
+class Inbox::Slice {
+public:
+    explicit Slice(net::Runtime& runtime)
+        : executor(runtime.executor()), caller(executor), start(runtime.monotonic_now()), now(start),
+          runtime_(runtime) {}
+
+    /// Reads the clock. Returns the time since the last reading.
+    Duration lap() noexcept {
+        const Instant before = std::exchange(now, runtime_.monotonic_now());
+        return now - before;
+    }
+
+    const boost::asio::any_io_executor executor;
+    const Caller caller;
+    const Instant start;
+    Instant now;
+    std::size_t letters = 0;
+
+private:
+    net::Runtime& runtime_;
+};
+
+Inbox::Inbox(std::shared_ptr<RuntimeGate> own, std::shared_ptr<RuntimeGate> node)
+    : own_(std::move(own)), node_(std::move(node)) {}
+
+/// Every mailbox keeps its Inbox, so only tokens can be left.
+Inbox::~Inbox() {
+    is_closed_ = true;
+    from_loop_.flush();
+}
+
+// --- senders
+
+void Inbox::post_flush() {
+    // A loop that is closed destroys the token, and the letters are still published.
+    node_->pass([this](net::Runtime& runtime) {
+        runtime.post([flushes = make_token([self = shared_from_this()] {
+                          self->is_flush_posted_ = false;
+                          self->from_loop_.flush();
+                      })] {});
+        is_flush_posted_ = true;
+    });
+}
+
+bool Inbox::hold_lane(const Origin& origin) {
+    if (!origin.gate) return false;
+    const std::scoped_lock lock{mutex_};
+    const auto is_same = [&](const auto& lane) { return lane.first == origin.gate; };
+    if (is_closed_ || std::ranges::any_of(held_, is_same)) return false;
+    held_.emplace_back(origin.gate, origin.gate->hold());
+    return true;
+}
+
+void Inbox::take_free_block(Blocks& out) {
+    const std::scoped_lock lock{mutex_};
+    if (!free_.empty()) out.splice(out.end(), free_, free_.begin());
+}
+
+void Inbox::publish(Blocks& open) noexcept {
+    Blocks discarded; // without the lock
+    std::unique_lock lock{mutex_};
+    Block& block = open.front();
+    if (is_closed_ || block.is_empty()) return discarded.splice(discarded.end(), open);
+    if ((waiting_bytes_ += block.used()) >= crowded_bytes && !is_crowded()) is_crowded_ = true;
+    // A trickle to a loop that is stuck must not take a block for each letter.
+    const bool joins_last = !published_.empty() && block.used() <= Block::full_size / 4 &&
+                            published_.back().room() >= block.used();
+    if (joins_last) {
+        published_.back().adopt(block, 0);
+        block.clear();
+    }
+    Blocks& next_place = !joins_last ? published_ : free_.size() < free_blocks_max ? free_ : discarded;
+    next_place.splice(joins_last ? next_place.begin() : next_place.end(), open);
+    wake(std::move(lock));
+}
+
+void Inbox::add_ready(std::shared_ptr<Mailbox> mailbox) {
+    std::unique_lock lock{mutex_};
+    if (is_closed_) {
+        lock.unlock();
+        return mailbox->close(Drop::ExecutorStopped);
+    }
+    woken_.push_back(std::move(mailbox));
+    wake(std::move(lock));
+}
+
+void Inbox::retire(std::unique_ptr<Mailbox> mailbox) noexcept {
+    std::unique_lock lock{mutex_};
+    if (is_closed_) {
+        lock.unlock();
+        return mailbox->close(Drop::ExecutorStopped);
+    }
+    retired_.push_back(std::move(mailbox));
+    wake(std::move(lock));
+}
+
+void Inbox::wake(std::unique_lock<std::mutex> lock) noexcept {
+    if (std::exchange(is_scheduled_, true)) return;
+    lock.unlock();
+    const bool is_posted = own_->pass([this](net::Runtime& runtime) {
+        // From the loop itself by a timer: posted tasks that post each other run ahead of timers and I/O.
+        if (runtime.in_runtime_thread())
+            runtime.schedule(runtime.monotonic_now(), Job{shared_from_this(), runtime});
+        else
+            runtime.post(Job{shared_from_this(), runtime});
+    });
+    if (!is_posted) close();
+}
+
+Inbox::Totals Inbox::totals() const noexcept {
+    return {handled_.load(std::memory_order_relaxed), busy_.load(std::memory_order_relaxed),
+            waiting_bytes_.load(std::memory_order_relaxed)};
+}
+
+std::string Inbox::current_name() {
+    const std::scoped_lock lock{mutex_};
+    const Mailbox* const current = current_.load(std::memory_order_acquire);
+    return current ? current->name() : std::string{};
+}
+
+// --- the loop of the mailboxes
+
+void Inbox::run(net::Runtime& runtime) {
+    Slice slice{runtime};
+    ++slices_;
+    take_input();
+    serve_blocks(slice);
+    serve_ready(slice);
+    current_.store(nullptr, std::memory_order_release);
+    handled_.store(totals().handled + slice.letters, std::memory_order_relaxed);
+    busy_.store(totals().busy + (slice.now - slice.start), std::memory_order_relaxed);
+    delete_retired();
+
+    std::unique_lock lock{mutex_};
+    is_scheduled_ = false;
+    if (!taken_.empty() || !ready_.empty() || !published_.empty() || !woken_.empty() || !retired_.empty())
+        wake(std::move(lock));
+}
+
+void Inbox::take_input() {
+    std::vector<std::shared_ptr<Mailbox>> woken;
+    {
+        const std::scoped_lock lock{mutex_};
+        if (taken_.empty()) taken_.swap(published_);
+        woken.swap(woken_);
+        std::ranges::move(retired_, std::back_inserter(retiring_));
+        retired_.clear();
+    }
+    for (const auto& mailbox : woken) ready_.push_back(mailbox.get());
+}
+
+void Inbox::serve_blocks(Slice& slice) {
+    const Instant end = slice.now + half_slice;
+    std::size_t batch = 1;
+    while (!taken_.empty()) {
+        Block& block = taken_.front();
+        Prefetcher ahead{block};
+        for (std::size_t i = 0; i < 2 * prefetch_letters; ++i) ahead.advance();
+        while (!block.is_empty()) {
+            if (slice.now >= end || slice.letters >= slice_letters_max) return;
+            Mailbox* const first = block.front().mailbox;
+            std::size_t count = 0;
+            for (; count < batch && !block.is_empty(); ++count, block.pop()) {
+                if (const Mailbox* const soon = ahead.advance()) prefetch_line(soon->hot_);
+                serve(block.front(), slice);
+            }
+            slice.letters += count;
+            const Duration took = slice.lap();
+            const bool is_quick = took < quick_call * count;
+            if (!is_quick && count == 1 && first) {
+                if (std::exchange(first->slice_, slices_) != slices_) first->spent_ns_ = 0;
+                first->spent_ns_ +=
+                    static_cast<std::int32_t>(std::min<Duration>(took, recipient_share).count());
+                if (Duration{first->spent_ns_} >= recipient_share) first->is_slow_ = true;
+            }
+            batch = is_quick ? std::min(2 * batch, timed_batch_max) : 1;
+        }
+        recycle_front();
+    }
+}
+
+inline void Inbox::serve(Letter& letter, const Slice& slice) {
+    Mailbox* const mailbox = letter.mailbox;
+    current_.store(mailbox, std::memory_order_release);
+    if (!mailbox || mailbox->is_slow_ || !mailbox->call_directly(letter, slice.caller)) [[unlikely]]
+        divert(letter);
+}
+
+void Inbox::divert(Letter& letter) {
+    if (letter.mailbox) {
+        if (letter.mailbox->divert(letter)) ready_.push_back(letter.mailbox);
+        return;
+    }
+    for (Mailbox* const mailbox : ready_) mailbox->add_token(*letter.token);
+}
+
+void Inbox::serve_ready(Slice& slice) {
+    const Instant end = slice.now + half_slice;
+    const std::size_t letters_end = slice.letters + slice_letters_max;
+    Instant turn_end{};
+    const std::function<bool()> may_go_on = [&slice, &turn_end] {
+        slice.lap();
+        return ++slice.letters % timed_batch_max != 0 && slice.now < turn_end;
+    };
+    while (!ready_.empty() && slice.now < end && slice.letters < letters_end) {
+        Mailbox* const mailbox = ready_.front();
+        ready_.pop_front();
+        current_.store(mailbox, std::memory_order_release);
+        turn_end = slice.now + recipient_share;
+        if (mailbox->take_turn(slice.caller, may_go_on))
+            ready_.push_back(mailbox);
+        else
+            mailbox->is_slow_ = slice.now >= turn_end;
+    }
+}
+
+void Inbox::recycle_front() {
+    Blocks done;
+    done.splice(done.end(), taken_, taken_.begin());
+    const std::size_t bytes = done.front().used();
+    done.front().clear();
+    decltype(held_) resumed; // without the lock
+    const std::scoped_lock lock{mutex_};
+    if (free_.size() < free_blocks_max && done.front().capacity() == Block::full_size)
+        free_.splice(free_.begin(), done);
+    if (taken_.empty()) taken_.swap(published_);
+    if ((waiting_bytes_ -= bytes) > crowded_bytes / 2) return;
+    if (is_crowded()) is_crowded_ = false;
+    resumed.swap(held_);
+}
+
+/// Nobody can add a letter to a retired mailbox. It may still be in ready_ if close() has emptied it.
+void Inbox::delete_retired() {
+    if (retiring_.empty()) return;
+    const auto is_in_use = [](const auto& mailbox) {
+        return !mailbox->is_empty() || mailbox->waits_for_turn();
+    };
+    const auto unused = std::ranges::partition(retiring_, is_in_use);
+    std::vector<std::unique_ptr<Mailbox>> deleted(unused.size());
+    std::ranges::move(unused, deleted.begin());
+    retiring_.erase(unused.begin(), unused.end());
+    const std::scoped_lock lock{mutex_}; // current_name() has finished with them
+}
+
+/// No Job is running, and none will. Other threads may go on to publish and to retire meanwhile.
+void Inbox::close() noexcept {
+    const std::shared_ptr<Inbox> self = weak_from_this().lock(); // its last mailboxes may be deleted here
+    for (;;) {
+        take_input();
+        for (; !taken_.empty(); recycle_front())
+            for (Block& block = taken_.front(); !block.is_empty(); block.pop())
+                if (Mailbox* const mailbox = block.front().mailbox)
+                    mailbox->discard(block.front(), Drop::ExecutorStopped);
+        for (Mailbox* const mailbox : std::exchange(ready_, {})) mailbox->close(Drop::ExecutorStopped);
+        const std::scoped_lock lock{mutex_};
+        is_closed_ = published_.empty() && woken_.empty() && retired_.empty();
+        if (is_closed_) break;
+    }
+    for (const auto& mailbox : std::exchange(retiring_, {})) mailbox->close(Drop::ExecutorStopped);
+}
+
+} // namespace muster::mail

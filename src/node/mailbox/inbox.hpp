@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Inbox and Outbox: letters cross to a loop in blocks, and its mailboxes take turns there.
+#include "mailbox.hpp"
+#include "node/common/runtime_gate.hpp"
+#include <atomic>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+namespace muster::mail {
+
+/// One thread's letters for one Inbox, which must outlive it. Not thread-safe.
+class Outbox {
+public:
+    explicit Outbox(Inbox& inbox) noexcept : inbox_(inbox) {}
+    ~Outbox() { flush(); }
+    Outbox(const Outbox&) = delete;
+    Outbox& operator=(const Outbox&) = delete;
+
+    void add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin) {
+        block_for(Letter::size_of(tell)).add(mailbox, tell, origin);
+    }
+    /// Without a mailbox, the token waits for all mailboxes of the Inbox that are not paused.
+    void add(Mailbox* mailbox, Token token) { block_for(sizeof(Letter)).add(mailbox, std::move(token)); }
+    bool is_empty() const noexcept { return open_.empty(); }
+    void flush() noexcept;
+
+private:
+    Block& block_for(std::size_t size) {
+        if (open_.empty() || open_.front().room() < size) [[unlikely]]
+            open(size);
+        return open_.front();
+    }
+    void open(std::size_t size);
+
+    Inbox& inbox_;
+    Blocks open_; ///< at most one
+};
+
+/// The letters for the mailboxes of one loop, in one queue. The loop handles them in slices of bounded time.
+/// A recipient that takes more than its share of a slice gets its letters through its own queue from then
+/// on, and those recipients take turns.
+class Inbox : public std::enable_shared_from_this<Inbox> {
+public:
+    /// With this backlog, senders to mailboxes with backpressure pause until half of it is left.
+    static constexpr std::size_t crowded_bytes = std::size_t{16} << 20;
+
+    struct Totals {
+        std::uint64_t handled = 0;
+        Duration busy{};
+        std::size_t waiting_bytes = 0;
+    };
+
+    /// `own` leads to the loop of the mailboxes, and `node` to the node's loop. They may be the same.
+    Inbox(std::shared_ptr<RuntimeGate> own, std::shared_ptr<RuntimeGate> node);
+    ~Inbox();
+    Inbox(const Inbox&) = delete;
+    Inbox& operator=(const Inbox&) = delete;
+
+    // The thread of the node's loop.
+    /// It is flushed in this iteration of the loop.
+    Outbox& from_loop() {
+        if (!is_flush_posted_) [[unlikely]]
+            post_flush();
+        return from_loop_;
+    }
+    void flush_from_loop() noexcept { from_loop_.flush(); }
+    /// Pauses the lane while is_crowded(). A letter must follow. True if the lane was not held before.
+    bool hold_lane(const Origin& origin);
+
+    // Any thread.
+    bool is_crowded() const noexcept { return is_crowded_.load(std::memory_order_relaxed); }
+    bool is_fed_by(const RuntimeGate& node) const noexcept { return node_.get() == &node; }
+    Totals totals() const noexcept;
+    /// The name of the mailbox whose call is running; empty if there is none.
+    std::string current_name();
+
+private:
+    friend class Mailbox;
+    friend class Outbox;
+    class Job;
+    class Slice;
+
+    void add_ready(std::shared_ptr<Mailbox> mailbox);
+    void retire(std::unique_ptr<Mailbox> mailbox) noexcept;
+    void take_free_block(Blocks& out);
+    void publish(Blocks& open) noexcept;
+    void post_flush();
+    void wake(std::unique_lock<std::mutex> lock) noexcept;
+
+    // The loop of the mailboxes.
+    void run(net::Runtime& runtime);
+    void take_input();
+    void serve_blocks(Slice& slice);
+    void serve(Letter& letter, const Slice& slice);
+    void divert(Letter& letter);
+    void serve_ready(Slice& slice);
+    void recycle_front();
+    void delete_retired();
+    void close() noexcept;
+
+    const std::shared_ptr<RuntimeGate> own_;
+    const std::shared_ptr<RuntimeGate> node_;
+    std::atomic<bool> is_crowded_{false};
+
+    // The thread of the node's loop.
+    Outbox from_loop_{*this};
+    bool is_flush_posted_ = false;
+
+    alignas(64) std::mutex mutex_; ///< of the next eight, and of deleting a mailbox
+    Blocks published_;
+    Blocks free_;
+    std::vector<std::shared_ptr<Mailbox>> woken_;
+    std::vector<std::unique_ptr<Mailbox>> retired_;
+    std::vector<std::pair<std::shared_ptr<DeliveryGate>, std::shared_ptr<void>>> held_;
+    std::atomic<std::size_t> waiting_bytes_{0};
+    bool is_scheduled_ = false; ///< a Job is posted or running
+    bool is_closed_ = false;
+
+    // The loop of the mailboxes. Other threads read the atomic values.
+    alignas(64) Blocks taken_;
+    std::deque<Mailbox*> ready_; ///< they have letters in their own queue
+    std::vector<std::unique_ptr<Mailbox>> retiring_;
+    std::uint32_t slices_ = 0;
+    std::atomic<const Mailbox*> current_{nullptr};
+    std::atomic<std::uint64_t> handled_{0};
+    std::atomic<Duration> busy_{};
+};
+
+} // namespace muster::mail

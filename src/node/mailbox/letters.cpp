@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "letters.hpp"
+
+#include <algorithm>
+#include <cstring>
+#include <new>
+
+namespace muster::mail {
+namespace {
+
+constexpr std::size_t shared_payload_bytes_min = std::size_t{128} << 10;
+constexpr std::size_t first_block_bytes = 512;
+constexpr std::size_t idle_block_bytes_max = 2048;
+
+/// Shares the payload's buffer only if the payload takes at least half of it.
+Slice large_payload_of(const ReceivedTell& tell) {
+    const bool shares =
+        tell.payload_owner != nullptr &&
+        tell.payload.size() >= std::max(shared_payload_bytes_min, tell.payload_owner->size() / 2);
+    return shares ? tell.retain() : Slice::copy_of(tell.payload);
+}
+
+/// For paths and small payloads, a call of memcpy costs more than the bytes.
+[[gnu::always_inline]] inline std::byte* write_part(std::byte* out, const void* part,
+                                                    std::size_t size) noexcept {
+    const auto* const from = static_cast<const std::byte*>(part);
+    if (size >= 16 && size <= 128) {
+        for (std::size_t at = 0; at < size - 16; at += 16) std::memcpy(out + at, from + at, 16);
+        std::memcpy(out + size - 16, from + size - 16, 16);
+    } else if (size >= 8 && size < 16) {
+        std::memcpy(out, from, 8);
+        std::memcpy(out + size - 8, from + size - 8, 8);
+    } else if (size != 0) {
+        std::memcpy(out, from, size);
+    }
+    return out + size;
+}
+
+} // namespace
+
+std::shared_ptr<const Origin> make_origin(std::optional<UniqueAddress> from,
+                                          std::shared_ptr<DeliveryGate> gate,
+                                          std::shared_ptr<Delivery::Port> port) {
+    auto origin = std::make_shared<Origin>();
+    origin->from = std::move(from);
+    origin->gate = std::move(gate);
+    origin->port = std::move(port);
+    return origin;
+}
+
+std::shared_ptr<const Origin> origin_of(const ReceivedTell& tell, std::shared_ptr<Delivery::Port> port) {
+    return make_origin(tell.from ? std::optional{*tell.from} : std::nullopt, tell.gate ? *tell.gate : nullptr,
+                       std::move(port));
+}
+
+void Letter::release() noexcept {
+    if (kind == Kind::Shared) delete std::exchange(shared, nullptr);
+    if (kind == Kind::Token) delete std::exchange(token, nullptr);
+}
+
+// NOLINTNEXTLINE(*-avoid-c-arrays): uninitialised storage
+Block::Block(std::size_t capacity)
+    : bytes_(std::make_unique_for_overwrite<std::byte[]>(capacity)), capacity_(capacity) {}
+
+void Block::keep(const Origin& origin) {
+    if (origins_.empty() || origins_.back().get() != &origin) origins_.push_back(origin.shared_from_this());
+}
+
+void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin) {
+    keep(origin);
+    const bool is_inline = tell.payload.size() <= Letter::inline_bytes_max;
+    const std::string_view sender = tell.sender_path.value_or(std::string_view{});
+    auto* const letter = new (bytes_.get() + end_) Letter;
+    if (!is_inline) letter->shared = new Slice{large_payload_of(tell)};
+    letter->mailbox = mailbox;
+    letter->origin = &origin;
+    letter->size = static_cast<std::uint32_t>(Letter::size_of(tell));
+    letter->target_bytes = static_cast<std::uint32_t>(tell.target_path.size());
+    letter->manifest_bytes = static_cast<std::uint32_t>(tell.manifest.size());
+    letter->sender_bytes = static_cast<std::uint32_t>(sender.size());
+    letter->trace_bytes = static_cast<std::uint32_t>(tell.trace_context.size());
+    letter->inline_bytes = static_cast<std::uint16_t>(is_inline ? tell.payload.size() : 0);
+    letter->kind = is_inline ? Letter::Kind::Inline : Letter::Kind::Shared;
+    letter->has_sender = tell.sender_path.has_value();
+    std::byte* out = bytes_.get() + end_ + sizeof(Letter);
+    end_ += letter->size;
+    out = write_part(out, tell.payload.data(), letter->inline_bytes);
+    out = write_part(out, tell.target_path.data(), tell.target_path.size());
+    out = write_part(out, tell.manifest.data(), tell.manifest.size());
+    out = write_part(out, sender.data(), sender.size());
+    write_part(out, tell.trace_context.data(), tell.trace_context.size());
+}
+
+void Block::add(Mailbox* mailbox, Token token) {
+    auto* const letter = new (bytes_.get() + end_) Letter;
+    letter->token = new Token{std::move(token)};
+    letter->mailbox = mailbox;
+    letter->size = sizeof(Letter);
+    letter->kind = Letter::Kind::Token;
+    end_ += sizeof(Letter);
+}
+
+void Block::adopt(Letter& letter) {
+    if (letter.origin) keep(*letter.origin);
+    std::memcpy(bytes_.get() + end_, static_cast<const void*>(&letter), letter.size);
+    end_ += letter.size;
+    letter.kind = Letter::Kind::Inline;
+}
+
+void Block::adopt(Block& other, std::size_t first) {
+    for (const auto& origin : other.origins_) keep(*origin);
+    std::memcpy(bytes_.get() + end_, other.bytes_.get() + first, other.end_ - first);
+    end_ += other.end_ - first;
+    other.end_ = first;
+}
+
+void Block::clear() noexcept {
+    while (!is_empty()) pop();
+    begin_ = end_ = 0;
+    origins_.clear();
+}
+
+Block& LetterQueue::back(std::size_t size) {
+    if (!blocks_.empty() && blocks_.back().room() >= size) return blocks_.back();
+    const std::size_t grown = blocks_.empty() ? first_block_bytes : 4 * blocks_.back().capacity();
+    if (!blocks_.empty() && blocks_.back().is_empty()) blocks_.pop_back();
+    return blocks_.emplace_back(std::max(size, std::min(grown, Block::full_size)));
+}
+
+void LetterQueue::pop() noexcept {
+    Block& block = blocks_.front();
+    const std::size_t size = block.front().size;
+    block.pop();
+    if (!block.is_empty()) return;
+    const bool is_kept = blocks_.size() == 1 &&
+                         block.capacity() <= std::clamp(2 * size, idle_block_bytes_max, Block::full_size / 2);
+    if (is_kept)
+        block.clear();
+    else
+        blocks_.pop_front();
+}
+
+void LetterQueue::split_off_front(LetterQueue& out) {
+    if (is_empty()) return;
+    Block& block = blocks_.front();
+    const std::size_t second = block.begin() + block.front().size;
+    out.blocks_.splice(out.blocks_.end(), blocks_, blocks_.begin());
+    if (second < block.used()) blocks_.emplace_front(block.used() - second).adopt(block, second);
+}
+
+void LetterQueue::append(LetterQueue& other) noexcept {
+    if (other.is_empty()) return;
+    if (!blocks_.empty() && blocks_.back().is_empty()) blocks_.pop_back();
+    blocks_.splice(blocks_.end(), other.blocks_);
+}
+
+} // namespace muster::mail

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Letters: tells that are copied one behind the other into blocks, without an allocation for each.
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <muster/node/dispatcher.hpp>
+#include <optional>
+#include <vector>
+
+namespace muster::mail {
+
+class Mailbox;
+
+/// What many tells have in common. Made by make_shared, and constant from then on.
+struct Origin : std::enable_shared_from_this<Origin> {
+    bool is_of(const ReceivedTell& tell) const noexcept {
+        return gate.get() == (tell.gate ? tell.gate->get() : nullptr) &&
+               (tell.from ? from == *tell.from : !from);
+    }
+
+    std::optional<UniqueAddress> from;
+    std::shared_ptr<DeliveryGate> gate;
+    std::shared_ptr<Delivery::Port> port; ///< null without a node
+};
+
+std::shared_ptr<const Origin> make_origin(std::optional<UniqueAddress> from,
+                                          std::shared_ptr<DeliveryGate> gate,
+                                          std::shared_ptr<Delivery::Port> port);
+std::shared_ptr<const Origin> origin_of(const ReceivedTell& tell, std::shared_ptr<Delivery::Port> port);
+
+/// Travels behind the tells that were queued before it, and is released when they have been handled or
+/// dropped. Its deleter must not throw.
+using Token = std::shared_ptr<void>;
+
+/// A Token that calls `action` when its last copy is released.
+template <class Action>
+Token make_token(Action action) {
+    return {nullptr, [action = std::move(action)](void*) mutable { action(); }};
+}
+
+/// A header in a Block. A small payload, the texts and the trace context follow it. It may be copied
+/// bytewise, and then the copy owns what it points to.
+struct Letter {
+    /// Larger payloads get a buffer of their own, which Delivery::retain() shares.
+    static constexpr std::size_t inline_bytes_max = std::size_t{16} << 10;
+    enum class Kind : std::uint8_t { Inline, Shared, Token };
+
+    /// The bytes that `tell` takes in a Block.
+    static std::size_t size_of(const ReceivedTell& tell) noexcept {
+        const std::size_t payload = tell.payload.size() <= inline_bytes_max ? tell.payload.size() : 0;
+        const std::size_t bytes = sizeof(Letter) + payload + text_bytes_of(tell);
+        return (bytes + alignof(Letter) - 1) & ~(alignof(Letter) - 1);
+    }
+    static std::size_t text_bytes_of(const ReceivedTell& tell) noexcept {
+        return tell.target_path.size() + tell.manifest.size() +
+               (tell.sender_path ? tell.sender_path->size() : 0) + tell.trace_context.size();
+    }
+
+    /// Not for a token.
+    ReceivedTell view() const noexcept;
+    /// Of the payload, the texts and the trace context.
+    std::size_t content_bytes() const noexcept {
+        const std::size_t payload = kind == Kind::Shared ? shared->size() : inline_bytes;
+        return payload + target_bytes + manifest_bytes + sender_bytes + trace_bytes;
+    }
+    bool is_token() const noexcept { return kind == Kind::Token; }
+    /// Frees the token or the shared payload.
+    void release() noexcept;
+
+    Mailbox* mailbox = nullptr;
+    const Origin* origin = nullptr; ///< kept by the Block; null for a token
+    union {
+        Slice* shared = nullptr;
+        Token* token;
+    };
+    std::uint32_t size = 0; ///< with this header
+    std::uint32_t target_bytes = 0;
+    std::uint32_t manifest_bytes = 0;
+    std::uint32_t sender_bytes = 0;
+    std::uint32_t trace_bytes = 0;
+    std::uint16_t inline_bytes = 0;
+    Kind kind = Kind::Inline;
+    bool has_sender = false;
+};
+
+inline ReceivedTell Letter::view() const noexcept {
+    const auto* const body = reinterpret_cast<const std::byte*>(this + 1);
+    const auto* const target = reinterpret_cast<const char*>(body) + inline_bytes;
+    const char* const manifest = target + target_bytes;
+    const char* const sender = manifest + manifest_bytes;
+    const bool is_shared = kind == Kind::Shared;
+    return {.target_path = {target, target_bytes},
+            .manifest = {manifest, manifest_bytes},
+            .sender_path = has_sender ? std::optional{std::string_view{sender, sender_bytes}} : std::nullopt,
+            .payload = is_shared ? shared->bytes() : std::span{body, inline_bytes},
+            .payload_owner = is_shared ? shared->owner() : nullptr,
+            .from = origin->from ? &*origin->from : nullptr,
+            .trace_context = {reinterpret_cast<const std::byte*>(sender) + sender_bytes, trace_bytes},
+            .gate = origin->gate ? &origin->gate : nullptr};
+}
+
+/// Letters in order. Adding one moves no other. Not thread-safe.
+class Block {
+public:
+    static constexpr std::size_t full_size = std::size_t{64} << 10;
+
+    explicit Block(std::size_t capacity);
+    ~Block() { clear(); }
+    Block(const Block&) = delete;
+    Block& operator=(const Block&) = delete;
+
+    std::size_t capacity() const noexcept { return capacity_; }
+    std::size_t room() const noexcept { return capacity_ - end_; }
+    /// Including the letters that were popped.
+    std::size_t used() const noexcept { return end_; }
+    bool is_empty() const noexcept { return begin_ == end_; }
+
+    // These need room().
+    void add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin);
+    void add(Mailbox* mailbox, Token token);
+    /// Takes over what `letter` owns.
+    void adopt(Letter& letter);
+    /// Moves the letters of `other` from the offset `first` on here.
+    void adopt(Block& other, std::size_t first);
+
+    Letter& front() noexcept { return at(begin_); }
+    void pop() noexcept {
+        Letter& letter = front();
+        begin_ += letter.size;
+        if (letter.kind != Letter::Kind::Inline) letter.release();
+    }
+    /// For reading ahead: the offset of front(), and the letter at an offset below used().
+    std::size_t begin() const noexcept { return begin_; }
+    Letter& at(std::size_t offset) noexcept { return *reinterpret_cast<Letter*>(bytes_.get() + offset); }
+    void clear() noexcept;
+
+private:
+    void keep(const Origin& origin);
+
+    std::unique_ptr<std::byte[]> bytes_; // NOLINT(*-avoid-c-arrays): uninitialised storage
+    std::size_t capacity_;
+    std::size_t begin_ = 0;
+    std::size_t end_ = 0;
+    std::vector<std::shared_ptr<const Origin>> origins_;
+};
+
+using Blocks = std::list<Block>;
+
+/// The letters of one recipient. Its blocks grow with the backlog, and an empty queue keeps a small one.
+/// Not thread-safe.
+class LetterQueue {
+public:
+    bool is_empty() const noexcept { return blocks_.empty() || blocks_.front().is_empty(); }
+    /// The block in which a letter of `size` bytes is added.
+    Block& back(std::size_t size);
+    Letter& front() noexcept { return blocks_.front().front(); }
+    void pop() noexcept;
+    /// Moves the letters of `other` behind these.
+    void append(LetterQueue& other) noexcept;
+    /// Moves the first letter, if there is one, to the empty `out`. That letter keeps its address.
+    void split_off_front(LetterQueue& out);
+    void swap(LetterQueue& other) noexcept { blocks_.swap(other.blocks_); }
+
+private:
+    Blocks blocks_; ///< only a single block may be empty
+};
+
+} // namespace muster::mail

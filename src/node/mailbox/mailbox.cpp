@@ -1,0 +1,392 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "mailbox.hpp"
+
+#include "executor_runner.hpp"
+#include "inbox.hpp"
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+namespace muster::mail {
+namespace {
+
+/// Further lanes count against reserve_bytes_max, so that a series of new sessions cannot exhaust memory.
+constexpr std::size_t mailbox_lanes_max = 4096;
+/// Half of what Mailbox::Load can count.
+constexpr std::size_t countable_tells_max = std::size_t{1} << 26U;
+constexpr std::size_t countable_bytes_max = std::size_t{1} << 36U;
+
+const void* this_thread_mark() noexcept {
+    static thread_local const char mark = 0;
+    return &mark;
+}
+
+template <class Runner>
+std::shared_ptr<Runner> take_runner(Place& place) noexcept {
+    auto* const runner = std::get_if<std::shared_ptr<Runner>>(&place);
+    return runner ? std::move(*runner) : nullptr;
+}
+
+} // namespace
+
+Caller::Caller(const boost::asio::any_io_executor& on) noexcept : executor(on), thread(this_thread_mark()) {}
+
+Mailbox::Mailbox(std::string name, Place place, const Limits& limits)
+    : tells_max_(std::min(limits.tells_max, countable_tells_max)),
+      bytes_max_(std::min(limits.bytes_max, countable_bytes_max)), inbox_(take_runner<Inbox>(place)),
+      rejects_(limits.rejects), runner_(take_runner<ExecutorRunner>(place)),
+      reserve_bytes_max_(std::min(limits.reserve_bytes_max, countable_bytes_max / 2)),
+      name_(std::move(name)) {}
+
+Mailbox::~Mailbox() {
+    if (runner_) runner_->leave();
+}
+
+void Mailbox::retire(Mailbox* mailbox) noexcept {
+    std::unique_ptr<Mailbox> owned{mailbox};
+    const std::shared_ptr<Inbox> inbox = owned->inbox_;
+    if (!inbox) return;
+    std::unique_lock lock{owned->mutex_};
+    const bool is_blocked = owned->is_stalled_ || !owned->paused_.empty() || !owned->resumed_.is_empty();
+    lock.unlock();
+    if (is_blocked) owned->close(Drop::Ended); // nobody can resume it any more
+    inbox->retire(std::move(owned));
+}
+
+// --- accepting
+
+Mailbox::Load Mailbox::load() const noexcept {
+    const Load left = taken_.load(std::memory_order_acquire) + dropped_.load(std::memory_order_acquire);
+    return queued_.load(std::memory_order_acquire) - left;
+}
+
+/// Reads the recipient's cache line only when the count that it has seen suggests a full mailbox.
+inline bool Mailbox::has_room_for(Load cost) noexcept {
+    Load left = left_seen_.load(std::memory_order_acquire);
+    if (!is_full(queued_.load(std::memory_order_relaxed) - left + cost)) [[likely]]
+        return true;
+    left = taken_.load(std::memory_order_acquire) + dropped_.load(std::memory_order_acquire);
+    left_seen_.store(left, std::memory_order_release);
+    return !is_full(queued_.load(std::memory_order_relaxed) - left + cost);
+}
+
+void Mailbox::put_from_loop(const ReceivedTell& tell, const Origin& origin) {
+    if (!inbox_) return put_in_own_queue(tell, origin);
+    const Load cost = cost_of(tell);
+    if (!has_room_for(cost) && !admit(tell, origin, cost)) [[unlikely]]
+        return;
+    if (inbox_->is_crowded() && !rejects_ && inbox_->hold_lane(origin)) [[unlikely]]
+        on_lane_paused(origin);
+    inbox_->from_loop().add(this, tell, origin);
+    queued_.fetch_add(cost, std::memory_order_relaxed);
+}
+
+void Mailbox::put(const ReceivedTell& tell, const Origin& origin) {
+    if (!inbox_) return put_in_own_queue(tell, origin);
+    const Load cost = cost_of(tell);
+    if (!has_room_for(cost) && !admit(tell, origin, cost)) return;
+    Outbox outbox{*inbox_};
+    outbox.add(this, tell, origin);
+    queued_.fetch_add(cost, std::memory_order_relaxed);
+}
+
+bool Mailbox::offer(const ReceivedTell& tell, const Origin& origin, Outbox& outbox) {
+    if (!has_room_for(0)) [[unlikely]] {
+        if (rejects_) drop(tell, origin, Drop::Full);
+        return rejects_;
+    }
+    if (inbox_->is_crowded() && !rejects_) [[unlikely]]
+        return false;
+    outbox.add(this, tell, origin);
+    queued_.fetch_add(cost_of(tell), std::memory_order_relaxed);
+    return true;
+}
+
+void Mailbox::put_token(Token token, Outbox* outbox) {
+    if (!inbox_) return add_token(std::move(token));
+    (outbox ? *outbox : inbox_->from_loop()).add(this, std::move(token));
+    queued_.fetch_add(cost_of(0), std::memory_order_relaxed);
+}
+
+void Mailbox::add_token(Token token) {
+    std::unique_lock lock{mutex_};
+    if (closed_) return;
+    queue_.back(sizeof(Letter)).add(this, std::move(token));
+    queued_.fetch_add(cost_of(0), std::memory_order_relaxed);
+    schedule(std::move(lock));
+}
+
+/// The letter that follows makes the recipient's thread look at a lane that is held here.
+bool Mailbox::admit(const ReceivedTell& tell, const Origin& origin, Load cost) {
+    std::unique_lock lock{mutex_};
+    const std::optional<Drop> reason = refusal(tell);
+    const bool pauses = !reason && hold_lane(origin, load() + cost);
+    lock.unlock();
+    if (pauses) on_lane_paused(origin);
+    if (reason) drop(tell, origin, *reason);
+    return !reason;
+}
+
+void Mailbox::put_in_own_queue(const ReceivedTell& tell, const Origin& origin) {
+    std::unique_lock lock{mutex_};
+    if (const auto reason = refusal(tell)) {
+        lock.unlock();
+        return drop(tell, origin, *reason);
+    }
+    queue_.back(Letter::size_of(tell)).add(this, tell, origin);
+    queued_.fetch_add(cost_of(tell), std::memory_order_relaxed);
+    const bool pauses = hold_lane(origin, load());
+    schedule(std::move(lock));
+    if (pauses) on_lane_paused(origin);
+}
+
+std::optional<Drop> Mailbox::refusal(const ReceivedTell& tell) const noexcept {
+    if (closed_) return closed_;
+    if (relief_ && !relief_->pause_bytes && relief_->progress == progress()) return Drop::ExecutorStopped;
+    const Load waiting = load();
+    if (!is_full(waiting)) return std::nullopt;
+    if (rejects_) return Drop::Full;
+    const bool pauses_at_once = tell.gate != nullptr && *tell.gate && (*tell.gate)->has_session();
+    if (pauses_at_once && held_.size() <= mailbox_lanes_max) return std::nullopt;
+    const bool has_reserve = bytes_of(waiting) < bytes_max_ + reserve_bytes_max_ &&
+                             tells_of(waiting) < 3 * countable_tells_max / 2;
+    return has_reserve ? std::nullopt : std::optional{Drop::Full};
+}
+
+// --- backpressure
+
+/// True if the lane was not held before.
+bool Mailbox::hold_lane(const Origin& origin, Load load) {
+    if (rejects_ || !origin.gate || !is_full(load)) return false;
+    if (relief_ && relief_->progress == progress() && bytes_of(load) < relief_->pause_bytes) return false;
+    const auto is_same = [&](const HeldLane& lane) { return lane.origin->gate == origin.gate; };
+    if (std::any_of(held_.rbegin(), held_.rend(), is_same)) return false;
+    held_.push_back({origin.shared_from_this(), origin.gate->hold()});
+    update_attention();
+    return true;
+}
+
+void Mailbox::release_lanes() {
+    if (held_.empty()) return;
+    const Load waiting = load();
+    if (tells_of(waiting) <= tells_max_ / 2 && bytes_of(waiting) <= bytes_max_ / 2) {
+        held_.clear();
+    } else if (queue_.is_empty() && !paused_.empty()) {
+        // Only tells of paused peers are left. They must not block the other peers.
+        std::erase_if(held_, [this](const HeldLane& lane) {
+            return !lane.origin->from || !paused_.contains(lane.origin->from->address());
+        });
+    }
+    update_attention();
+}
+
+void Mailbox::give_up_pausing(std::optional<std::size_t> pause_bytes) {
+    const std::scoped_lock lock{mutex_};
+    if (pause_bytes && bytes_of(load()) >= *pause_bytes) return;
+    relief_ = Relief{progress(), pause_bytes};
+    held_.clear();
+    update_attention();
+}
+
+std::shared_ptr<void> Mailbox::pause(const Address& peer) {
+    const std::shared_ptr<Mailbox> self = weak_from_this().lock();
+    if (!self) return nullptr;
+    {
+        const std::scoped_lock lock{mutex_};
+        ++paused_[peer].pauses;
+        update_attention();
+    }
+    return make_token([weak = weak_from_this(), peer] {
+        if (const auto mailbox = weak.lock()) mailbox->resume(peer);
+    });
+}
+
+void Mailbox::resume(const Address& peer) {
+    std::unique_lock lock{mutex_};
+    const auto found = paused_.find(peer);
+    if (--found->second.pauses != 0) return;
+    resumed_.append(found->second.skipped);
+    paused_.erase(found);
+    update_attention();
+    schedule(std::move(lock));
+}
+
+void Mailbox::wake() {
+    std::unique_lock lock{mutex_};
+    ++wakes_;
+    if (!std::exchange(is_stalled_, false)) return;
+    update_attention();
+    schedule(std::move(lock));
+}
+
+// --- running
+
+void Mailbox::update_attention() noexcept {
+    const bool has_backlog = !queue_.is_empty() || !resumed_.is_empty() || !paused_.empty();
+    const auto bits = static_cast<std::uint8_t>((held_.empty() ? 0 : holds_lanes) |
+                                                (has_backlog && inbox_ ? needs_own_queue : 0) |
+                                                (is_stalled_ ? has_stalled : 0) | (closed_ ? has_closed : 0));
+    if (attention_.load(std::memory_order_relaxed) != bits) attention_.store(bits);
+}
+
+void Mailbox::schedule(std::unique_lock<std::mutex> lock) {
+    if (state_ != State::Idle || is_stalled_ || (queue_.is_empty() && resumed_.is_empty())) return;
+    state_ = State::Ready;
+    const std::shared_ptr<ExecutorRunner> runner = runner_;
+    lock.unlock();
+    if (inbox_)
+        inbox_->add_ready(shared_from_this());
+    else if (runner)
+        runner->add_ready(shared_from_this());
+}
+
+bool Mailbox::waits_for_turn() {
+    const std::scoped_lock lock{mutex_};
+    return state_ == State::Ready;
+}
+
+bool Mailbox::call_directly(Letter& letter, const Caller& caller) {
+    if (letter.is_token()) [[unlikely]]
+        return false;
+    // Sequentially consistent: either close() is seen here, or wait() sees the call.
+    caller_.store(caller.thread);
+    const std::uint8_t attention = attention_.load();
+    bool is_handled = (attention & ~holds_lanes) == 0;
+    if (is_handled) [[likely]] {
+        const Load before = progress();
+        taken_.store(before + cost_of(letter.content_bytes()), std::memory_order_release);
+        if (attention != 0) [[unlikely]] {
+            const std::scoped_lock lock{mutex_};
+            release_lanes();
+        }
+        is_handled = handle(letter.view(), *letter.origin, caller);
+        if (!is_handled) taken_.store(before, std::memory_order_release);
+    }
+    caller_.store(nullptr, std::memory_order_release);
+    return is_handled;
+}
+
+bool Mailbox::divert(Letter& letter) {
+    std::unique_lock lock{mutex_};
+    if (const std::optional<Drop> reason = closed_) {
+        lock.unlock();
+        discard(letter, *reason);
+        return false;
+    }
+    queue_.back(letter.size).adopt(letter);
+    update_attention();
+    if (state_ != State::Idle || is_stalled_) return false;
+    state_ = State::Ready;
+    return true;
+}
+
+/// The oldest letter of a peer that is not paused, or none.
+Letter* Mailbox::next_letter() {
+    if (!resumed_.is_empty()) {
+        resumed_.append(queue_);
+        queue_.swap(resumed_);
+    }
+    for (; !queue_.is_empty(); queue_.pop()) {
+        Letter& letter = queue_.front();
+        if (paused_.empty() || letter.is_token() || !letter.origin->from) return &letter;
+        const auto paused = paused_.find(letter.origin->from->address());
+        if (paused == paused_.end()) return &letter;
+        paused->second.skipped.back(letter.size).adopt(letter);
+    }
+    return nullptr;
+}
+
+bool Mailbox::call(Letter& letter, const Caller& caller) noexcept {
+    if (!letter.is_token()) return handle(letter.view(), *letter.origin, caller);
+    letter.release();
+    return true;
+}
+
+bool Mailbox::take_turn(const Caller& caller, const std::function<bool()>& may_go_on) {
+    std::shared_ptr<void> left_by_close; // destroyed without the lock
+    std::unique_lock lock{mutex_};
+    for (bool goes_on = true; goes_on && !is_stalled_ && !closed_;) {
+        Letter* const letter = next_letter();
+        if (!letter) break;
+        const Load before = progress();
+        const std::uint32_t wakes = wakes_;
+        state_ = State::Running;
+        caller_.store(caller.thread, std::memory_order_release);
+        taken_.store(before + cost_of(letter->content_bytes()), std::memory_order_release);
+        release_lanes();
+        lock.unlock();
+        const bool is_handled = call(*letter, caller);
+        goes_on = may_go_on();
+        lock.lock();
+        if (closed_) {
+            left_by_close = std::move(after_call_);
+            if (!is_handled && !letter->is_token()) {
+                lock.unlock();
+                taken_.store(before, std::memory_order_release);
+                discard(*letter, Drop::Ended);
+                lock.lock();
+            }
+        } else if (is_handled) {
+            queue_.pop();
+        } else {
+            taken_.store(before, std::memory_order_release);
+            is_stalled_ = wakes == wakes_;
+        }
+        caller_.store(nullptr, std::memory_order_release);
+    }
+    release_lanes();
+    update_attention();
+    const bool is_ready = !is_stalled_ && !(queue_.is_empty() && resumed_.is_empty());
+    state_ = is_ready ? State::Ready : State::Idle;
+    return is_ready;
+}
+
+// --- stopping
+
+void Mailbox::discard(Letter& letter, Drop reason) noexcept {
+    const Load cost = cost_of(letter.content_bytes());
+    try {
+        if (!letter.is_token()) drop(letter.view(), *letter.origin, reason);
+    } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch): it is counted, and its ask times out
+    }
+    dropped_.fetch_add(cost, std::memory_order_release);
+}
+
+void Mailbox::close(Drop reason, std::shared_ptr<void> kept) noexcept {
+    struct Left {
+        LetterQueue letters;
+        LetterQueue running; ///< its first letter is in a call
+        std::shared_ptr<void> kept;
+        std::shared_ptr<void> of_earlier_close;
+    };
+    const auto left = std::make_shared<Left>();
+    left->kept = std::move(kept);
+    std::shared_ptr<ExecutorRunner> runner;
+    {
+        const std::scoped_lock lock{mutex_};
+        if (!closed_) closed_ = reason;
+        for (auto& [address, peer] : paused_) left->letters.append(peer.skipped);
+        left->letters.append(resumed_);
+        if (state_ == State::Running) {
+            queue_.split_off_front(left->running);
+            left->of_earlier_close = std::exchange(after_call_, left);
+        }
+        left->letters.append(queue_);
+        is_stalled_ = false;
+        held_.clear();
+        runner = std::move(runner_);
+        update_attention();
+        has_ended_ = true;
+    }
+    if (runner) runner->leave();
+    for (; !left->letters.is_empty(); left->letters.pop()) discard(left->letters.front(), reason);
+}
+
+/// A call is short and this is rare, so the recipient's thread does not pay for a notification.
+void Mailbox::wait() const noexcept {
+    for (const void* caller = caller_.load(); caller != nullptr && caller != this_thread_mark();
+         caller = caller_.load())
+        std::this_thread::sleep_for(std::chrono::microseconds{50});
+}
+
+} // namespace muster::mail

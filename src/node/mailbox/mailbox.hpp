@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Mailbox: the bounded queue of one recipient, on a loop or on an executor (internals/workers.md).
+#include "letters.hpp"
+#include <atomic>
+#include <boost/asio/any_io_executor.hpp>
+#include <functional>
+#include <map>
+#include <memory>
+#include <muster/time.hpp>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+namespace muster::mail {
+
+class ExecutorRunner;
+class Inbox;
+class Outbox;
+
+/// What runs a mailbox.
+using Place = std::variant<std::shared_ptr<Inbox>, std::shared_ptr<ExecutorRunner>>;
+
+/// As the fields of MailboxOptions.
+struct Limits {
+    std::size_t tells_max = SIZE_MAX;
+    std::size_t bytes_max = SIZE_MAX;
+    std::size_t reserve_bytes_max = 0;
+    bool rejects = false; ///< instead of pausing lanes
+};
+
+enum class Drop : std::uint8_t { Full, Ended, ExecutorStopped };
+
+/// Who calls a mailbox's recipient.
+struct Caller {
+    explicit Caller(const boost::asio::any_io_executor& on) noexcept;
+    const boost::asio::any_io_executor& executor;
+    const void* thread;
+};
+
+/// A subclass is the recipient. It gets one call at a time, in order per sender.
+///
+/// On an executor every letter waits in the mailbox's own queue. On a loop, letters arrive in the blocks of
+/// that loop's Inbox, and are moved to the own queue only if the recipient is slow or paused.
+class Mailbox : public std::enable_shared_from_this<Mailbox> {
+public:
+    /// What a waiting tell counts beyond its content.
+    static constexpr std::size_t overhead_bytes = 200;
+
+    /// Letters refer to their mailbox without a count, so its Inbox deletes it after the last of them.
+    template <class Recipient, class... Arguments>
+    static std::shared_ptr<Recipient> make(Arguments&&... arguments) {
+        return {new Recipient(std::forward<Arguments>(arguments)...), &Mailbox::retire};
+    }
+    virtual ~Mailbox();
+    Mailbox(const Mailbox&) = delete;
+    Mailbox& operator=(const Mailbox&) = delete;
+
+    /// Queues the tell or drops it. For the thread of the node's loop.
+    void put_from_loop(const ReceivedTell& tell, const Origin& origin);
+    /// The same for any thread. On a loop it costs a lock.
+    void put(const ReceivedTell& tell, const Origin& origin);
+    /// For a worker and its Outbox to inbox(). False if the sender has to try again later.
+    bool offer(const ReceivedTell& tell, const Origin& origin, Outbox& outbox);
+    /// Tokens are never refused. The Outbox is null for the thread of the node's loop.
+    void put_token(Token token, Outbox* outbox = nullptr);
+
+    // Any thread.
+    /// Skips the tells from `peer` until the result is destroyed. Those of other peers are still handled.
+    [[nodiscard]] std::shared_ptr<void> pause(const Address& peer);
+    /// Tries the tell again that handle() has refused.
+    void wake();
+    /// Drops all tells from now on. Only a job that was posted before still uses an executor. On an executor,
+    /// `kept` is released once a running call has returned.
+    void close(Drop reason, std::shared_ptr<void> kept = nullptr) noexcept;
+    /// After close(): returns once no call is running on another thread.
+    void wait() const noexcept;
+    /// Resumes the paused lanes. Until the next tell is handled, new tells are dropped if there is no
+    /// `pause_bytes`, and otherwise pause a lane only from that backlog on.
+    void give_up_pausing(std::optional<std::size_t> pause_bytes);
+
+    const std::string& name() const noexcept { return name_; }
+    /// Null on an executor.
+    Inbox* inbox() const noexcept { return inbox_.get(); }
+    bool has_ended() const noexcept { return has_ended_.load(std::memory_order_acquire); }
+    bool is_empty() const noexcept { return load() == 0; }
+    bool pauses_lanes() const noexcept { return (attention_.load() & holds_lanes) != 0; }
+    bool is_stalled() const noexcept { return (attention_.load() & has_stalled) != 0; }
+    bool is_in_call() const noexcept { return caller_.load() != nullptr; }
+    /// Changes whenever a tell is handled.
+    std::uint64_t progress() const noexcept { return taken_.load(std::memory_order_relaxed); }
+    /// Whether tells are ready, and nobody has begun to handle them.
+    bool waits_for_turn();
+
+protected:
+    Mailbox(std::string name, Place place, const Limits& limits);
+
+    /// False keeps the tell, and stalls the mailbox until wake().
+    virtual bool handle(const ReceivedTell& tell, const Origin& origin, const Caller& caller) noexcept = 0;
+    /// Any thread.
+    virtual void drop(const ReceivedTell& tell, const Origin& origin, Drop reason) = 0;
+    /// Called by the sender's thread.
+    virtual void on_lane_paused(const Origin& origin) = 0;
+    /// Memory that handle() is going to read.
+    void set_hot(const void* memory) noexcept { hot_ = memory; }
+
+private:
+    friend class ExecutorRunner;
+    friend class Inbox;
+
+    /// A number of tells and of bytes in one word, so that one atomic operation counts both. Differences are
+    /// exact although the sums wrap.
+    using Load = std::uint64_t;
+    static constexpr unsigned tells_shift = 37;
+    static constexpr Load cost_of(std::size_t content_bytes) noexcept {
+        return (Load{1} << tells_shift) + overhead_bytes + content_bytes;
+    }
+    static constexpr std::size_t tells_of(Load load) noexcept { return load >> tells_shift; }
+    static constexpr std::size_t bytes_of(Load load) noexcept {
+        return load & ((Load{1} << tells_shift) - 1);
+    }
+    static Load cost_of(const ReceivedTell& tell) noexcept {
+        return cost_of(tell.payload.size() + Letter::text_bytes_of(tell));
+    }
+
+    // The bits of attention_.
+    static constexpr std::uint8_t holds_lanes = 1;
+    static constexpr std::uint8_t needs_own_queue = 2;
+    static constexpr std::uint8_t has_stalled = 4;
+    static constexpr std::uint8_t has_closed = 8;
+
+    enum class State : std::uint8_t { Idle, Ready, Running };
+    struct PausedPeer {
+        std::size_t pauses = 0;
+        LetterQueue skipped; ///< older than this peer's letters in queue_
+    };
+    struct HeldLane {
+        std::shared_ptr<const Origin> origin;
+        std::shared_ptr<void> hold;
+    };
+    struct Relief {
+        Load progress = 0; ///< it ends when taken_ differs
+        std::optional<std::size_t> pause_bytes;
+    };
+
+    static void retire(Mailbox* mailbox) noexcept;
+
+    // The sender.
+    Load load() const noexcept;
+    bool is_full(Load load) const noexcept {
+        return tells_of(load) >= tells_max_ || bytes_of(load) >= bytes_max_;
+    }
+    bool has_room_for(Load cost) noexcept;
+    bool admit(const ReceivedTell& tell, const Origin& origin, Load cost);
+    void put_in_own_queue(const ReceivedTell& tell, const Origin& origin);
+
+    // The recipient's thread.
+    /// False if the letter has to go through the own queue.
+    bool call_directly(Letter& letter, const Caller& caller);
+    /// Appends to the own queue.
+    void add_token(Token token);
+    /// True if the mailbox has become ready by that.
+    bool divert(Letter& letter);
+    /// Handles letters of the own queue while `may_go_on()`, and at least one. True if it is still ready.
+    bool take_turn(const Caller& caller, const std::function<bool()>& may_go_on);
+    bool call(Letter& letter, const Caller& caller) noexcept;
+    void discard(Letter& letter, Drop reason) noexcept;
+
+    // Under mutex_:
+    std::optional<Drop> refusal(const ReceivedTell& tell) const noexcept;
+    bool hold_lane(const Origin& origin, Load load);
+    void release_lanes();
+    Letter* next_letter();
+    void update_attention() noexcept;
+    void schedule(std::unique_lock<std::mutex> lock);
+
+    void resume(const Address& peer);
+
+    // What the recipient's thread uses for each letter. It shares a cache line with the virtual table.
+    std::atomic<Load> taken_{0};
+    std::atomic<const void*> caller_{nullptr}; ///< Caller::thread during a call
+    const void* hot_ = nullptr;
+    std::uint32_t slice_ = 0;   ///< the slice of its Inbox for which spent_ counts
+    std::int32_t spent_ns_ = 0; ///< of calls that were timed
+    bool is_slow_ = false;      ///< it has used up its share, so its letters go through the own queue
+    std::atomic<std::uint8_t> attention_{0};
+
+    // What senders use for each letter.
+    alignas(64) std::atomic<Load> queued_{0};
+    std::atomic<Load> left_seen_{0}; ///< an earlier value of taken_ + dropped_
+    const std::size_t tells_max_;
+    const std::size_t bytes_max_;
+    const std::shared_ptr<Inbox> inbox_;
+    const bool rejects_;
+    std::atomic<bool> has_ended_{false};
+
+    alignas(64) std::mutex mutex_; ///< of everything below
+    LetterQueue queue_;
+    State state_ = State::Idle;
+    bool is_stalled_ = false;
+    std::optional<Drop> closed_;
+    std::uint32_t wakes_ = 0;
+    std::shared_ptr<ExecutorRunner> runner_; ///< null once closed
+    std::atomic<Load> dropped_{0};
+    LetterQueue resumed_; ///< goes ahead of queue_ after the running call
+    std::map<Address, PausedPeer> paused_;
+    std::vector<HeldLane> held_;
+    std::optional<Relief> relief_;
+    std::shared_ptr<void> after_call_; ///< what close() has left for the end of the running call
+    const std::size_t reserve_bytes_max_;
+    const std::string name_;
+};
+
+} // namespace muster::mail

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "local_tells.hpp"
+
+#include "base/what_of.hpp"
+#include "via_path.hpp"
+#include <algorithm>
+#include <muster/wire/frame.hpp>
+
+namespace muster {
+namespace {
+
+constexpr std::size_t local_route_bytes_max = std::size_t{64} << 20;
+/// An entry, and the mailbox that it may keep after its end.
+constexpr std::size_t local_route_overhead_bytes = 512;
+constexpr mail::Limits via_loop_limits{.bytes_max = std::size_t{8} << 20};
+
+} // namespace
+
+/// To the Dispatcher it is a lane of the transport: a full mailbox holds its gate.
+class LocalTells::ViaLoop final : public mail::Mailbox {
+public:
+    explicit ViaLoop(std::shared_ptr<mail::Inbox> inbox)
+        : Mailbox("tells from a worker", std::move(inbox), via_loop_limits) {}
+
+    std::shared_ptr<DeliveryGate> make_gate() {
+        return std::make_shared<Gate>(std::static_pointer_cast<ViaLoop>(shared_from_this()));
+    }
+
+private:
+    class Gate final : public DeliveryGate {
+    public:
+        explicit Gate(std::shared_ptr<ViaLoop> lane) noexcept : lane_(std::move(lane)) {}
+        std::shared_ptr<void> hold() override {
+            ++lane_->holds_;
+            return mail::make_token([lane = lane_] {
+                if (--lane->holds_ == 0) lane->wake();
+            });
+        }
+
+    private:
+        const std::shared_ptr<ViaLoop> lane_;
+    };
+
+    bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
+        if (holds_ != 0) return false;
+        try {
+            if (const auto handlers = origin.port->handlers.lock()) handlers->dispatch({&tell, 1});
+        } catch (...) {
+            origin.port->note_handler_failed(tell.target_path, what_of(std::current_exception()));
+        }
+        return true;
+    }
+    void drop(const ReceivedTell&, const mail::Origin& origin, mail::Drop) override {
+        origin.port->node.gate->pass([&](net::Runtime&) { origin.port->mailboxes.stopped->add(); });
+    }
+    void on_lane_paused(const mail::Origin&) override {}
+
+    std::atomic<std::size_t> holds_{0};
+};
+
+LocalTells::LocalTells(std::shared_ptr<Delivery::Port> port)
+    : port_(std::move(port)), via_loop_(mail::Mailbox::make<ViaLoop>(port_->loops.front()->inbox())),
+      dispatched_(std::make_shared<std::atomic<std::uint64_t>>(0)), outboxes_(port_->loops.size()) {}
+
+bool LocalTells::is_ordinary(const Tell& tell) const noexcept {
+    return !tell.priority && !awaits_answer(port_->own_path(tell.target_path));
+}
+
+std::optional<TellResult> LocalTells::tell(const Tell& tell) {
+    if (membership_version_ != port_->published.version()) [[unlikely]]
+        update_origins();
+    const std::string_view path = port_->own_path(tell.target_path);
+    if (!is_ordinary(tell)) {
+        const std::size_t loop = LoopMessaging::loop_of_ask(wire::ask_number(path).value_or(0));
+        if (loop == 0 || loop >= port_->loops.size()) return std::nullopt;
+        return offer(*port_->loops[loop]->answers(), outbox_of(loop), tell, *origin_);
+    }
+    Route& route = route_to(path);
+    // A handler that was registered meanwhile must first get the tells that are still on their way to the
+    // loop.
+    if (route.mailbox && route.last_via_loop <= dispatched_->load(std::memory_order_acquire)) [[likely]]
+        return offer(*route.mailbox, *route.outbox, tell, *origin_);
+    route.last_via_loop = ++sent_via_loop_;
+    return offer(*via_loop_, outbox_of(0), tell, *origin_via_loop_);
+}
+
+TellResult LocalTells::offer(mail::Mailbox& mailbox, mail::Outbox& outbox, const Tell& tell,
+                             const mail::Origin& origin) {
+    if (wire::tell_frame_bytes(tell) - wire::frame_header_bytes > port_->tell_bytes_max ||
+        tell.trace_context.size() > trace_context_bytes_max) [[unlikely]]
+        return TellResult::TooLarge;
+    const ReceivedTell received{.target_path = tell.target_path,
+                                .manifest = tell.manifest,
+                                .sender_path = tell.sender_path,
+                                .payload = tell.payload,
+                                .payload_owner = tell.payload_owner,
+                                .from = origin.from ? &*origin.from : nullptr,
+                                .trace_context = tell.trace_context};
+    if (mailbox.offer(received, origin, outbox)) [[likely]]
+        return TellResult::Queued;
+    outbox.flush(); // the caller may wait for room without returning to its loop
+    return TellResult::Full;
+}
+
+LocalTells::Route& LocalTells::route_to(std::string_view path) {
+    const std::uint64_t handlers_added = port_->handlers_added.load(std::memory_order_acquire);
+    auto found = routes_.find(path);
+    if (found == routes_.end()) [[unlikely]] {
+        if (route_bytes_ > local_route_bytes_max) {
+            routes_.clear();
+            route_bytes_ = 0;
+            forgotten_via_loop_ = sent_via_loop_;
+        }
+        route_bytes_ += local_route_overhead_bytes + path.size();
+        found = routes_.emplace(path, Route{.last_via_loop = forgotten_via_loop_}).first;
+    } else if (const Route& known = found->second;
+               (known.is_exact || known.handlers_added == handlers_added) &&
+               !(known.mailbox && known.mailbox->has_ended())) [[likely]] {
+        return found->second;
+    }
+    const auto handlers = port_->handlers.lock();
+    NodeHandlers::Recipient recipient = handlers ? handlers->recipient_of(path) : NodeHandlers::Recipient{};
+    Route& route = found->second;
+    route.outbox = recipient.mailbox ? &outbox_of(recipient.loop) : nullptr;
+    route.mailbox = std::move(recipient.mailbox);
+    route.is_exact = recipient.is_exact;
+    route.handlers_added = handlers_added;
+    return route;
+}
+
+mail::Outbox& LocalTells::outbox_of(std::size_t loop) {
+    if (!outboxes_[loop]) outboxes_[loop] = std::make_unique<mail::Outbox>(*port_->loops[loop]->inbox());
+    return *outboxes_[loop];
+}
+
+/// A node takes a new uid if its first attempt to join fails.
+void LocalTells::update_origins() {
+    membership_version_ = port_->published.version();
+    const UniqueAddress self = port_->published.state()->self;
+    if (origin_ && origin_->from == self) return;
+    origin_ = mail::make_origin(self, nullptr, port_);
+    origin_via_loop_ = mail::make_origin(self, via_loop_->make_gate(), port_);
+}
+
+void LocalTells::keep_until_dispatched(mail::Token token) {
+    if (sent_via_loop_ > dispatched_->load(std::memory_order_acquire))
+        via_loop_->put_token(std::move(token), &outbox_of(0));
+}
+
+void LocalTells::flush() {
+    if (std::exchange(marked_via_loop_, sent_via_loop_) != sent_via_loop_) {
+        // The node's loop gathers, too. What it has dispatched is in the Inboxes only after its flush.
+        auto confirm = [port = port_, dispatched = dispatched_, sent = sent_via_loop_] {
+            port->node.gate->pass([&](net::Runtime& runtime) {
+                if (!runtime.in_runtime_thread()) return;
+                for (const auto& loop : port->loops) loop->inbox()->flush_from_loop();
+                dispatched->store(sent, std::memory_order_release);
+            });
+        };
+        via_loop_->put_token(mail::make_token(std::move(confirm)), &outbox_of(0));
+    }
+    // The node's loop comes last: a token there may announce that the earlier tells were delivered.
+    for (std::size_t loop = outboxes_.size(); loop-- > 0;)
+        if (outboxes_[loop]) outboxes_[loop]->flush();
+}
+
+} // namespace muster

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// LocalTells: what one worker tells to its own node (internals/workers.md, Local tells).
+#include "delivery_port.hpp"
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace muster {
+
+/// A tell to a mailbox on a loop goes straight to that loop's Inbox. Any other goes to a mailbox on the
+/// node's loop, which passes it to the Dispatcher. The worker's thread.
+class LocalTells {
+public:
+    explicit LocalTells(std::shared_ptr<Delivery::Port> port);
+
+    /// Nothing for a tell that has a lane of its own in the transport: a priority tell, or an answer that no
+    /// worker waits for.
+    std::optional<TellResult> tell(const Tell& tell);
+    bool is_ordinary(const Tell& tell) const noexcept;
+    /// Keeps `token` until the node's loop has dispatched the earlier tells.
+    void keep_until_dispatched(mail::Token token);
+    void flush();
+
+private:
+    class ViaLoop;
+    struct Route {
+        std::shared_ptr<mail::Mailbox> mailbox; ///< null if no mailbox on a loop serves the path
+        mail::Outbox* outbox = nullptr;
+        bool is_exact = false;
+        std::uint64_t handlers_added = 0; ///< at the look-up
+        std::uint64_t last_via_loop = 0;  ///< the number of the last tell that may have gone that way
+    };
+    struct PathHash {
+        using is_transparent = void;
+        std::size_t operator()(std::string_view path) const noexcept {
+            return std::hash<std::string_view>{}(path);
+        }
+    };
+
+    Route& route_to(std::string_view path);
+    mail::Outbox& outbox_of(std::size_t loop);
+    void update_origins();
+    TellResult offer(mail::Mailbox& mailbox, mail::Outbox& outbox, const Tell& tell,
+                     const mail::Origin& origin);
+
+    const std::shared_ptr<Delivery::Port> port_;
+    const std::shared_ptr<ViaLoop> via_loop_;
+    const std::shared_ptr<std::atomic<std::uint64_t>> dispatched_; ///< of sent_via_loop_
+    std::shared_ptr<const mail::Origin> origin_;
+    std::shared_ptr<const mail::Origin> origin_via_loop_;
+    std::uint64_t membership_version_ = 0;
+    std::vector<std::unique_ptr<mail::Outbox>> outboxes_; ///< by loop
+
+    /// Cleared when it reaches its limit of bytes.
+    boost::unordered_flat_map<std::string, Route, PathHash, std::equal_to<>> routes_;
+    std::size_t route_bytes_ = 0;
+    std::uint64_t sent_via_loop_ = 0;
+    std::uint64_t marked_via_loop_ = 0;    ///< at the last flush
+    std::uint64_t forgotten_via_loop_ = 0; ///< when routes_ was cleared
+};
+
+} // namespace muster

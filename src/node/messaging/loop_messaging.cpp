@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "loop_messaging.hpp"
+
+#include "delivery_port.hpp"
+#include "via_path.hpp"
+#include <boost/asio/execution_context.hpp>
+#include <boost/asio/query.hpp>
+#include <utility>
+
+namespace muster {
+namespace {
+
+constexpr std::uint64_t ask_place_mask = (std::uint64_t{1} << LoopMessaging::loop_shift) - 1;
+/// Answers pause no lane. More than these pile up only for a worker that is stuck.
+constexpr mail::Limits answer_limits{
+    .tells_max = 4 * Asks::asks_max, .bytes_max = std::size_t{1} << 30U, .rejects = true};
+
+boost::asio::execution_context& context_of(const boost::asio::any_io_executor& executor) {
+    return boost::asio::query(executor, boost::asio::execution::context);
+}
+
+/// A worker outlives its nodes, so its gate closes with its loop.
+class WorkerGate final : public boost::asio::execution_context::service {
+public:
+    using key_type = WorkerGate;
+    static inline boost::asio::execution_context::id id;
+
+    explicit WorkerGate(boost::asio::execution_context& context) : service(context) {}
+
+    static std::shared_ptr<RuntimeGate> of(net::Runtime& worker) {
+        auto& service = boost::asio::use_service<WorkerGate>(context_of(worker.executor()));
+        const std::scoped_lock lock{service.mutex_};
+        if (!service.gate_) service.gate_ = std::make_shared<RuntimeGate>(worker);
+        return service.gate_;
+    }
+
+private:
+    void shutdown() override {
+        if (gate_) gate_->close();
+    }
+
+    std::mutex mutex_;
+    std::shared_ptr<RuntimeGate> gate_;
+};
+
+} // namespace
+
+class LoopMessaging::Answers final : public mail::Mailbox {
+public:
+    explicit Answers(const std::shared_ptr<LoopMessaging>& loop)
+        : Mailbox("the completion of an ask", loop->inbox(), answer_limits), loop_(loop) {}
+
+private:
+    bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
+        const auto number = wire::ask_number(origin.port->own_path(tell.target_path));
+        if (const auto loop = loop_.lock(); loop && number) loop->answer(*number, tell, *origin.port);
+        return true;
+    }
+    void drop(const ReceivedTell&, const mail::Origin& origin, mail::Drop) override {
+        origin.port->node.gate->pass([&](net::Runtime&) { origin.port->mailboxes.full->add(); });
+    }
+    void on_lane_paused(const mail::Origin&) override {}
+
+    const std::weak_ptr<LoopMessaging> loop_;
+};
+
+std::shared_ptr<LoopMessaging> LoopMessaging::make(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node,
+                                                   std::size_t index, std::uint64_t first_ask) {
+    auto loop = std::make_shared<LoopMessaging>(runtime, std::move(node), index, first_ask);
+    if (index != 0) loop->answers_ = mail::Mailbox::make<Answers>(loop);
+    return loop;
+}
+
+LoopMessaging::LoopMessaging(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node, std::size_t index,
+                             std::uint64_t first_ask)
+    : runtime_(runtime), gate_(index == 0 ? node : WorkerGate::of(runtime)), executor_(runtime.executor()),
+      context_(&context_of(executor_)), index_(index),
+      inbox_(std::make_shared<mail::Inbox>(gate_, std::move(node))), asks_(runtime.metrics(), first_ask) {}
+
+bool LoopMessaging::post(UniqueFunction<void()> action) const {
+    return gate_->pass([&](net::Runtime& runtime) { runtime.post(std::move(action)); });
+}
+
+void LoopMessaging::set_timer(net::TimerId& timer, std::optional<Instant> when,
+                              void (LoopMessaging::*action)()) {
+    if (timer != net::TimerId::None) runtime_.cancel(std::exchange(timer, net::TimerId::None));
+    if (!when) return;
+    timer = runtime_.schedule(*when, [weak = weak_from_this(), action] {
+        if (const auto self = weak.lock()) ((*self).*action)();
+    });
+}
+
+// --- asks
+
+std::optional<std::uint64_t> LoopMessaging::add_ask(const ActorAddress& to, std::optional<Uid> uid,
+                                                    Instant deadline, Asks::Asker& asker) {
+    const auto added = asks_.add(to, uid, deadline, asker);
+    if (!added) return std::nullopt;
+    if (added->is_next)
+        post([weak = weak_from_this()] {
+            if (const auto self = weak.lock()) self->expire_asks();
+        });
+    return added->number | std::uint64_t{index_} << loop_shift;
+}
+
+void LoopMessaging::fail_ask(std::uint64_t number, Error why) {
+    asks_.fail(number & ask_place_mask, std::move(why));
+}
+
+void LoopMessaging::answer(std::uint64_t number, const ReceivedTell& tell, const Delivery::Port& port) {
+    const bool is_forwarded = (number & forwarded_ask_bit) != 0 && tell.from && port.may_forward(*tell.from);
+    const std::uint64_t own_bits =
+        std::uint64_t{index_} << loop_shift | (is_forwarded ? forwarded_ask_bit : 0);
+    asks_.answer(number ^ own_bits, tell, is_forwarded ? Asks::From::AnyNode : Asks::From::AskedNode);
+}
+
+void LoopMessaging::end_asks_to(const UniqueAddress& node, bool has_successor) {
+    if (asks_.waiting() == 0) return;
+    if (!answers_) return asks_.end_of(node, has_successor);
+    answers_->put_token(mail::make_token([weak = weak_from_this(), node, has_successor] {
+        if (const auto self = weak.lock()) self->asks_.end_of(node, has_successor);
+    }));
+}
+
+void LoopMessaging::expire_asks() {
+    if (!is_stopped())
+        set_timer(ask_timer_, asks_.expire(runtime_.monotonic_now()), &LoopMessaging::expire_asks);
+}
+
+// --- timers
+
+Registration LoopMessaging::call_after(Duration delay, std::function<void()> callback) {
+    auto call = std::make_shared<LaterCall>(std::move(callback));
+    post([weak = weak_from_this(), call, delay] {
+        const auto self = weak.lock();
+        if (!self || self->is_stopped()) return;
+        self->later_calls_.add(self->runtime_.monotonic_now() + delay, call);
+        self->make_later_calls();
+    });
+    return Registration{std::move(call)};
+}
+
+/// Makes those that are due, and sets the timer for the next one.
+void LoopMessaging::make_later_calls() {
+    const auto due = later_calls_.take_due(runtime_.monotonic_now());
+    set_timer(later_timer_, later_calls_.next(), &LoopMessaging::make_later_calls);
+    for (const auto& call : due)
+        if (!is_stopped() && !call->is_over.exchange(true)) call->callback();
+}
+
+void LoopMessaging::end_timers() {
+    set_timer(ask_timer_, std::nullopt, nullptr);
+    set_timer(later_timer_, std::nullopt, nullptr);
+    later_calls_.clear();
+}
+
+void LoopMessaging::stop() {
+    if (is_stopped_.exchange(true)) return;
+    asks_.close();
+    if (index_ == 0) return end_timers();
+    post([self = shared_from_this()] { self->end_timers(); });
+}
+
+} // namespace muster

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// LoopMessaging: the mailboxes, asks and timers of one loop. The node's loop and each worker have one.
+#include "asks.hpp"
+#include "later_calls.hpp"
+#include "node/common/runtime_gate.hpp"
+#include "node/mailbox/inbox.hpp"
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <vector>
+
+namespace muster {
+
+/// Thread-safe, except where a comment names the loop's thread.
+class LoopMessaging : public std::enable_shared_from_this<LoopMessaging> {
+public:
+    /// The number of an ask names the loop that waits for its answer, from this bit on.
+    static constexpr unsigned loop_shift = 53;
+    static constexpr std::size_t loop_of_ask(std::uint64_t number) noexcept {
+        return (number >> loop_shift) % (2 * net::Runtime::workers_max);
+    }
+
+    /// `index` is 0 for the node's loop, and 1 + i for worker i. `first_ask` is random.
+    static std::shared_ptr<LoopMessaging> make(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node,
+                                               std::size_t index, std::uint64_t first_ask);
+    LoopMessaging(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node, std::size_t index,
+                  std::uint64_t first_ask);
+
+    /// False once the loop is closed; for the node's loop, once the node has ended.
+    bool post(UniqueFunction<void()> action) const;
+    /// As ClusterDaemonHandle::call_after. `callback` must not throw.
+    Registration call_after(Duration delay, std::function<void()> callback);
+
+    /// The ask's number; nothing, and `asker` is left, when too many wait.
+    std::optional<std::uint64_t> add_ask(const ActorAddress& to, std::optional<Uid> uid, Instant deadline,
+                                         Asks::Asker& asker);
+    void fail_ask(std::uint64_t number, Error why);
+    /// The loop's thread.
+    void answer(std::uint64_t number, const ReceivedTell& tell, const Delivery::Port& port);
+    /// As Asks::end_of, after the answers that have arrived. The thread of the node's loop.
+    void end_asks_to(const UniqueAddress& node, bool has_successor);
+    /// Of a worker: takes the answers to its asks there.
+    const std::shared_ptr<mail::Mailbox>& answers() const noexcept { return answers_; }
+
+    /// Fails the asks, and ends the timers. The thread of the node's loop.
+    void stop();
+    bool is_stopped() const noexcept { return is_stopped_.load(std::memory_order_relaxed); }
+
+    const std::shared_ptr<mail::Inbox>& inbox() const noexcept { return inbox_; }
+    const boost::asio::any_io_executor& executor() const noexcept { return executor_; }
+    /// As Completable::context().
+    const void* context() const noexcept { return context_; }
+    std::size_t index() const noexcept { return index_; }
+
+private:
+    class Answers;
+
+    // The loop's thread.
+    void expire_asks();
+    void make_later_calls();
+    void set_timer(net::TimerId& timer, std::optional<Instant> when, void (LoopMessaging::*action)());
+    void end_timers();
+
+    net::Runtime& runtime_; ///< valid on its own thread
+    const std::shared_ptr<RuntimeGate> gate_;
+    const boost::asio::any_io_executor executor_;
+    const void* const context_;
+    const std::size_t index_;
+    const std::shared_ptr<mail::Inbox> inbox_;
+    std::shared_ptr<mail::Mailbox> answers_; ///< set by make()
+    Asks asks_;
+    std::atomic<bool> is_stopped_{false};
+
+    // The loop's thread.
+    net::TimerId ask_timer_ = net::TimerId::None;
+    LaterCalls later_calls_;
+    net::TimerId later_timer_ = net::TimerId::None;
+};
+
+/// By LoopMessaging::index().
+using Loops = std::vector<std::shared_ptr<LoopMessaging>>;
+
+} // namespace muster

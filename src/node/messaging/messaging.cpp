@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "messaging.hpp"
+
+#include "base/setting_limits.hpp"
+#include "node/common/callbacks.hpp"
+#include "outlet.hpp"
+#include "wire/ask_path.hpp"
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <muster/wire/frame.hpp>
+
+namespace muster {
+namespace {
+
+/// The sink itself, if it is a Dispatcher, else one that passes on to it.
+std::shared_ptr<Dispatcher> dispatcher_of(std::shared_ptr<RemoteMessageSink> sink) {
+    auto own = std::dynamic_pointer_cast<Dispatcher>(sink);
+    return own ? own : std::make_shared<Dispatcher>(std::move(sink));
+}
+
+std::shared_ptr<Delivery::Port> make_port(net::Runtime& runtime, std::span<net::Runtime* const> workers,
+                                          NodeAccess node, const DaemonConfig& config, std::uint64_t random) {
+    Loops loops{LoopMessaging::make(runtime, node.gate, 0, random)};
+    for (net::Runtime* const worker : workers)
+        loops.push_back(LoopMessaging::make(*worker, node.gate, loops.size(), random));
+    node.call_after = [own = loops.front()](Duration delay, std::function<void()> callback) {
+        return own->call_after(delay, std::move(callback));
+    };
+    auto replies = std::make_shared<Replies>(node, runtime.metrics(), config.reply_timeout,
+                                             config.waiting_reply_bytes_max);
+    return std::make_shared<Delivery::Port>(std::move(node), std::move(replies), std::move(loops),
+                                            runtime.metrics());
+}
+
+std::chrono::milliseconds within_setting_range(std::chrono::milliseconds duration) noexcept {
+    return std::clamp<std::chrono::milliseconds>(duration, {}, setting_duration_max);
+}
+
+/// The path to which the answer goes, written without allocation.
+class AskPath {
+public:
+    AskPath(std::string_view front, std::uint64_t number) noexcept {
+        char* const out = std::copy_n(front.data(), front.size(), text_.data());
+        end_ = std::to_chars(out, text_.data() + text_.size(), number).ptr;
+    }
+    std::string_view text() const noexcept { return {text_.data(), end_}; }
+
+private:
+    static constexpr std::size_t address_bytes_max = 3 * wire::name_bytes_max + 16;
+    std::array<char, address_bytes_max + wire::ask_path_front.size() + 20> text_;
+    char* end_ = nullptr;
+};
+
+} // namespace
+
+Messaging::Messaging(net::Runtime& runtime, std::vector<net::Runtime*> workers,
+                     std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
+                     const DaemonConfig& config, std::shared_ptr<RemoteMessageSink> sink,
+                     std::uint64_t random)
+    : workers_(std::move(workers)), dispatcher_(dispatcher_of(std::move(sink))),
+      sender_(std::make_shared<Sender>(transport)),
+      port_(make_port(runtime, workers_, {std::move(gate), &transport, sender_.get(), {}}, config, random)),
+      watches_(std::make_shared<WatchService>(runtime, port_)),
+      monitor_(std::make_shared<WorkerMonitor>(runtime, port_, config.worker_timeout)) {
+    std::vector<std::shared_ptr<Outlet>> outlets;
+    outlets.reserve(workers_.size());
+    for (net::Runtime* const worker : workers_)
+        outlets.push_back(std::make_shared<Outlet>(*worker, port_, outlets.size() + 1));
+    sender_->set_outlets(std::move(outlets));
+}
+
+Messaging::~Messaging() = default;
+
+bool Messaging::bind(std::string_view lease_manifest,
+                     std::function<void(const ReceivedTell&)> on_lease_tell) {
+    port_->on_answer = [this, lease_manifest, on_lease_tell = std::move(on_lease_tell)](
+                           std::uint64_t number, const ReceivedTell& tell) {
+        if (number == 0 && tell.manifest == lease_manifest) return on_lease_tell(tell);
+        on_answer(number, tell);
+    };
+    port_->on_watch_tell = [this](const ReceivedTell& tell) { return watches_->on_watch_tell(tell); };
+    is_bound_ = dispatcher_->bind(port_.get());
+    return is_bound_;
+}
+
+// --- sending
+
+TellResult Messaging::tell(const Address& to, const Tell& tell) const {
+    if (Outlet* const outlet = sender_->outlet()) return outlet->tell(to, tell);
+    auto told = TellResult::NoRoute;
+    port_->node.gate->pass([&](net::Runtime&) { told = port_->node.transport->tell(to, tell); });
+    return told;
+}
+
+TellResult Messaging::tell_actor(const ActorAddress& to, const Tell& tell) const {
+    if (Outlet* const outlet = sender_->outlet()) return outlet->tell_actor(to, tell);
+    auto told = TellResult::NoRoute;
+    port_->node.gate->pass([&](net::Runtime&) { told = port_->node.transport->tell_actor(to, tell); });
+    return told;
+}
+
+void Messaging::tell_when_room(const Address& to, const Tell& tell,
+                               UniqueFunction<void(TellResult)> done) const {
+    port_->node.pass(
+        [&](net::Runtime&, const Sender& sender) { sender.tell_when_room(to, tell, std::move(done)); });
+}
+
+TellRoute Messaging::route(const Address& to) const {
+    TellRoute route;
+    port_->node.pass([&](net::Runtime&, const Sender& sender) { route = sender.route(to); });
+    return route;
+}
+
+// --- asks
+
+LoopMessaging& Messaging::current_loop() const noexcept {
+    const Outlet* const outlet = sender_->outlet();
+    return outlet ? outlet->loop() : *loops().front();
+}
+
+/// The worker on which the caller waits, or else the node's loop.
+LoopMessaging& Messaging::loop_of(const Asks::Asker& asker, const Outlet* outlet) const noexcept {
+    if (workers_.empty()) return *loops().front();
+    const void* const context = asker->context();
+    if (outlet && outlet->loop().context() == context) return outlet->loop();
+    const auto found = std::ranges::find(loops(), context, &LoopMessaging::context);
+    return found == loops().end() ? *loops().front() : **found;
+}
+
+void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit,
+                    Asks::Asker asker, Send send) const {
+    if (to.is_nobody())
+        return asker->complete(Error{
+            Errc::invalid_argument, "the target of the ask", "give it a path like \"/user/greeter\"", {}});
+    Outlet* const outlet = sender_->outlet();
+    LoopMessaging& loop = loop_of(asker, outlet);
+    const bool runs = port_->node.gate->pass([&](net::Runtime& runtime) {
+        std::optional<Uid> uid;
+        if (const auto member = member_at(*port_->published.state(), to.node()))
+            uid = member->unique_address().uid();
+        const auto number =
+            loop.add_ask(to, uid, runtime.monotonic_now() + within_setting_range(limit), asker);
+        if (!number) {
+            if (loop.is_stopped()) return asker->complete(this_node_stopped(to));
+            return asker->complete(
+                Error{Errc::limit_reached, to.to_string(), "too many asks are pending on this node", {}});
+        }
+        const AskPath sender{port_->ask_front, *number};
+        Tell tell = question;
+        tell.target_path = to.path();
+        tell.sender_path = sender.text();
+        const bool gathers = outlet && send == Send::Gathered;
+        const TellResult told =
+            gathers ? outlet->tell_actor(to, tell) : port_->node.transport->tell_actor(to, tell);
+        // A caller that waits elsewhere may block this worker, as with a future.
+        if (gathers && &loop != &outlet->loop()) outlet->flush();
+        if (told != TellResult::Queued) loop.fail_ask(*number, tell_error(told, to.to_string()));
+    });
+    if (!runs) asker->complete(this_node_stopped(to));
+}
+
+void Messaging::on_answer(std::uint64_t number, const ReceivedTell& tell) const {
+    if (number == 0 && tell.manifest == ask_failed_manifest && watches_->on_watch_tell(tell)) return;
+    const std::size_t loop = LoopMessaging::loop_of_ask(number);
+    if (loop == 0 || loop >= loops().size()) return loops().front()->answer(number, tell, *port_);
+    loops()[loop]->answers()->put_from_loop(tell, port_->origin_of(tell));
+}
+
+void Messaging::end_asks_to(const UniqueAddress& node, bool has_successor) const {
+    for (const auto& loop : loops()) loop->end_asks_to(node, has_successor);
+}
+
+// --- watches and timers
+
+Registration Messaging::watch(const ActorAddress& actor, std::function<void(ActorFate)> callback) const {
+    return watches_->watch_actor(actor, guarded(port_->node.gate, std::move(callback)), current_loop());
+}
+
+Registration Messaging::call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
+                                   std::function<void()> callback) const {
+    return loop.call_after(within_setting_range(delay), guarded(port_->node.gate, std::move(callback)));
+}
+
+// --- stopping
+
+void Messaging::drain_workers(UniqueFunction<void()> done) const {
+    const mail::Token drained = mail::make_token(std::move(done));
+    for (const auto& loop : std::span{loops()}.subspan(1)) {
+        const auto flush = [drained, sender = sender_] {
+            if (Outlet* const outlet = sender->outlet()) outlet->keep_until_sent(drained);
+        };
+        loop->inbox()->from_loop().add(nullptr, mail::make_token([loop, flush] { loop->post(flush); }));
+    }
+}
+
+void Messaging::stop() const {
+    for (const auto& loop : loops()) loop->stop();
+    watches_->stop();
+}
+
+void Messaging::unbind() {
+    for (const auto& loop : loops()) loop->stop();
+    if (std::exchange(is_bound_, false)) dispatcher_->bind(nullptr); // other threads may still read port_
+    port_->forget_origins();
+}
+
+} // namespace muster

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Messaging: a node's dispatch, asks, replies, watches and timers, on its loop and on its workers. It gets
+/// the membership as published states, and knows nothing else of the node.
+#include "delivery_port.hpp"
+#include "session_observers.hpp"
+#include "watch_service.hpp"
+#include "worker_monitor.hpp"
+#include <memory>
+#include <muster/node/daemon.hpp>
+#include <vector>
+
+namespace muster {
+
+class Messaging {
+public:
+    /// How an ask leaves a worker.
+    enum class Send : std::uint8_t { Gathered, AtOnce };
+
+    /// `gate` leads to the node's Runtime. `transport` is valid until the gate closes. `random` is a seed.
+    Messaging(net::Runtime& runtime, std::vector<net::Runtime*> workers, std::shared_ptr<RuntimeGate> gate,
+              ClusterTransport& transport, const DaemonConfig& config,
+              std::shared_ptr<RemoteMessageSink> sink, std::uint64_t random);
+    ~Messaging();
+    Messaging(const Messaging&) = delete;
+    Messaging& operator=(const Messaging&) = delete;
+
+    /// Makes this node the dispatcher's. False when that belongs to another one. `on_lease_tell` gets the
+    /// answers with number 0 that have `lease_manifest`.
+    bool bind(std::string_view lease_manifest, std::function<void(const ReceivedTell&)> on_lease_tell);
+
+    // --- any thread; as the functions of ClusterDaemonHandle
+    TellResult tell(const Address& to, const Tell& tell) const;
+    TellResult tell_actor(const ActorAddress& to, const Tell& tell) const;
+    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) const;
+    TellRoute route(const Address& to) const;
+    void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asks::Asker asker,
+             Send send) const;
+    Registration watch(const ActorAddress& actor, std::function<void(ActorFate)> callback) const;
+    /// On `loop`.
+    Registration call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
+                            std::function<void()> callback) const;
+    std::span<net::Runtime* const> workers() const noexcept { return workers_; }
+    std::vector<WorkerStatus> worker_statuses() const { return monitor_->statuses(); }
+
+    const Loops& loops() const noexcept { return port_->loops; }
+    /// That of the calling worker, and the node's loop on any other thread.
+    LoopMessaging& current_loop() const noexcept;
+    const std::shared_ptr<Dispatcher>& dispatcher() const noexcept { return dispatcher_; }
+    const std::shared_ptr<Delivery::Port>& port() const noexcept { return port_; }
+    SessionObservers& session_observers() noexcept { return session_observers_; }
+
+    // --- the Runtime's thread
+    void start() { monitor_->start(); }
+    void set_state(std::shared_ptr<const MembershipState> state) { port_->published.set(std::move(state)); }
+    WatchService& watches() const noexcept { return *watches_; }
+    /// As Asks::end_of.
+    void end_asks_to(const UniqueAddress& node, bool has_successor) const;
+    /// Calls `done`, on any thread, when the workers have handled the tells that wait now, and have sent
+    /// what they have gathered.
+    void drain_workers(UniqueFunction<void()> done) const;
+    /// Ends asks, watches and timers.
+    void stop() const;
+    /// Before the gate closes, also if the Runtime is destroyed first.
+    void unbind();
+
+private:
+    LoopMessaging& loop_of(const Asks::Asker& asker, const Outlet* outlet) const noexcept;
+    void on_answer(std::uint64_t number, const ReceivedTell& tell) const;
+
+    const std::vector<net::Runtime*> workers_;
+    const std::shared_ptr<Dispatcher> dispatcher_; ///< the transport's sink
+    const std::shared_ptr<Sender> sender_;
+    const std::shared_ptr<Delivery::Port> port_;
+    const std::shared_ptr<WatchService> watches_;
+    const std::shared_ptr<WorkerMonitor> monitor_;
+    SessionObservers session_observers_;
+    bool is_bound_ = false;
+};
+
+} // namespace muster

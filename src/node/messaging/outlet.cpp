@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "outlet.hpp"
+
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// Beyond it all are flushed and forgotten.
+constexpr std::size_t outlet_peers_max = 4096;
+/// Further ones answer Full.
+constexpr std::size_t waiting_local_tells_max = 65'536;
+constexpr std::chrono::microseconds local_retry_interval{200};
+
+} // namespace
+
+Outlet::Outlet(net::Runtime& worker, std::shared_ptr<Delivery::Port> port, std::size_t loop)
+    : worker_(worker), port_(std::move(port)), loop_(*port_->loops[loop]), local_(port_) {}
+
+Outlet::Peer& Outlet::peer_at(const Address& address) {
+    if (const auto found = peers_.find(address); found != peers_.end()) return found->second;
+    if (peers_.size() >= outlet_peers_max) {
+        flush();
+        known_nodes_.clear();
+        peers_.clear();
+    }
+    TellRoute route;
+    port_->node.gate->pass([&](net::Runtime&) { route = port_->node.transport->route(address); });
+    const bool is_self = address == port_->published.state()->self.address();
+    return peers_.emplace(address, Peer{route.teller(), is_self}).first->second;
+}
+
+template <class Send>
+TellResult Outlet::send(Peer& peer, const Tell& tell, const Send& through_teller) {
+    if (loop_.is_stopped()) [[unlikely]]
+        return TellResult::NoRoute;
+    if (!is_flush_posted_) [[unlikely]]
+        post_flush();
+    peer.was_used = true;
+    if (peer.is_self)
+        if (const auto told = local_.tell(tell)) return *told;
+    if (!std::exchange(peer.has_gathered, true)) gathering_.push_back(&peer);
+    return through_teller(*peer.teller);
+}
+
+TellResult Outlet::tell(const Address& to, const Tell& tell) {
+    return send(peer_at(to), tell, [&](Teller& teller) { return teller.tell(tell); });
+}
+
+TellResult Outlet::tell_actor(const ActorAddress& to, const Tell& tell) {
+    auto known = known_nodes_.find(&to.node());
+    if (known == known_nodes_.end()) [[unlikely]] {
+        Peer& peer = peer_at(to.node());
+        if (known_nodes_.size() >= outlet_peers_max) known_nodes_.clear();
+        known = known_nodes_.emplace(&to.node(), KnownNode{to, &peer}).first;
+    }
+    return send(*known->second.peer, tell, [&](Teller& teller) { return teller.tell(tell); });
+}
+
+void Outlet::tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) {
+    Peer& peer = peer_at(to);
+    if (!peer.is_self || !local_.is_ordinary(tell)) {
+        peer.teller->flush();
+        port_->node.gate->pass(
+            [&](net::Runtime&) { port_->node.transport->tell_when_room(to, tell, std::move(done)); });
+        return;
+    }
+    const TellResult told = waiting_.empty() ? this->tell(to, tell) : TellResult::Full;
+    if (told != TellResult::Full || waiting_.size() == waiting_local_tells_max) return done(told);
+    waiting_.emplace_back(KeptTell{tell}, std::move(done));
+    if (waiting_.size() == 1)
+        worker_.schedule(worker_.monotonic_now() + local_retry_interval,
+                         [self = shared_from_this()] { self->retry_waiting(); });
+}
+
+void Outlet::retry_waiting() {
+    const UniqueAddress self = port_->published.state()->self;
+    while (!waiting_.empty()) {
+        const TellResult told = tell(self.address(), waiting_.front().tell.view());
+        if (told == TellResult::Full) {
+            worker_.schedule(worker_.monotonic_now() + local_retry_interval,
+                             [outlet = shared_from_this()] { outlet->retry_waiting(); });
+            return;
+        }
+        auto done = std::move(waiting_.front().done);
+        waiting_.pop_front();
+        done(told);
+    }
+}
+
+void Outlet::keep_until_sent(mail::Token token) {
+    local_.keep_until_dispatched(token);
+    flush();
+}
+
+void Outlet::post_flush() {
+    worker_.post([self = shared_from_this()] {
+        self->is_flush_posted_ = false;
+        self->flush();
+    });
+    is_flush_posted_ = true;
+}
+
+void Outlet::flush() {
+    for (Peer* const peer : gathering_) {
+        peer->has_gathered = false;
+        peer->teller->flush();
+    }
+    gathering_.clear();
+    local_.flush();
+}
+
+void Outlet::trim() {
+    flush();
+    const auto is_unused = [](auto& entry) { return !std::exchange(entry.second.was_used, false); };
+    for (auto at = peers_.begin(); at != peers_.end();) {
+        if (!is_unused(*at)) {
+            ++at;
+            continue;
+        }
+        known_nodes_.clear();
+        at = peers_.erase(at);
+    }
+}
+
+} // namespace muster

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Outlet: gathers what one worker sends, and passes it on when the worker's running handlers have returned.
+#include "local_tells.hpp"
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <deque>
+#include <map>
+#include <memory>
+#include <vector>
+
+namespace muster {
+
+/// The worker's thread.
+class Outlet : public std::enable_shared_from_this<Outlet> {
+public:
+    Outlet(net::Runtime& worker, std::shared_ptr<Delivery::Port> port, std::size_t loop);
+
+    /// Any thread.
+    bool belongs_to(const net::Runtime* worker) const noexcept { return &worker_ == worker; }
+    LoopMessaging& loop() const noexcept { return loop_; }
+
+    TellResult tell(const Address& to, const Tell& tell);
+    /// `tell.target_path` is `to.path()`.
+    TellResult tell_actor(const ActorAddress& to, const Tell& tell);
+    /// As ClusterTransport::tell_when_room, but `done` may be called on this worker.
+    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done);
+    /// Keeps `token` until everything sent so far is in its peer's queue, or was delivered on this node.
+    void keep_until_sent(mail::Token token);
+    void flush();
+    /// Forgets the peers that got no tell since the last call.
+    void trim();
+
+private:
+    struct Peer {
+        std::unique_ptr<Teller> teller;
+        bool is_self = false;
+        bool has_gathered = false;
+        bool was_used = true;
+    };
+    struct KnownNode {
+        ActorAddress actor; ///< keeps the key's address in use
+        Peer* peer = nullptr;
+    };
+    struct Waiting {
+        Waiting(const KeptTell& borrowed, UniqueFunction<void(TellResult)> call)
+            : tell(borrowed), done(std::move(call)) {}
+        KeptTell tell;
+        UniqueFunction<void(TellResult)> done;
+    };
+
+    Peer& peer_at(const Address& address);
+    template <class Send>
+    TellResult send(Peer& peer, const Tell& tell, const Send& through_teller);
+    void post_flush();
+    void retry_waiting();
+
+    net::Runtime& worker_;
+    const std::shared_ptr<Delivery::Port> port_;
+    LoopMessaging& loop_; ///< kept by port_
+    LocalTells local_;
+    std::map<Address, Peer> peers_;
+    /// By the address of ActorAddress::node(), which the actors of one node share.
+    boost::unordered_flat_map<const Address*, KnownNode> known_nodes_;
+    std::vector<Peer*> gathering_;
+    bool is_flush_posted_ = false;
+    std::deque<Waiting> waiting_; ///< for room in a mailbox of this node
+};
+
+} // namespace muster

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "sender.hpp"
+
+#include "net/worker_loops.hpp"
+#include "outlet.hpp"
+#include <utility>
+
+namespace muster {
+
+/// Keeps the order with the tells that a worker has gathered.
+class Sender::Route final : public TellRoute::Target {
+public:
+    Route(std::shared_ptr<const Sender> sender, Address to, TellRoute direct, bool is_local)
+        : sender_(std::move(sender)), to_(std::move(to)), direct_(std::move(direct)), is_local_(is_local) {}
+
+    TellResult tell(const Tell& tell) override {
+        Outlet* const outlet = sender_->outlet();
+        return outlet ? outlet->tell(to_, tell) : direct_.tell(tell);
+    }
+    TellBatchResult tell_batch(std::span<const Tell> tells) override {
+        return sender_->outlet() ? Target::tell_batch(tells) : direct_.tell_batch(tells);
+    }
+    TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) override {
+        if (Outlet* const outlet = sender_->outlet()) {
+            if (is_local_) return Target::tell_all(tell, targets);
+            outlet->flush();
+        }
+        return direct_.tell_all(tell, targets);
+    }
+    std::unique_ptr<Teller> teller() override { return sender_->outlet() ? nullptr : direct_.teller(); }
+
+private:
+    const std::shared_ptr<const Sender> sender_;
+    const Address to_;
+    const TellRoute direct_;
+    const bool is_local_;
+};
+
+Outlet* Sender::find_outlet() const noexcept {
+    const net::CurrentWorker worker = net::current_worker();
+    if (worker.index >= outlets_.size()) return nullptr;
+    Outlet* const outlet = outlets_[worker.index].get();
+    return outlet->belongs_to(worker.runtime) ? outlet : nullptr;
+}
+
+TellResult Sender::tell(const Address& to, const Tell& tell) const {
+    Outlet* const own = outlet();
+    return own ? own->tell(to, tell) : transport_.tell(to, tell);
+}
+
+TellResult Sender::tell_actor(const ActorAddress& to, const Tell& tell) const {
+    Outlet* const own = outlet();
+    return own ? own->tell_actor(to, tell) : transport_.tell_actor(to, tell);
+}
+
+void Sender::tell_when_room(const Address& to, const Tell& tell,
+                            UniqueFunction<void(TellResult)> done) const {
+    if (Outlet* const own = outlet()) return own->tell_when_room(to, tell, std::move(done));
+    transport_.tell_when_room(to, tell, std::move(done));
+}
+
+TellRoute Sender::route(const Address& to) const {
+    TellRoute direct = transport_.route(to);
+    if (outlets_.empty()) return direct;
+    const bool is_local = to == transport_.self().address();
+    return TellRoute{std::make_shared<Route>(shared_from_this(), to, std::move(direct), is_local)};
+}
+
+Error tell_error(TellResult answer, const std::string& to) {
+    switch (answer) {
+    case TellResult::Queued: break;
+    case TellResult::Full:
+        return {Errc::limit_reached, to, "too many tells are waiting for queue space to that node", {}};
+    case TellResult::NoRoute: return {Errc::not_found, to, "no association: shut down or quarantined", {}};
+    case TellResult::Unreachable:
+        return {Errc::unreachable,
+                to,
+                "the node is unreachable, and the queue of tells to its address is full",
+                {}};
+    case TellResult::TooLarge: return {Errc::too_large, to, "raise frame-bytes-max or send less", {}};
+    }
+    return {};
+}
+
+} // namespace muster

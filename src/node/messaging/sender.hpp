@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Sender: where a tell goes from the calling thread. A worker has its Outlet, any other uses the transport.
+#include <memory>
+#include <muster/transport/transport.hpp>
+#include <vector>
+
+namespace muster {
+
+class Outlet;
+
+/// Any thread. The functions that send must be called inside the node's gate.
+class Sender : public std::enable_shared_from_this<Sender> {
+public:
+    explicit Sender(ClusterTransport& transport) noexcept : transport_(transport) {}
+
+    /// By worker. Before the node starts.
+    void set_outlets(std::vector<std::shared_ptr<Outlet>> outlets) noexcept { outlets_ = std::move(outlets); }
+    /// That of the calling worker; null on any other thread.
+    Outlet* outlet() const noexcept { return outlets_.empty() ? nullptr : find_outlet(); }
+
+    // As the functions of ClusterTransport.
+    TellResult tell(const Address& to, const Tell& tell) const;
+    TellResult tell_actor(const ActorAddress& to, const Tell& tell) const;
+    void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) const;
+    TellRoute route(const Address& to) const;
+
+private:
+    class Route;
+    Outlet* find_outlet() const noexcept;
+
+    ClusterTransport& transport_;
+    std::vector<std::shared_ptr<Outlet>> outlets_;
+};
+
+/// Why a tell was not accepted.
+Error tell_error(TellResult answer, const std::string& to);
+
+} // namespace muster

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "watch_service.hpp"
+
+#include "handler_table.hpp"
+
+namespace muster {
+
+namespace {
+
+constexpr std::chrono::seconds watch_repeat_interval{5};
+/// Until the next attempt to send what had to wait.
+constexpr std::chrono::milliseconds watch_retry_interval{10};
+
+/// Takes the notice to a worker, behind the tells that the node's loop has delivered.
+class WatchOnWorker final : public Registration::Entry, public std::enable_shared_from_this<WatchOnWorker> {
+public:
+    WatchOnWorker(std::weak_ptr<ActorWatch> watch, std::shared_ptr<LoopMessaging> worker,
+                  std::function<void(ActorFate)> callback)
+        : watch_(std::move(watch)), worker_(std::move(worker)), callback_(std::move(callback)) {}
+
+    void end() noexcept override {
+        is_over_ = true;
+        if (const auto watch = watch_.lock()) watch->end();
+    }
+    void notify(ActorFate fate) {
+        const auto call = [self = shared_from_this(), fate] {
+            if (!self->is_over_ && !self->worker_->is_stopped()) self->callback_(fate);
+        };
+        worker_->inbox()->from_loop().add(nullptr,
+                                          mail::make_token([worker = worker_, call] { worker->post(call); }));
+    }
+
+private:
+    const std::weak_ptr<ActorWatch> watch_;
+    const std::shared_ptr<LoopMessaging> worker_;
+    const std::function<void(ActorFate)> callback_;
+    std::atomic<bool> is_over_{false};
+};
+
+} // namespace
+
+template <class Action>
+void WatchService::post(Action action) {
+    port_->loops.front()->post([weak = weak_from_this(), action = std::move(action)] {
+        if (const auto self = weak.lock()) action(*self);
+    });
+}
+
+// --- watches of nodes
+
+void WatchService::watch_node(std::shared_ptr<Watch> watch) {
+    const auto state = port_->published.state();
+    if (is_stopped_) { // and so have all watches of others
+        if (watch->node == state->self) watch->callback(NodeFate::Removed);
+        return;
+    }
+    std::vector<Watches::Told> told;
+    watches_.add(std::move(watch), *state, runtime_.monotonic_now(), told);
+    tell_watchers(std::move(told));
+}
+
+void WatchService::on_published(const MembershipState& state, std::span<const ClusterEvent> events) {
+    if (watches_.size() == 0) return;
+    std::vector<Watches::Told> told;
+    watches_.on_published(state, events, runtime_.monotonic_now(), told);
+    tell_watchers(std::move(told));
+}
+
+/// Also sets the timer anew, since every input may have changed when it is due.
+void WatchService::tell_watchers(std::vector<Watches::Told> told) {
+    if (watch_timer_ != net::TimerId::None) runtime_.cancel(std::exchange(watch_timer_, net::TimerId::None));
+    if (const auto next = is_stopped_ ? std::nullopt : watches_.next())
+        watch_timer_ = runtime_.schedule(*next, [weak = weak_from_this()] {
+            const auto self = weak.lock();
+            if (!self) return;
+            self->watch_timer_ = net::TimerId::None;
+            std::vector<Watches::Told> due;
+            self->watches_.on_time(self->runtime_.monotonic_now(), due);
+            self->tell_watchers(std::move(due));
+        });
+    if (told.empty()) return;
+    // Behind what is going on: a callback may do anything.
+    runtime_.post([told = std::move(told)] {
+        for (const auto& [watch, fate] : told)
+            if (!watch->is_over()) watch->callback(fate);
+    });
+}
+
+void WatchService::stop() {
+    is_stopped_ = true;
+    actor_watches_ = ActorWatches{};
+    std::vector<Watches::Told> own;
+    watches_.close(port_->published.state()->self, own);
+    tell_watchers(std::move(own));
+}
+
+// --- watches of actors
+
+Registration WatchService::watch_actor(const ActorAddress& actor, std::function<void(ActorFate)> callback,
+                                       LoopMessaging& loop) {
+    auto added = std::make_shared<ActorWatch>();
+    added->actor = actor;
+    added->cancel = [weak = weak_from_this()](std::shared_ptr<ActorWatch> ended) {
+        const auto self = weak.lock();
+        if (!self) return;
+        self->post([ended = std::move(ended)](WatchService& service) {
+            service.actor_watches_.cancel(*ended);
+            service.tend_actor_watches();
+        });
+    };
+    std::shared_ptr<Registration::Entry> entry = added;
+    if (loop.index() == 0) {
+        added->callback = std::move(callback);
+    } else {
+        auto on_worker = std::make_shared<WatchOnWorker>(added, loop.shared_from_this(), std::move(callback));
+        added->callback = [on_worker](ActorFate fate) { on_worker->notify(fate); };
+        entry = std::move(on_worker);
+    }
+    post([added](WatchService& service) { service.add(added); });
+    return Registration{std::move(entry)};
+}
+
+void WatchService::add(const std::shared_ptr<ActorWatch>& watch) {
+    if (is_stopped_ || watch->is_over) return;
+    if (const auto member = member_at(*port_->published.state(), watch->actor.node()))
+        actor_watches_.add(watch, member->unique_address());
+    else if (!watch->is_over.exchange(true))
+        watch->callback(ActorFate::NodeRemoved);
+    tend_actor_watches();
+}
+
+void WatchService::on_removed(const UniqueAddress& node) {
+    if (!actor_watches_.knows(node)) return;
+    actor_watches_.on_removed(node);
+    tend_actor_watches();
+}
+
+std::optional<std::uint64_t> WatchService::watched_handler(std::string_view path) {
+    const auto handlers = port_->handlers.lock();
+    const auto life = handlers ? handlers->life_of(path) : nullptr;
+    if (!life) return std::nullopt;
+    if (life->on_end) return life->id;
+    life->id = ++watched_handlers_;
+    life->on_end = [weak = weak_from_this(), id = life->id] {
+        const auto self = weak.lock();
+        if (!self) return;
+        self->post([id](WatchService& service) {
+            service.actor_watches_.on_handler_ended(id);
+            service.tend_actor_watches();
+        });
+    };
+    return life->id;
+}
+
+bool WatchService::on_watch_tell(const ReceivedTell& tell) {
+    if (!tell.from) return false;
+    if (tell.manifest == ask_failed_manifest) {
+        if (!actor_watches_.on_unsupported(*tell.from)) return false;
+    } else {
+        const auto message = WatchMessage::decode(tell.payload);
+        // A member that leaves still sends notices after its removal, until it is quarantined.
+        if (!message || !(port_->is_member(*tell.from) || actor_watches_.knows(*tell.from))) return false;
+        actor_watches_.receive(*tell.from, *message,
+                               [this](std::string_view path) { return watched_handler(path); });
+    }
+    tend_actor_watches();
+    return true;
+}
+
+bool WatchService::send_watch_message(const UniqueAddress& to, const WatchMessage& message) {
+    // A small tell may overtake a fragmented one to another path, but Ended must follow the actor's last
+    // tell.
+    if (message.kind == WatchMessage::Kind::Ended &&
+        port_->node.transport->traffic(to.address()).has_large_tells)
+        return false;
+    const std::string payload = message.encode();
+    Tell tell{.target_path = watch_path, .manifest = "muster.watch", .payload = payload_of(payload)};
+    // No ask has the number 0. A released node reports there that it has no such handler.
+    const std::string failures = port_->ask_front + '0';
+    if (message.kind == WatchMessage::Kind::Watch) tell.sender_path = failures;
+    return port_->node.transport->tell(to.address(), tell) != TellResult::Full;
+}
+
+/// After every input: sends, calls back and sets the timers.
+void WatchService::tend_actor_watches() {
+    if (is_stopped_) return;
+    if (!actor_watch_retries_) // otherwise every input would try the full queues again
+        actor_watches_.flush([this](const UniqueAddress& to, const WatchMessage& message) {
+            return send_watch_message(to, message);
+        });
+    runtime_.metrics().gauge("node.watches").set(static_cast<std::int64_t>(actor_watches_.size()));
+    if (const std::size_t dropped = actor_watches_.take_dropped())
+        runtime_.metrics().counter("node.watches.messages_dropped").add(dropped);
+    if (auto notices = actor_watches_.take_notices(); !notices.empty())
+        runtime_.post([notices = std::move(notices)] { // a callback may do anything
+            for (const auto& [watch, fate] : notices)
+                if (!watch->is_over.exchange(true)) watch->callback(fate);
+        });
+
+    if (actor_watches_.has_unsent() && !std::exchange(actor_watch_retries_, true)) {
+        auto retry = [this] {
+            actor_watch_retries_ = false;
+            tend_actor_watches();
+        };
+        port_->node.call_after(watch_retry_interval, retry).detach();
+    }
+    if (actor_watches_.has_unanswered() && !std::exchange(actor_watch_repeats_, true)) {
+        auto repeat = [this] {
+            actor_watch_repeats_ = false;
+            actor_watches_.repeat([this](const UniqueAddress& node) {
+                return port_->published.state()->latest().reachability().is_reachable(node);
+            });
+            tend_actor_watches();
+        };
+        port_->node.call_after(watch_repeat_interval, repeat).detach();
+    }
+}
+
+} // namespace muster

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// WatchService: connects the watches of nodes and actors to the transport, the handlers and the membership.
+#include "actor_watches.hpp"
+#include "delivery_port.hpp"
+#include "watches.hpp"
+#include <memory>
+
+namespace muster {
+
+/// The Runtime's thread, except where a comment says otherwise.
+class WatchService : public std::enable_shared_from_this<WatchService> {
+public:
+    WatchService(net::Runtime& runtime, std::shared_ptr<Delivery::Port> port) noexcept
+        : runtime_(runtime), port_(std::move(port)) {}
+
+    /// As ClusterDaemonHandle::watch. The callback runs on `loop`, and must not throw. Any thread.
+    Registration watch_actor(const ActorAddress& actor, std::function<void(ActorFate)> callback,
+                             LoopMessaging& loop);
+    /// After stop() it may be called on any thread.
+    void watch_node(std::shared_ptr<Watch> watch);
+
+    void on_published(const MembershipState& state, std::span<const ClusterEvent> events);
+    /// No further tell of this incarnation will be delivered.
+    void on_removed(const UniqueAddress& node);
+    /// False if the tell is malformed or not from a member.
+    bool on_watch_tell(const ReceivedTell& tell);
+    /// Calls back those who watch this node, and forgets all others.
+    void stop();
+
+private:
+    /// Any thread.
+    template <class Action>
+    void post(Action action);
+    void add(const std::shared_ptr<ActorWatch>& watch);
+    std::optional<std::uint64_t> watched_handler(std::string_view path);
+    bool send_watch_message(const UniqueAddress& to, const WatchMessage& message);
+    void tend_actor_watches();
+    void tell_watchers(std::vector<Watches::Told> told);
+
+    net::Runtime& runtime_;
+    const std::shared_ptr<Delivery::Port> port_;
+    bool is_stopped_ = false;
+    Watches watches_;
+    net::TimerId watch_timer_ = net::TimerId::None;
+    ActorWatches actor_watches_;
+    std::uint64_t watched_handlers_ = 0; ///< the last HandlerLife::id
+    bool actor_watch_retries_ = false;   ///< its timer is set
+    bool actor_watch_repeats_ = false;   ///< its timer is set
+};
+
+} // namespace muster

@@ -1,0 +1,346 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "host_queue.hpp"
+
+#include "base/what_of.hpp"
+#include "node/mailbox/executor_runner.hpp"
+#include "node/messaging/loop_messaging.hpp"
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <muster/net/runtime.hpp>
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::size_t posted_actions_max = 65'536;
+/// The most actions in one job. On a loop the job also ends after action_time_max.
+constexpr std::size_t actions_per_job = 256;
+constexpr std::chrono::microseconds action_time_max{500};
+
+/// From 1 MiB on a sender's lane is paused. Senders that cannot be paused at once may add up to 256 MiB.
+constexpr mail::Limits message_limits{.bytes_max = std::size_t{1} << 20U,
+                                      .reserve_bytes_max = std::size_t{255} << 20U};
+/// Without a handled message for this long the lanes resume, because they also carry other tells.
+constexpr std::chrono::seconds pause_time_max{30};
+/// From here on they stay paused, so that no accepted message is dropped.
+constexpr std::size_t unpaused_bytes_max = std::size_t{64} << 20U;
+
+mail::Place place_of(const LoopMessaging* loop, const boost::asio::any_io_executor& strand) {
+    if (loop) return loop->inbox();
+    return std::make_shared<mail::ExecutorRunner>(strand);
+}
+
+/// The plain begin that this thread is in.
+struct Beginning {
+    const HostContext* group = nullptr;
+    std::size_t shard = 0;
+    FencingToken token{};
+};
+thread_local Beginning beginning;
+
+// These keep the argument alive for a coroutine that takes it by reference, and catch what a function
+// throws before it returns its awaitable.
+boost::asio::awaitable<void> await_begin(const ShardHost& host, ShardStart start) {
+    auto call = host.async_begin(std::move(start));
+    co_await std::move(call);
+}
+
+boost::asio::awaitable<std::string> await_end(const ShardHost& host, std::size_t shard) {
+    auto call = host.async_end(shard);
+    co_return co_await std::move(call);
+}
+
+} // namespace
+
+std::optional<FencingToken> HostContext::token(std::size_t shard) const noexcept {
+    const auto own = beginning.group == this && beginning.shard == shard ? std::optional{beginning.token}
+                                                                         : table.token(shard);
+    return own && !is_stopped && has_lease() ? own : std::nullopt;
+}
+
+HostQueue::HostQueue(std::shared_ptr<HostContext> context, std::size_t index,
+                     std::shared_ptr<LoopMessaging> loop, boost::asio::any_io_executor strand)
+    : Mailbox(context->path, place_of(loop.get(), strand), message_limits), context_(std::move(context)),
+      index_(index), loop_(std::move(loop)), is_on_node_loop_(loop_ && loop_->index() == 0),
+      strand_(std::move(strand)) {}
+
+// --- actions
+
+bool HostQueue::post(UniqueFunction<void()> action) {
+    std::unique_lock lock{mutex_};
+    if (context_->is_stopped) return false;
+    if (posted_ == posted_actions_max) {
+        lock.unlock();
+        context_->node.count("sharding.actions.refused.full");
+        return false;
+    }
+    ++posted_;
+    add_action({std::move(action), true});
+    return true;
+}
+
+void HostQueue::post_own(UniqueFunction<void()> action) {
+    const std::scoped_lock lock{mutex_};
+    if (!context_->is_stopped) add_action({std::move(action)});
+}
+
+/// mutex_ is held, so that stop() does not return while the executor is in use here.
+void HostQueue::submit(UniqueFunction<void()> job) {
+    if (context_->is_stopped) return;
+    if (loop_)
+        loop_->post(std::move(job));
+    else
+        boost::asio::post(strand_, std::move(job));
+}
+
+/// mutex_ is held.
+void HostQueue::add_action(Action action) {
+    actions_.push_back(std::move(action));
+    has_actions_ = true;
+    if (!std::exchange(is_scheduled_, true)) submit([queue = self()] { queue->run_actions(); });
+}
+
+void HostQueue::run_actions() {
+    const auto now = [this] {
+        Instant time{};
+        if (loop_)
+            context_->node.with_runtime([&](net::Runtime& runtime) { time = runtime.monotonic_now(); });
+        return time;
+    };
+    const Instant start = now();
+    for (std::size_t count = 0; count < actions_per_job && now() - start < action_time_max; ++count) {
+        const Next next = run_action();
+        if (next == Next::Nothing || (next == Next::Message && !is_empty() && !waits_for_lease_)) break;
+        const std::scoped_lock lock{mutex_};
+        if (!loop_ && !calls_.empty()) break; // no coroutine resumes before this job ends
+    }
+    const std::scoped_lock lock{mutex_};
+    is_scheduled_ = !actions_.empty();
+    if (is_scheduled_) submit([queue = self()] { queue->run_actions(); });
+}
+
+HostQueue::Next HostQueue::run_action() {
+    Action action;
+    Next next = Next::Action;
+    {
+        const std::scoped_lock lock{mutex_};
+        if (actions_.empty()) return Next::Nothing;
+        action = std::move(actions_.front());
+        actions_.pop_front();
+        has_actions_ = !actions_.empty();
+        if (action.is_posted) --posted_;
+        if (action.is_posted && posted_ == actions_.size()) next = Next::Message;
+    }
+    const std::scoped_lock lock{call_mutex_};
+    try {
+        if (!context_->is_stopped) action.run();
+    } catch (...) {
+        note_thrown(what_of(std::current_exception()));
+    }
+    return next;
+}
+
+// --- messages
+
+bool HostQueue::try_deliver(const ReceivedTell& tell, const Envelope& envelope) {
+    return is_on_node_loop_ && is_empty() && deliver(tell, envelope);
+}
+
+bool HostQueue::handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept {
+    if (has_actions_.load(std::memory_order_relaxed)) [[unlikely]]
+        for (std::size_t count = 0; count < actions_per_job && run_action() == Next::Action;) ++count;
+    const Envelope envelope = Envelope::read(tell.payload).value_or(Envelope{}); // Hosting has checked it
+    if (!deliver(tell, envelope)) {
+        waits_for_lease_ = true;
+        context_->listener.on_waiting();
+        return false;
+    }
+    (*static_cast<const MarkedOrigin&>(origin).marks)[index_].sequence.store(envelope.sequence,
+                                                                             std::memory_order_release);
+    return true;
+}
+
+/// False if the message has to wait for the lease.
+bool HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
+    const HostContext& group = *context_;
+    const std::scoped_lock lock{call_mutex_};
+    if (!group.table.has(envelope.shard) || group.is_stopped || !group.host.receive) [[unlikely]] {
+        fail(tell, "sharding.messages.dropped.not_running",
+             "shard " + std::to_string(envelope.shard) + " does not run here, or takes no messages");
+        return true;
+    }
+    if (!group.has_lease()) return false;
+    tell.payload = envelope.payload;
+    const Delivery delivery = group.node.delivery(tell, group.path);
+    try {
+        group.host.receive(envelope.shard, envelope.key, delivery);
+    } catch (...) {
+        const std::string what = what_of(std::current_exception());
+        note_thrown(what);
+        delivery.fail(what);
+    }
+    return true;
+}
+
+void HostQueue::retry() {
+    waits_for_lease_ = false;
+    wake();
+}
+
+void HostQueue::drop(const ReceivedTell& tell, const mail::Origin&, mail::Drop reason) {
+    if (reason == mail::Drop::Full)
+        fail(tell, "sharding.messages.dropped.inbox_full", "its host's inbox is full");
+    else
+        fail(tell, "sharding.messages.dropped.not_running",
+             "the shard does not run here: its host has stopped");
+}
+
+void HostQueue::age_pauses(Duration elapsed) {
+    const bool has_progress = std::exchange(progress_seen_, progress()) != progress();
+    if (has_progress) paused_for_ = {};
+    if (pauses_lanes() && (paused_for_ += elapsed) >= pause_time_max) give_up_pausing(unpaused_bytes_max);
+}
+
+void HostQueue::fail(const ReceivedTell& tell, std::string_view counter, const std::string& why) const {
+    context_->node.count(counter);
+    context_->node.delivery(tell, context_->path).fail(context_->name + ": " + why);
+}
+
+void HostQueue::note_thrown(const std::string& what) const {
+    context_->node.count("sharding.handler.failed");
+    context_->node.log(LogLevel::Warning, "sharding.handler.threw",
+                       {{"group", context_->name}, {"cause", what}});
+}
+
+// --- begin and end
+
+void HostQueue::call_begin(ShardStart start) {
+    post_own([this, start = std::move(start)]() mutable { begin(std::move(start)); });
+}
+
+void HostQueue::call_end(Shard shard) {
+    post_own([this, shard] { end(shard); });
+}
+
+boost::asio::any_io_executor HostQueue::executor() {
+    const std::scoped_lock lock{mutex_};
+    return loop_ ? loop_->executor() : strand_;
+}
+
+HostQueue::Signal HostQueue::start_call(Shard shard) {
+    const std::scoped_lock lock{mutex_};
+    busy_for_.reset();
+    return (calls_[shard] = {std::make_shared<boost::asio::cancellation_signal>(), std::nullopt}).signal;
+}
+
+void HostQueue::finish_call(Shard shard, const std::exception_ptr& thrown, std::string state) {
+    {
+        const std::scoped_lock lock{mutex_};
+        calls_.erase(shard);
+        busy_for_.reset();
+    }
+    context_->listener.on_returned(shard, thrown ? Returned{Returned::Kind::Threw, what_of(thrown)}
+                                                 : Returned{Returned::Kind::Succeeded, std::move(state)});
+}
+
+void HostQueue::begin(ShardStart start) {
+    const auto shard = static_cast<Shard>(start.shard);
+    if (!context_->has_lease()) return context_->listener.on_returned(shard, {Returned::Kind::NotCalled});
+    const Signal signal = start_call(shard);
+    if (context_->host.async_begin) {
+        auto finish = [queue = self(), shard, signal](const std::exception_ptr& thrown) {
+            const std::scoped_lock lock{queue->call_mutex_};
+            if (!thrown) queue->begun_.insert(shard);
+            queue->finish_call(shard, thrown, {});
+        };
+        return boost::asio::co_spawn(executor(), await_begin(context_->host, std::move(start)),
+                                     boost::asio::bind_cancellation_slot(signal->slot(), std::move(finish)));
+    }
+    std::exception_ptr thrown;
+    begun_.insert(shard);
+    const Beginning outer = std::exchange(beginning, {context_.get(), shard, start.token});
+    try {
+        context_->host.begin(std::move(start));
+    } catch (...) {
+        thrown = std::current_exception();
+        begun_.erase(shard);
+    }
+    beginning = outer;
+    finish_call(shard, thrown, {});
+}
+
+void HostQueue::end(Shard shard) {
+    const Signal signal = start_call(shard);
+    begun_.erase(shard);
+    if (context_->host.async_end) {
+        auto finish = [queue = self(), shard, signal](const std::exception_ptr& thrown, std::string state) {
+            queue->finish_call(shard, thrown, std::move(state));
+        };
+        return boost::asio::co_spawn(executor(), await_end(context_->host, shard),
+                                     boost::asio::bind_cancellation_slot(signal->slot(), std::move(finish)));
+    }
+    std::exception_ptr thrown;
+    std::string state;
+    try {
+        state = context_->host.end(shard);
+    } catch (...) {
+        thrown = std::current_exception();
+    }
+    finish_call(shard, thrown, std::move(state));
+}
+
+/// mutex_ is held.
+void HostQueue::probe_executor() {
+    if (is_on_node_loop_ || std::exchange(is_probing_, true)) return;
+    submit([queue = self()] {
+        const std::scoped_lock lock{queue->mutex_};
+        queue->is_probing_ = false;
+        queue->busy_for_.reset();
+    });
+}
+
+std::vector<Shard> HostQueue::age_calls(Duration elapsed) {
+    std::vector<Shard> overdue;
+    const std::scoped_lock lock{mutex_};
+    const auto add_elapsed = [elapsed](std::optional<Duration>& time) {
+        time = time ? *time + elapsed : Duration{};
+    };
+    if (is_probing_) add_elapsed(busy_for_);
+    for (auto& [shard, call] : calls_) {
+        if (call.age >= context_->call_timeout) continue;
+        if (!is_probing_) add_elapsed(call.age);
+        if (call.age.value_or(Duration{}) + busy_for_.value_or(Duration{}) < context_->call_timeout) continue;
+        call.age = context_->call_timeout;
+        overdue.push_back(shard);
+        add_action({[signal = call.signal] { signal->emit(boost::asio::cancellation_type::terminal); }});
+    }
+    if (!calls_.empty()) probe_executor();
+    return overdue;
+}
+
+void HostQueue::stop() {
+    const std::scoped_lock call_lock{call_mutex_};
+    std::unique_lock lock{mutex_};
+    const auto actions = std::exchange(actions_, {});
+    const auto strand = std::exchange(strand_, {});
+    auto cancel = [calls = std::exchange(calls_, {})] {
+        for (const auto& [shard, call] : calls) call.signal->emit(boost::asio::cancellation_type::terminal);
+    };
+    lock.unlock();
+    if (context_->host.async_begin || context_->host.async_end) {
+        if (loop_)
+            loop_->post(std::move(cancel));
+        else
+            boost::asio::post(strand, std::move(cancel));
+    }
+    close(mail::Drop::Ended);
+    while (context_->host.end && !begun_.empty()) {
+        const Shard shard = begun_.extract(begun_.begin()).value();
+        try {
+            context_->host.end(shard);
+        } catch (...) {
+            note_thrown(what_of(std::current_exception()));
+        }
+    }
+}
+
+} // namespace muster::sharding
