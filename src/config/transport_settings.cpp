@@ -3,10 +3,21 @@
 #include "draft.hpp"
 
 #include "base/address_text.hpp"
+#include "base/ascii.hpp"
 #include "value_parts.hpp"
 
 namespace muster::config {
 namespace {
+
+Value worker_count(std::size_t& field) {
+    Value value = integer(field, 0, net::Runtime::workers_max);
+    value.type += "|auto";
+    value.parse = [parse = std::move(value.parse)](const Items& items) {
+        const bool is_auto = ascii::lower(ascii::trimmed(items.front())) == "auto";
+        return parse(is_auto ? Items{std::to_string(available_workers())} : items);
+    };
+    return value;
+}
 
 using namespace std::chrono_literals;
 
@@ -155,6 +166,11 @@ void add_process_settings(Settings& settings, Draft& draft) {
           "Event loop. Auto prefers io_uring.");
     s.add("idle-spin", choice(draft.idle_spin, {"auto", "always", "never"}),
           "Polls for up to 50 us before sleeping. Auto does so while polling finds work.");
+    s.add("workers", worker_count(config.node.daemon.workers),
+          "Further loops for the application. Auto is one less than the usable CPUs, and at least 1.")
+        .basic();
+    s.add("worker-timeout", duration(config.node.daemon.worker_timeout, 1s),
+          "Fails /alive when a worker stays in one call for this long.");
     s.add("exit-deadline", duration(config.exit_deadline),
           "Exits with code 7 if a graceful stop takes longer; 0 allows the time that a leave may need.");
 }

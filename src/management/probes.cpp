@@ -67,7 +67,11 @@ void Probes::start() {
 
 std::vector<std::string> Probes::not_alive() const {
     if (daemon_.snapshot().stopped) return {"the node has stopped"};
-    return {};
+    std::vector<std::string> failing;
+    const std::vector<WorkerStatus> workers = daemon_.worker_statuses();
+    for (std::size_t index = 0; index < workers.size(); ++index)
+        if (workers[index].has_failed) failing.push_back("worker " + std::to_string(index) + " is stuck");
+    return failing;
 }
 
 std::vector<std::string> Probes::not_ready() const {

@@ -10,7 +10,7 @@ namespace muster::test {
 
 struct RunningNode {
     /// Returns once the node is Up. Without a seed it bootstraps a cluster.
-    explicit RunningNode(const RunningNode* seed = nullptr) {
+    explicit RunningNode(const RunningNode* seed = nullptr, std::size_t workers = 0) {
         net::RuntimeOptions options;
         options.log_sink = std::make_shared<MemoryLogSink>(1000);
         runtime = net::make_asio_runtime(std::move(options)).value();
@@ -18,6 +18,7 @@ struct RunningNode {
         config.transport.cluster_name = "threads";
         config.transport.listen_host = "127.0.0.1";
         config.transport.listen_port = 0;
+        config.daemon.workers = workers;
         node.emplace(ClusterRemoteAdapter::start(*runtime, std::move(config)).value());
         runtime->start_thread();
         node->join(seed ? seed->node->address() : node->address());

@@ -1,0 +1,476 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Handlers, asks and timers on simulated workers.
+#include "node/available_workers.hpp"
+#include "node_pair.hpp"
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <fstream>
+#include <gmock/gmock.h>
+#include <unistd.h>
+
+namespace muster::test {
+namespace {
+
+using testing::HasSubstr;
+
+std::vector<std::string> numbers_below(std::size_t count) {
+    std::vector<std::string> numbers;
+    numbers.reserve(count);
+    for (std::size_t i = 0; i < count; ++i) numbers.push_back(std::to_string(i));
+    return numbers;
+}
+
+class Workers : public NodePair {
+public:
+    void start_workers(std::size_t count = 3) {
+        start([count](RemoteAdapterConfig& config) { config.daemon.workers = count; });
+    }
+    sim::Runtime& loop(std::size_t at, std::size_t index) {
+        return dynamic_cast<sim::Runtime&>(*node(at).workers()[index]);
+    }
+    ActorAddress actor(std::size_t at, std::string_view name) const {
+        return ActorAddress::of(world.address_of(at), name).value();
+    }
+    /// Records into seen[name], and replies.
+    void record(const std::string& name, std::optional<MailboxOptions> mailbox, std::size_t at = 1) {
+        const auto handler = [this, name](const Delivery& delivery) {
+            seen[name].emplace_back(delivery.text());
+            if (delivery.is_question()) delivery.reply(text("done"));
+        };
+        handlers[name] =
+            (mailbox ? node(at).receive(name, handler, *mailbox) : node(at).receive(name, handler)).value();
+    }
+    void tell_numbers(std::size_t from, const ActorAddress& to, std::size_t first, std::size_t end) {
+        for (std::size_t i = first; i < end; ++i)
+            ASSERT_EQ(node(from).tell(to, text(std::to_string(i))), TellResult::Queued);
+    }
+    void run_on(std::size_t at, std::size_t index, UniqueFunction<void()> action) {
+        loop(at, index).post(std::move(action));
+        world.network.run_for(100ms);
+    }
+    std::string logged(std::size_t at, std::string_view code, std::string_view field) {
+        for (const LogRecord& entry : world[at].log->records())
+            for (const LogField& one : entry.fields)
+                if (entry.code == code && one.name == field) return one.value;
+        return {};
+    }
+
+    std::map<std::string, std::vector<std::string>> seen;
+    std::map<std::string, Registration> handlers;
+};
+
+TEST_F(Workers, RefuseMoreThanTheLimit) {
+    DaemonConfig config;
+    config.workers = net::Runtime::workers_max + 1;
+    EXPECT_THAT(config.validate().error().message(), HasSubstr("at most 256"));
+}
+
+TEST_F(Workers, RefuseAPlacementThatDoesNotExist) {
+    start_workers();
+    const auto nothing = [](const Delivery&) {};
+    EXPECT_THAT(node(1).receive(path, nothing, on_worker(3)).error().message(),
+                HasSubstr("there is no worker 3: the node has 3"));
+    const MailboxOptions both{.executor = context->get_executor(), .worker = 0};
+    EXPECT_THAT(node(1).receive(path, nothing, both).error().message(), HasSubstr("not both"));
+    EXPECT_THAT(Dispatcher{}.receive(path, nothing, on_worker()).error().message(), HasSubstr("has none"));
+}
+
+TEST_F(Workers, GetMailboxesInTurnAndShowTheWholeTell) {
+    start_workers();
+    std::vector<std::size_t> ran_on;
+    const std::string large(100 * kib, 'x');
+    for (int i = 0; i < 4; ++i) {
+        const auto check = [&](const Delivery& delivery) {
+            for (std::size_t index = 0; index < 3; ++index)
+                if (loop(1, index).in_runtime_thread()) ran_on.push_back(index);
+            EXPECT_EQ(delivery.manifest(), "m");
+            EXPECT_EQ(delivery.retain().text(), large);
+            EXPECT_EQ(Slice{delivery.trace_context()}.text(), "trace");
+            EXPECT_EQ(*delivery.from(), node(0).unique_address());
+            delivery.reply(text("done"));
+        };
+        const std::string name = "/user/" + std::to_string(i);
+        handlers[name] = node(1).receive(name, check, on_worker()).value();
+        node(0).async_ask(
+            actor(1, name),
+            {.manifest = "m", .payload = payload_of(large), .trace_context = payload_of("trace")}, 1h,
+            asks.token());
+        ASSERT_TRUE(wait_for(asks, static_cast<std::size_t>(i) + 1));
+    }
+    EXPECT_EQ(asks.succeeded, 4U);
+    EXPECT_THAT(ran_on, testing::ElementsAre(0, 1, 2, 0));
+}
+
+TEST_F(Workers, WithoutAnyTheLoopRunsTheMailbox) {
+    start_workers(0);
+    record(path, on_worker());
+    tell(0, 1, 10'000);
+    world.network.run_for(1s);
+    EXPECT_EQ(seen[path], numbers_below(10'000));
+}
+
+TEST_F(Workers, AStalledOneHoldsUpNoOtherUntilItsRecipientIsFull) {
+    start_workers();
+    record("/user/blocked", MailboxOptions{.tells_max = 100, .worker = 0});
+    record("/user/free", on_worker(1));
+    loop(1, 0).pause();
+    tell_numbers(0, actor(1, "/user/blocked"), 0, 99);
+    tell_numbers(0, actor(1, "/user/free"), 0, 1);
+    world.network.run_for(1s);
+    EXPECT_EQ(seen["/user/free"].size(), 1U);
+
+    tell_numbers(0, actor(1, "/user/blocked"), 99, 1000);
+    tell_numbers(0, actor(1, "/user/free"), 1, 2);
+    world.network.run_for(1s);
+    EXPECT_EQ(seen["/user/free"].size(), 1U) << "the lane is paused";
+
+    loop(1, 0).resume();
+    world.network.run_for(1s);
+    EXPECT_EQ(seen["/user/blocked"], numbers_below(1000));
+    EXPECT_EQ(seen["/user/free"], numbers_below(2));
+}
+
+TEST_F(Workers, ManyRecipientsOfAStalledOneShareABound) {
+    start_workers();
+    for (int i = 0; i < 100; ++i) record("/user/" + std::to_string(i), on_worker(0));
+    loop(1, 0).pause();
+    const std::string payload(8 * kib, 'x');
+    std::size_t accepted = 0;
+    for (int round = 0; round < 100; ++round) {
+        for (int i = 0; i < 100; ++i)
+            accepted +=
+                node(0).tell(actor(1, "/user/" + std::to_string(i)), text(payload)) == TellResult::Queued;
+        world.network.run_for(50ms);
+    }
+    EXPECT_THAT(node(1).worker_statuses()[0].waiting_bytes,
+                testing::AllOf(testing::Ge(16 * mib), testing::Le(17 * mib)));
+    loop(1, 0).resume();
+    world.network.run_for(2s);
+    EXPECT_EQ(node(1).worker_statuses()[0].handled, accepted);
+}
+
+TEST_F(Workers, RejectKeepsExactlyTheLimit) {
+    start_workers();
+    record(path, MailboxOptions{.tells_max = 8, .overflow = MailboxOverflow::Reject, .worker = 0});
+    loop(1, 0).pause();
+    ask(0, 1, 100);
+    ASSERT_TRUE(wait_for(asks, 92, 1s));
+    EXPECT_EQ(asks.errors[Errc::limit_reached], 92U);
+    loop(1, 0).resume();
+    ASSERT_TRUE(wait_for(asks, 100));
+    EXPECT_EQ(asks.succeeded, 8U);
+}
+
+TEST_F(Workers, ABusyRecipientDelaysTheOthersByAFewOfItsCalls) {
+    start_workers();
+    const auto slow = [this](const Delivery& delivery) {
+        seen["slow"].emplace_back(delivery.text());
+        loop(1, 0).spend(10ms);
+    };
+    handlers["slow"] = node(1).receive("/user/slow", slow, on_worker(0)).value();
+    record(path, on_worker(0));
+    tell_numbers(0, actor(1, "/user/slow"), 0, 1000);
+    for (std::size_t i = 1; i <= 20; ++i) {
+        ask(0, 1);
+        ASSERT_TRUE(wait_for(asks, i, 50ms));
+    }
+    world.network.run_for(11s);
+    EXPECT_EQ(seen["slow"], numbers_below(1000));
+}
+
+TEST_F(Workers, CountAnExceptionFailItsAskAndGoOn) {
+    start_workers();
+    const auto throws = [](const Delivery&) { throw std::runtime_error("disk full"); };
+    handlers[path] = node(1).receive(path, throws, on_worker(2)).value();
+    ask(0, 1, 50);
+    ASSERT_TRUE(wait_for(asks, 50));
+    EXPECT_THAT(asks.last_error, HasSubstr("disk full"));
+    EXPECT_EQ(metric(1, "node.mailbox.handler_failed"), 50);
+    EXPECT_EQ(logged(1, "node.mailbox.threw", "target"), path);
+}
+
+TEST_F(Workers, AnEndedHandlerDropsItsWaitingTellsAndIsDestroyed) {
+    start_workers();
+    auto state = std::make_shared<int>();
+    const std::weak_ptr<int> weak = state;
+    handlers[path] = node(1)
+                         .receive(
+                             path, [state = std::move(state)](const Delivery&) { FAIL(); }, on_worker(0))
+                         .value();
+    loop(1, 0).pause();
+    ask(0, 1, 5);
+    world.network.run_for(100ms);
+    handlers.clear();
+    loop(1, 0).resume();
+    ASSERT_TRUE(wait_for(asks, 5, 1s));
+    EXPECT_EQ(asks.errors[Errc::not_found], 5U);
+    EXPECT_TRUE(weak.expired());
+}
+
+TEST_F(Workers, LocalTellsAndAsksNeedNoTurnOfTheNodesLoop) {
+    start_workers();
+    record(path, on_worker(1));
+    world.network.run_for(1s);
+    world[1].runtime->spend(300ms);
+    run_on(1, 0, [&] {
+        tell_numbers(1, worker(1), 0, 1000);
+        node(1).async_ask(worker(1), text("1000"), 1h, asks.token());
+    });
+    EXPECT_EQ(seen[path], numbers_below(1001));
+    EXPECT_EQ(asks.succeeded, 1U);
+}
+
+TEST_F(Workers, LocalTellsAnswerFullAndAsyncTellWaitsForRoom) {
+    start_workers();
+    record(path, MailboxOptions{.tells_max = 10, .worker = 1});
+    loop(1, 1).pause();
+    run_on(1, 0, [&] {
+        tell_numbers(1, worker(1), 0, 10);
+        EXPECT_EQ(node(1).tell(worker(1), text("refused")), TellResult::Full);
+        for (int i = 10; i < 50; ++i) node(1).async_tell(worker(1), text(std::to_string(i)), replies.token());
+    });
+    EXPECT_EQ(replies.ended, 0U);
+    loop(1, 1).resume();
+    world.network.run_for(100ms);
+    EXPECT_EQ(replies.succeeded, 40U);
+    EXPECT_EQ(seen[path], numbers_below(50));
+}
+
+TEST_F(Workers, LocalTellsKeepTheirOrderWhenTheHandlerIsRegisteredBetweenThem) {
+    start_workers();
+    world[1].runtime->spend(150ms);
+    run_on(1, 0, [&] {
+        tell_numbers(1, worker(1), 0, 10);
+        record(path, on_worker(1));
+        tell_numbers(1, worker(1), 10, 20);
+    });
+    world.network.run_for(100ms);
+    world[1].runtime->spend(150ms);
+    run_on(1, 0, [&] { tell_numbers(1, worker(1), 20, 30); });
+    EXPECT_EQ(seen[path], numbers_below(30)) << "the last ten go straight to the worker";
+}
+
+TEST_F(Workers, LocalTellsFollowAHandlerThatIsReplaced) {
+    start_workers();
+    const auto count_as = [this](const char* name) {
+        return [this, name](const Delivery& delivery) { seen[name].emplace_back(delivery.text()); };
+    };
+    handlers["prefix"] = node(1).receive_prefix("/user/", count_as("prefix"), on_worker(1)).value();
+    run_on(1, 0, [&] { tell_numbers(1, worker(1), 0, 1); });
+    handlers["exact"] = node(1).receive(path, count_as("exact"), on_worker(2)).value();
+    run_on(1, 0, [&] { tell_numbers(1, worker(1), 1, 2); });
+    handlers.erase("exact");
+    handlers["loop"] = node(1).receive(path, count_as("loop")).value();
+    run_on(1, 0, [&] { tell_numbers(1, worker(1), 2, 3); });
+    EXPECT_THAT(seen, testing::ElementsAre(testing::Pair("exact", testing::ElementsAre("1")),
+                                           testing::Pair("loop", testing::ElementsAre("2")),
+                                           testing::Pair("prefix", testing::ElementsAre("0"))));
+}
+
+TEST_F(Workers, LocalTellsWaitForAFullMailboxOnAnExecutor) {
+    start_workers();
+    record(path, MailboxOptions{.executor = context->get_executor(), .tells_max = 8});
+    run_on(1, 0, [&] { tell_numbers(1, worker(1), 0, 100); });
+    poll();
+    EXPECT_EQ(seen[path].size(), 8U);
+    for (int step = 0; step < 50; ++step) {
+        world.network.run_for(1ms);
+        poll();
+    }
+    EXPECT_EQ(seen[path], numbers_below(100));
+}
+
+TEST_F(Workers, EveryWayToTellKeepsTheOrder) {
+    start_workers();
+    for (const std::size_t at : {0U, 1U}) {
+        seen.clear();
+        record(path, on_worker(1), at);
+        const TellRoute route = node(1).route(world.address_of(at));
+        run_on(1, 0, [&] {
+            const std::array<std::string_view, 1> targets{path};
+            node(1).tell(worker(at), text("0"));
+            route.tell({.target_path = path, .payload = payload_of("1")});
+            node(1).async_tell(worker(at), text("2"), replies.token());
+            node(1).tell(worker(at), text("3"));
+            route.tell_all(text("4"), targets);
+            route.teller()->tell({.target_path = path, .payload = payload_of("5")});
+            node(1).async_ask(worker(at), text("6"), 1s, asks.token());
+            node(1).tell(world.address_of(at), {.target_path = path, .payload = payload_of("7")});
+        });
+        EXPECT_EQ(seen[path], numbers_below(8)) << "to node " << at;
+    }
+}
+
+TEST_F(Workers, AsksTimersAndCoroutinesCompleteWhereTheyBegan) {
+    start_workers();
+    record(path, std::nullopt, 0);
+    handlers["silent"] = node(0).receive("/user/silent", [](const Delivery&) {}).value();
+    std::vector<std::string> steps;
+    const auto note = [&](const std::string& step) {
+        steps.push_back(loop(1, 2).in_runtime_thread() ? step : step + " elsewhere");
+    };
+    const auto converse = [&]() -> net::Task<> {
+        const Tell question = text("?");
+        const ActorAddress to = worker(0);
+        const auto answer = co_await node(1).async_ask(to, question, 1s, boost::asio::use_awaitable);
+        note(answer ? "coroutine" : answer.error().message());
+    };
+    run_on(1, 2, [&] {
+        node(1).async_ask(worker(0), text("?"), 1s,
+                          [&](const result<Answer>& answer) { note(answer ? "answer" : "error"); });
+        node(1).async_ask(actor(0, "/user/silent"), text("?"), 300ms, [&](const result<Answer>& answer) {
+            note(!answer && answer.error() == Errc::timed_out ? "timeout" : "no timeout");
+        });
+        node(1).call_after(200ms, [&] { note("timer"); }).detach();
+    });
+    boost::asio::co_spawn(loop(1, 2).executor(), converse(), boost::asio::detached);
+    world.network.run_for(1s);
+    EXPECT_THAT(steps, testing::ElementsAre("answer", "coroutine", "timer", "timeout"));
+}
+
+TEST_F(Workers, AnAnswerThatHasArrivedCountsAlthoughItsNodeEnds) {
+    start_workers();
+    record(path, std::nullopt, 0);
+    loop(1, 0).post([&] {
+        ask(1, 0);
+        loop(1, 0).post([&] { loop(1, 0).pause(); });
+    });
+    world.network.run_for(100ms);
+    world[0].kill();
+    world.network.run_for(2s);
+    loop(1, 0).resume();
+    ASSERT_TRUE(wait_for(asks, 1));
+    EXPECT_EQ(asks.succeeded, 1U);
+}
+
+TEST_F(Workers, TheWatchNoticeFollowsTheLastTellsToABusyWatcher) {
+    start_workers();
+    for (const std::size_t at : {0U, 1U}) {
+        seen.clear();
+        const auto slow = [&](const Delivery& delivery) {
+            seen["watcher"].emplace_back(delivery.text());
+            loop(at, 1).spend(1ms);
+        };
+        handlers["watcher"] = node(at).receive("/user/watcher", slow, on_worker(1)).value();
+        const auto dies = [&](const Delivery&) {
+            tell_numbers(1, actor(at, "/user/watcher"), 0, 100);
+            handlers.erase(path);
+        };
+        handlers[path] = node(1).receive(path, dies, on_worker(0)).value();
+        run_on(at, 1, [&] {
+            handlers["watch"] = node(at).watch(worker(1), [&](ActorFate) {
+                seen["watcher"].emplace_back(loop(at, 1).in_runtime_thread() ? "100" : "elsewhere");
+            });
+        });
+        tell(0, 1, 1);
+        world.network.run_for(1s);
+        EXPECT_EQ(seen["watcher"], numbers_below(101)) << "on node " << at;
+    }
+}
+
+TEST_F(Workers, AStuckOneIsExportedAndFailsAfterItsTimeout) {
+    start([](RemoteAdapterConfig& config) {
+        config.daemon.workers = 2;
+        config.daemon.worker_timeout = 5s;
+    });
+    loop(1, 1).pause();
+    world.network.run_for(3s);
+    EXPECT_EQ(metric(1, "node.workers.stuck"), 1);
+    EXPECT_FALSE(node(1).worker_statuses()[1].has_failed);
+    world.network.run_for(3s);
+    EXPECT_TRUE(node(1).worker_statuses()[1].has_failed);
+    EXPECT_FALSE(node(1).worker_statuses()[0].has_failed);
+    EXPECT_EQ(logged(1, "node.worker.failed", "worker"), "1");
+    loop(1, 1).resume();
+    world.network.run_for(1s);
+    EXPECT_EQ(metric(1, "node.workers.stuck"), 0);
+    EXPECT_FALSE(node(1).worker_statuses()[1].has_failed);
+}
+
+TEST_F(Workers, AFrozenProcessHasNoStuckOne) {
+    start_workers();
+    world[1].runtime->pause();
+    world.network.run_for(60s);
+    world[1].runtime->resume();
+    world.network.run_for(2s);
+    EXPECT_EQ(logged(1, "node.worker.stuck", "worker"), "");
+}
+
+TEST_F(Workers, ALeaveWaitsForTheirTellsAndReplies) {
+    start_workers();
+    const auto slow = [this](const Delivery& delivery) {
+        loop(1, 0).spend(10ms);
+        delivery.reply(text("done"));
+    };
+    handlers[path] = node(1).receive(path, slow, on_worker(0)).value();
+    ask(0, 1, 100);
+    world.network.run_for(10ms);
+    node(1).leave();
+    ASSERT_TRUE(wait_for(asks, 100));
+    EXPECT_EQ(asks.succeeded, 100U) << asks.last_error;
+    ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }));
+    run_on(1, 0, [&] { EXPECT_EQ(node(1).tell(worker(1), text("late")), TellResult::NoRoute); });
+}
+
+TEST_F(Workers, ASinkPlacesItsRecipientsOnThem) {
+    struct Framework final : RemoteMessageSink {
+        void deliver(std::string_view, std::string_view, const Slice&,
+                     std::optional<std::string_view>) override {}
+        void deliver_batch(std::span<const ReceivedTell> tells) override {
+            for (const ReceivedTell& tell : tells) mailbox.put(Delivery::of(tell));
+        }
+        SinkMailbox mailbox;
+    };
+    start({}, 1);
+    const auto framework = std::make_shared<Framework>();
+    const auto runtime = world.network.make_runtime(world.add_host());
+    RemoteAdapterConfig config = world.config(1);
+    config.daemon.workers = 1;
+    auto hosted = ClusterRemoteAdapter::start(*runtime, std::move(config), framework).value();
+    const auto handler = [&](const Delivery& delivery) {
+        EXPECT_TRUE(hosted.workers()[0]->in_runtime_thread());
+        delivery.reply(text("done"));
+    };
+    framework->mailbox = hosted.dispatcher().make_mailbox("actor 7", handler, on_worker(0)).value();
+    ask(0, 1, 100);
+    ASSERT_TRUE(wait_for(asks, 100));
+    EXPECT_EQ(asks.succeeded, 100U);
+    framework->mailbox.end();
+    ask(0, 1);
+    ASSERT_TRUE(wait_for(asks, 101));
+    EXPECT_EQ(asks.errors[Errc::not_found], 1U);
+}
+
+class CgroupQuota : public testing::Test {
+public:
+    ~CgroupQuota() override { std::filesystem::remove_all(root); }
+    void write(const std::string& name, const std::string& content) const {
+        std::filesystem::create_directories((root / name).parent_path());
+        std::ofstream{root / name} << content;
+    }
+    std::filesystem::path root =
+        std::filesystem::temp_directory_path() / ("muster-cgroup-" + std::to_string(getpid()));
+};
+
+TEST_F(CgroupQuota, IsTheLowestOnTheWayToTheTopRoundedUp) {
+    EXPECT_EQ(cgroup_cpus(root), std::nullopt);
+    write("proc/self/cgroup", "0::/pods/one\n");
+    write("sys/fs/cgroup/pods/one/cpu.max", "max 100000\n");
+    EXPECT_EQ(cgroup_cpus(root), std::nullopt);
+    write("sys/fs/cgroup/pods/cpu.max", "250000 100000\n");
+    write("sys/fs/cgroup/cpu.max", "800000 100000\n");
+    EXPECT_EQ(cgroup_cpus(root), 3U);
+}
+
+TEST_F(CgroupQuota, IsReadFromVersion1InAContainer) {
+    write("proc/self/cgroup", "5:cpuset:/docker/a\n4:cpu,cpuacct:/docker/a\nnonsense\n");
+    write("sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", "100000\n");
+    write("sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "-1\n");
+    EXPECT_EQ(cgroup_cpus(root), std::nullopt);
+    write("sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "400000\n");
+    EXPECT_EQ(cgroup_cpus(root), 4U);
+}
+
+} // namespace
+} // namespace muster::test
