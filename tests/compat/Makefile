@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds the programs of tests/compat/run against the installation in PKG_CONFIG_PATH.
 OUT ?= .
-objects = $(addprefix $(OUT)/,release_0f72c34.o release_5f064bc.o current.o shards_node.o)
+objects = $(addprefix $(OUT)/,release_0f72c34.o release_5f064bc.o release_fafd130.o current.o shards_node.o)
+modules = muster-sim
+$(OUT)/release_fafd130: modules = muster-sim muster-config muster-platform
 
 all: $(basename $(objects))
 
 $(objects): $(OUT)/%.o: %.cpp check.hpp
-	$(CXX) -std=c++20 -Wall -Wno-deprecated-declarations $(CXXFLAGS) $(shell pkg-config --cflags muster-sim) -c $< -o $@
+	$(CXX) -std=c++20 -Wall -Wno-deprecated-declarations $(CXXFLAGS) $(shell pkg-config --cflags $(modules)) -c $< -o $@
 
 $(basename $(objects)): %: %.o
-	$(CXX) $(LDFLAGS) $< $(shell pkg-config --libs muster-sim) -o $@
+	$(CXX) $(LDFLAGS) $< $(shell pkg-config --libs $(modules)) -o $@

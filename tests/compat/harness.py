@@ -12,14 +12,17 @@ sys.path.insert(0, str(HERE.parents[1] / 'src' / 'tools'))
 mp = importlib.import_module('muster_process')
 
 
-def parse_arguments(description):
-    """Returns the prefix and the output directory, which it creates."""
+def parse_arguments(description, versions):
+    """Returns the prefix, the output directory (created), and the releases."""
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument('--prefix', type=pathlib.Path, required=True)
     parser.add_argument('--out', type=pathlib.Path, required=True)
+    parser.add_argument('--release', action='append', choices=list(versions),
+                        help='test only this release')
     arguments = parser.parse_args()
     arguments.out.mkdir(parents=True, exist_ok=True)
-    return arguments.prefix.resolve(), arguments.out.resolve()
+    return (arguments.prefix.resolve(), arguments.out.resolve(),
+            arguments.release or list(versions))
 
 
 def using(prefix):

@@ -1,22 +1,20 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades a cluster of release 5f064bc node by node, with default settings.
+"""Upgrades a cluster of each release node by node, with default settings.
 
-The release is built from git history unless MUSTER_RELEASED_PREFIX names an
-installation of it.
+A release is built from git history, into the parent of PREFIX, unless a
+variable such as MUSTER_RELEASED_PREFIX_0_3_0 names an installation of it.
 """
 import itertools
 import os
-import pathlib
 import shutil
 import signal
 import subprocess
 import sys
 
+import releases
 from harness import HERE, Report, mp, parse_arguments, using
 from shards_upgrade import ShardsCluster, upgrade_shards
-
-RELEASE = '5f064bc'
 
 
 class Cluster:
@@ -71,7 +69,7 @@ def upgrade(report, name, cluster, old, new):
              ('upgrade the leader', cluster.replace, 0, new),
              ('upgrade the last node', cluster.replace, 1, new),
              ('roll one node back', cluster.replace, 1, old)]
-    if name == 'defaults':
+    if name.endswith('defaults'):
         steps.append(('replace a crashed leader', cluster.replace, 0, new,
                       signal.SIGKILL))
     for step, *call in steps:
@@ -80,7 +78,7 @@ def upgrade(report, name, cluster, old, new):
     mp.stop_all()
 
 
-def shards(out, old, new):
+def shards(out, old, new, old_may_lose):
     commands = {}
     for release, prefix in (('old', old), ('new', new)):
         program = out / release / 'shards_node'
@@ -89,24 +87,28 @@ def shards(out, old, new):
                                f'OUT={program.parent}', program])
         commands[release] = [*using(prefix), str(program)]
     upgrade_shards(ShardsCluster(out / 'shards.log', mp.free_ports(3),
-                                 commands))
+                                 commands, old_may_lose))
+
+
+def upgrade_from(version, report, new, out):
+    old = releases.installation(version, new.parent)
+    secrets = shutil.copy(HERE / releases.COMMITS[version] / 'secrets.txt', out)
+    os.chmod(secrets, 0o600)
+    for name, flags in (('defaults', []),
+                        ('TCP', ['--same-host', 'off']),
+                        ('TLS', ['--tls-secret', secrets])):
+        upgrade(report, f'{version}, {name}', Cluster(out, flags), old, new)
+    report.case(f'{version}, Shards: upgrade and roll back', shards, out, old,
+                new, version == '0.2.0')
 
 
 def main():
-    new, out = parse_arguments(__doc__)
+    new, out, versions = parse_arguments(__doc__, releases.COMMITS)
     mp.clean_up_on_exit()
     report = Report()
-    given = os.environ.get('MUSTER_RELEASED_PREFIX')
-    old = pathlib.Path(given).resolve() if given else out / f'prefix-{RELEASE}'
-    if given or report.case(f'install {RELEASE}', subprocess.check_call,
-                            [HERE / 'install_release', RELEASE, old]):
-        secrets = shutil.copy(HERE / RELEASE / 'secrets.txt', out)
-        os.chmod(secrets, 0o600)
-        for name, flags in (('defaults', []),
-                            ('TCP', ['--same-host', 'off']),
-                            ('TLS', ['--tls-secret', secrets])):
-            upgrade(report, name, Cluster(out, flags), old, new)
-        report.case('Shards: upgrade and roll back', shards, out, old, new)
+    for version in versions:
+        report.case(f'{version} is installed', upgrade_from, version, report,
+                    new, out)
     return report.finish()
 
 

@@ -4,7 +4,7 @@
 
 Prints a line per case and ends with "N passed, N failed". A case that the machine forbids prints
 "not run: NAME (cause and cure)". The logs of a failed case stay in BUILD/tests/faults/logs.
-The scenarios with release 5f064bc build it from git history, unless MUSTER_RELEASED_PREFIX names an installation.
+A scenario with a release builds it from git history, unless a variable such as MUSTER_RELEASED_PREFIX_0_3_0 names it.
 """
 
 import argparse
@@ -22,7 +22,7 @@ import time
 import traceback
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "src" / "tools"), str(ROOT / "tests" / "processes")]
+sys.path[1:1] = [str(ROOT / "src" / "tools"), str(ROOT / "tests" / "processes"), str(ROOT / "tests" / "compat")]
 sys.dont_write_bytecode = True
 from catalog import SCENARIOS  # noqa: E402
 from cluster import Cluster  # noqa: E402

@@ -31,4 +31,8 @@ stage_faults() {
 stage_mixed-cluster() {
     need default || return
     counted mixed-cluster tests/compat/mixed_cluster.py --prefix "$root/build-test/prefix" --out "$root/build-mixed-cluster"
+    local backend
+    for backend in epoll uring; do
+        counted "mixed-entities-$backend" tests/faults/run.py --build "$root/build-test" --backend "$backend" --long --only release_0_3
+    done
 }

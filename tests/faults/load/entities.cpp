@@ -62,7 +62,7 @@ public:
         tenure_.active_ns = std::exchange(tenure_.delivery_ns, now_ns());
         ++tenure_.handled;
         if (message.is_question()) {
-            message.reply(muster::text("ok"));
+            message.reply(muster::text(message.text()));
             return;
         }
         Numbered tell;
@@ -122,6 +122,16 @@ public:
 
     std::size_t running() const { return entities_.group().status().running.size(); }
 
+    /// Keeps this many asks in flight, each to the next entity. 0 lets them end.
+    void keep_asking(std::size_t in_flight) {
+        asks_.wanted = in_flight;
+        while (asks_.in_flight < in_flight) ask_next();
+    }
+
+    json::object asks() const {
+        return {{"in_flight", asks_.in_flight}, {"replied", asks_.replied}, {"failures", asks_.failures}};
+    }
+
     /// Prints "answers" when every entity has replied or failed.
     void ask_all(Print print) {
         const auto left = std::make_shared<std::size_t>(keys_.size());
@@ -171,6 +181,24 @@ private:
         co_return;
     }
 
+    /// A failure lowers the number in flight, which also bounds the list of failures.
+    void ask_next() {
+        const std::string& key = keys_[asks_.sent % keys_.size()];
+        const std::string number = std::to_string(asks_.sent++);
+        ++asks_.in_flight;
+        entities_.async_ask(
+            key, muster::text(number), 50s, [this, number](const muster::result<muster::Answer>& reply) {
+                --asks_.in_flight;
+                if (!reply || reply->payload.text() != number) {
+                    asks_.failures.emplace_back(reply ? "ask " + number + " got another's reply"
+                                                      : reply.error().message());
+                    return;
+                }
+                ++asks_.replied;
+                if (asks_.in_flight < asks_.wanted) ask_next();
+            });
+    }
+
     /// Sends to each shard in turn. A refused tell is repeated, so the accepted ones have no gaps.
     void send(std::uint64_t per_second) {
         for (std::size_t shard = 0; is_sending_; std::this_thread::sleep_for(1ms)) {
@@ -196,6 +224,15 @@ private:
         }
     }
 
+    struct Asks {
+        std::size_t wanted = 0;
+        std::size_t in_flight = 0;
+        std::uint64_t sent = 0;
+        std::uint64_t replied = 0;
+        json::array failures;
+    };
+
+    Asks asks_; ///< on the loop's thread
     const std::uint64_t sender_;
     std::vector<std::string> keys_; ///< by shard
     mutable std::mutex mutex_;      ///< guards the next two
@@ -217,7 +254,10 @@ std::optional<json::object> EntityLoad::answer(std::string_view command, const j
     }
     if (!host_) return std::nullopt;
     if (command == "shards") return json::object{{"running", host_->running()}};
-    if (command == "ask_entities")
+    if (command == "asks") return host_->asks();
+    if (command == "keep_asking")
+        host_->keep_asking(json::value_to<std::size_t>(arguments.at("in_flight")));
+    else if (command == "ask_entities")
         host_->ask_all(print_);
     else if (command == "stop_entities")
         host_->stop_sending();

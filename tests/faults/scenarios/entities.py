@@ -15,18 +15,18 @@ LOAD_SECONDS = 0.5  # of steady load before each change
 class Entities:
     """Every node hosts the entities and sends to all of them."""
 
-    def __init__(self, c, nodes, shards=100, state_bytes=0, per_second=5000):
+    def __init__(self, c, nodes, shards=100, state_bytes=0, per_second=5000, program=None):
         self.c = c
         self.shards = shards
         self.settings = {"shards": shards, "state_bytes": state_bytes, "per_second": per_second}
         c.make_hosts(nodes + 1)
         for host in range(nodes):
-            self.start(host)
+            self.start(host, program=program)
         self.settle()
         time.sleep(LOAD_SECONDS)
 
-    def start(self, host, seeds=None):
-        node = self.c.start(host, seeds=seeds)
+    def start(self, host, seeds=None, program=None):
+        node = self.c.start(host, program, seeds=seeds)
         node.call("host", sender=self.c.nodes.index(node), **self.settings)
         if not seeds:
             self.c.agree()

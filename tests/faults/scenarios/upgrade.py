@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters with nodes of release 5f064bc, which has no sessions."""
+"""Clusters with nodes of release 0.2.0, which has no sessions, and of release 0.3.0."""
 
 import checker
 import released
 from catalog import MIXED_SIZES, scenario
+from load_node import require, wait_until
+from scenarios.entities import Entities
 from scenarios.resets import reset_with_a_backlog
 
 
@@ -55,3 +57,59 @@ def a_released_cluster_upgrades_under_load(c):
 def a_released_cluster_upgrades_under_load_on_unix_sockets(c):
     c.same_host = True
     a_released_cluster_upgrades_under_load(c)
+
+
+def load_everything(c):
+    """Returns once every node has exchanged tells and asks with every other one, and with the entities."""
+    for stream in c.all_to_all(sizes=MIXED_SIZES, per_second=1000):
+        stream.wait_delivered(len(MIXED_SIZES))
+    for node in c.live():
+        node.call("keep_asking", in_flight=4)
+        for other in c.live():
+            node.ask(other, count=20, reply_bytes=1000, timeout=30)()
+        goal = node.call("asks")["replied"] + 200
+        wait_until(f"entities reply to {node.name}", lambda: replies_to(node)["replied"] >= goal)
+
+
+def replies_to(node):
+    asks = node.call("asks")
+    require(f"asks of {node.name}", asks["failures"])
+    return asks
+
+
+def finish_asks(c, node):
+    node.call("keep_asking", in_flight=0)
+    wait_until(f"the asks of {node.name} end", lambda: replies_to(node)["in_flight"] == 0, timeout=60)
+    c.facts["asks"] = c.facts.get("asks", 0) + replies_to(node)["replied"]
+
+
+def replace_under_load(c, entities, node, program):
+    """Only the asks of the leaver and the tells to its own actors stop first. All other traffic goes on."""
+    finish_asks(c, node)
+    for stream in c.streams:
+        if stream.receiver is node:
+            stream.stop()
+            stream.drain()
+    node.leave()
+    c.agree()
+    entities.start(node.host, program=program)
+    require("asks", entities.settle()[:5])
+    load_everything(c)
+
+
+@scenario()
+def release_0_3_upgrades_and_rolls_back_with_entities(c):
+    old, new = released.load_program(c.options.build, "0.3.0"), c.options.load
+    entities = Entities(c, 3, state_bytes=10_000, program=old)
+    load_everything(c)
+    # Host 0 has the leader, and the oldest node coordinates the shards. Both roles pass in both directions.
+    for host, program in (2, new), (0, new), (1, new), (1, old), (2, old), (0, old):
+        replace_under_load(c, entities, next(node for node in c.live() if node.host == host), program)
+    for node in c.live():
+        finish_asks(c, node)
+    c.check_exactly_once()
+    entities.check()
+    c.check_no_alarm()
+    for node in c.nodes:
+        for name in "transport.frames.malformed", "sharding.protocol.malformed":
+            assert not node.query("metrics").get(name), f"{node.name} counts {name}"

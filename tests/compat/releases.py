@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The releases from which nodes upgrade one by one, and where they are installed."""
+import os
+import pathlib
+import shutil
+import subprocess
+
+HERE = pathlib.Path(__file__).resolve().parent
+COMMITS = {'0.2.0': '5f064bc', '0.3.0': 'fafd130'}
+
+
+class Unavailable(Exception):
+    """The release is neither installed nor in the git history."""
+
+
+def installation(version, folder):
+    """The prefix of a release: the one that its variable names, or else one in `folder`, built on first use."""
+    variable = 'MUSTER_RELEASED_PREFIX_' + version.replace('.', '_')
+    given = os.environ.get(variable)
+    if version == '0.2.0':
+        given = given or os.environ.get('MUSTER_RELEASED_PREFIX')
+    if given:
+        return pathlib.Path(given).resolve()
+    commit = COMMITS[version]
+    lookup = ['git', '-C', HERE, 'cat-file', '-e', commit]
+    if not shutil.which('git') or subprocess.run(lookup, capture_output=True).returncode != 0:
+        raise Unavailable(f'the git history lacks release {version}; run git fetch --unshallow, or set {variable}')
+    prefix = folder / f'prefix-{commit}'
+    subprocess.run([HERE / 'install_release', commit, prefix], check=True)
+    return prefix
