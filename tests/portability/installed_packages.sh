@@ -34,11 +34,24 @@ run_cluster() {
     done
 }
 
+# No systemd runs here, so a stand-in for systemctl records what the package's scripts ask of it.
+check_removal() {
+    local PATH=/tmp/stand-in:$PATH
+    mkdir -p /run/systemd/system /tmp/stand-in
+    printf '#!/bin/sh\necho "$*" >>/tmp/systemctl.calls\n' >/tmp/stand-in/systemctl
+    chmod +x /tmp/stand-in/systemctl
+    : >/tmp/systemctl.calls
+    dpkg --install /packages/muster-tools_*.deb
+    if grep -E 'stop|start' /tmp/systemctl.calls; then return 1; fi
+    dpkg --remove muster-tools
+    grep 'stop muster-node.service' /tmp/systemctl.calls
+    rmdir /run/systemd/system
+}
+
 if [ "${1:-}" = --isolated ]; then
     ip link set lo up
     run_readme_program
     run_cluster
-    echo "ok: the packages work"
     exit
 fi
 # The tools alone first, so that a missing dependency shows.
@@ -47,3 +60,5 @@ muster-node --config /etc/muster/node.toml --check-config
 install_packages /packages/libmuster*.deb g++ pkg-config systemd iproute2
 for module in /usr/lib/*/pkgconfig/muster*.pc; do pkg-config --static --libs "$module" >/dev/null; done
 unshare --net "$0" --isolated
+check_removal
+echo "ok: the packages work"

@@ -39,8 +39,8 @@ spec:
             - --listen=$(POD_IP):2551
             - --management-probe-listen=$(POD_IP):8559
             - --discovery=kubernetes:app=muster
-            # More than half of the replicas.
-            - --bootstrap-expect=3
+            # More than half of replicas plus maxSurge: a rollout runs six pods.
+            - --bootstrap-expect=4
             - --tls-secret=/etc/muster/tls/secret
             - --log-format=json
             - --status-interval=0s
