@@ -74,3 +74,29 @@ tests:
       - eval_time: 6m
         alertname: MusterCredentialsStale
         exp_alerts: [{exp_labels: {severity: warning, job: m, instance: a}, exp_annotations: {summary: a refuses its changed credential files}}]
+  - name: a lease or discovery that stays broken raises one alert, and a short outage none
+    interval: 1m
+    input_series:
+      - {series: 'muster_node_lease_works{job="m", instance="broken"}', values: '1 0x9'}
+      - {series: 'muster_node_lease_works{job="m", instance="brief"}', values: '1 1 1 0 0 1x5'}
+      - {series: 'muster_node_discovery_failing{job="m", instance="broken"}', values: '1x10'}
+      - {series: 'muster_node_discovery_nodes{job="m", instance="broken"}', values: '0x10'}
+      - {series: 'muster_node_discovery_failing{job="m", instance="brief"}', values: '0 0 0 0 1 1 1 0x3'}
+      - {series: 'muster_node_discovery_nodes{job="m", instance="brief"}', values: '0 0 3x8'}
+      - {series: 'muster_node_discovery_failing{job="m", instance="empty"}', values: '0x10'}
+      - {series: 'muster_node_discovery_nodes{job="m", instance="empty"}', values: '0x10'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: MusterLeaseUnavailable}
+      - eval_time: 4m
+        alertname: MusterLeaseUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: m, instance: broken}
+            exp_annotations: {summary: "broken cannot use its lease, so its side would not survive a partition"}
+      - {eval_time: 4m, alertname: MusterDiscoveryFailing}
+      - eval_time: 6m
+        alertname: MusterDiscoveryFailing
+        exp_alerts: [{exp_labels: {severity: warning, job: m, instance: broken}, exp_annotations: {summary: the discovery lookups of broken fail}}]
+      - {eval_time: 4m, alertname: MusterDiscoveryEmpty}
+      - eval_time: 6m
+        alertname: MusterDiscoveryEmpty
+        exp_alerts: [{exp_labels: {severity: warning, job: m, instance: empty}, exp_annotations: {summary: discovery lists no node for empty}}]

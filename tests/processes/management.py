@@ -193,6 +193,8 @@ def metrics_are_read_by_strict_parsers(c):
         assert len(list(open_metrics(answer.read().decode()))) == len(families)
     # What the alerts and the dashboard ask for is there.
     samples = {sample.name for family in families.values() for sample in family.samples}
+    # Of a node with a lease and discovery; tests/compat/run checks that it still has them.
+    samples |= set(re.findall(r"muster_node_(?:lease|discovery)\w+", (ROOT / "tests/compat/fafd130/replies.txt").read_text()))
     dashboard = json.loads((ROOT / "src/doc/operations/dashboard.json").read_text())
     expressions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
     asked = set(re.findall(r"\bmuster_[a-z_]+", " ".join(expressions) + (ROOT / "src/doc/operations/alerts.yml").read_text()))

@@ -51,3 +51,18 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} refuses its changed credential files"}
+      - alert: MusterLeaseUnavailable
+        expr: muster_node_lease_works == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} cannot use its lease, so its side would not survive a partition"}
+      - alert: MusterDiscoveryFailing
+        expr: muster_node_discovery_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "the discovery lookups of {{ $labels.instance }} fail"}
+      - alert: MusterDiscoveryEmpty
+        expr: muster_node_discovery_nodes == 0 and muster_node_discovery_failing == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "discovery lists no node for {{ $labels.instance }}"}
