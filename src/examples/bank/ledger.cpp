@@ -2,6 +2,7 @@
 #include "ledger.hpp"
 
 #include <chrono>
+#include <iostream>
 #include <sqlite3.h>
 #include <stdexcept>
 #include <thread>
@@ -9,10 +10,32 @@
 namespace bank {
 namespace {
 
-/// Waits some 10 s for another process's transaction. SQLite's own handler backs off to 100 ms a step.
+/// Another process holds a lock. The call has changed nothing.
+struct Locked : std::runtime_error {
+    using std::runtime_error::runtime_error;
+};
+
+/// Repeats `call` for as long as the file is locked. A frozen branch keeps its lock until it resumes or dies,
+/// and that must not end the other branches. SQLite also reports a lock at once where waiting could deadlock.
+template <class Call>
+auto when_unlocked(Call call) {
+    using namespace std::chrono_literals;
+    auto warn_at = std::chrono::steady_clock::now() + 5s;
+    for (;; std::this_thread::sleep_for(1ms)) {
+        try {
+            return call();
+        } catch (const Locked& locked) {
+            if (std::chrono::steady_clock::now() < warn_at) continue;
+            std::cerr << "bank: waiting for another process: " + std::string{locked.what()} + '\n';
+            warn_at += 1min;
+        }
+    }
+}
+
+/// Polls for a short transaction of another process. SQLite's own handler backs off to 100 ms a step.
 int wait_for_lock(void* /*context*/, int attempts) {
-    std::this_thread::sleep_for(std::chrono::microseconds(200));
-    return attempts < 50'000 ? 1 : 0;
+    std::this_thread::sleep_for(std::chrono::microseconds(attempts < 500 ? 200 : 10'000));
+    return attempts < 600 ? 1 : 0;
 }
 
 } // namespace
@@ -34,6 +57,10 @@ Ledger::Ledger(const std::string& path, std::int64_t accounts, std::int64_t open
     database_.reset(opened);
     if (code != SQLITE_OK) fail();
     sqlite3_busy_handler(opened, wait_for_lock, nullptr);
+    when_unlocked([&] { create(accounts, opening_balance); });
+}
+
+void Ledger::create(std::int64_t accounts, std::int64_t opening_balance) {
     // A commit survives the crash of a process. synchronous = FULL would make it survive a power loss.
     execute("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
             "CREATE TABLE IF NOT EXISTS fences (shard INTEGER PRIMARY KEY, epoch INTEGER, counter INTEGER);"
@@ -47,40 +74,49 @@ Ledger::Ledger(const std::string& path, std::int64_t accounts, std::int64_t open
 }
 
 muster::FencingToken Ledger::highest_token() {
-    const Statement highest = prepare("SELECT epoch, counter FROM fences ORDER BY 1 DESC, 2 DESC LIMIT 1");
-    if (!next_row(highest)) return {};
-    return {static_cast<std::uint64_t>(sqlite3_column_int64(highest.get(), 0)),
-            static_cast<std::uint64_t>(sqlite3_column_int64(highest.get(), 1))};
+    return when_unlocked([&]() -> muster::FencingToken {
+        const Statement highest =
+            prepare("SELECT epoch, counter FROM fences ORDER BY 1 DESC, 2 DESC LIMIT 1");
+        if (!next_row(highest)) return {};
+        return {static_cast<std::uint64_t>(sqlite3_column_int64(highest.get(), 0)),
+                static_cast<std::uint64_t>(sqlite3_column_int64(highest.get(), 1))};
+    });
 }
 
 void Ledger::claim(std::size_t shard, muster::FencingToken token) {
-    const Statement raise = prepare("INSERT INTO fences VALUES (?1, ?2, ?3) ON CONFLICT (shard) DO UPDATE"
-                                    " SET epoch = ?2, counter = ?3 WHERE (epoch, counter) < (?2, ?3)");
-    bind(raise, shard, token.epoch, token.counter);
-    next_row(raise);
-    if (sqlite3_changes(database_.get()) == 0)
-        throw std::runtime_error("shard " + std::to_string(shard) + " was claimed with a higher token");
+    when_unlocked([&] {
+        const Statement raise = prepare("INSERT INTO fences VALUES (?1, ?2, ?3) ON CONFLICT (shard) DO UPDATE"
+                                        " SET epoch = ?2, counter = ?3 WHERE (epoch, counter) < (?2, ?3)");
+        bind(raise, shard, token.epoch, token.counter);
+        next_row(raise);
+        if (sqlite3_changes(database_.get()) == 0)
+            throw std::runtime_error("shard " + std::to_string(shard) + " was claimed with a higher token");
+    });
 }
 
 std::optional<std::int64_t> Ledger::balance(std::int64_t account) {
-    const Statement select = prepare("SELECT balance FROM accounts WHERE account = ?1");
-    bind(select, account);
-    if (!next_row(select)) return std::nullopt;
-    return sqlite3_column_int64(select.get(), 0);
+    return when_unlocked([&]() -> std::optional<std::int64_t> {
+        const Statement select = prepare("SELECT balance FROM accounts WHERE account = ?1");
+        bind(select, account);
+        if (!next_row(select)) return std::nullopt;
+        return sqlite3_column_int64(select.get(), 0);
+    });
 }
 
 std::vector<bool> Ledger::commit(std::span<const Write> writes) {
-    const Statement store = prepare("UPDATE accounts SET balance = ?5 WHERE account = ?4 AND"
-                                    " (?2, ?3) = (SELECT epoch, counter FROM fences WHERE shard = ?1)");
-    std::vector<bool> accepted;
-    execute("BEGIN IMMEDIATE");
-    for (const Write& write : writes) {
-        bind(store, write.shard, write.token.epoch, write.token.counter, write.account, write.balance);
-        next_row(store);
-        accepted.push_back(sqlite3_changes(database_.get()) != 0);
-    }
-    execute("COMMIT");
-    return accepted;
+    return when_unlocked([&] {
+        const Statement store = prepare("UPDATE accounts SET balance = ?5 WHERE account = ?4 AND"
+                                        " (?2, ?3) = (SELECT epoch, counter FROM fences WHERE shard = ?1)");
+        std::vector<bool> accepted;
+        execute("BEGIN IMMEDIATE");
+        for (const Write& write : writes) {
+            bind(store, write.shard, write.token.epoch, write.token.counter, write.account, write.balance);
+            next_row(store);
+            accepted.push_back(sqlite3_changes(database_.get()) != 0);
+        }
+        execute("COMMIT");
+        return accepted;
+    });
 }
 
 void Ledger::execute(const char* sql) {
@@ -102,7 +138,10 @@ bool Ledger::next_row(const Statement& statement) {
 /// Also rolls back an open transaction, which would lock out the other nodes.
 void Ledger::fail() {
     const std::string message = path_ + ": " + sqlite3_errmsg(database_.get());
+    const int code = sqlite3_errcode(database_.get());
     sqlite3_exec(database_.get(), "ROLLBACK", nullptr, nullptr, nullptr);
+    // SQLITE_PROTOCOL: a reader has waited in vain for a process that is updating the index of the log.
+    if (code == SQLITE_BUSY || code == SQLITE_PROTOCOL) throw Locked(message);
     throw std::runtime_error(message);
 }
 

@@ -25,7 +25,8 @@ struct Write {
     std::int64_t balance = 0;
 };
 
-/// Every call blocks, and throws std::runtime_error with SQLite's message. One thread at a time.
+/// Every call blocks, for as long as another process has locked the file. Other failures throw
+/// std::runtime_error with SQLite's message. One thread at a time.
 class Ledger {
 public:
     /// Creates the file if necessary, with the accounts 0 to `accounts` - 1.
@@ -47,6 +48,7 @@ private:
     };
     using Statement = std::unique_ptr<sqlite3_stmt, Close>;
 
+    void create(std::int64_t accounts, std::int64_t opening_balance);
     void execute(const char* sql);
     Statement prepare(const char* sql);
     template <class... Integers>
