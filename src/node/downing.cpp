@@ -63,6 +63,23 @@ void compare_fast_failover(ConfigCompat& compat, bool is_on) {
     compat.add({{key}, conflicts});
 }
 
+/// Each data center decides for itself: its quorum size, for example, depends on its number of members.
+std::string key_in_own_center(std::string_view key, const DaemonConfig& config) {
+    const std::string& center = config.cluster.multi_dc.self_data_center;
+    return center == "default" ? std::string(key) : std::string(key) + '@' + center;
+}
+
+void compare_lease_record(ConfigCompat& compat, const DaemonConfig& config) {
+    const auto compare = [&](std::string_view name, std::string LeaseRecordIdentity::*field,
+                             KeyDifference difference) {
+        const std::string key = key_in_own_center(name, config);
+        compat.set_source(key, [lease = config.lease, field] { return lease->record_identity().*field; });
+        compat.require(key, KeyPresence::BothHave, difference);
+    };
+    compare(config_key_lease_record_name, &LeaseRecordIdentity::name, KeyDifference::Refuse);
+    compare(config_key_lease_record_id, &LeaseRecordIdentity::id, KeyDifference::Warn);
+}
+
 result<void> validate_sbr(const DaemonConfig& config) {
     const DowningStrategy* own = config.downing_strategy.get();
     if (auto ok = own != nullptr ? config.sbr->validate_with(*own) : config.sbr->validate(); !ok) return ok;
@@ -204,16 +221,14 @@ ConfigCompat config_compat(const DaemonConfig& config, std::string_view cluster_
         }
     };
     if (config.sbr) {
-        // Each data center decides for itself: its quorum size, for example, depends on its number of
-        // members.
-        const std::string& center = config.cluster.multi_dc.self_data_center;
         std::map<std::string, std::string> deciding;
         for (auto& [key, value] : own != nullptr ? config.sbr->config_deciding_with(*own, cluster_name)
                                                  : config.sbr->config_deciding(cluster_name))
-            deciding.emplace(center == "default" ? key : key + '@' + center, value);
+            deciding.emplace(key_in_own_center(key, config), value);
         compare(deciding, KeyDifference::Refuse);
         compare(config.sbr->config_timing(), KeyDifference::Warn);
         compare_fast_failover(compat, config.sbr->fast_failover);
+        if (asks_lease(config) && config.lease) compare_lease_record(compat, config);
     }
     const Monitoring monitoring = config.cluster.failure_detector.monitoring;
     compat.add(monitoring_checker(monitoring));

@@ -13,9 +13,11 @@
 #include <chrono>
 #include <ctime>
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <muster/cluster/sbr/lease.hpp>
 #include <muster/ensure.hpp>
 #include <sys/file.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <thread>
 #include <unistd.h>
@@ -31,6 +33,14 @@ constexpr std::string_view magic = "muster-lease 2\n";
 constexpr std::string_view magic_1 = "muster-lease 1\n"; // owner and expiry by the wall clock
 constexpr std::size_t file_bytes_max = 4096;             // of which one write is never torn in practice
 constexpr std::int64_t serial_max = std::int64_t{1} << 62U;
+/// The line with the file's id follows the grant. Releases before 0.4.0 ignore it, and drop it when they
+/// write.
+constexpr std::string_view id_prefix = "id ";
+constexpr std::size_t id_digits = 32;
+/// Others hold the lock for one small read and a synchronous write, which a busy disk can delay.
+constexpr milliseconds lock_patience{1000};
+/// A blocking lease may run on the loop.
+constexpr milliseconds blocking_lock_patience{100};
 
 /// Closes the file, and thereby releases its flock.
 class Descriptor {
@@ -47,10 +57,9 @@ private:
     int fd_;
 };
 
-/// Others hold the lock for one small read and write, so a short patience is enough; a process that hangs
-/// with the lock must not block this one.
-bool lock_exclusively(int fd) noexcept {
-    for (int attempt = 0; attempt < 100; ++attempt) {
+/// A process that hangs with the lock must not block this one.
+bool lock_exclusively(int fd, milliseconds patience) noexcept {
+    for (milliseconds waited{0}; waited < patience; ++waited) {
         if (::flock(fd, LOCK_EX | LOCK_NB) == 0) return true;
         if (errno != EWOULDBLOCK && errno != EINTR) return false;
         std::this_thread::sleep_for(milliseconds{1});
@@ -80,6 +89,12 @@ struct Grant {
     bool operator==(const Grant&) const = default;
 };
 
+struct Content {
+    Grant grant;
+    std::string id; // empty: none
+    bool is_version_1 = false;
+};
+
 /// Takes the text up to the next line break, and that too. nullopt: there is none.
 std::optional<std::string_view> take_line(std::string_view& text) {
     const std::size_t end = text.find('\n');
@@ -99,25 +114,44 @@ std::optional<std::int64_t> take_number(std::string_view& text, std::int64_t max
     return number;
 }
 
+std::string take_id(std::string_view& text) {
+    const std::string_view line = take_line(text).value_or("");
+    const bool is_id = line.starts_with(id_prefix) && line.size() == id_prefix.size() + id_digits &&
+                       line.find_first_not_of("0123456789abcdef", id_prefix.size()) == std::string_view::npos;
+    return is_id ? std::string(line.substr(id_prefix.size())) : std::string{};
+}
+
+/// Empty if the system has no random numbers yet.
+std::string random_id() {
+    std::array<std::uint64_t, 2> random{};
+    if (::getrandom(random.data(), sizeof random, GRND_NONBLOCK) != sizeof random) return {};
+    return fmt::format("{:016x}{:016x}", random[0], random[1]);
+}
+
+/// A new file starts at the wall clock, so that it repeats no serial of a deleted one.
+std::int64_t first_serial(WallTime now) { return std::clamp<std::int64_t>(now.ms, 0, serial_max / 2); }
+
 /// Parses a lease file; nullopt: it is none. Version 1 lacks the time to live, for which `own` is used.
-std::optional<Grant> parse(std::string_view text, milliseconds own) {
-    if (text.empty()) return Grant{{}, 0, own, true};
+std::optional<Content> parse(std::string_view text, milliseconds own) {
+    if (text.empty()) return Content{{{}, 0, own, true}, {}, false};
     const bool is_1 = text.starts_with(magic_1);
     if (!is_1 && !text.starts_with(magic)) return std::nullopt;
     text.remove_prefix(magic.size());
     const auto owner = take_line(text);
     const auto serial = owner ? take_number(text, serial_max) : std::nullopt;
     if (!serial) return std::nullopt;
-    if (is_1) return Grant{std::string(*owner), *serial, own, false};
+    if (is_1) return Content{{std::string(*owner), *serial, own, false}, {}, true};
     const auto time_to_live = take_number(text, milliseconds{setting_duration_max}.count());
     if (!time_to_live || *time_to_live == 0) return std::nullopt;
-    return Grant{std::string(*owner), *serial, milliseconds{*time_to_live}, false};
+    return Content{{std::string(*owner), *serial, milliseconds{*time_to_live}, false}, take_id(text), false};
 }
 
 /// The answer to a failed operation.
-std::optional<LeaseAnswer> write_grant(int fd, const std::string& path, const Grant& grant) {
-    const std::string text = std::string(magic) + grant.owner + '\n' + std::to_string(grant.serial) + '\n' +
-                             std::to_string(grant.time_to_live.count()) + '\n';
+std::optional<LeaseAnswer> write_grant(int fd, const std::string& path, const Grant& grant,
+                                       const std::string& id) {
+    std::string text =
+        fmt::format("{}{}\n{}\n{}\n", magic, grant.owner, grant.serial, grant.time_to_live.count());
+    if (!id.empty()) text += fmt::format("{}{}\n", id_prefix, id);
     errno = 0;
     const ssize_t n = ::pwrite(fd, text.data(), text.size(), 0);
     // What may be left of a longer text behind the last line is never read, so the truncation is tidiness.
@@ -192,7 +226,8 @@ struct FileLease::File {
 
     LeaseAnswer run_unlocked(Operation operation);
     LeaseAnswer run_locked(int descriptor, Operation operation);
-    std::optional<LeaseAnswer> read(int descriptor, Grant& grant) const;
+    std::optional<LeaseAnswer> read(int descriptor, Content& content) const;
+    std::optional<LeaseAnswer> identify(int descriptor, Content& content, Operation operation, WallTime now);
     void look(const Grant& grant, Instant now);
     bool is_mine(const Grant& grant, Instant now) const;
     LeaseAnswer of_somebody_else(const Grant& grant, Instant now) const;
@@ -207,6 +242,7 @@ struct FileLease::File {
     std::optional<Seen> seen;
     std::optional<Own> own;
     bool mount_is_checked = false;
+    milliseconds patience = lock_patience;
 
     /// Runs the operation on `worker`, or on the calling thread if that is null.
     static void submit(const std::shared_ptr<File>& file, LeaseWorker* worker, Operation operation,
@@ -216,6 +252,7 @@ struct FileLease::File {
     std::mutex mutex;
     bool ended = false;              ///< mutex; any thread
     std::optional<Error> last_error; ///< mutex; any thread
+    std::string id; ///< of the file; written under the mutex, which other threads need to read it
 };
 
 LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
@@ -229,7 +266,7 @@ LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
     if (!S_ISREG(status.st_mode))
         return LeaseAnswer::failed(
             Error{Errc::malformed, "lease file " + path, "it is not a regular file", {}}, true);
-    if (!lock_exclusively(file.get())) {
+    if (!lock_exclusively(file.get(), patience)) {
         const int error = errno;
         return failed(error, "locking lease file " + path,
                       error == EWOULDBLOCK ? "another process keeps it locked"
@@ -246,7 +283,7 @@ LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
     return answer;
 }
 
-std::optional<LeaseAnswer> FileLease::File::read(int descriptor, Grant& grant) const {
+std::optional<LeaseAnswer> FileLease::File::read(int descriptor, Content& content) const {
     std::array<char, file_bytes_max> bytes;
     const ssize_t n = ::pread(descriptor, bytes.data(), bytes.size(), 0);
     if (n < 0) return failed(errno, "reading lease file " + path);
@@ -258,7 +295,24 @@ std::optional<LeaseAnswer> FileLease::File::read(int descriptor, Grant& grant) c
                   "it is not a lease file of this version: delete it when no node uses it",
                   {}},
             true);
-    grant = *std::move(parsed);
+    content = *std::move(parsed);
+    return std::nullopt;
+}
+
+/// Learns the file's id. A check adds a missing one and leaves the grant as it is, so no watch starts again.
+std::optional<LeaseAnswer> FileLease::File::identify(int descriptor, Content& content, Operation operation,
+                                                     WallTime now) {
+    Grant& grant = content.grant;
+    const bool is_missing = content.id.empty();
+    if (is_missing && !grant.is_new_file) content.id = id; // an older release has dropped it
+    // Nodes of 0.1.0 may share a file of version 1, and cannot read version 2.
+    if (is_missing && operation == Operation::Check && !content.is_version_1) {
+        if (content.id.empty()) content.id = random_id();
+        if (std::exchange(grant.is_new_file, false)) grant.serial = first_serial(now);
+        if (auto failure = write_grant(descriptor, path, grant, content.id)) return failure;
+    }
+    const std::lock_guard lock(mutex);
+    id = content.id;
     return std::nullopt;
 }
 
@@ -266,8 +320,10 @@ LeaseAnswer FileLease::File::run_locked(int descriptor, Operation operation) {
     // Under the lock, so that nothing is written between this moment and what is read or written now.
     const auto at = now();
     if (!at) return cancelled();
-    Grant grant;
-    if (auto failure = read(descriptor, grant)) return *std::move(failure);
+    Content content;
+    if (auto failure = read(descriptor, content)) return *std::move(failure);
+    if (auto failure = identify(descriptor, content, operation, at->second)) return *std::move(failure);
+    const Grant& grant = content.grant;
     look(grant, at->first);
     const bool mine = is_mine(grant, at->first);
     switch (operation) {
@@ -308,12 +364,10 @@ LeaseAnswer FileLease::File::of_somebody_else(const Grant& grant, Instant now) c
 }
 
 LeaseAnswer FileLease::File::take(int descriptor, const Grant& grant, std::pair<Instant, WallTime> now) {
-    const Grant next{owner,
-                     grant.is_new_file ? std::clamp<std::int64_t>(now.second.ms, 0, serial_max / 2)
-                                       : grant.serial + 1,
-                     time_to_live, false};
+    const Grant next{owner, grant.is_new_file ? first_serial(now.second) : grant.serial + 1, time_to_live,
+                     false};
     if (is_mine(grant, now.first)) own->serial_last = next.serial;
-    if (auto failure = write_grant(descriptor, path, next)) return *std::move(failure);
+    if (auto failure = write_grant(descriptor, path, next, id)) return *std::move(failure);
     own = Own{now.first, next.serial, next.serial};
     look(next, now.first);
     const auto written = this->now();
@@ -327,7 +381,7 @@ LeaseAnswer FileLease::File::take(int descriptor, const Grant& grant, std::pair<
 LeaseAnswer FileLease::File::give_back(int descriptor, const Grant& grant, Instant now) {
     if (grant.owner == owner) {
         const Grant free{{}, grant.serial + 1, time_to_live, false};
-        if (auto failure = write_grant(descriptor, path, free)) return *std::move(failure);
+        if (auto failure = write_grant(descriptor, path, free, id)) return *std::move(failure);
         look(free, now);
     }
     own.reset();
@@ -353,6 +407,7 @@ FileLease::FileLease(std::string path, std::string owner, std::function<WallTime
           std::move(path), std::move(owner), [clock] { return Instant{milliseconds{clock().ms}}; },
           time_to_live, clock) {
     worker_.reset();
+    file_->patience = blocking_lock_patience;
 }
 
 FileLease::~FileLease() {
@@ -387,6 +442,11 @@ void FileLease::release(Done done) {
 }
 void FileLease::renew(Done done) {
     File::submit(file_, worker_.get(), File::Operation::Renew, std::move(done));
+}
+
+LeaseRecordIdentity FileLease::record_identity() const {
+    const std::lock_guard lock(file_->mutex);
+    return {{}, file_->id};
 }
 
 std::optional<Error> FileLease::last_error() const {

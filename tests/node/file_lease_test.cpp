@@ -239,6 +239,46 @@ TEST(LeaseFile, AFileOfVersionOneIsAGrantAndIsWrittenBackAsTwo) {
     EXPECT_EQ(b.acquire().outcome, LeaseOutcome::Held) << "released";
 }
 
+TEST(LeaseFile, ItsIdIsEqualByEveryPathAndDiffersForAnotherFile) {
+    const TemporaryDirectory directory;
+    const auto id_at = [&](const std::string& name) {
+        Machine machine(directory.file(name), "a:1", 0s);
+        machine.check();
+        return machine.lease.record_identity().id;
+    };
+    const std::string id = id_at("lease");
+    ASSERT_EQ(::symlink("lease", directory.file("symbolic").c_str()), 0);
+    ASSERT_EQ(::link(directory.file("lease").c_str(), directory.file("hard").c_str()), 0);
+    for (const char* const name : {"lease", "./lease", "symbolic", "hard"})
+        EXPECT_EQ(id_at(name), id) << name;
+    EXPECT_NE(id_at("other"), id);
+}
+
+TEST(LeaseFile, AnIdThatAnOlderReleaseDropsIsRestoredWithoutChangingTheGrant) {
+    const TemporaryDirectory directory;
+    const std::string path = directory.file("lease");
+    Machine b(path, "b:1", 0s);
+    b.check();
+    const std::string id = b.lease.record_identity().id;
+    const std::string grant = "muster-lease 2\na:1\n7\n120000\n";
+    write(path, grant);
+    Machine watcher(path, "c:1", 0s);
+    EXPECT_EQ(watcher.acquire().outcome, LeaseOutcome::Watching);
+    b.check();
+    EXPECT_EQ(content(path), grant + "id " + id + '\n');
+    watcher.pass(ttl);
+    EXPECT_EQ(watcher.acquire().outcome, LeaseOutcome::Held) << "its watch has not started again";
+    EXPECT_EQ(watcher.lease.record_identity().id, id);
+}
+
+TEST(LeaseFile, ACheckLeavesAFileOfVersionOneAsItIs) {
+    const TemporaryDirectory directory;
+    const std::string path = directory.file("lease");
+    write(path, "muster-lease 1\n\n0\n");
+    Machine(path, "a:1", 0s).check();
+    EXPECT_EQ(content(path), "muster-lease 1\n\n0\n");
+}
+
 TEST(LeaseFile, ANeighbourWithALongerTimeToLiveIsNotWaitedForBeyondOnesOwn) {
     const TemporaryDirectory directory;
     const std::string path = directory.file("lease");

@@ -19,6 +19,7 @@ public:
     void release(Done done) override { done(LeaseOutcome::NotHeld); }
     void renew(Done done) override { answer(renewals, on_renew, std::move(done)); }
     std::chrono::milliseconds time_to_live() const noexcept override { return lives; }
+    LeaseRecordIdentity record_identity() const override { return identity; }
 
     using Script = std::optional<LeaseAnswer>; // nullopt: no answer
     Script on_probe = LeaseAnswer(LeaseOutcome::NotHeld);
@@ -27,6 +28,7 @@ public:
     Script on_renew = LeaseAnswer(LeaseOutcome::Held);
     int probes = 0, checks = 0, acquires = 0, renewals = 0;
     std::chrono::milliseconds lives = 40s;
+    LeaseRecordIdentity identity;
 
 private:
     static void answer(int& count, const Script& script, Done done) {
@@ -57,6 +59,17 @@ protected:
         EXPECT_TRUE(world.run_until([&] { return lease->acquires > 0; }));
         return a;
     }
+    /// Starts a member and a joiner. The member's lease learns `own` only after the start.
+    SimNode& join_with(const LeaseRecordIdentity& own, const LeaseRecordIdentity& joiners) {
+        auto& member = world.start(0, config(0));
+        EXPECT_TRUE(world.run_until([&] { return world.agree({&member}); }));
+        lease->identity = own;
+        lease = std::make_shared<ScriptedLease>();
+        lease->identity = joiners;
+        auto& joiner = world.start(1, config(1));
+        EXPECT_TRUE(world.run_until([&] { return joiner.stopped || world.agree(world.all()); }));
+        return joiner;
+    }
     static std::uint64_t metric(const SimNode& node, std::string_view name) {
         return static_cast<std::uint64_t>(node.runtime->metrics().value(name));
     }
@@ -69,6 +82,33 @@ LeaseAnswer io_error(bool permanent) {
     return LeaseAnswer::failed(from_errno(permanent ? ENOENT : EIO, "opening lease file /x/lease"),
                                permanent);
 }
+
+TEST_F(LeaseNode, AJoinerWhoseRecordHasAnotherNameIsRefused) {
+    const SimNode& joiner = join_with({"ns/lease", "1"}, {"other/lease", "2"});
+    EXPECT_EQ(joiner.stopped, ShutdownReason::IncompatibleConfiguration);
+    EXPECT_TRUE(std::ranges::any_of(joiner.log->records(), [](const LogRecord& record) {
+        return record.to_line().find("lease-majority.record-name") != std::string::npos;
+    }));
+}
+
+TEST_F(LeaseNode, BothSidesWarnOfAJoinerWhoseRecordHasAnotherId) {
+    EXPECT_FALSE(join_with({"lease", "1"}, {"lease", "2"}).stopped);
+    for (const SimNode* node : world.all()) EXPECT_GE(node->log->count("cluster.join.lease_differs"), 1U);
+}
+
+class LeaseRecords : public LeaseNode, public testing::WithParamInterface<std::pair<bool, bool>> {};
+
+/// A node of an older release sends nothing, like one that does not know its record.
+TEST_P(LeaseRecords, AreNotComparedUnlessBothSidesKnowThem) {
+    const auto record = [](bool is_known) {
+        return is_known ? LeaseRecordIdentity{"lease", "1"} : LeaseRecordIdentity{};
+    };
+    EXPECT_FALSE(join_with(record(GetParam().first), record(GetParam().second)).stopped);
+    for (const SimNode* node : world.all()) EXPECT_EQ(node->log->count("cluster.join.lease_differs"), 0U);
+}
+INSTANTIATE_TEST_SUITE_P(Known, LeaseRecords,
+                         testing::Values(std::pair{true, true}, std::pair{true, false},
+                                         std::pair{false, true}));
 
 TEST_F(LeaseNode, DoesNotJoinWithALeaseThatCannotWorkAndSaysWhy) {
     lease->on_probe = io_error(true);

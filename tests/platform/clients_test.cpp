@@ -32,6 +32,10 @@ class StoreClient : public testing::Test {
 protected:
     StoreClient() { set_secret("first"); }
     void set_secret(const std::string& text) const { std::ofstream{secret_file} << text << '\n'; }
+    /// A failure is then reported at once: no operation goes on beyond the time to live.
+    void without_retries() {
+        options.monotonic = [now = Instant{}, step = options.time_to_live]() mutable { return now += step; };
+    }
     KubernetesOptions kubernetes_at(const std::string& url) const {
         return {url, secret_file, "unused", "ns"};
     }
@@ -63,6 +67,7 @@ protected:
 };
 
 TEST_F(StoreClient, EveryBadReplyGetsAShortErrorThatNamesServerAndCause) {
+    without_retries();
     const std::string ok = "HTTP/1.1 200 OK\r\n";
     const std::string block(0x10000, 'x');
     const std::vector<std::pair<ScriptedReply, std::string>> cases = {
@@ -164,6 +169,7 @@ TEST_F(StoreClient, KubernetesRepeatsAThrottledRequestAfterRetryAfter) {
 }
 
 TEST_F(StoreClient, KubernetesSendsNothingWhileItIsThrottled) {
+    without_retries();
     options.timeout = 10s;
     const ScriptedServer server{reply_with(429, "{}", "Retry-After: 30\r\n")};
     const auto lease = kubernetes_lease(server);
@@ -208,11 +214,13 @@ TEST_F(StoreClient, KubernetesTakesTheServerFromThePodsEnvironment) {
 }
 
 TEST_F(StoreClient, EtcdTransactionWithoutSucceededIsLost) {
+    without_retries();
     const ScriptedServer server{reply_with(200, empty_etcd_reply)};
     EXPECT_THAT(ask(*etcd_lease({server.url()}), &Lease::acquire).reason(), HasSubstr("changed it first"));
 }
 
 TEST_F(StoreClient, EtcdMovesToTheNextEndpointAndStaysThere) {
+    without_retries();
     const ScriptedServer degraded{reply_with(503, R"({"message":"no leader"})")};
     const ScriptedServer healthy{reply_with(200, empty_etcd_reply)};
     const auto lease = etcd_lease({degraded.url(), healthy.url()});
@@ -220,6 +228,68 @@ TEST_F(StoreClient, EtcdMovesToTheNextEndpointAndStaysThere) {
     EXPECT_EQ(degraded.requests().size(), 1U);
     EXPECT_THAT(ask(*etcd_lease({degraded.url(), degraded.url()}), &Lease::check).reason(),
                 AllOf(HasSubstr("every endpoint failed"), HasSubstr("no leader")));
+}
+
+const ScriptedReply learner = reply_with(400, R"({"message":"etcdserver: rpc not supported for learner"})");
+
+TEST_F(StoreClient, EtcdPassesOverAnEndpointThatRefuses) {
+    const ScriptedServer healthy{
+        reply_with(200, R"({"header":{"revision":"1"},"token":"t","succeeded":true})")};
+    for (const ScriptedReply& refusal :
+         {learner, reply_with(401, "{}"), reply_with(403, "{}"), reply_with(412, "{}")})
+        for (const char* const user : {"", "user"}) {
+            const ScriptedServer refusing{refusal};
+            const LeaseAnswer answer =
+                ask(*etcd_lease({refusing.url(), healthy.url()}, user), &Lease::acquire);
+            EXPECT_EQ(answer.outcome, LeaseOutcome::Held) << answer.reason();
+        }
+}
+
+TEST_F(StoreClient, EtcdRefusalIsFinalOnlyWhenEveryEndpointHasGivenIt) {
+    without_retries();
+    const ScriptedServer first{learner};
+    const ScriptedServer denying{reply_with(403, "{}")};
+    const ScriptedServer degraded{reply_with(503, "{}")};
+    const LeaseAnswer refused = ask(*etcd_lease({first.url(), denying.url()}), &Lease::probe);
+    EXPECT_TRUE(refused.permanent);
+    EXPECT_THAT(refused.reason(), AllOf(HasSubstr("learner"), HasSubstr("grant the user readwrite")));
+    EXPECT_FALSE(ask(*etcd_lease({first.url(), degraded.url()}), &Lease::probe).permanent);
+    EXPECT_FALSE(ask(*etcd_lease({degraded.url(), first.url()}), &Lease::probe).permanent);
+}
+
+TEST_F(StoreClient, ARequestIsRepeatedAfterAClosedConnectionOrAnErrorStatus) {
+    for (const ScriptedReply& hiccup : {ScriptedReply{}, reply_with(500, "{}"), reply_with(504, "<html>")})
+        for (const bool is_etcd : {false, true}) {
+            int requests = 0;
+            const ScriptedServer server{[&](const std::string&) {
+                return ++requests == 1 ? hiccup : reply_with(is_etcd ? 200 : 404, empty_etcd_reply);
+            }};
+            const auto lease = is_etcd ? etcd_lease({server.url()}) : kubernetes_lease(server);
+            EXPECT_EQ(ask(*lease, &Lease::check).outcome, LeaseOutcome::NotHeld);
+        }
+}
+
+TEST_F(StoreClient, DestroyingALeaseEndsItsRetries) {
+    options.timeout = options.time_to_live = 1h;
+    std::promise<void> retried;
+    int requests = 0;
+    const ScriptedServer server{[&](const std::string&) {
+        if (++requests == 3) retried.set_value();
+        return reply_with(429, "{}");
+    }};
+    auto lease = etcd_lease({server.url()});
+    test::Answers answers;
+    lease->acquire(answers.done());
+    retried.get_future().wait();
+    lease.reset();
+    EXPECT_THAT(answers.wait().reason(), HasSubstr("cancelled"));
+}
+
+TEST_F(StoreClient, ARecordsNameIsKnownBeforeTheStoreIsAsked) {
+    const ScriptedServer server{reply_with(503, "{}")};
+    EXPECT_EQ(kubernetes_lease(server)->record_identity().name, "ns/lease");
+    EXPECT_EQ(etcd_lease({server.url()})->record_identity().name, "/lease");
+    EXPECT_EQ(etcd_lease({server.url()})->record_identity().id, "");
 }
 
 TEST_F(StoreClient, EtcdLogsInAgainWhenItsTokenExpires) {

@@ -62,8 +62,8 @@ protected:
             EXPECT_EQ(answer.outcome, LeaseOutcome::NotHeld) << answer.reason();
         }
     }
-    std::shared_ptr<Lease> lease_of(const std::string& owner) {
-        const std::string name = directory.file("lease"); // differs for each test
+    std::shared_ptr<Lease> lease_of(const std::string& owner, const std::string& record = "lease") {
+        const std::string name = directory.file(record); // differs for each test
         if (GetParam() == "memory") return std::make_shared<InMemoryLease>(store, name, owner, short_ttl);
         if (GetParam() == "file") return std::make_shared<FileLease>(name, owner, clock, short_ttl);
         const platform::LeaseOptions options{name, owner, short_ttl, std::chrono::seconds{30}, clock};
@@ -89,6 +89,23 @@ TEST_P(LeaseTest, OneOwnerAtATime) {
     EXPECT_EQ(run(*owners.b, &Lease::check), LeaseOutcome::NotHeld);
     EXPECT_EQ(run(*owners.b, &Lease::acquire), LeaseOutcome::NotHeld);
     EXPECT_EQ(run(*owners.a, &Lease::check), LeaseOutcome::Held);
+}
+
+TEST_P(LeaseTest, OwnersOfOneRecordReportOneIdentityThroughoutAndAnotherRecordDiffers) {
+    const auto identity = [](const Lease& lease) {
+        const LeaseRecordIdentity record = lease.record_identity();
+        return record.name + ' ' + record.id;
+    };
+    const std::string first = identity(*owners.b);
+    for (const Operation operation : {&Lease::check, &Lease::acquire, &Lease::renew, &Lease::release}) {
+        run(*owners.a, operation);
+        run(*owners.b, &Lease::check);
+        EXPECT_EQ(identity(*owners.a), first);
+        EXPECT_EQ(identity(*owners.b), first);
+    }
+    const auto other = lease_of("c:1", "other");
+    run(*other, &Lease::probe);
+    EXPECT_NE(identity(*other), first);
 }
 
 TEST_P(LeaseTest, IsFreeAfterRelease) {
@@ -150,7 +167,7 @@ TEST_P(LeaseTest, OfSimultaneousAcquirersExactlyOneWins) {
     int winners = 0;
     for (std::size_t i = 0; i < answers.size(); ++i) {
         LeaseAnswer answer = answers[i].wait();
-        // A FileLease waits only 100 ms for the file lock, and the winner's write can take longer.
+        // A FileLease waits only a second for the file lock, and the winner's write can take longer.
         if (answer.error && answer.error->cause.value() == EWOULDBLOCK)
             answer = ask(*leases[i], &Lease::acquire);
         EXPECT_NE(answer.outcome, LeaseOutcome::Failed) << answer.reason();

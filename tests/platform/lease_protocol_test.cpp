@@ -3,6 +3,7 @@
 #include "platform/lease/protocol.hpp"
 
 #include <array>
+#include <bit>
 #include <gtest/gtest.h>
 #include <random>
 #include <utility>
@@ -19,11 +20,23 @@ class MemoryStore final : public Store {
 public:
     enum class Fault : std::uint8_t { None, Down, LosesReplies, DelaysWrites };
 
-    result<Record> read(Instant) override {
+    /// What happens to one request: its error, and whether a write takes effect all the same.
+    struct Hiccup {
+        Errc error{}; ///< timed_out: it hangs until its deadline
+        bool takes_effect = false;
+    };
+
+    std::string record_name() const override { return "lease"; }
+    result<Record> read(Instant deadline) override {
+        if (const auto hiccup = begin_request(deadline)) return Error{hiccup->error, "store", {}, {}};
         if (fault == Fault::Down) return Error{Errc::refused, "store", {}, {}};
         return record;
     }
-    result<Record> write(const Record& current, const Grant& grant, Instant) override {
+    result<Record> write(const Record& current, const Grant& grant, Instant deadline) override {
+        if (const auto hiccup = begin_request(deadline)) {
+            if (hiccup->takes_effect) swap(current.version, grant);
+            return Error{hiccup->error, "store", {}, {}};
+        }
         if (before_write) std::exchange(before_write, nullptr)();
         if (fault == Fault::DelaysWrites)
             delayed.emplace_back(current.version, grant);
@@ -32,7 +45,10 @@ public:
         if (fault != Fault::None) return Error{Errc::timed_out, "store", {}, {}};
         return record;
     }
-    result<void> check_write_permission(const Record&, Instant) override { return {}; }
+    result<void> check_write_permission(const Record&, Instant deadline) override {
+        if (const auto hiccup = begin_request(deadline)) return Error{hiccup->error, "store", {}, {}};
+        return {};
+    }
 
     void apply_delayed_writes() {
         for (const auto& [version, grant] : std::exchange(delayed, {})) swap(version, grant);
@@ -42,8 +58,17 @@ public:
     Fault fault = Fault::None;
     std::function<void()> before_write;
     std::vector<std::pair<std::string, Grant>> delayed;
+    std::function<std::optional<Hiccup>(int request)> hiccup_of; ///< requests count from 1
+    int requests = 0;
+    Instant time{}; ///< of the RetryClock
 
 private:
+    std::optional<Hiccup> begin_request(Instant deadline) {
+        ++requests;
+        const auto hiccup = hiccup_of ? hiccup_of(requests) : std::nullopt;
+        if (hiccup && hiccup->error == Errc::timed_out) time = deadline;
+        return hiccup;
+    }
     bool swap(const std::string& version, const Grant& grant) {
         if (version != record.version) return false;
         record.version = std::to_string(++revision_);
@@ -54,6 +79,7 @@ private:
     int revision_ = 0;
 };
 using Fault = MemoryStore::Fault;
+using Hiccup = MemoryStore::Hiccup;
 
 class LeaseRules : public testing::Test {
 protected:
@@ -62,12 +88,24 @@ protected:
         run(b, Probe);
     }
     LeaseProtocol process(std::string owner, std::string writer) {
-        return {store, {"lease", std::move(owner), 10s, 1s, [this] { return now; }}, std::move(writer)};
+        const auto sleep_until = [this](Instant when) {
+            store.time = when;
+            return true;
+        };
+        return {store,
+                {"lease", std::move(owner), 10s, timeout, [this] { return now; }},
+                std::move(writer),
+                RetryClock{[this] { return store.time; }, sleep_until}};
     }
-    static LeaseOutcome run(LeaseProtocol& lease, LeaseOperation operation) {
-        return lease.run(operation, {});
+    LeaseAnswer run(LeaseProtocol& lease, LeaseOperation operation) {
+        store.time = {};
+        store.requests = 0;
+        LeaseAnswer answer = lease.run(operation, Instant{timeout});
+        EXPECT_LE(store.time, Instant{timeout});
+        return answer;
     }
 
+    static constexpr std::chrono::milliseconds timeout = 4500ms;
     MemoryStore store;
     Instant now{1h};
     LeaseProtocol a = process("a:1", "a");
@@ -76,10 +114,68 @@ protected:
 
 TEST_F(LeaseRules, TheLoserOfARaceLearnsTheWinner) {
     store.before_write = [this] { EXPECT_EQ(run(b, Acquire), Held); };
-    const LeaseAnswer answer = a.run(Acquire, {});
+    const LeaseAnswer answer = run(a, Acquire);
     EXPECT_EQ(answer.outcome, NotHeld);
     ASSERT_TRUE(answer.watch);
     EXPECT_EQ(answer.watch->owner, "b:1");
+}
+
+TEST_F(LeaseRules, AnyThreeOfTheFirstRequestsOfAnOperationMayFail) {
+    for (const Hiccup hiccup : {Hiccup{Errc::reset}, Hiccup{Errc::reset, true}, Hiccup{Errc::timed_out},
+                                Hiccup{Errc::timed_out, true}, Hiccup{Errc::io}, Hiccup{Errc::limit_reached}})
+        for (unsigned hit = 1; hit < 64; ++hit) {
+            if (std::popcount(hit) > 3) continue;
+            SCOPED_TRACE((Error{hiccup.error, std::to_string(hit), {}, {}}.message()));
+            store.hiccup_of = [=](int request) {
+                return request <= 6 && (hit >> (request - 1) & 1U) != 0 ? std::optional{hiccup}
+                                                                        : std::nullopt;
+            };
+            ASSERT_EQ(run(a, Probe), NotHeld);
+            ASSERT_EQ(run(a, Acquire), Held);
+            ASSERT_EQ(run(a, Renew), Held);
+            ASSERT_EQ(run(a, Check), Held);
+            ASSERT_EQ(run(b, Acquire), NotHeld);
+            ASSERT_EQ(run(a, Release), NotHeld);
+            ASSERT_EQ(store.record.grant.holder, "");
+        }
+}
+
+TEST_F(LeaseRules, AnOutageThatEndsShortlyBeforeTheDeadlineCostsNothing) {
+    store.hiccup_of = [this](int) {
+        return store.time < Instant{timeout - 100ms} ? std::optional{Hiccup{Errc::refused}} : std::nullopt;
+    };
+    EXPECT_EQ(run(a, Acquire), Held);
+    EXPECT_LT(store.requests, 25) << "the retries are paced";
+}
+
+TEST_F(LeaseRules, AFailureAtTheDeadlineReportsTheServersReplyRatherThanTheLastTimeout) {
+    store.hiccup_of = [](int request) { return Hiccup{request == 2 ? Errc::io : Errc::timed_out}; };
+    const LeaseAnswer answer = run(a, Acquire);
+    ASSERT_EQ(answer.outcome, Failed);
+    EXPECT_EQ(answer.error->code, Errc::io);
+    EXPECT_FALSE(answer.permanent);
+    EXPECT_GT(store.time, Instant{timeout - 50ms});
+}
+
+TEST_F(LeaseRules, ARefusalOrACancellationIsNotRetried) {
+    for (const Errc error : {Errc::permission_denied, Errc::cancelled}) {
+        store.hiccup_of = [error](int) { return Hiccup{error}; };
+        EXPECT_EQ(run(a, Acquire).permanent, error == Errc::permission_denied);
+        EXPECT_EQ(store.requests, 1);
+    }
+}
+
+TEST_F(LeaseRules, AWriteThatLandsDuringItsRetryIsRecognised) {
+    store.fault = Fault::DelaysWrites;
+    store.hiccup_of = [this](int request) {
+        if (request == 4) { // after the second read, so the second write loses against the first
+            store.fault = Fault::None;
+            store.apply_delayed_writes();
+        }
+        return std::nullopt;
+    };
+    EXPECT_EQ(run(a, Acquire), Held);
+    EXPECT_EQ(store.requests, 5);
 }
 
 TEST_F(LeaseRules, AWriteWithoutReplyIsReadBack) {
@@ -93,7 +189,7 @@ TEST_F(LeaseRules, AWriteWithoutReplyIsReadBack) {
 TEST_F(LeaseRules, AnAcquireThatLandsAfterItsFailureIsNotHeld) {
     store.fault = Fault::DelaysWrites;
     EXPECT_EQ(run(a, Acquire), Failed);
-    EXPECT_EQ(store.delayed.size(), std::size_t{LeaseProtocol::writes_max});
+    EXPECT_GT(store.delayed.size(), 1U);
     store.fault = Fault::None;
     store.apply_delayed_writes();
     EXPECT_EQ(run(a, Check), NotHeld);

@@ -22,6 +22,7 @@ ETCD_KEY = base64.b64encode(f"/muster/leases/{LEASE}".encode()).decode()
 # The address of the stores in the nodes' network.
 STORE_HOST = "10.99.0.254"
 EXIT_CANNOT_START = 3
+EXIT_INCOMPATIBLE = 6
 
 
 class EtcdStore:
@@ -229,6 +230,42 @@ def the_lease_works_while_any_one_of_three_members_is_down(options, folder):
                 check_contract(options, {"MUSTER_TEST_ETCD": " ".join(m.url for m in (member, *others))})
             end()
             wait_until("the member is back", member.is_ready)
+
+
+def joiner_log(options, folder, member_flags, joiner_flags):
+    """The log of a node that asks to join a member, and its exit status if it is refused."""
+    log = folder / "joiner.log"
+    log.unlink(missing_ok=True)
+    with Cluster(options, folder, 1, member_flags) as cluster:
+        address = f"127.0.0.1:{mp.free_ports(1)[0]}"
+        command = node_command(options, address, ["--seed", cluster.addresses[0], *joiner_flags])
+        with contextlib.closing(mp.Node(command, log_path=log)) as node:
+            wait_until("it joins or exits", lambda: node.process.poll() is not None
+                       or node.find(lambda line: line["event"] == "MemberUp"), 60)
+            status = node.process.poll()
+            if status is None:
+                node.send("leave")
+                node.wait_exit(60)  # which flushes the log
+    return log.read_text(), status
+
+
+@case("file")
+def a_joiner_with_another_file_gets_a_warning_but_not_one_with_another_path(options, folder):
+    (folder / "link").symlink_to(folder)
+    for path, differs in (("link/lease", False), ("other", True)):
+        log, status = joiner_log(options, folder, ["--lease-file", folder / "lease"], ["--lease-file", folder / path])
+        assert status is None and ("cluster.join.lease_differs" in log) == differs, log
+
+
+@case("etcd")
+def a_joiner_with_another_key_or_store_is_noticed_but_not_one_with_another_endpoint(options, folder):
+    with store_of(options, folder) as store, Etcd(folder / "second") as second:
+        alias = [flag.replace("127.0.0.1", "localhost") for flag in store.flags]
+        for flags, differs in ((alias, False), (EtcdStore(second).flags, True)):
+            log, status = joiner_log(options, folder, store.flags, flags)
+            assert status is None and ("cluster.join.lease_differs" in log) == differs, log
+        log, status = joiner_log(options, folder, store.flags, [*store.flags, "--etcd-key-prefix", "/other/"])
+        assert status == EXIT_INCOMPATIBLE and "lease-majority.record-name" in log, log
 
 
 @case("etcd")

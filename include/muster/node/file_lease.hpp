@@ -55,6 +55,8 @@ public:
     void release(Done done) override;
     void renew(Done done) override;
     std::chrono::milliseconds time_to_live() const noexcept override { return time_to_live_; }
+    /// The id is a random number that the first check() writes into the file.
+    LeaseRecordIdentity record_identity() const override;
     /// The error of the last operation that failed.
     std::optional<Error> last_error() const;
 

@@ -49,6 +49,7 @@ public:
     void release(Done done) override;
     void renew(Done done) override;
     std::chrono::milliseconds time_to_live() const noexcept override { return time_to_live_; }
+    LeaseRecordIdentity record_identity() const override { return {name_, {}}; }
 
 private:
     std::shared_ptr<InMemoryLeaseStore> store_;

@@ -24,15 +24,16 @@ struct LeaseOptions {
     std::string owner;
     /// Equal on all nodes; 1 s to 8760 h. Kubernetes stores it rounded up to seconds.
     std::chrono::milliseconds time_to_live{120'000};
-    /// Limit of one operation, with its time in the queue and all its requests; 1 ms to 8760 h. Keep it below
-    /// SbrSettings::lease_operation_timeout, so that the node learns the cause of a failure.
+    /// Limit of one operation, with its time in the queue and all its requests; 1 ms to 8760 h. Transient
+    /// failures are retried for so long. Keep it below SbrSettings::lease_operation_timeout, so that the node
+    /// learns the cause of a failure.
     std::chrono::milliseconds timeout{4'500};
     /// Measures the time to live, on the lease's thread. Null: CLOCK_BOOTTIME.
     std::function<Instant()> monotonic;
 };
 
 struct EtcdOptions {
-    /// Client URLs of the members, "https://host:2379"; 1 to 16. The next is tried when one fails.
+    /// Client URLs of the members, "https://host:2379"; 1 to 16. The next is tried when one fails or refuses.
     std::vector<std::string> endpoints;
     std::string ca_file;          ///< PEM; empty: the system's CAs
     std::string certificate_file; ///< PEM client certificate; empty: none

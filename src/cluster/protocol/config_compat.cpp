@@ -24,7 +24,20 @@ ConfigCompat ConfigCompat::cluster(std::string provider, std::optional<std::stri
 
 void ConfigCompat::set(std::string key, std::string_view value) {
     const Hash128 digest = config_digest(key, value);
-    own_.insert_or_assign(std::move(key), digest);
+    own_.insert_or_assign(std::move(key), [digest] { return std::optional{digest}; });
+}
+
+void ConfigCompat::set_source(std::string key, std::function<std::string()> value) {
+    auto digest = [key, value = std::move(value)] {
+        const std::string text = value();
+        return text.empty() ? std::nullopt : std::optional{config_digest(key, text)};
+    };
+    own_.insert_or_assign(std::move(key), std::move(digest));
+}
+
+std::optional<Hash128> ConfigCompat::own_digest(std::string_view key) const {
+    const auto own = own_.find(key);
+    return own == own_.end() ? std::nullopt : own->second();
 }
 
 void ConfigCompat::require(std::string key, KeyPresence presence, KeyDifference difference) {
@@ -47,8 +60,8 @@ ConfigDigests ConfigCompat::required_digests() const {
     for (const ConfigChecker& c : checkers_) keys.insert(c.required_keys.begin(), c.required_keys.end());
     ConfigDigests digests;
     for (const std::string& key : keys) {
-        const auto own = own_.find(key);
-        if (own != own_.end() && !is_sensitive(key)) digests.push_back({key, own->second});
+        const auto own = own_digest(key);
+        if (own && !is_sensitive(key)) digests.push_back({key, *own});
     }
     return digests;
 }
@@ -56,8 +69,8 @@ ConfigDigests ConfigCompat::required_digests() const {
 ConfigDigests ConfigCompat::own_digests_for(const ConfigDigests& theirs) const {
     ConfigDigests digests;
     for (const ConfigDigest& d : theirs) {
-        const auto own = own_.find(d.key);
-        if (own != own_.end() && !is_sensitive(d.key)) digests.push_back({d.key, own->second});
+        const auto own = own_digest(d.key);
+        if (own && !is_sensitive(d.key)) digests.push_back({d.key, *own});
     }
     std::ranges::sort(digests, {}, &ConfigDigest::key);
     return digests;
@@ -70,9 +83,8 @@ ConfigCompat::Outcome ConfigCompat::check(const ConfigDigests& theirs) const {
     for (const ConfigDigest& d : theirs) {
         const auto rule = required_.find(d.key);
         if (rule == required_.end() || is_sensitive(d.key)) continue;
-        const auto own = own_.find(d.key);
-        const bool absent = own == own_.end();
-        const bool differs = absent ? rule->second.presence == KeyPresence::SenderHas : own->second != d.hash;
+        const auto own = own_digest(d.key);
+        const bool differs = own ? *own != d.hash : rule->second.presence == KeyPresence::SenderHas;
         if (differs) (rule->second.difference == KeyDifference::Warn ? warnings : conflicts).insert(d.key);
     }
     for (const ConfigChecker& c : checkers_) {

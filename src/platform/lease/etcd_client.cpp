@@ -3,7 +3,8 @@
 
 #include "platform/support/json.hpp"
 #include "platform/support/text.hpp"
-#include "store.hpp"
+#include "tries.hpp"
+#include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <optional>
@@ -53,35 +54,37 @@ result<std::vector<http::Server>> EtcdClient::servers_of(const EtcdOptions& opti
 }
 
 EtcdClient::EtcdClient(BlockingLoop& loop, std::vector<http::Server> servers, const EtcdOptions& options)
-    : loop_(loop), servers_(std::move(servers)), user_(options.user),
+    : loop_(loop), servers_(std::move(servers)), failures_(servers_.size()), user_(options.user),
       password_file_(loop.runtime(), "etcd password file", options.password_file, password_bytes_max) {}
 
 result<boost::json::value> EtcdClient::call(const std::string& what, const std::string& path,
                                             const boost::json::value& body, Instant deadline) {
-    std::vector<Error> failures;
-    while (failures.size() < servers_.size()) {
-        // A member that hangs must leave time for the others.
-        const bool is_last = failures.size() + 1 == servers_.size();
-        auto object = call_endpoint(path, body,
-                                    is_last ? deadline : halfway(loop_.runtime().monotonic_now(), deadline));
-        if (object) return object;
+    std::size_t refusals = 0;
+    Errc code{};
+    for (std::size_t asked = 0; asked < servers_.size(); ++asked) {
+        auto object = call_endpoint(path, body, deadline);
+        if (object) std::ranges::fill(failures_, std::nullopt);
+        if (object || object.error() == Errc::cancelled) return object;
         Error error = object.error();
-        // All members would give the same refusal.
-        const bool is_final =
-            error == Errc::permission_denied || error == Errc::invalid_argument || error == Errc::cancelled;
-        if (is_final || servers_.size() == 1) {
-            if (!is_final && error == Errc::not_found) error.code = Errc::unreachable;
-            error.subject = fmt::format("{} at {}", what, servers_[current_].url.to_string());
-            return error;
-        }
-        failures.push_back(std::move(error));
+        if (error == Errc::not_found) error.code = Errc::unreachable; // the host name may resolve later
+        // One member's refusal says nothing about the others: it may be a learner, or be configured wrongly.
+        refusals += is_permanent(error) ? 1 : 0;
+        code = error.code;
+        failures_[current_] = std::move(error);
         current_ = (current_ + 1) % servers_.size();
+        if (loop_.runtime().monotonic_now() >= deadline) break;
     }
-    Error all{Errc::mismatch, what, "every endpoint failed", {}};
-    for (const Error& failure : failures) {
-        if (failure != Errc::mismatch) all.code = Errc::io;
-        all.advice += fmt::format(" [{}]", failure.message());
-    }
+    if (servers_.size() > 1) return failure_of_all(what, refusals == servers_.size() ? code : Errc::io);
+    Error error = *failures_.front();
+    error.subject = fmt::format("{} at {}", what, servers_.front().url.to_string());
+    return error;
+}
+
+Error EtcdClient::failure_of_all(const std::string& what, Errc code) const {
+    const bool is_all = std::ranges::all_of(failures_, [](const auto& one) { return one.has_value(); });
+    Error all{code, what, is_all ? "every endpoint failed" : "no endpoint replied in time", {}};
+    for (const std::optional<Error>& failure : failures_)
+        if (failure) all.advice += fmt::format(" [{}]", failure->message());
     return all;
 }
 
@@ -141,8 +144,13 @@ result<boost::json::value> EtcdClient::object_of(const result<http::Reply>& repl
     Error error{Errc::io, url, fmt::format("HTTP {}: {}", status, error_text_of(reply->body)), {}};
     if (status == 401 || status == 403) error.code = Errc::permission_denied;
     if (status == 400 || status == 412) error.code = Errc::invalid_argument;
+    if (status == 400 && reply->body.find("CommonName") != std::string::npos)
+        error.advice = fmt::format("give --etcd-cert a certificate without a common name ({})", error.advice);
     if (status == 403) error.advice = fmt::format("grant the user readwrite on the key ({})", error.advice);
-    if (status == 404) error.advice = fmt::format("etcd must run with its gRPC gateway ({})", error.advice);
+    if (status == 404)
+        error.advice = fmt::format(
+            "etcd must run with its gRPC gateway; with --listen-client-http-urls, use those URLs ({})",
+            error.advice);
     return error;
 }
 

@@ -6,6 +6,7 @@
 #include "platform/support/file_reader.hpp"
 #include <boost/json/value.hpp>
 #include <muster/platform/lease.hpp>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,12 +23,14 @@ public:
     EtcdClient(BlockingLoop& loop, std::vector<http::Server> servers, const EtcdOptions& options);
 
     /// Posts `body` to each endpoint in turn until one replies, so the request must be safe to repeat.
-    /// Blocks. `what` names the request in errors. Errors: permission_denied, invalid_argument, and the
-    /// failures of all endpoints in one error.
+    /// An endpoint that hangs uses up the time, and the next call begins after it. Blocks. `what` names the
+    /// request in errors, which list each endpoint's last failure. An error is_permanent() only if every
+    /// endpoint has refused this request.
     result<boost::json::value> call(const std::string& what, const std::string& path,
                                     const boost::json::value& body, Instant deadline);
 
 private:
+    Error failure_of_all(const std::string& what, Errc code) const;
     result<boost::json::value> call_endpoint(const std::string& path, const boost::json::value& body,
                                              Instant deadline);
     result<void> log_in(Instant deadline);
@@ -36,7 +39,8 @@ private:
 
     BlockingLoop& loop_;
     std::vector<http::Server> servers_;
-    std::size_t current_ = 0; ///< moves on only when that endpoint fails
+    std::size_t current_ = 0;                    ///< moves on only when that endpoint fails
+    std::vector<std::optional<Error>> failures_; ///< by endpoint, since the last success
     std::string user_;
     FileReader password_file_;
     std::string token_;

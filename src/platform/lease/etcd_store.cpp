@@ -40,8 +40,10 @@ class EtcdStore final : public Store {
 public:
     EtcdStore(BlockingLoop& loop, std::vector<http::Server> servers, const EtcdOptions& options,
               const std::string& key)
-        : runtime_(loop.runtime()), client_(loop, std::move(servers), options), key_(to_base64(key)),
+        : client_(loop, std::move(servers), options), name_(key), key_(to_base64(key)),
           subject_("etcd key " + printable(key)) {}
+
+    std::string record_name() const override { return name_; }
 
     result<Record> read(Instant deadline) override {
         const auto reply =
@@ -62,33 +64,45 @@ public:
                 Errc::invalid_argument, subject_, "its value is not a muster lease: use another name", {}};
         record.grant = {string_at(*value, "/holder"), string_at(*value, "/write"),
                         std::chrono::milliseconds{*time_to_live}};
+        set_id(record, *reply, string_at(*value, "/origin"));
         return record;
     }
 
     result<Record> write(const Record& current, const Grant& grant, Instant deadline) override {
+        const std::string origin = current.exists() ? string_at(current.object, "/origin") : grant.stamp;
         // The mod_revision of a missing key compares as 0.
-        const auto reply = put_if(current.exists() ? current.version : "0", grant,
-                                  halfway(runtime_.monotonic_now(), deadline));
+        const auto reply = put_if(current.exists() ? current.version : "0", grant, origin, deadline);
         if (!reply) return reply.error();
         // The gateway omits false.
         const bool* const succeeded = value_at(*reply, "/succeeded").if_bool();
         if (succeeded == nullptr || !*succeeded)
             return Error{Errc::illegal_transition, subject_, "another client changed it first", {}};
         const std::string revision = string_at(*reply, "/header/revision");
-        return Record{grant, current.exists() ? current.identity : revision, revision, {}};
+        Record record{grant, current.exists() ? current.identity : revision, revision, {}, {}};
+        set_id(record, *reply, origin);
+        return record;
     }
 
     /// etcd checks the permissions of both branches, even for a comparison that is never true.
     result<void> check_write_permission(const Record& current, Instant deadline) override {
-        const auto reply = put_if("-1", current.grant, deadline);
+        const auto reply = put_if("-1", current.grant, {}, deadline);
         if (!reply) return reply.error();
         return {};
     }
 
 private:
-    result<boost::json::value> put_if(const std::string& mod_revision, const Grant& grant, Instant deadline) {
-        const boost::json::object value{
+    /// Two etcd clusters with equal settings have equal cluster ids, so the value keeps the stamp of the
+    /// write that created it, as `origin`. Releases before 0.4.0 drop that field.
+    static void set_id(Record& record, const boost::json::value& reply, const std::string& origin) {
+        record.id = fmt::format("{}/{}/{}", string_at(reply, "/header/cluster_id"), record.identity, origin);
+        record.object = boost::json::object{{"origin", origin}};
+    }
+
+    result<boost::json::value> put_if(const std::string& mod_revision, const Grant& grant,
+                                      const std::string& origin, Instant deadline) {
+        boost::json::object value{
             {"holder", grant.holder}, {"write", grant.stamp}, {"timeToLiveMs", grant.time_to_live.count()}};
+        if (!origin.empty()) value["origin"] = origin;
         boost::json::object put;
         put["request_put"] =
             boost::json::object{{"key", key_}, {"value", to_base64(boost::json::serialize(value))}};
@@ -99,8 +113,8 @@ private:
         return client_.call("writing " + subject_, "/v3/kv/txn", std::move(transaction), deadline);
     }
 
-    net::Runtime& runtime_;
     EtcdClient client_;
+    std::string name_;
     std::string key_; ///< base64
     std::string subject_;
 };

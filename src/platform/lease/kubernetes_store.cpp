@@ -45,7 +45,10 @@ boost::json::object& object_in(boost::json::object& parent, const char* key) {
 class KubernetesStore final : public Store {
 public:
     KubernetesStore(BlockingLoop& loop, kubernetes::Access access, std::string name)
-        : loop_(loop), api_(loop.runtime(), std::move(access)), name_(std::move(name)) {}
+        : loop_(loop), namespace_(access.namespace_name), api_(loop.runtime(), std::move(access)),
+          name_(std::move(name)) {}
+
+    std::string record_name() const override { return namespace_ + '/' + name_; }
 
     result<Record> read(Instant deadline) override {
         auto object = loop_.run(api_.get(kubernetes::leases, name_, deadline));
@@ -54,11 +57,10 @@ public:
     }
 
     result<Record> write(const Record& current, const Grant& grant, Instant deadline) override {
-        const Instant limit = halfway(loop_.runtime().monotonic_now(), deadline);
         boost::json::value object = object_with(current, grant);
         if (current.exists())
-            return record_of("update", update(std::move(object), kubernetes::DryRun::No, limit));
-        return record_of("create", loop_.run(api_.create(kubernetes::leases, std::move(object), limit)));
+            return record_of("update", update(std::move(object), kubernetes::DryRun::No, deadline));
+        return record_of("create", loop_.run(api_.create(kubernetes::leases, std::move(object), deadline)));
     }
 
     result<void> check_write_permission(const Record& current, Instant deadline) override {
@@ -100,6 +102,7 @@ private:
         if (record.identity.empty() || record.version.empty() || string_at(*object, "/kind") != "Lease")
             return Error{
                 Errc::malformed, api_.describe(verb, kubernetes::leases), "the reply is not a Lease", {}};
+        record.id = record.identity;
         record.grant.holder = string_at(*object, "/spec/holderIdentity");
         record.grant.stamp = string_at(*object, fmt::format("/metadata/annotations/{}", stamp_annotation));
         if (const std::int64_t* const seconds = value_at(*object, "/spec/leaseDurationSeconds").if_int64())
@@ -110,6 +113,7 @@ private:
     }
 
     BlockingLoop& loop_;
+    std::string namespace_;
     kubernetes::ApiClient api_;
     std::string name_;
 };

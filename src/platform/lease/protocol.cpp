@@ -10,15 +10,11 @@ namespace {
 
 constexpr std::size_t holder_bytes_shown = 1000;
 
-LeaseAnswer failure_of(const Error& error) {
-    return LeaseAnswer::failed(error, error == Errc::permission_denied || error == Errc::invalid_argument ||
-                                          error == Errc::mismatch || error == Errc::not_found);
-}
-
 } // namespace
 
-LeaseProtocol::LeaseProtocol(Store& store, LeaseOptions options, std::string writer)
-    : store_(store), options_(std::move(options)), stamp_prefix_(std::move(writer) + '-') {}
+LeaseProtocol::LeaseProtocol(Store& store, LeaseOptions options, std::string writer, RetryClock clock)
+    : store_(store), options_(std::move(options)), stamp_prefix_(std::move(writer) + '-'),
+      clock_(std::move(clock)) {}
 
 LeaseAnswer LeaseProtocol::run(LeaseOperation operation, Instant deadline) {
     // A release that fails may still take effect later.
@@ -27,27 +23,33 @@ LeaseAnswer LeaseProtocol::run(LeaseOperation operation, Instant deadline) {
     const Grant grant{takes ? options_.owner : std::string{}, stamp_prefix_ + std::to_string(++operations_),
                       options_.time_to_live};
     const Instant started_at = options_.monotonic();
-    std::optional<Error> write_error;
-    for (int writes = 0;; ++writes) {
-        // After a failed write, this read tells who holds the lease.
-        const Instant read_at = options_.monotonic();
-        auto read = store_.read(deadline);
-        if (!read) return failure_of(read.error());
-        observe(std::move(*read), read_at);
-        if (operation == LeaseOperation::Probe && record_.exists()) return finish_probe(deadline);
-        if (record_.grant.stamp == grant.stamp) return written(grant, started_at);
-        if (auto answer = answer_without_write(operation)) return *std::move(answer);
-        if (write_error && writes == writes_max) return failure_of(*write_error);
-
-        const Instant write_at = options_.monotonic();
-        auto stored = store_.write(record_, grant, deadline);
-        if (stored) {
-            observe(std::move(*stored), write_at);
-            return operation == LeaseOperation::Probe ? finish_probe(deadline) : written(grant, started_at);
-        }
-        if (LeaseAnswer failure = failure_of(stored.error()); failure.permanent) return failure;
-        write_error = stored.error();
+    for (Tries tries{clock_, deadline};;) {
+        auto answer = try_once(operation, grant, started_at, tries);
+        if (answer) return *std::move(answer);
+        // A grant counts from `started_at`, so a later write would be worth nothing.
+        if (!tries.retry_after(answer.error()) || options_.monotonic() - started_at >= options_.time_to_live)
+            return LeaseAnswer::failed(tries.cause(), is_permanent(tries.cause()));
     }
+}
+
+/// Every try reads first, and so finds out whether a write that failed has taken effect. All writes of an
+/// operation carry one stamp, so it does not matter which of them does.
+result<LeaseAnswer> LeaseProtocol::try_once(LeaseOperation operation, const Grant& grant, Instant started_at,
+                                            Tries& tries) {
+    const Instant read_at = options_.monotonic();
+    auto read = store_.read(tries.begin_request());
+    if (!read) return read.error();
+    observe(std::move(*read), read_at);
+    if (operation == LeaseOperation::Probe && record_.exists()) return finish_probe(tries);
+    if (record_.grant.stamp == grant.stamp) return written(grant, started_at);
+    if (auto answer = answer_without_write(operation)) return *std::move(answer);
+
+    const Instant write_at = options_.monotonic();
+    auto stored = store_.write(record_, grant, tries.begin_request());
+    if (!stored) return stored.error();
+    observe(std::move(*stored), write_at);
+    if (operation == LeaseOperation::Probe) return finish_probe(tries);
+    return written(grant, started_at);
 }
 
 void LeaseProtocol::observe(Record record, Instant asked_at) {
@@ -106,10 +108,10 @@ std::optional<LeaseAnswer> LeaseProtocol::refusal_to_acquire(Instant now) const 
                                                                    options_.time_to_live, now);
 }
 
-LeaseAnswer LeaseProtocol::finish_probe(Instant deadline) {
-    if (const auto allowed = store_.check_write_permission(record_, deadline); !allowed)
-        return failure_of(allowed.error());
-    return holds(options_.monotonic()) ? LeaseOutcome::Held : LeaseOutcome::NotHeld;
+result<LeaseAnswer> LeaseProtocol::finish_probe(Tries& tries) {
+    if (const auto allowed = store_.check_write_permission(record_, tries.begin_request()); !allowed)
+        return allowed.error();
+    return LeaseAnswer{holds(options_.monotonic()) ? LeaseOutcome::Held : LeaseOutcome::NotHeld};
 }
 
 LeaseAnswer LeaseProtocol::written(const Grant& grant, Instant started_at) {

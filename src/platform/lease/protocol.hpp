@@ -3,6 +3,7 @@
 /// The rules of a lease in a Store. The store never expires a grant: every contender times it itself.
 #include "node/grant_watch.hpp"
 #include "store.hpp"
+#include "tries.hpp"
 #include <cstdint>
 #include <muster/platform/lease.hpp>
 #include <optional>
@@ -16,13 +17,13 @@ enum class LeaseOperation : std::uint8_t { Probe, Check, Acquire, Renew, Release
 /// therefore gives up first. Deterministic, given the store and the clock; not thread-safe.
 class LeaseProtocol {
 public:
-    /// Writes of one operation, if each fails or loses a race.
-    static constexpr int writes_max = 3;
-
     /// `writer` is unique to this object. `options.monotonic` is set.
-    LeaseProtocol(Store& store, LeaseOptions options, std::string writer);
+    LeaseProtocol(Store& store, LeaseOptions options, std::string writer, RetryClock clock);
 
+    /// Retries after transient failures until `deadline`, which is a time of the RetryClock.
     LeaseAnswer run(LeaseOperation operation, Instant deadline);
+    /// Record::id as last seen.
+    const std::string& record_id() const noexcept { return record_.id; }
 
 private:
     struct Own {
@@ -36,17 +37,20 @@ private:
         std::chrono::milliseconds time_to_live;
     };
 
+    result<LeaseAnswer> try_once(LeaseOperation operation, const Grant& grant, Instant started_at,
+                                 Tries& tries);
     void observe(Record record, Instant asked_at);
     bool holds(Instant now) const;
     std::optional<LeaseAnswer> answer_without_write(LeaseOperation operation) const;
     std::optional<LeaseAnswer> refusal_to_acquire(Instant now) const;
-    LeaseAnswer finish_probe(Instant deadline);
+    result<LeaseAnswer> finish_probe(Tries& tries);
     LeaseAnswer written(const Grant& grant, Instant started_at);
     std::chrono::milliseconds time_to_live_of(const Grant& grant) const;
 
     Store& store_;
     LeaseOptions options_;
     std::string stamp_prefix_;
+    RetryClock clock_;
     std::uint64_t operations_ = 0;
     Record record_; ///< as last seen
     GrantWatch watch_;

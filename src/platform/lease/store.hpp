@@ -19,6 +19,7 @@ struct Record {
     Grant grant;
     std::string identity;      ///< differs after the record is deleted and created again; empty: no record
     std::string version;       ///< differs after every write
+    std::string id;            ///< as `identity`, but it also differs between stores
     boost::json::value object; ///< the store's own form, with the fields that others have added
 
     bool exists() const noexcept { return !identity.empty(); }
@@ -30,14 +31,14 @@ class Store {
 public:
     virtual ~Store() = default;
 
+    /// Names the record within the store.
+    virtual std::string record_name() const = 0;
     virtual result<Record> read(Instant deadline) = 0;
-    /// Replaces `current`, or creates the record. Leaves half of the time for a read that finds out whether
-    /// a write without a reply took effect. Errors include illegal_transition: `current` is out of date.
+    /// Replaces `current`, or creates the record. Errors include illegal_transition: `current` is out of
+    /// date.
     virtual result<Record> write(const Record& current, const Grant& grant, Instant deadline) = 0;
     /// Whether this client may replace `current`, which exists. Changes nothing.
     virtual result<void> check_write_permission(const Record& current, Instant deadline) = 0;
 };
-
-inline Instant halfway(Instant now, Instant deadline) noexcept { return now + (deadline - now) / 2; }
 
 } // namespace muster::platform

@@ -37,12 +37,18 @@ std::string random_writer(net::Runtime& runtime) {
     return fmt::format("{:016x}{:016x}", random[0], random[1]);
 }
 
+RetryClock clock_of(BlockingLoop& loop) {
+    return {[&loop] { return loop.runtime().monotonic_now(); },
+            [&loop](Instant when) { return loop.sleep_until(when); }};
+}
+
 class StoreLease final : public Lease {
 public:
     StoreLease(LeaseOptions options, std::unique_ptr<BlockingLoop> loop, const MakeStore& make_store)
         : subject_("lease " + printable(options.name)), time_to_live_(options.time_to_live),
           timeout_(options.timeout), loop_(std::move(loop)), store_(make_store(*loop_)),
-          protocol_(*store_, std::move(options), random_writer(loop_->runtime())) {
+          protocol_(*store_, std::move(options), random_writer(loop_->runtime()), clock_of(*loop_)) {
+        gate_->identity.name = store_->record_name();
         gate_->protocol = &protocol_;
     }
     ~StoreLease() override {
@@ -59,12 +65,18 @@ public:
     void release(Done done) override { submit(LeaseOperation::Release, std::move(done)); }
     void renew(Done done) override { submit(LeaseOperation::Renew, std::move(done)); }
     milliseconds time_to_live() const noexcept override { return time_to_live_; }
+    LeaseRecordIdentity record_identity() const override {
+        const std::lock_guard lock{gate_->identity_mutex};
+        return gate_->identity;
+    }
 
 private:
     /// The worker's thread outlives the lease, and uses its members only under this mutex.
     struct Gate {
         std::mutex mutex;
         LeaseProtocol* protocol = nullptr;
+        std::mutex identity_mutex; ///< `mutex` is held during I/O, for which the loop must not wait
+        LeaseRecordIdentity identity;
     };
 
     void submit(LeaseOperation operation, Done done) {
@@ -76,6 +88,8 @@ private:
                 return LeaseAnswer::failed(Error{Errc::cancelled, "the lease", {}, {}});
             LeaseAnswer answer = gate->protocol->run(operation, deadline);
             http::free_thread_state();
+            const std::lock_guard identity_lock{gate->identity_mutex};
+            gate->identity.id = gate->protocol->record_id();
             return answer;
         };
         worker_.run(subject_, run, std::move(done));

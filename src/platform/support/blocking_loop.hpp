@@ -26,6 +26,9 @@ public:
         return *std::move(outcome);
     }
 
+    /// Blocks. False: cancelled.
+    bool sleep_until(Instant when) { return run(runtime_->sleep_until(when)).has_value(); }
+
     /// Cancels the running task and all later ones. Any thread.
     void cancel();
 

@@ -17,6 +17,11 @@ namespace muster {
 inline constexpr std::string_view config_key_downing_provider = "cluster.downing-provider";
 inline constexpr std::string_view config_key_sbr_strategy = "cluster.split-brain-resolver.active-strategy";
 inline constexpr std::string_view config_key_sbr_weights = "cluster.split-brain-resolver.weights";
+/// The fields of LeaseRecordIdentity. Outside the data center `default`, "@" and its name follow.
+inline constexpr std::string_view config_key_lease_record_name =
+    "cluster.split-brain-resolver.lease-majority.record-name";
+inline constexpr std::string_view config_key_lease_record_id =
+    "cluster.split-brain-resolver.lease-majority.record-id";
 
 /// The digest of one setting: of key and canonical value together, so that equal values of two keys differ.
 Hash128 config_digest(std::string_view key, std::string_view value);
@@ -52,6 +57,8 @@ public:
 
     /// Sets this node's value of a key in its canonical text form; replaces an earlier one.
     void set(std::string key, std::string_view value);
+    /// As set(), for a value that may change: each check calls `value`. An empty value is an absent key.
+    void set_source(std::string key, std::function<std::string()> value);
     /// Compares `key` in every join.
     void require(std::string key, KeyPresence presence, KeyDifference difference = KeyDifference::Refuse);
     void add(ConfigChecker checker);
@@ -75,8 +82,9 @@ public:
 
 private:
     bool is_sensitive(std::string_view key) const noexcept;
+    std::optional<Hash128> own_digest(std::string_view key) const;
 
-    std::map<std::string, Hash128, std::less<>> own_;
+    std::map<std::string, std::function<std::optional<Hash128>()>, std::less<>> own_;
     struct Rule {
         KeyPresence presence{};
         KeyDifference difference{};

@@ -47,6 +47,16 @@ struct LeaseAnswer {
     std::optional<Watch> watch; ///< of Watching always, of NotHeld where the backend knows
 };
 
+/// The record in which a lease is kept. The join check compares it, because nodes with different records
+/// would both get their lease in a split. An empty field is not compared.
+struct LeaseRecordIdentity {
+    /// The record's name in its store, as configured. A difference refuses the join.
+    std::string name{};
+    /// Read from the store by the last operation, so it is equal by every path or endpoint. It may change
+    /// when the record is created again, so a difference gets only a warning.
+    std::string id{};
+};
+
 /// One named lease for one owner. Operations may be called on any thread, never throw and never block; `done`
 /// is called exactly once, on any thread, possibly before the call returns. A lease that is neither renewed
 /// nor released ends by itself (time to live), so a crashed owner does not keep it.
@@ -68,6 +78,8 @@ public:
     /// of the time to live while the lease is held.
     virtual void renew(Done done) = 0;
     virtual std::chrono::milliseconds time_to_live() const noexcept = 0;
+    /// What is known without asking the store.
+    virtual LeaseRecordIdentity record_identity() const { return {}; }
 };
 
 /// The owner name of a node: its host and port, so that a restarted process still has its lease.
