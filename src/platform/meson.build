@@ -5,7 +5,7 @@ cares = dependency('libcares', version: '>= 1.18', required: false)
 discovery_sources = files('discovery/file_discovery.cpp', 'discovery/kubernetes_discovery.cpp', 'discovery/make_discovery.cpp',
                           'discovery/sources.cpp')
 if cares.found()
-  discovery_sources += files('discovery/dns_client.cpp', 'discovery/dns_discovery.cpp')
+  discovery_sources += files('discovery/dns_client.cpp', 'discovery/dns_discovery.cpp', 'discovery/dns_search.cpp')
 endif
 muster_platform_lib = static_library('muster_platform', discovery_sources,
   files('http/client.cpp', 'http/codec.cpp', 'http/tls_client.cpp', 'http/url.cpp',

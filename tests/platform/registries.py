@@ -6,6 +6,7 @@ import shutil
 import signal
 import socket
 import struct
+import threading
 
 import servers
 
@@ -16,8 +17,9 @@ NAME = "nodes.muster.test"
 class Dnsmasq(servers.Server):
     """A name server for the zone `test`, without upstream servers."""
 
-    def __init__(self, folder, flags=()):
+    def __init__(self, folder, flags=(), port=None):
         super().__init__(folder, "127.0.0.1", tls=False)
+        self.port = port or self.port
         program = shutil.which("dnsmasq", path=f"{os.environ['PATH']}:/usr/sbin")
         assert program, "dnsmasq is missing; run src/tools/setup test"
         self.url = f"{self.host}:{self.port}"
@@ -44,6 +46,29 @@ class Dnsmasq(servers.Server):
     def filter_packets(self, action):
         super().filter_packets(action)
         servers.run("iptables", "-w", action, "INPUT", "-p", "udp", "--dport", self.port, "-j", "DROP")
+
+
+class FailingNameServer:
+    """Answers every query with SERVFAIL."""
+
+    def __init__(self):
+        self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        self.socket.bind(("127.0.0.1", 0))
+        self.address = self.socket.getsockname()
+        self.thread = threading.Thread(target=self.serve, daemon=True)
+        self.thread.start()
+
+    def serve(self):
+        while True:
+            query, client = self.socket.recvfrom(4096)
+            if not query:
+                return
+            self.socket.sendto(query[:2] + b"\x81\x82" + query[4:], client)
+
+    def close(self):
+        self.socket.sendto(b"", self.address)
+        self.thread.join()
+        self.socket.close()
 
 
 def replace(path, lines):

@@ -78,7 +78,7 @@ int open_channel(const std::string& servers, Channel& channel) {
     static const int initialised = ares_library_init(ARES_LIB_INIT_ALL);
     if (initialised != ARES_SUCCESS) return initialised;
     ares_options options{};
-    options.flags = ARES_FLAG_EDNS | ARES_FLAG_NOALIASES | (servers.empty() ? 0 : ARES_FLAG_NOSEARCH);
+    options.flags = ARES_FLAG_EDNS;
     options.timeout = first_attempt_ms;
     options.tries = attempts_max;
     options.ednspsz = udp_reply_bytes_max;
@@ -152,8 +152,8 @@ std::vector<Discovery::Nodes> resolve(const std::string& servers, std::span<cons
     for (std::size_t sent = 0; opened == ARES_SUCCESS;) {
         for (; sent < queries.size() && in_flight < queries_in_flight_max; ++sent) {
             ++in_flight;
-            ares_search(channel.get(), queries[sent].name.c_str(), class_internet,
-                        static_cast<int>(queries[sent].type), &on_dns_reply, &pending[sent]);
+            ares_query(channel.get(), queries[sent].name.c_str(), class_internet,
+                       static_cast<int>(queries[sent].type), &on_dns_reply, &pending[sent]);
         }
         const auto left = std::chrono::ceil<milliseconds>(deadline - std::chrono::steady_clock::now());
         if (in_flight == 0 || left.count() <= 0) break;

@@ -20,8 +20,8 @@ struct Query {
 using Deadline = std::chrono::steady_clock::time_point;
 
 /// The records for each query, in order: addresses with port 0, or SRV targets with their ports. A name that
-/// does not exist has no records. `servers` is "IP:PORT,IP:PORT"; if empty, /etc/resolv.conf supplies servers
-/// and search domains. Nothing is cached. Blocks until `deadline` at most.
+/// does not exist has no records. `servers` is "IP:PORT,IP:PORT"; if empty, /etc/resolv.conf supplies them.
+/// Names are asked as they are. Nothing is cached. Blocks until `deadline` at most.
 /// Errors of a query: timed_out, refused, malformed, io.
 std::vector<Discovery::Nodes> resolve(const std::string& servers, std::span<const Query> queries,
                                       Deadline deadline);

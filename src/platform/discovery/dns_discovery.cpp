@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // dns:NAME:PORT and srv:NAME
-#include "dns_client.hpp"
+#include "dns_search.hpp"
 #include "per_node.hpp"
 #include "platform/support/blocking_call.hpp"
 #include "platform/support/text.hpp"
@@ -26,17 +26,21 @@ dns::RecordType record_type_of(Family family) {
     return family == Family::V6 ? dns::RecordType::Aaaa : dns::RecordType::A;
 }
 
+std::vector<Discovery::Nodes> search_for(const DnsRequest& request, std::span<const dns::RecordType> types) {
+    const auto list = request.servers.empty() ? dns::SearchList::of_system() : dns::SearchList{};
+    return dns::search(request.servers, list, request.name, types, request.deadline);
+}
+
 /// Some servers fail on AAAA queries, so one failure is tolerated unless it concerns this node's own family.
 Discovery::Nodes resolve_addresses(const DnsRequest& request) {
-    const std::array queries{dns::Query{request.name, dns::RecordType::A},
-                             dns::Query{request.name, dns::RecordType::Aaaa}};
-    const auto answers = dns::resolve(request.servers, queries, request.deadline);
+    const std::array types{dns::RecordType::A, dns::RecordType::Aaaa};
+    const auto answers = search_for(request, types);
     std::vector<DiscoveredNode> nodes;
     for (const Discovery::Nodes& answer : answers)
         if (answer)
             for (const DiscoveredNode& record : *answer) nodes.push_back({record.host, *request.port});
-    for (std::size_t i = 0; i < queries.size(); ++i) {
-        const bool is_own = request.own_family && record_type_of(*request.own_family) == queries[i].type;
+    for (std::size_t i = 0; i < types.size(); ++i) {
+        const bool is_own = request.own_family && record_type_of(*request.own_family) == types[i];
         if (!answers[i] && (is_own || nodes.empty())) return answers[i].error();
     }
     return nodes;
@@ -45,12 +49,12 @@ Discovery::Nodes resolve_addresses(const DnsRequest& request) {
 /// Peers are dialled by what they advertise. They share this node's configuration, so the targets are
 /// resolved only if this node advertises an IP address.
 Discovery::Nodes resolve_service(const DnsRequest& request) {
-    const std::array service{dns::Query{request.name, dns::RecordType::Srv}};
-    Discovery::Nodes targets = std::move(dns::resolve(request.servers, service, request.deadline).front());
+    const std::array service{dns::RecordType::Srv};
+    Discovery::Nodes targets = std::move(search_for(request, service).front());
     if (!targets || !request.own_family) return targets;
     std::vector<dns::Query> queries;
     for (const DiscoveredNode& target : *targets)
-        queries.push_back({target.host + '.', record_type_of(*request.own_family)}); // absolute: no search
+        queries.push_back({target.host, record_type_of(*request.own_family)});
     const auto answers = dns::resolve(request.servers, queries, request.deadline);
     std::vector<DiscoveredNode> nodes;
     for (std::size_t i = 0; i < answers.size() && nodes.size() <= Discovery::nodes_max; ++i) {

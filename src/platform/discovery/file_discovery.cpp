@@ -13,10 +13,19 @@ namespace {
 constexpr std::size_t discovery_file_bytes_max = 1024 * 1024;
 
 std::string_view without_comment_and_blanks(std::string_view line) {
-    constexpr std::string_view blanks = " \t\r";
+    constexpr std::string_view blanks = " \t";
     line = line.substr(0, line.find('#'));
     line.remove_prefix(std::min(line.find_first_not_of(blanks), line.size()));
     return line.substr(0, line.find_last_not_of(blanks) + 1);
+}
+
+/// A line ends with LF, CR LF or CR.
+std::string_view take_discovery_line(std::string_view& text) {
+    const std::string_view line = text.substr(0, text.find_first_of("\r\n"));
+    text.remove_prefix(line.size());
+    if (text.starts_with('\r')) text.remove_prefix(1);
+    if (text.starts_with('\n')) text.remove_prefix(1);
+    return line;
 }
 
 /// The error does not quote the line, because a wrong path may name a file of secrets.
@@ -26,9 +35,7 @@ Discovery::Nodes parse_discovery_file(std::string_view text, const std::string& 
     text = without_byte_order_mark(text);
     std::vector<DiscoveredNode> nodes;
     for (std::size_t number = 1; !text.empty(); ++number) {
-        const std::size_t end = std::min(text.find('\n'), text.size() - 1) + 1;
-        const std::string_view line = without_comment_and_blanks(text.substr(0, text.find('\n')));
-        text.remove_prefix(end);
+        const std::string_view line = without_comment_and_blanks(take_discovery_line(text));
         if (line.empty()) continue;
         const auto error = [&](Errc code, std::string advice) {
             return Error{
