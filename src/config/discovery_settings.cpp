@@ -21,6 +21,10 @@ void add_discovery_settings(Settings& s, Draft& d) {
           "Pause between lookups until the node has joined. It is at least 10 ms per discovered node.");
     s.add("discovery-timeout", duration(daemon.discovery_timeout, milliseconds{1}),
           "Time limit of a lookup.");
+    s.add("discovery-terminating-timeout",
+          duration(daemon.cluster.discovery_terminating_timeout, milliseconds{1}),
+          "Time for which a terminating pod that does not reply holds back a bootstrap. With a limit, pods "
+          "behind a partition can be left as a second cluster.");
     s.add("discovery-dns-server", list(d.discovery_options.dns_servers, "IP:PORT"),
           "Name servers for the lookup. The default is those of /etc/resolv.conf, with its search domains.")
         .needs({"--discovery dns: or srv:",

@@ -178,6 +178,14 @@ json::object why_json(const ConvergenceReport& report) {
     for (const std::string& sentence : report.leader_waits_for) waits.emplace_back(to_utf8(sentence));
     why["leaderWaitsFor"] = std::move(waits);
     if (!report.resolver_waits_for.empty()) why["resolverWaitsFor"] = to_utf8(report.resolver_waits_for);
+    if (!report.bootstrap_waits_for.empty()) why["bootstrapWaitsFor"] = to_utf8(report.bootstrap_waits_for);
+    json::array holds;
+    for (const BootstrapHold& hold : report.bootstrap_holds)
+        holds.push_back(json::object{{"node", to_utf8(hold.node.to_string())},
+                                     {"reason", to_utf8(hold.reason)},
+                                     {"advice", to_utf8(hold.advice)},
+                                     {"terminating", hold.is_terminating}});
+    if (!holds.empty()) why["bootstrapHolds"] = std::move(holds);
     why["report"] = to_utf8(report.to_string());
     return why;
 }

@@ -57,6 +57,14 @@ net::Task<Discovery::Nodes> look_up_nodes(Discovery& source, net::Runtime& runti
     }
 }
 
+/// The core logs these holds too, but only the source knows what the nodes are called.
+void log_terminating(const ConvergenceReport& report, Logger& log) {
+    for (const BootstrapHold& hold : report.bootstrap_holds)
+        if (hold.is_terminating)
+            log.warning("node.discovery.terminating", hold.node.to_string(),
+                        {{"reason", "it holds back the bootstrap"}, {"advice", hold.advice}});
+}
+
 } // namespace
 
 result<void> validate_discovery(const DaemonConfig& config) {
@@ -87,6 +95,7 @@ net::Task<void> Daemon::discovery_ticks() {
     Gauge& failing = metrics.gauge("node.discovery.failing");
     Gauge& listed = metrics.gauge("node.discovery.nodes");
     std::optional<std::string> failure; // of the last lookup
+    Instant next_report = runtime_.monotonic_now() + config_.cluster.seed_node_timeout;
     while (!tasks_.stopping()) {
         auto lookup = look_up_nodes(*config_.discovery, runtime_, core_.self().address(),
                                     runtime_.monotonic_now() + config_.discovery_timeout);
@@ -106,6 +115,10 @@ net::Task<void> Daemon::discovery_ticks() {
             if (std::exchange(failure, reason) != reason)
                 runtime_.log().warning("node.discovery.failed", {}, {{"source", name}, {"reason", reason}});
             feed([&](const Now& now, Effects& out) { core_.on_discovery_failed(now, out); });
+        }
+        if (!core_.is_joined() && runtime_.monotonic_now() >= next_report) {
+            next_report = runtime_.monotonic_now() + config_.cluster.seed_node_timeout;
+            log_terminating(report(), runtime_.log());
         }
         auto slept = co_await runtime_.sleep_for(discovery_pause());
         if (!slept) co_return;

@@ -4,11 +4,23 @@
 #include "daemon_impl.hpp"
 #include "downing.hpp"
 #include <algorithm>
+#include <muster/node/discovery.hpp>
 
 namespace muster {
 
 using Daemon = ClusterDaemonHandle::Daemon;
 using std::chrono::milliseconds;
+
+namespace {
+
+LogFields fields_of(const LeaseRecordIdentity& record) {
+    LogFields fields;
+    if (!record.name.empty()) fields.push_back({"record_name", record.name});
+    if (!record.id.empty()) fields.push_back({"record_id", record.id});
+    return fields;
+}
+
+} // namespace
 
 bool Daemon::uses_lease() const { return asks_lease(config_) && !config_.sbr->dry_run && config_.lease; }
 
@@ -109,7 +121,7 @@ void Daemon::note_lease_works(const LeaseAnswer& answer) {
             {{"reason", answer.reason()},
              {"advice", "the check is retried; without the lease no side survives a split"}});
     else if (!lease_works_)
-        runtime_.log().info("node.lease.available", {}, {});
+        runtime_.log().info("node.lease.available", {}, fields_of(config_.lease->record_identity()));
     if (works && answer.error)
         runtime_.log().warning("node.lease.unsafe", {}, {{"reason", answer.error->message()}});
     lease_works_ = works;
@@ -150,6 +162,9 @@ ConvergenceReport Daemon::report() const {
     if (ended_) return {};
     ConvergenceReport report = core_.not_converged_report();
     if (resolver_) report.resolver_waits_for = resolver_->lease_wait(runtime_.now());
+    for (BootstrapHold& hold : report.bootstrap_holds)
+        if (hold.is_terminating)
+            hold.advice = config_.discovery->advice_on_terminating(hold.node) + "; " + hold.advice;
     return report;
 }
 

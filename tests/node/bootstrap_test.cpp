@@ -99,6 +99,30 @@ TEST_F(Bootstrap, OneNameForAllNodesFormsOneClusterWithBootstrapExpect) {
     EXPECT_TRUE(agree(world.all()));
 }
 
+TEST_F(Bootstrap, AFirstSeedJoinsAMemberUnderAnotherNameThatListsItAmongOtherSeeds) {
+    seeds = {world.address_of(1), world.address_of(0), world.address_of(4)};
+    SimNode& member = start(1);
+    ASSERT_TRUE(agree({&member}));
+    seeds = {world.address_of(0), named("member", {1})};
+    SimNode& first = start(0);
+    EXPECT_TRUE(agree({&member, &first}));
+    EXPECT_EQ(metric(first, "cluster.join.self"), 0);
+}
+
+TEST_F(Bootstrap, AFirstSeedWarnsWhenItBootstrapsBesideAMemberThatMayBeOfAnotherDeployment) {
+    seeds = {world.address_of(1), world.address_of(4)};
+    SimNode& member = start(1);
+    ASSERT_TRUE(agree({&member}));
+    seeds = {world.address_of(0), named("member", {1})};
+    SimNode& first = start(0);
+    ASSERT_TRUE(agree({&first}));
+    EXPECT_TRUE(std::ranges::any_of(first.log->records(), [&](const LogRecord& record) {
+        const std::string line = record.to_line();
+        return line.find("WARNING cluster.join.bootstrap_in_doubt") != std::string::npos &&
+               line.find(member.address().host_port()) != std::string::npos;
+    }));
+}
+
 TEST_F(Bootstrap, AStaleNameDoesNotLeadIntoAnotherDeployment) {
     ASSERT_TRUE(agree({&start(0), &start(1)}));
     seeds = {named("stale", {1}), world.address_of(3)};

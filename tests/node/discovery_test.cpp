@@ -4,6 +4,7 @@
 
 #include <map>
 #include <muster/cluster/core/core.hpp>
+#include <muster/cluster/core/join_process.hpp>
 #include <muster/node/discovery.hpp>
 #include <stdexcept>
 
@@ -31,10 +32,17 @@ struct ScriptedDiscovery final : Discovery {
 struct Discovered : Bootstrap {
     Discovered() { expect = 3; }
 
+    ConvergenceReport report_of(SimNode& node) {
+        std::optional<ConvergenceReport> report;
+        node.daemon().not_converged_report([&](ConvergenceReport one) { report = std::move(one); });
+        EXPECT_TRUE(world.run_until([&] { return report.has_value(); }));
+        return report.value_or(ConvergenceReport{});
+    }
     SimNode& start(std::size_t host, const std::function<void(RemoteAdapterConfig&)>& change = {}) {
         return Bootstrap::start(host, [&](RemoteAdapterConfig& config) {
             config.daemon.cluster.seed_nodes.clear();
             config.daemon.discovery = source;
+            config.daemon.cluster.discovery_terminating_timeout = terminating_timeout;
             if (change) change(config);
         });
     }
@@ -62,6 +70,7 @@ struct Discovered : Bootstrap {
         });
     }
 
+    std::optional<std::chrono::milliseconds> terminating_timeout;
     const Error outage{Errc::refused, "name server", {}, {}};
     const std::shared_ptr<ScriptedDiscovery> source = std::make_shared<ScriptedDiscovery>();
 };
@@ -122,6 +131,65 @@ TEST_F(Discovered, ATerminatingNodeThatDoesNotAnswerHoldsBackTheBootstrap) {
     EXPECT_TRUE(agree(world.all(), 2s));
 }
 
+TEST_F(Discovered, TheLogAndTheReportNameATerminatingNodeAndTheCure) {
+    auto nodes = listing({0, 1, 2, 3});
+    nodes.back().is_terminating = true;
+    source->answer = nodes;
+    start_each({0, 1, 2});
+    run_for(7s);
+    const std::string cure = source->advice_on_terminating(world.address_of(3));
+    for (SimNode* node : world.all()) {
+        EXPECT_EQ(logged(*node, cure), 1);
+        const ConvergenceReport report = report_of(*node);
+        ASSERT_EQ(report.bootstrap_holds.size(), 1U);
+        EXPECT_EQ(report.bootstrap_holds[0].node, world.address_of(3));
+        EXPECT_NE(report.to_string().find(cure + "; discovery-terminating-timeout"), std::string::npos);
+    }
+    source->answer = listing({0, 1, 2});
+    ASSERT_TRUE(agree(world.all(), 2s));
+    EXPECT_EQ(report_of(world[0]).to_string().find("bootstrap"), std::string::npos);
+}
+
+TEST_F(Discovered, TheReportSaysHowManyNodesHaveCommitted) {
+    source->answer = listing({0, 1});
+    start_each({0, 1});
+    run_for(3s);
+    EXPECT_EQ(report_of(world[0]).bootstrap_waits_for, "2 of the 3 nodes of bootstrap-expect have committed");
+    EXPECT_NE(report_of(world[1]).bootstrap_waits_for.find(world.address_of(0).host_port()),
+              std::string::npos);
+}
+
+TEST_F(Discovered, TheTerminatingTimeoutEndsTheHoldWithAWarning) {
+    terminating_timeout = 30s;
+    auto nodes = listing({0, 1, 2, 3});
+    nodes.back().is_terminating = true;
+    source->answer = nodes;
+    cut({3});
+    start_each({0, 1, 2});
+    run_for(29s);
+    EXPECT_EQ(bootstraps(), 0);
+    EXPECT_TRUE(agree(world.all(), 3s));
+    EXPECT_EQ(bootstraps(), 1);
+    EXPECT_EQ(total("cluster.join.bootstrap_in_doubt"), 1);
+}
+
+TEST_F(Discovered, TheTerminatingTimeoutAlsoEndsACommitmentToThatNode) {
+    terminating_timeout = 30s;
+    source->answer = listing({0, 1});
+    start_each({0, 1});
+    run_for(3s);
+    cut({0});
+    auto listed = listing({0, 1, 2, 3});
+    listed.front().is_terminating = true;
+    source->answer = listed;
+    run_for(1s);
+    auto nodes = start_each({2, 3});
+    nodes.push_back(&world[1]);
+    run_for(29s);
+    EXPECT_EQ(bootstraps(), 0);
+    EXPECT_TRUE(agree(nodes, 15s));
+}
+
 TEST_F(Discovered, ATerminatingNodeThatAnswersHoldsNothingBackAndDoesNotCount) {
     auto nodes = listing({0, 1, 2, 3});
     nodes.front().is_terminating = true;
@@ -177,6 +245,31 @@ TEST_F(Discovered, APartialAnswerDoesNotLiftAHold) {
     source->answer = std::vector<DiscoveredNode>{{"astray", World::port}};
     run_for(30s);
     EXPECT_EQ(metric(node, "cluster.join.self"), 0);
+}
+
+TEST_F(Discovered, AnAddressThatKeepsObjectingHoldsForAMinuteAfterItWasLastListed) {
+    const std::vector self{world.address_of(0)};
+    const Address other = world.address_of(1);
+    const std::vector both{self[0], other};
+    const std::vector<std::function<void(SeedProcess&, Instant)>> objections{
+        [&](SeedProcess& process, Instant now) { process.on_handshake_refused(other, "TLS", now); },
+        [&](SeedProcess& process, Instant) { process.on_connected(other); },
+        [&](SeedProcess& process, Instant now) {
+            process.on_connected(other);
+            process.on_disconnected(other, now);
+        }};
+    for (const auto& object : objections) {
+        SeedProcess process(SeedChoice::FirstSeed, self[0], both, {.is_discovered = true});
+        process.start({});
+        int second = 0;
+        for (; second < 600; ++second) {
+            const Instant now{std::chrono::seconds{second}};
+            object(process, now);
+            process.relist(second < 100 || second == 130 ? both : self, {}, now);
+            if (process.tick(now).join) break;
+        }
+        EXPECT_EQ(second, 191);
+    }
 }
 
 TEST_F(Discovered, NodesRecogniseThemselvesAndEachOtherUnderOtherNames) {

@@ -7,13 +7,14 @@ import pathlib
 import random
 import signal
 import statistics
+import subprocess
 import sys
 import time
 
 import cases
 import servers
 from cases import case
-from registries import PORT, Dnsmasq, DnsRegistry, FileRegistry, PodRegistry
+from registries import PORT, Dnsmasq, DnsRegistry, FailingNameServer, FileRegistry, PodRegistry
 from servers import Kubernetes, wait_until
 
 import muster_process as mp
@@ -40,8 +41,10 @@ class Nodes:
     """Processes with one configuration, by their IP address."""
 
     def __init__(self, options, folder, flags, expect=3, prefix=()):
-        self.command = [*prefix, options.build.resolve() / "src/tools/muster-node", "--management-listen", "off",
+        self.command = [*prefix, options.build.resolve() / "src/tools/muster-node",
                         "--bootstrap-expect", expect, *flags]
+        if "--management-listen" not in flags:
+            self.command += ["--management-listen", "off"]
         self.folder = folder
         self.running = {}
 
@@ -197,6 +200,23 @@ def srv_records_lead_to_the_nodes(options, folder):
 
 
 @case("dns")
+def a_search_domain_that_fails_is_passed_over_as_by_the_system(options, folder):
+    (address,) = loopback(0, 1)
+    resolv_conf = folder / "resolv.conf"
+    resolv_conf.write_text("nameserver 127.0.0.1\nsearch broken.example none.test muster.test\n")
+    mocked = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(resolv_conf)]
+    if subprocess.run([*mocked, "true"], capture_output=True, check=False).returncode != 0:
+        raise servers.NotRun("unshare --mount or a bind mount on /etc/resolv.conf is forbidden; run as root")
+    with contextlib.closing(FailingNameServer()) as failing:
+        with Dnsmasq(folder / "server", [f"--server=/broken.example/127.0.0.1#{failing.address[1]}"], 53) as server:
+            DnsRegistry(server).publish(address)
+            with Nodes(options, folder, ["--discovery", f"dns:nodes:{PORT}"], expect=1, prefix=mocked) as nodes:
+                nodes.start(address)
+                nodes.expect_one_cluster()
+            assert address in servers.run(*mocked, "getent", "hosts", "nodes")
+
+
+@case("dns")
 def aaaa_records_lead_to_the_nodes(options, folder):
     addresses = [f"fd00::{i}" for i in (1, 2, 3)]
     try:
@@ -254,6 +274,25 @@ def a_terminating_pod_that_does_not_answer_holds_back_the_bootstrap(options, fol
         assert nodes.bootstraps() == 0
         registry.withdraw(dying)
         nodes.expect_one_cluster()
+
+
+@case("kubernetes")
+def the_log_and_muster_why_name_a_terminating_pod_and_a_timeout_ends_its_hold(options, folder):
+    address, dying = loopback(0, 2)
+    management = f"127.0.0.1:{mp.free_ports(1)[0]}"
+    with registry_of(options, folder) as registry:
+        registry.publish(address, dying)
+        registry.terminate(dying)
+        cure = f"kubectl delete pod {registry.path(dying).rsplit('/', 1)[1]} --namespace {registry.server.namespace}"
+        with Nodes(options, folder, [*registry.flags, "--management-listen", management], expect=1) as nodes:
+            nodes.start(address)
+            wait_until("the cure is logged", lambda: cure in nodes.log(address))
+            why = servers.run(options.build / "src/tools/muster", "--url", f"http://{management}", "why")
+            assert cure in why and "discovery-terminating-timeout" in why, why
+        with Nodes(options, folder, [*registry.flags, "--discovery-terminating-timeout", "1s"], expect=1) as nodes:
+            nodes.start(address)
+            nodes.expect_one_cluster()
+            assert nodes.metrics("cluster.join.bootstrap_in_doubt") == [1]
 
 
 @case("kubernetes")

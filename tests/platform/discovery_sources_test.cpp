@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The discovery sources against files and scripted servers. discovery.py runs nodes against real ones.
 #include "../node/lease_support.hpp"
+#include "platform/discovery/dns_search.hpp"
 #include "platform/support/blocking_loop.hpp"
 #include "scripted_name_server.hpp"
 #include "scripted_server.hpp"
@@ -73,6 +74,8 @@ TEST_F(DiscoverySource, AFileListsOneNodePerLine) {
     EXPECT_EQ(look_up("file:" + file).value(), (Listed{{"127.0.0.1", 1}, {"::1", 2}, {"node.test", 3}}));
     write("\xEF\xBB\xBF" + std::string{"127.0.0.1:1\r\n"});
     EXPECT_EQ(look_up("file:" + file).value(), (Listed{{"127.0.0.1", 1}}));
+    write("# nodes\r127.0.0.1:1\r127.0.0.1:2 # second\r");
+    EXPECT_EQ(look_up("file:" + file).value(), (Listed{{"127.0.0.1", 1}, {"127.0.0.1", 2}}));
     write("");
     EXPECT_EQ(look_up("file:" + file).value(), Listed{});
 }
@@ -82,6 +85,7 @@ TEST_F(DiscoverySource, AMissingMalformedHugeOrEndlessFileIsAShortError) {
     for (std::size_t i = 0; i <= Discovery::nodes_max; ++i) many += "a:1\n";
     for (const auto& [text, cause] : std::vector<std::pair<std::string, std::string>>{
              {"a:1\nb\n", "line 2"},
+             {"a:1\r\n\r\rb", "line 4"},
              {"a:0", "use HOST:PORT"},
              {"a:1\n$(POD_NAME).x:1", "line 2"},
              {"127.0.0.:1", "line 1"},
@@ -109,6 +113,22 @@ TEST_F(DiscoverySource, PodsCountFromTheirAddressUntilTheyHaveEnded) {
         {"status": {"phase": "Succeeded", "podIP": "127.0.0.5"}})");
     EXPECT_EQ(pods(reply).value(), (Listed{{"127.0.0.2", 2551}, {"127.0.0.3", 2551, true}}));
     EXPECT_EQ(pods(reply, 7).value().front().port, 7);
+}
+
+TEST_F(DiscoverySource, TheAdviceOnATerminatingPodNamesItAndTheCommandThatRemovesIt) {
+    const test::ScriptedServer server{pod_list(R"(
+        {"status": {"podIP": "127.0.0.2"}, "metadata": {"name": "shop-a", "deletionTimestamp": "t"}},
+        {"status": {"podIP": "fd00::3"}, "metadata": {"name": "shop-b", "deletionTimestamp": "t"}})")};
+    const auto source =
+        make_discovery("kubernetes:app=a", {.kubernetes = {server.url(), file, "unused", "ns"}}).value();
+    const auto at = [](const std::string& host) {
+        return Address::parse("akka.tcp://test@" + host + ":2551").value();
+    };
+    net::Runtime& runtime = loop->runtime();
+    ASSERT_TRUE(loop->run(source->lookup(runtime, at("127.0.0.1"), runtime.monotonic_now() + timeout)));
+    EXPECT_THAT(source->advice_on_terminating(at("127.0.0.2")),
+                HasSubstr("kubectl delete pod shop-a --namespace ns --force"));
+    EXPECT_THAT(source->advice_on_terminating(at("[fd00::3]")), HasSubstr("pod shop-b is Terminating"));
 }
 
 TEST_F(DiscoverySource, ADualStackPodIsListedWithTheKindOfAddressThatThisNodeHas) {
@@ -160,6 +180,38 @@ TEST_F(DiscoverySource, OnlyAFailureForTheOwnKindOfAddressFailsTheLookup) {
     own_host = "::1";
     EXPECT_THAT(look_up("dns:a.test:9", server).error().message(),
                 HasSubstr("AAAA a.test at " + server.address()));
+}
+
+TEST(SearchList, OrdersItsCandidatesAsResolvConfSays) {
+    using testing::ElementsAre;
+    const auto list = dns::SearchList::parse(
+        "domain old.test\n# search no.test\nsearch a.test.\tb.test\r\noptions edns0 ndots:2\n",
+        "host.c.test");
+    EXPECT_THAT(list.candidates("x.y"), ElementsAre("x.y.a.test", "x.y.b.test", "x.y"));
+    EXPECT_THAT(list.candidates("x.y.z"), ElementsAre("x.y.z", "x.y.z.a.test", "x.y.z.b.test"));
+    EXPECT_THAT(list.candidates("x."), ElementsAre("x"));
+    EXPECT_THAT(list.candidates(std::string(250, 'x')), ElementsAre(std::string(250, 'x')));
+    EXPECT_THAT(dns::SearchList::parse("", "host.c.test").candidates("x"), ElementsAre("x.c.test", "x"));
+    EXPECT_THAT(dns::SearchList::parse("search .", "host.c.test").candidates("x"), ElementsAre("x"));
+}
+
+TEST(SearchList, GoesOnAfterAFailingDomainAndReportsItOnlyIfNoOtherHasTheName) {
+    const ScriptedNameServer server{[](const DnsQuestion& q) {
+        if (q.asks_for("broken")) return q.reply({}, DnsQuestion::server_failure);
+        if (q.asks_for("good")) return q.type == DnsQuestion::a ? q.reply({loopback_v4}) : q.reply({});
+        if (q.asks_for("later")) return q.reply({loopback_v6});
+        return q.reply({}, DnsQuestion::no_such_name);
+    }};
+    const auto search = [&](std::vector<std::string> domains) {
+        const std::array types{dns::RecordType::A, dns::RecordType::Aaaa};
+        return dns::search(server.address(), {std::move(domains)}, "nodes", types,
+                           std::chrono::steady_clock::now() + 60s);
+    };
+    const auto found = search({"broken.test", "none.test", "good.test", "later.test"});
+    EXPECT_EQ(found.at(0).value(), (Listed{{"127.0.0.2", 0}}));
+    EXPECT_EQ(found.at(1).value(), Listed{}) << "both kinds of address come from one domain";
+    EXPECT_THAT(search({"none.test", "broken.test"}).at(0).error().message(), HasSubstr("nodes.broken.test"));
+    EXPECT_EQ(search({"none.test"}).at(1).value(), Listed{});
 }
 
 TEST_F(DiscoverySource, SrvTargetsAreResolvedUnlessThisNodeAdvertisesAName) {

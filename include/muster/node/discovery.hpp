@@ -35,6 +35,11 @@ public:
     /// time, on the thread of `runtime`. The lookup must not block that thread. It must complete by
     /// `deadline`, and soon after a cancellation. An exception counts as an error.
     virtual net::Task<Nodes> lookup(net::Runtime& runtime, Address self, Instant deadline) = 0;
+    /// Tells an operator what the terminating node at `node` is called and how to remove it, for the log and
+    /// `muster why`. Called on the thread of a lookup, which it must not block. Must not throw.
+    virtual std::string advice_on_terminating(const Address& node) const {
+        return "if " + node.host_port() + " has stopped for good, remove it from " + name();
+    }
 };
 
 } // namespace muster

@@ -54,7 +54,9 @@ std::optional<Address> SeedProcess::name_of(const Address& node) const {
 }
 
 bool SeedProcess::lists_self() const noexcept {
-    const auto is_self = [this](const Seed& seed) { return seed.leads_to == self_ && !seed.is_terminating; };
+    const auto is_self = [this](const Seed& seed) {
+        return seed.leads_to == self_ && !seed.terminating_since;
+    };
     return is_self_listed_ || std::ranges::any_of(seeds_, is_self);
 }
 
@@ -74,9 +76,15 @@ void SeedProcess::relist(std::span<const Address> seeds, std::span<const Address
             !std::ranges::binary_search(seeds_.begin(), seeds_.begin() + known, seed, {}, &Seed::address))
             seeds_.push_back({.address = seed});
     if (std::ssize(seeds_) != known || is_self_listed_ != was_self_listed) next_ask_ = now;
-    for (Seed& seed : seeds_) seed.is_terminating = is_in(terminating, seed);
+    const auto track = [now](std::optional<Instant>& since, bool is_so) {
+        since = is_so ? std::optional{since.value_or(now)} : std::nullopt;
+    };
+    for (Seed& seed : seeds_) {
+        track(seed.terminating_since, is_in(terminating, seed));
+        track(seed.unlisted_since, !is_in(seeds, seed));
+    }
     // A partial answer must not lift a hold.
-    std::erase_if(seeds_, [&](const Seed& seed) { return !is_in(seeds, seed) && !hold_of(seed, now); });
+    std::erase_if(seeds_, [&](const Seed& seed) { return seed.unlisted_since && !hold_of(seed, now); });
     std::ranges::sort(seeds_, {}, &Seed::address);
 }
 
@@ -135,7 +143,7 @@ SeedProcess::Step SeedProcess::ask_some(Instant now) {
         const bool is_lowest = (answers || !seed.is_asked) && answering++ < discovered_fanout;
         const bool has_turn = (i + count - turn_ % count) % count < discovered_fanout;
         const bool is_needed =
-            (is_permitted_ && !seed.is_absent) || seed.is_terminating || hold_of(seed, now);
+            (is_permitted_ && !seed.is_absent) || seed.terminating_since || hold_of(seed, now);
         const bool is_due = seed.ask_again_at && now >= *seed.ask_again_at;
         if (is_lowest || has_turn || is_needed || is_due) ask(seed, now, step);
     }
@@ -285,7 +293,8 @@ SeedProcess::Step SeedProcess::on_other_address(const Address& seed, const Addre
         seeds_.push_back({.address = advertised,
                           .name = seed,
                           .deployment = Deployment::Unknown,
-                          .is_terminating = listed->is_terminating});
+                          .terminating_since = listed->terminating_since,
+                          .unlisted_since = listed->unlisted_since});
         ask(seeds_.back(), now, step);
     }
     if (const Seed* const found = find(advertised);
@@ -306,13 +315,29 @@ SeedProcess::Step SeedProcess::on_deployment(const Address& node, bool is_same, 
     return step;
 }
 
-std::optional<std::string_view> SeedProcess::hold_of(const Seed& seed, Instant now) {
+bool SeedProcess::is_overdue(const Seed& seed, Instant now) const {
+    if (!seed.terminating_since || !options_.terminating_timeout) return false;
+    const Instant silent_since = std::max(*seed.terminating_since, seed.answered_at.value_or(Instant::min()));
+    return now - silent_since >= *options_.terminating_timeout;
+}
+
+std::vector<Address> SeedProcess::overdue(Instant now) const {
+    std::vector<Address> all;
+    for (const Seed& seed : seeds_)
+        if (is_overdue(seed, now)) all.push_back(seed.address);
+    return all;
+}
+
+std::optional<std::string_view> SeedProcess::hold_of(const Seed& seed, Instant now) const {
+    // An address that discovery has dropped may belong to somebody else, who would object for ever.
+    if (seed.unlisted_since && now - *seed.unlisted_since >= objection_lasts) return std::nullopt;
+    if (is_overdue(seed, now)) return std::nullopt;
     if (seed.objected_at && now - *seed.objected_at < objection_lasts) return seed.reason;
     if (seed.owes_answer) return unanswered;
     if (seed.lookup_delayed_since && now - *seed.lookup_delayed_since < lookup_hold)
         return "the lookup of its name is slow or fails temporarily";
     // A refused connection is no answer: a proxy in front of the node may have stopped first.
-    if (seed.is_terminating && !(seed.answered_at && now - *seed.answered_at < answer_lasts))
+    if (seed.terminating_since && !(seed.answered_at && now - *seed.answered_at < answer_lasts))
         return "it is terminating and does not reply";
     return std::nullopt;
 }
@@ -320,7 +345,8 @@ std::optional<std::string_view> SeedProcess::hold_of(const Seed& seed, Instant n
 std::vector<SeedProcess::Objection> SeedProcess::objections(Instant now) const {
     std::vector<Objection> all;
     for (const Seed& seed : seeds_)
-        if (const auto reason = hold_of(seed, now)) all.push_back({seed.address, std::string(*reason)});
+        if (const auto reason = hold_of(seed, now))
+            all.push_back({seed.address, std::string(*reason), seed.terminating_since.has_value()});
     return all;
 }
 

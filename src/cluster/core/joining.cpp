@@ -20,6 +20,9 @@ constexpr Duration invitation_interval = std::chrono::milliseconds{50};
 constexpr Duration proposer_unlisted_max = std::chrono::seconds{10};
 /// Every joiner asks the lowest addresses. A commit for each InitJoin would trip the proposer's flood limit.
 constexpr Duration commit_repeat_interval = std::chrono::milliseconds{100};
+/// As many as a seed process finds under its seeds' names. Further ones are only logged.
+constexpr std::size_t other_members_max = 256;
+constexpr const char* terminating_advice = "discovery-terminating-timeout limits this wait";
 
 } // namespace
 
@@ -28,6 +31,13 @@ void warn_of_settings(const std::vector<std::string>& keys, const Address& peer,
     count(out, "cluster.join.settings_differ");
     log(out, LogLevel::Warning, "cluster.join.settings_differ", peer.to_string(),
         {{"keys", boost::algorithm::join(keys, ",")}});
+    const auto is_lease = [](const std::string& key) { return key.starts_with(config_key_lease_record_id); };
+    if (std::ranges::none_of(keys, is_lease)) return;
+    count(out, "cluster.join.lease_differs");
+    log(out, LogLevel::Warning, "cluster.join.lease_differs", peer.to_string(),
+        {{"reason", "its lease is another file or is in another store, so both sides of a split can survive"},
+         {"advice", "make lease-file, etcd-endpoint or kubernetes-api-url lead to the same record on all "
+                    "nodes; ignore this if the record has just been created again"}});
 }
 
 Join own_join(const CoreState& core) {
@@ -158,6 +168,7 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
     options.listen_min = listen_min_;
     options.needs_permission = needs_quorum();
     options.is_discovered = discovered_.has_value();
+    options.terminating_timeout = core_.settings().discovery_terminating_timeout;
     if (discovered_) options.retry_interval = options.ask_again_after.value_or(options.retry_interval);
     process_.emplace(choice, core_.self().address(), seeds_.addresses, options);
     if (discovered_) process_->relist(seeds_.addresses, discovered_->terminating, now.monotonic);
@@ -167,10 +178,12 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
 void Joining::end_seed_process() noexcept {
     process_.reset();
     held_request_.reset();
+    other_members_.clear();
     quorum_.abandon();
 }
 
 SeedProcess& Joining::process(const Now& now) {
+    driven_at_ = now.monotonic;
     if (needs_quorum() && process_->kind() == SeedChoice::FirstSeed) {
         const bool may_propose = core_.settings().bootstrap && discovery_veto() == nullptr;
         may_propose ? quorum_.propose() : quorum_.abandon();
@@ -200,6 +213,47 @@ void Joining::report_silent_seeds(Effects& out) const {
          {"seeds", std::to_string(seeds_.addresses.size())}});
 }
 
+void Joining::explain_wait(ConvergenceReport& report) const {
+    if (!process_ || process_->has_ended() || !core_.settings().bootstrap) return;
+    if (process_->kind() != SeedChoice::FirstSeed && !needs_quorum()) return;
+    for (SeedProcess::Objection& hold : process_->objections(driven_at_))
+        report.bootstrap_holds.push_back({std::move(hold.seed), std::move(hold.reason),
+                                          hold.is_terminating ? terminating_advice : "",
+                                          hold.is_terminating});
+    if (!needs_quorum() || process_->kind() != SeedChoice::FirstSeed) return;
+    const std::size_t supporters = quorum_.supporters(driven_at_);
+    const std::size_t expected = core_.settings().bootstrap_expect;
+    if (const char* const veto = discovery_veto())
+        report.bootstrap_waits_for = veto;
+    else if (const Address* const proposer = quorum_.proposer())
+        report.bootstrap_waits_for = "this node is committed to the attempt of " + proposer->host_port();
+    else if (supporters < expected)
+        report.bootstrap_waits_for = std::to_string(supporters) + " of the " + std::to_string(expected) +
+                                     " nodes of bootstrap-expect have committed";
+}
+
+/// Names every reason to believe that this bootstrap forms a second cluster.
+void Joining::report_bootstrap(const Now& now, Effects& out) const {
+    const auto warn = [&out](const Address& node, LogFields fields) {
+        count(out, "cluster.join.bootstrap_in_doubt");
+        log(out, LogLevel::Warning, "cluster.join.bootstrap_in_doubt", node.to_string(), std::move(fields));
+    };
+    for (const auto& [node, member] : other_members_)
+        warn(node,
+             {{"seed", member.seed.to_string()},
+              {"reason", "a member with other seeds replies at this seed's address, so this node may "
+                         "be forming a second cluster"},
+              {"advice", "to join that member, list the address that it advertises, or use its seeds"}});
+    for (const Address& node : process_->overdue(now.monotonic))
+        warn(node, {{"reason", "it is terminating and has not replied for discovery-terminating-timeout; if "
+                               "it still runs, this node is forming a second cluster"}});
+    if (needs_quorum()) return;
+    log(out, LogLevel::Warning, "cluster.join.founding_cluster", {},
+        {{"reason", other_members_.empty() ? "no seed replied as a member" : "no member has the same seeds"},
+         {"seeds", std::to_string(seeds_.addresses.size())},
+         {"advice", "set bootstrap-expect, or a restart during a partition forms a second cluster"}});
+}
+
 bool Joining::carry_out(const SeedProcess::Step& step, const Now& now, Effects& out) {
     if (step.retried) report_silent_seeds(out);
     for (const SeedProcess::Objection& objection : step.objections) {
@@ -215,11 +269,7 @@ bool Joining::carry_out(const SeedProcess::Step& step, const Now& now, Effects& 
     for (const Address& node : step.probe_to)
         send(out, node, ClusterProbe{core_.self(), 0, {.deployment = seeds_.deployment}});
     if (!step.join) return false;
-    if (*step.join == core_.self().address() && !needs_quorum())
-        log(out, LogLevel::Warning, "cluster.join.founding_cluster", {},
-            {{"reason", "no seed replied as a member"},
-             {"seeds", std::to_string(seeds_.addresses.size())},
-             {"advice", "set bootstrap-expect, or a restart during a partition forms a second cluster"}});
+    if (*step.join == core_.self().address()) report_bootstrap(now, out);
     return join_now(Address(*step.join), now, out);
 }
 
@@ -295,10 +345,12 @@ const char* Joining::discovery_veto() const {
 }
 
 /// The address of a deleted pod may stay silent for ever, and then nothing else would end the commitment.
+/// A pod that stays terminating beyond its timeout counts as deleted.
 void Joining::drop_unlisted_proposer(Instant now) {
     const Address* const proposer = quorum_.proposer();
     std::optional<Instant>& since = discovered_->proposer_unlisted_since;
-    if (proposer == nullptr || process_->is_seed(*proposer) || discovery_veto() != nullptr)
+    if (proposer == nullptr || discovery_veto() != nullptr) return since.reset();
+    if (process_->is_seed(*proposer) && std::ranges::count(process_->overdue(now), *proposer) == 0)
         return since.reset();
     if (!since) since = now;
     if (now - *since < proposer_unlisted_max) return;
@@ -347,11 +399,18 @@ bool Joining::on_info(const ClusterInfo& m, const Now& now, Effects& out) {
         log(out, LogLevel::Warning, "cluster.join.other_deployment", node.to_string(),
             {{"seed", name->to_string()},
              {"reason", "it replies at this seed's address, but has other seeds"}});
+    other_members_.erase(node);
+    if (!is_same && m.claim.is_member && other_members_.size() < other_members_max)
+        other_members_.emplace(node, OtherMember{*name, m.claim.deployment});
     return carry_out(process(now).on_deployment(node, is_same, now.monotonic), now, out);
 }
 
 void Joining::on_probe(const ClusterProbe& m, const Now& now, Effects& out) {
-    if (!process_ || !m.claim.is_member || m.claim.deployment != seeds_.deployment) return;
+    if (!process_ || !m.claim.is_member) return;
+    // Members probe their seeds. If this node's seed leads to their deployment too, the lists name one
+    // cluster.
+    const auto is_theirs = [&](const auto& other) { return other.second.deployment == m.claim.deployment; };
+    if (m.claim.deployment != seeds_.deployment && std::ranges::none_of(other_members_, is_theirs)) return;
     if (now.monotonic < next_invitation_) return;
     next_invitation_ = now.monotonic + invitation_interval;
     send(out, m.from.address(), InitJoin{core_.self().address(), config_.required_digests()});

@@ -5,7 +5,9 @@
 #include "core_state.hpp"
 #include "seed_list.hpp"
 #include <cstdint>
+#include <map>
 #include <muster/cluster/core/join_process.hpp>
+#include <muster/cluster/core/report.hpp>
 #include <muster/cluster/protocol/config_compat.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <muster/error.hpp>
@@ -37,6 +39,8 @@ public:
     /// A first seed waits at least this long for members to contact it (§5.7).
     void listen_before_bootstrap(Duration time) noexcept { listen_min_ = time; }
     const SeedList& seeds() const noexcept { return seeds_; }
+    /// Adds what keeps this node from bootstrapping, as of the last input.
+    void explain_wait(ConvergenceReport& report) const;
 
     // --- what comes
     bool tick(const Now& now, Effects& out);
@@ -79,6 +83,12 @@ private:
         Instant next_commit{};
     };
 
+    /// A member that replied at a seed's address under another one, and has other seeds.
+    struct OtherMember {
+        Address seed;
+        Hash128 deployment;
+    };
+
     /// Why discovery forbids this node to propose or commit, or null.
     const char* discovery_veto() const;
     void drop_unlisted_proposer(Instant now);
@@ -95,6 +105,7 @@ private:
     SeedProcess& process(const Now& now);
     void report_wait(const Now& now, Effects& out);
     void report_silent_seeds(Effects& out) const;
+    void report_bootstrap(const Now& now, Effects& out) const;
 
     CoreState& core_;
     const ConfigCompat& config_;
@@ -104,6 +115,8 @@ private:
     std::optional<SeedProcess> process_;
     BootstrapQuorum quorum_{core_};
     std::optional<BootstrapRequest> held_request_; ///< the latest; until no seed may be a member
+    std::map<Address, OtherMember> other_members_; ///< found by process_
+    Instant driven_at_{};                          ///< the last call of process()
     Duration listen_min_{};
     Instant next_invitation_{}; ///< limits the InitJoins that on_probe() sends
     Instant next_wait_report_{};

@@ -45,6 +45,12 @@ std::string ConvergenceReport::to_string() const {
                });
     for (const std::string& reason : leader_waits_for) out += "; " + reason;
     if (!resolver_waits_for.empty()) out += "; " + resolver_waits_for;
+    if (!bootstrap_waits_for.empty()) out += "; the bootstrap waits: " + bootstrap_waits_for;
+    if (!bootstrap_holds.empty())
+        out += "; the bootstrap is held by " + listed(bootstrap_holds, [](const BootstrapHold& hold) {
+                   return hold.node.host_port() + " (" + hold.reason + (hold.advice.empty() ? "" : ": ") +
+                          hold.advice + ')';
+               });
     return out;
 }
 

@@ -22,6 +22,7 @@ ConvergenceReport ClusterCore::Impl::report() const {
                    !gossip().reachability().is_reachable(monitor);
         });
     }
+    joining.explain_wait(r);
     return r;
 }
 

@@ -102,6 +102,7 @@ void validate_joining(const ClusterSettings& s, Validator& v) {
     v.above_zero_or_off(s.retry_unsuccessful_join_after, "retry-unsuccessful-join-after");
     v.above_zero_or_off(s.shutdown_after_unsuccessful_join_seed_nodes,
                         "shutdown-after-unsuccessful-join-seed-nodes");
+    v.above_zero_or_off(s.discovery_terminating_timeout, "discovery-terminating-timeout");
     for (const auto& role : s.roles) v.role(role, "roles");
     v.label(std::string{s.app_version.text()}, "app-version");
     validate_member_limits(s, v);

@@ -6,10 +6,14 @@
 #include "platform/support/text.hpp"
 #include "sources.hpp"
 #include <fmt/format.h>
+#include <map>
+#include <mutex>
 #include <utility>
 
 namespace muster::platform {
 namespace {
+
+constexpr std::size_t pod_name_bytes_max = 253;
 
 /// A dual-stack pod has two addresses, and its node advertises the same kind as this one.
 std::string ip_of_pod(const boost::json::value& pod, const Address& self) {
@@ -52,23 +56,46 @@ public:
         kubernetes::ApiClient& client = clients_.of(runtime, self, access_);
         const std::uint16_t port = port_ != 0 ? port_ : self.port.value_or(0);
         std::vector<DiscoveredNode> nodes;
+        std::map<std::string, std::string> terminating;
         result<void> added;
         kubernetes::ApiClient::OnItem on_pod = [&](const boost::json::value& pod) {
+            const std::size_t count = nodes.size();
             if (added) added = add_pod(pod, self, port, nodes);
+            if (nodes.size() > count && nodes.back().is_terminating)
+                terminating[nodes.back().host] =
+                    printable(string_at(pod, "/metadata/name"), pod_name_bytes_max);
         };
         auto listing = client.list(kubernetes::pods, selector_, std::move(on_pod), deadline);
         const auto listed = co_await std::move(listing);
         if (!listed) co_return listed.error();
-        if (added) co_return nodes;
-        co_return Error{
-            added.error().code, client.describe("list", kubernetes::pods), added.error().advice, {}};
+        if (!added)
+            co_return Error{
+                added.error().code, client.describe("list", kubernetes::pods), added.error().advice, {}};
+        remember(std::move(terminating));
+        co_return nodes;
+    }
+
+    std::string advice_on_terminating(const Address& node) const override {
+        const std::lock_guard lock{mutex_};
+        const auto pod = terminating_.find(node.host.value_or(""));
+        if (pod == terminating_.end()) return Discovery::advice_on_terminating(node);
+        return fmt::format("pod {0} is Terminating; if its machine is down, run `kubectl delete pod {0} "
+                           "--namespace {1} --force --grace-period=0`",
+                           pod->second, access_.namespace_name);
     }
 
 private:
+    void remember(std::map<std::string, std::string> terminating) {
+        const std::lock_guard lock{mutex_};
+        terminating_ = std::move(terminating);
+    }
+
     const kubernetes::Access access_;
     const std::string selector_;
     const std::uint16_t port_;
     PerNode<kubernetes::ApiClient> clients_;
+    mutable std::mutex mutex_;                       ///< nodes on several threads may share this source
+    std::map<std::string, std::string> terminating_; ///< the last answer's pod names, by IP address
 };
 
 } // namespace

@@ -141,6 +141,12 @@ std::string why_view(const json::value& why, bool coloured) {
                                                              : addresses(list_at(one, "reachableFor"))));
     for (const json::value& one : list_at(why, "leaderWaitsFor")) add("the leader waits", text_of(one));
     add("the resolver waits", text_at(why, "resolverWaitsFor"));
+    add("the bootstrap waits", text_at(why, "bootstrapWaitsFor"));
+    for (const json::value& hold : list_at(why, "bootstrapHolds")) {
+        add(fmt::format("{} holds back the bootstrap", for_terminal(short_address(text_at(hold, "node")))),
+            text_at(hold, "reason"));
+        add("  advice", text_at(hold, "advice"));
+    }
     return text;
 }
 

@@ -47,11 +47,15 @@ public:
         /// First seed: relist() supplies the seeds (§5.8). A round asks only some of them, and
         /// seed_node_timeout counts for each from its first InitJoin.
         bool is_discovered = false;
+        /// A terminating seed holds back bootstrapping until it has been silent for so long; nullopt: no
+        /// limit.
+        std::optional<Duration> terminating_timeout;
     };
     /// A seed that may be a member, although it has sent no Ack.
     struct Objection {
         Address seed;
         std::string reason; ///< for the log
+        bool is_terminating = false;
     };
     struct Step {
         std::vector<Address> init_join_to; ///< send InitJoin to these, in list order
@@ -87,8 +91,8 @@ public:
     Step on_other_address(const Address& seed, const Address& advertised, Instant now);
     /// Whether a node of Step::probe_to belongs to this deployment.
     Step on_deployment(const Address& node, bool is_same, Instant now);
-    /// Replaces the seeds; both lists are sorted. A seed that holds back bootstrapping stays until that ends.
-    /// One in `terminating` holds it back unless it has answered recently.
+    /// Replaces the seeds; both lists are sorted. A seed that holds back bootstrapping stays until that ends,
+    /// for a minute at most. One in `terminating` holds it back unless it has answered recently.
     void relist(std::span<const Address> seeds, std::span<const Address> terminating, Instant now);
     /// See Options::needs_permission. Takes effect with the next call that returns a Step.
     void set_permitted(bool is_permitted) noexcept { is_permitted_ = is_permitted; }
@@ -107,6 +111,8 @@ public:
     std::optional<Address> name_of(const Address& node) const;
     /// The seeds that hold back bootstrapping.
     std::vector<Objection> objections(Instant now) const;
+    /// The terminating seeds that have been silent for Options::terminating_timeout.
+    std::vector<Address> overdue(Instant now) const;
 
 private:
     enum class Deployment : std::uint8_t { Same, Unknown, Other };
@@ -125,7 +131,8 @@ private:
         std::optional<Instant> first_asked_at;
         std::optional<Instant> answered_at;
         std::optional<Address> leads_to; ///< the node that answered here under another address
-        bool is_terminating = false;
+        std::optional<Instant> terminating_since;
+        std::optional<Instant> unlisted_since;
     };
     Seed* find(const Address& address) noexcept;
     Step ask_all(Instant now);
@@ -133,7 +140,8 @@ private:
     Step ask_due(Instant now);
     Step ask_some(Instant now);
     static void ask(Seed& seed, Instant now, Step& step);
-    static std::optional<std::string_view> hold_of(const Seed& seed, Instant now);
+    std::optional<std::string_view> hold_of(const Seed& seed, Instant now) const;
+    bool is_overdue(const Seed& seed, Instant now) const;
     Step end_with(const Address& join);
     Step mark_absent(Seed& seed, Instant now);
     bool may_bootstrap(Instant now) const;

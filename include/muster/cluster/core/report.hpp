@@ -22,6 +22,15 @@ struct UnreachableReport {
     bool blocks = false; ///< convergence waits until it is downed, removed or back
 };
 
+/// A seed or discovered node that may be a member, and so keeps this node from bootstrapping (protocol.md
+/// §5.3).
+struct BootstrapHold {
+    Address node;
+    std::string reason;
+    std::string advice;          ///< what ends the hold; may be empty
+    bool is_terminating = false; ///< discovery lists it so
+};
+
 /// What one node knows about the convergence of its own data center, at one moment.
 struct ConvergenceReport {
     bool converged = false;
@@ -37,6 +46,9 @@ struct ConvergenceReport {
     /// What this node's resolver waits for before it decides: a lease. Empty: nothing.
     std::string resolver_waits_for;
     std::uint64_t not_converged_ticks = 0; ///< leader ticks in a row without convergence; 0 unless leader
+    /// What a node that has not joined lacks to bootstrap, apart from the holds. Empty: nothing.
+    std::string bootstrap_waits_for;
+    std::vector<BootstrapHold> bootstrap_holds;
 
     /// One line for a log or a terminal.
     std::string to_string() const;

@@ -112,6 +112,10 @@ struct ClusterSettings {
     std::optional<std::chrono::milliseconds> seed_ask_again_after{std::chrono::milliseconds{250}};
     std::optional<std::chrono::milliseconds> retry_unsuccessful_join_after{std::chrono::seconds{10}};
     std::optional<std::chrono::milliseconds> shutdown_after_unsuccessful_join_seed_nodes;
+    /// How long a node that discovery lists as terminating, and that does not reply, holds back a bootstrap
+    /// (§5.8). > 0. Absent: until it is no longer listed. With a limit, a partition can cause a second
+    /// cluster.
+    std::optional<std::chrono::milliseconds> discovery_terminating_timeout;
     std::chrono::milliseconds down_removal_margin{0}; ///< 0: stable-after under SBR
     std::chrono::milliseconds quarantine_removed_node_after{5000};
     std::optional<std::chrono::milliseconds> allow_weakly_up_members{std::chrono::seconds{7}};
