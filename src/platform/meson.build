@@ -5,12 +5,13 @@ cares = dependency('libcares', version: '>= 1.18', required: false)
 discovery_sources = files('discovery/file_discovery.cpp', 'discovery/kubernetes_discovery.cpp', 'discovery/make_discovery.cpp',
                           'discovery/sources.cpp')
 if cares.found()
-  discovery_sources += files('discovery/dns_client.cpp', 'discovery/dns_discovery.cpp')
+  discovery_sources += files('discovery/dns_client.cpp', 'discovery/dns_discovery.cpp', 'discovery/dns_search.cpp')
 endif
 muster_platform_lib = static_library('muster_platform', discovery_sources,
   files('http/client.cpp', 'http/codec.cpp', 'http/tls_client.cpp', 'http/url.cpp',
         'kubernetes/access.cpp', 'kubernetes/api_client.cpp',
         'lease/etcd_client.cpp', 'lease/etcd_store.cpp', 'lease/kubernetes_store.cpp', 'lease/protocol.cpp', 'lease/store_lease.cpp',
+        'lease/tries.cpp',
         'support/blocking_loop.cpp', 'support/file_reader.cpp', 'support/json.cpp', 'support/text.cpp'),
   include_directories: includes, cpp_args: layer_args + (cares.found() ? ['-DMUSTER_HAS_CARES'] : []),
   dependencies: [muster_node, muster_tls, boost_json, fmt, cares], pic: true,
