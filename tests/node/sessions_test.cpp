@@ -85,6 +85,17 @@ TEST_F(NodeSessions, ALeaverDeliversItsTellsAfterItsRemoval) {
     EXPECT_TRUE(ends.empty());
 }
 
+TEST_F(NodeSessions, ATellThatIsTooLargeNamesTheSettingThatLimitsIt) {
+    start([](RemoteAdapterConfig& config) {
+        config.transport.tell_bytes_max = config.transport.frame_bytes_max = mib;
+    });
+    const std::string body(2 * mib, 'x');
+    node(0).async_tell(world.address_of(1), {.target_path = path, .payload = payload_of(body)},
+                       replies.token());
+    ASSERT_TRUE(wait_for(replies, 1));
+    EXPECT_NE(replies.last_error.find("raise tell-bytes-max"), std::string::npos) << replies.last_error;
+}
+
 TEST_F(NodeSessions, PrioritySurvivesEveryWayToTellAndAsk) {
     start();
     pause_lane();
