@@ -67,8 +67,12 @@ bool covers(X509* certificate, const std::string& host, bool wildcards) {
         X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
         (wildcards ? X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS : X509_CHECK_FLAG_NO_WILDCARDS);
     const Owned<ASN1_OCTET_STRING, ASN1_OCTET_STRING_free> literal{a2i_IPADDRESS(host.c_str())};
-    return literal ? X509_check_ip_asc(certificate, host.c_str(), flags) == 1
-                   : X509_check_host(certificate, host.data(), host.size(), flags, nullptr) == 1;
+    if (literal) return X509_check_ip_asc(certificate, host.c_str(), flags) == 1;
+    const auto has = [&](std::size_t size) {
+        return X509_check_host(certificate, host.data(), size, flags, nullptr) == 1;
+    };
+    // A final dot only keeps the resolver from searching. Names in certificates are absolute without one.
+    return has(host.size()) || (host.back() == '.' && has(host.size() - 1));
 }
 
 std::string alternative_names_of(const X509* certificate) {

@@ -269,10 +269,10 @@ TEST_F(Sessions, NamesAreTakenLiterallyAndFromTheAlternativeNamesOnly) {
     SessionEnd client{named, Side::Client};
     SessionEnd server{certificates_, Side::Server};
     ASSERT_TRUE(shake(client, server));
-    for (const char* const covered : {"node-1.example", "10.0.0.1", "fd00::1"})
+    for (const char* const covered : {"node-1.example", "node-1.example.", "10.0.0.1", "fd00::1"})
         EXPECT_TRUE(server.session->covers(covered)) << covered;
-    for (const char* const foreign :
-         {"node-2.example", "example", "a.wild.example", "common.example", "10.0.0.2", "fd00::2", ""})
+    for (const char* const foreign : {"node-2.example", "example", "a.wild.example", "common.example",
+                                      "10.0.0.2", "fd00::2", "", ".", "node-1.example..", "10.0.0.1."})
         EXPECT_FALSE(server.session->covers(foreign)) << foreign;
     EXPECT_EQ(server.session->uris(), std::vector<std::string>{"muster://bank/node-1:2551"});
 }
@@ -443,6 +443,7 @@ TEST_F(Sessions, MatchAWildcardForOneLabelIfTheOptionSaysSo) {
         SessionEnd server{own, Side::Server};
         ASSERT_TRUE(shake(client, server));
         EXPECT_EQ(server.session->covers("a.pods.example.org"), wildcards);
+        EXPECT_EQ(server.session->covers("a.pods.example.org."), wildcards);
         for (const char* host :
              {"a.b.pods.example.org", "pods.example.org", "n1.example.org", ".example.org"})
             EXPECT_FALSE(server.session->covers(host)) << host;

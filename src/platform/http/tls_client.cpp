@@ -62,8 +62,10 @@ result<TlsClient> TlsClient::create(std::shared_ptr<const Trust> trust, std::str
     SSL_set_bio(ssl, input.release(), output.release());
     SSL_set_connect_state(ssl);
     SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    const bool is_literal = X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), client.host_.c_str()) == 1;
+    // Neither certificates nor the server name extension have a final dot (RFC 6066, 3).
+    if (client.host_.size() > 1 && client.host_.back() == '.') client.host_.pop_back();
     char* const name = client.host_.data();
-    const bool is_literal = X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1;
     // The macro SSL_set_tlsext_host_name expands to this SSL_ctrl call, but with an old-style cast.
     if (!is_literal && (SSL_set1_host(ssl, name) != 1 ||
                         SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name) != 1))

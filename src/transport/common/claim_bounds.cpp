@@ -72,6 +72,11 @@ std::optional<std::string> ClaimBounds::objection(std::span<const std::string> r
     return std::nullopt;
 }
 
+Address without_final_dot(Address address) {
+    if (address.host && address.host->ends_with('.')) address.host->pop_back();
+    return address;
+}
+
 std::string certificate_uri_of(const TlsOptions& options, const std::string& cluster_name,
                                const Address& address) {
     if (options.certificate_uri.empty()) return {};
@@ -85,8 +90,11 @@ std::string certificate_uri_of(const TlsOptions& options, const std::string& clu
 std::optional<std::string> own_name_objection(const TlsOptions& options, const tls::Credentials& own,
                                               const Address& address) {
     if (options.any_name) return std::nullopt;
-    return tls::missing_name(own, address.host.value_or(""),
-                             certificate_uri_of(options, address.system, address));
+    const std::string host = address.host.value_or("");
+    if (!tls::missing_name(own, host, certificate_uri_of(options, address.system, address)))
+        return std::nullopt;
+    return tls::missing_name(own, host,
+                             certificate_uri_of(options, address.system, without_final_dot(address)));
 }
 
 result<void> validate_names(const TlsOptions& o) {

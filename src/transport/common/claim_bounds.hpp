@@ -35,6 +35,9 @@ private:
 /// The first setting of `options` about names that cannot work.
 result<void> validate_names(const TlsOptions& options);
 
+/// `address` with its host as certificates spell it.
+Address without_final_dot(Address address);
+
 /// The URI that the certificate of the node at `address` needs. Empty: it needs the host instead.
 std::string certificate_uri_of(const TlsOptions& options, const std::string& cluster_name,
                                const Address& address);

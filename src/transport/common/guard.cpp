@@ -289,8 +289,11 @@ std::optional<Error> Guard::objection(const tls::Session& session, const Address
         return refused(
             fmt::format("the peer's certificate does not cover {}: it has {}", host, session.names()));
     }
-    const std::string uri = certificate_uri_of(options_, cluster_name_, address);
-    if (std::ranges::binary_search(session.uris(), uri)) return std::nullopt;
+    const std::vector<std::string> uris = session.uris();
+    const std::string uri = certificate_uri_of(options_, cluster_name_, without_final_dot(address));
+    if (std::ranges::binary_search(uris, uri) ||
+        std::ranges::binary_search(uris, certificate_uri_of(options_, cluster_name_, address)))
+        return std::nullopt;
     return refused(fmt::format("the peer's certificate has no URI {}", uri));
 }
 
