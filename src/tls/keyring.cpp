@@ -54,10 +54,18 @@ void Keyring::stop() {
     accepted_.follower.reset();
 }
 
+std::shared_ptr<const Credentials> Keyring::of_kind(Credentials::Kind kind) const {
+    auto presented = credentials();
+    return presented->kind() == kind ? presented : also_takes();
+}
+
+bool Keyring::is_outdated(const Session& session) const {
+    return session.kind() == Credentials::Kind::Certificates &&
+           !session.has_presented(*of_kind(session.kind()));
+}
+
 std::optional<Error> Keyring::objection(const Session& session) const {
-    auto current = credentials();
-    if (current->kind() != session.kind()) current = also_takes();
-    const auto why = session.objection(*current);
+    const auto why = session.objection(*of_kind(session.kind()));
     if (!why) return std::nullopt;
     return Error{Errc::mismatch, "TLS", "the peer is no longer trusted: " + *why, {}};
 }

@@ -40,6 +40,8 @@ public:
 
     /// Why the current credentials do not trust the peer of a finished handshake.
     std::optional<Error> objection(const Session& session) const;
+    /// Whether this side's certificate in a finished handshake has been replaced since.
+    bool is_outdated(const Session& session) const;
     /// `check` is called after each renewal, until remove() gets the returned number.
     std::uint64_t add(std::function<void()> check);
     void remove(std::uint64_t number) noexcept { checks_.erase(number); }
@@ -53,6 +55,7 @@ private:
 
     Keyring(net::Runtime& runtime, Observer observer);
     void hold(Held& held, std::shared_ptr<const Credentials> in_use);
+    std::shared_ptr<const Credentials> of_kind(Credentials::Kind kind) const;
     std::function<void()> announcer();
     void begin_checks();
     void check_some();

@@ -285,6 +285,21 @@ std::optional<std::string> Session::objection(const Credentials& renewed) const 
                            side_ == Side::Server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER);
 }
 
+bool Session::has_presented(const Credentials& renewed) const noexcept {
+    SSL_CTX* const used = credentials_->impl().context.get();
+    SSL_CTX* const now = renewed.impl().context.get();
+    if (used == now) return true;
+    STACK_OF(X509)* used_chain = nullptr;
+    STACK_OF(X509)* now_chain = nullptr;
+    SSL_CTX_get0_chain_certs(used, &used_chain);
+    SSL_CTX_get0_chain_certs(now, &now_chain);
+    const int count = std::max(sk_X509_num(used_chain), 0);
+    if (count != std::max(sk_X509_num(now_chain), 0)) return false;
+    for (int i = 0; i < count; ++i)
+        if (X509_cmp(sk_X509_value(used_chain, i), sk_X509_value(now_chain, i)) != 0) return false;
+    return X509_cmp(SSL_CTX_get0_certificate(used), SSL_CTX_get0_certificate(now)) == 0;
+}
+
 // --- reading
 
 /// To ask OpenSSL in vain costs as much as a small record.

@@ -102,6 +102,8 @@ public:
     Credentials::Kind kind() const noexcept { return kind_; }
     /// Why `renewed`, of that kind, would not trust the peer. Time does not count.
     std::optional<std::string> objection(const Credentials& renewed) const;
+    /// Whether this side has presented the certificate chain of `renewed`. For the kind Certificates.
+    bool has_presented(const Credentials& renewed) const noexcept;
     /// For OpenSSL's callback: the client uses the secret with this index.
     void set_secret(std::size_t index) noexcept { secret_ = index; }
     /// How often this side has renewed its keys.

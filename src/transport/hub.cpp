@@ -80,6 +80,8 @@ void Hub::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> s)
     reporter.start(handler);
     sink = std::move(s);
     started = true;
+    neighbours_ = LoopNeighbours::of(runtime);
+    neighbours_->push_back(this);
     acceptor_.start();
     for (const auto& association : table_.all())
         if (!association->dormant()) association->kick();
@@ -96,7 +98,17 @@ void Hub::check_deadlines() {
     acceptor_.sweep(at);
     sessions_.sweep(at);
     budget_.sweep();
+    renew_links();
+    std::erase_if(accounts, [](const auto& account) { return account.second.expired(); });
     if (!table_.running().empty() || !sessions_.empty() || !acceptor_.empty()) arm_sweep();
+}
+
+/// By the sweep and not at the reload, so that it also finds the links whose handshake was under way then.
+void Hub::renew_links() {
+    if (stopping || !renewal_.is_idle()) return;
+    for (const auto& link : acceptor_.links()) renewal_.consider(link);
+    for (Association* association : table_.running())
+        if (const auto& link = association->dialler().link(); link && link->dials()) renewal_.consider(link);
 }
 
 // --- what a link says about its peer
@@ -108,6 +120,7 @@ void Hub::inbound_established(LiveLink& link) {
     if (const auto there = table_.get(peer.address())) {
         link.count_into(there->received_bytes());
         there->seen_alive(peer);
+        there->dialler().peer_answers();
         if (link.link().about().lane == 0 && !link.link().has_sessions()) there->peer_lacks_sessions();
         link.follow(there->dialler().former_of(link));
     }
@@ -118,6 +131,7 @@ void Hub::inbound_proven(const std::shared_ptr<LiveLink>& link) {
     acceptor_.proven(*link);
     if (const auto there = table_.get(link->peer().address())) {
         there->dialler().offer(link);
+        there->dialler().peer_answers();
         there->kick();
     }
 }
@@ -155,7 +169,10 @@ std::vector<std::shared_ptr<LiveLink>> Hub::links_of(const UniqueAddress& peer) 
 
 void Hub::answered_at_its_address(const UniqueAddress& node) {
     if (quarantine_of(node) != Quarantined::No) return;
-    if (const auto there = table_.find(node.address())) there->seen_alive(node);
+    if (const auto there = table_.find(node.address())) {
+        there->seen_alive(node);
+        there->dialler().peer_answers();
+    }
     reporter.link(node, LinkEvent::Answered);
 }
 
@@ -208,6 +225,7 @@ void Hub::shutdown(Instant deadline, UniqueFunction<void()> done) {
     reporter.stop();
     acceptor_.close_listener();
     claims_.stop();
+    renewal_.stop();
     table_.close();
     for (const auto& association : table_.all()) association->shut_down();
     acceptor_.close_all(wire::GoodbyeReason::Stopping, {});
@@ -236,7 +254,28 @@ net::Task<void> Hub::finish(std::shared_ptr<Hub> hub, Instant deadline, UniqueFu
     done();
 }
 
+/// When a loop stops, the last acknowledgements between its nodes are still unsent or unread.
+void Hub::leave_neighbours() {
+    const std::shared_ptr<Neighbours> others = std::exchange(neighbours_, nullptr);
+    if (!others) return;
+    std::erase(*others, this);
+    for (Hub* const other : *others) {
+        confirm_delivered(*other);
+        other->confirm_delivered(*this);
+    }
+}
+
+void Hub::confirm_delivered(const Hub& sender) {
+    const auto account = sender.account_of(identity.address());
+    if (!account || !account->name()) return;
+    const auto session = sessions_.find({.peer = sender.identity.self()}, *account->name()).session;
+    if (!session) return;
+    for (const wire::Lane lane : wire::all_lanes)
+        account->set_delivered(lane, session->receiver().inbox(lane).delivered());
+}
+
 void Hub::drop_all() {
+    leave_neighbours();
     for (const auto& association : table_.all()) association->drop_all();
     sessions_.end_all();
     sweep_timer.set(std::nullopt);
@@ -249,7 +288,9 @@ void Hub::abandon() {
     stopping = true;
     if (guard) guard->stop();
     reporter.finish();
+    leave_neighbours();
     claims_.stop();
+    renewal_.stop();
     table_.close();
     for (const auto& association : table_.all()) association->shut_down();
     drop_all();

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The parts of one TcpClusterTransport, wired: associations, acceptor, claims, messages.
+#include "neighbours.hpp"
 #include "transport/association/association.hpp"
 #include "transport/association/association_table.hpp"
 #include "transport/association/message_routes.hpp"
 #include "transport/common/context.hpp"
 #include "transport/connecting/acceptor.hpp"
 #include "transport/connecting/claim_check.hpp"
+#include "transport/connecting/link_renewal.hpp"
 #include "transport/connecting/same_host.hpp"
 #include <chrono>
 #include <memory>
@@ -86,6 +88,9 @@ private:
     std::vector<std::shared_ptr<LiveLink>> links_of(const UniqueAddress& peer);
     void gate_opened(const Address& peer);
     void check_deadlines();
+    void renew_links();
+    void leave_neighbours();
+    void confirm_delivered(const Hub& sender);
     void drop_all();
     static net::Task<void> finish(std::shared_ptr<Hub> hub, Instant deadline, UniqueFunction<void()> done);
     static net::Task<void> outlive(std::shared_ptr<Hub> hub);
@@ -97,9 +102,11 @@ private:
     SameHostSocket same_host_{*this};
     Acceptor acceptor_;
     ClaimCheck claims_{*this, acceptor_, *this};
-    const AssociationServices association_services_{{link_services_, acceptor_, same_host_}, *this};
+    const AssociationServices association_services_{{link_services_, acceptor_, same_host_, claims_}, *this};
     AssociationTable table_{*this, association_services_};
     MessageRoutes routes_{*this, table_, acceptor_};
+    LinkRenewal renewal_{*this};
+    std::shared_ptr<Neighbours> neighbours_; ///< from start() until drop_all()
     bool abandoned_ = false;
 };
 

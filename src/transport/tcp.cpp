@@ -6,6 +6,7 @@
 #include "hub.hpp"
 #include "transport/association/association.hpp"
 #include "transport/common/claim_bounds.hpp"
+#include "wire/ask_path.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/net/runtime.hpp>
@@ -100,6 +101,27 @@ result<void> validate_directory(const TcpTransportOptions& o) {
     Error error = directory.error();
     error.subject = fmt::format("setting same_host_directory \"{}\"", to_utf8(o.same_host_directory));
     return error;
+}
+
+constexpr std::string_view own_manifest_front = "muster.";
+/// A larger message of muster's may carry the state of an entity.
+constexpr std::size_t own_payload_bytes_max = 2048;
+
+/// Whether a tell to `path` is a message of muster's own protocols: leases, watches, or the control of shards
+/// and topics. They share their prefix with the paths of asks, where programs can register no handler.
+bool is_own_tell(std::string_view path, const Tell& tell) noexcept {
+    const bool has_own_manifest = tell.manifest.starts_with(own_manifest_front);
+    if (!tell.priority && !has_own_manifest) [[likely]]
+        return false;
+    return tell.payload.size() <= own_payload_bytes_max &&
+           wire::path_of(path).starts_with(wire::ask_path_front) &&
+           (has_own_manifest || !wire::is_ask_path(path));
+}
+
+/// An own tell from another thread counts as the application's.
+void note_own_tell(const transport::Context& context, const Address& to, wire::Lane lane) {
+    if (!context.runtime.in_runtime_thread()) return;
+    if (const auto account = context.account_of(to)) account->add_own(lane);
 }
 
 } // namespace
@@ -213,13 +235,22 @@ void TcpClusterTransport::send(const Destination& to, const ClusterMessage& mess
 
 TellResult TcpClusterTransport::tell(const Address& to, const Tell& tell) {
     const auto association = impl_->table().get(to);
-    if (association) return association->tells().tell(tell);
-    impl_->counters.tells_refused_no_route.add();
-    return TellResult::NoRoute;
+    if (!association) {
+        impl_->counters.tells_refused_no_route.add();
+        return TellResult::NoRoute;
+    }
+    const TellResult result = association->tells().tell(tell);
+    if (result == TellResult::Queued && is_own_tell(tell.target_path, tell))
+        note_own_tell(*impl_, to, association->tells().lane_for(tell));
+    return result;
 }
 
 TellResult TcpClusterTransport::tell_actor(const ActorAddress& to, const Tell& tell) {
-    if (const std::optional<TellResult> result = impl_->table().tell(to, tell)) return *result;
+    if (const std::optional<TellResult> result = impl_->table().tell(to, tell)) {
+        if (tell.priority && result == TellResult::Queued && is_own_tell(to.path(), tell)) [[unlikely]]
+            note_own_tell(*impl_, to.node(), wire::Lane::Priority);
+        return *result;
+    }
     impl_->counters.tells_refused_no_route.add();
     return TellResult::NoRoute;
 }

@@ -194,6 +194,22 @@ def a_revoked_member_is_cut_off(c: Any) -> None:
     security.flood(c, addresses[0], addresses[1])()
 
 
+def a_member_is_cut_off_when_its_renewed_certificate_is_revoked(c: Any) -> None:
+    pki = security.make_pki(c)
+    identities = [security.issue(pki, f"node{i}") for i in range(3)]
+    addresses = c.form(3, "--tls-ca", f"{pki}/ca.pem", "--tls-crl", write_crl(pki),
+                       "--credentials-reload-interval", "20ms",
+                       per_node=lambda i: ("--tls-cert", identities[i][0], "--tls-key", identities[i][1]))
+    renewed = security.issue(pki, "renewed")
+    for new, old in zip(renewed, identities[2]):
+        shutil.copy(new, old)
+    management.wait_until("the links are replaced",
+                          lambda: security.metrics(c.nodes[addresses[2]])["transport.links.renewed"] >= 2)
+    write_crl(pki, renewed[0])
+    for address in addresses[:2]:
+        security.await_log(c, address, "certificate revoked (CN=renewed")
+
+
 def a_node_that_has_not_joined_says_so(c: Any) -> None:
     address, seed = (f"127.0.0.1:{port}" for port in mp.free_ports(2))
     token = pathlib.Path(c.log_dir, "token")
@@ -210,4 +226,5 @@ TESTS = [the_documented_recipes_pass_strict_verification, metrics_pass_promtool_
          sighup_reloads_certificates_and_keeps_the_old_ones_when_the_new_do_not_fit,
          sighup_follows_new_file_names, check_config_reports_a_certificate_for_another_host,
          a_removed_token_ends_its_event_stream, a_revoked_https_client_is_closed_and_cannot_resume_its_session,
-         a_revoked_member_is_cut_off, a_node_that_has_not_joined_says_so]
+         a_revoked_member_is_cut_off, a_member_is_cut_off_when_its_renewed_certificate_is_revoked,
+         a_node_that_has_not_joined_says_so]

@@ -15,8 +15,9 @@ check_readme() { # PREFIX OUT: the README's program, with both compilers and str
         check "the README's program compiles with $compiler" "$logs/readme.build" $compiler -std=c++20 \
             -Wall -Wextra -Wpedantic -Wconversion -Werror "$2/readme.cpp" $flags -o "$2/readme" || return
     done
-    check "the README's program gets its answer" "$logs/readme.run" env LD_LIBRARY_PATH="$1/lib" \
-        sh -c "timeout 20 $2/readme | tee /dev/stderr | grep -qx 'answer: hello, and welcome'"
+    check "the README's program gets its answer and reports no loss" "$logs/readme.run" env LD_LIBRARY_PATH="$1/lib" \
+        sh -c "timeout 20 $2/readme 2>&1 | tee $2/output /dev/stderr | grep -x 'answer: hello, and welcome' &&
+            ! grep transport.session.ended $2/output"
 }
 
 stage_readme() {

@@ -6,7 +6,7 @@ transport_tests = executable('muster-transport-tests',
         'parting_test.cpp', 'proxy_test.cpp', 'raw_peer.cpp', 'reference_names_test.cpp', 'same_host_test.cpp', 'shortage_test.cpp',
         'stranger_test.cpp', 'tells_test.cpp', 'tls_test.cpp', 'traces_test.cpp', '../tls/pki.cpp',
         'session/session_bad_input_test.cpp', 'session/session_test.cpp',
-        'compact_tells_test.cpp', 'renewal_test.cpp'),
+        'compact_tells_test.cpp', 'renewal_test.cpp', 'silent_handshake_test.cpp'),
   include_directories: include_directories('../../src/transport'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_transport, muster_uring, muster_sim, gtest, gmock, threads])
 # Counts what operator new gives, for the whole program.

@@ -119,6 +119,21 @@ TEST_P(Parting, WhoSaidThatItStopsIsNoReasonForAWarning) {
     stop(*a, 100ms);
 }
 
+TEST_P(Parting, NodesOfOneLoopReportOnlyUndeliveredTellsWhenTheyAreDestroyed) {
+    for (const bool sender_goes_first : {false, true})
+        for (const int undelivered : {0, 2}) {
+            auto a = node();
+            auto b = node();
+            const std::int64_t before = metric("transport.tells.dropped.unconfirmed");
+            a->transport->tell(b->address(), Told{}.tell());
+            ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
+            for (int i = 0; i < undelivered; ++i) a->transport->tell(b->address(), Told{}.tell());
+            (sender_goes_first ? a : b)->transport.reset();
+            (sender_goes_first ? b : a)->transport.reset();
+            EXPECT_EQ(metric("transport.tells.dropped.unconfirmed") - before, undelivered);
+        }
+}
+
 TEST_P(Parting, WhoWentWithoutAWordIsOne) {
     auto a = node();
     auto b = node();

@@ -68,14 +68,125 @@ protected:
     std::vector<std::unique_ptr<Node>> nodes_;
 };
 INSTANTIATE_TEST_SUITE_P(On, RenewedLinks, testing::ValuesIn(backends()), backend_name);
+class RenewedLinksInVirtualTime : public RenewedLinks {};
+INSTANTIATE_TEST_SUITE_P(On, RenewedLinksInVirtualTime, testing::ValuesIn(simulated_backend()), backend_name);
 
-TEST_P(RenewedLinks, StayOpenWhenOnlyTheCertificateChanges) {
+TEST_P(RenewedLinks, DoNotBreakWhenOnlyTheCertificateChanges) {
     const Handle own = old_.credentials("a");
     link(start(own), start(old_.credentials("b")));
     renew(own, old_.credentials("next", {.until = WallTime{3'000'000'000'000}}));
+    ASSERT_TRUE(run_until([&] { return metric("transport.links.renewed") != 0; }));
     link(*nodes_[0], *nodes_[1]);
     EXPECT_EQ(metric("transport.tls.distrusted") + metric("transport.links.broken"), 0);
     EXPECT_EQ(metric("transport.tls.certificate.expiry_timestamp_seconds"), 3'000'000'000);
+}
+
+TEST_P(RenewedLinksInVirtualTime, CloseWhenTheRenewedCertificateIsRevoked) {
+    for (const SameHost same_host : {SameHost::Off, SameHost::Auto})
+        for (const bool dials : {false, true}) {
+            common_.same_host = same_host;
+            const Handle judge =
+                tls::load_certificates(old_.issue("a"), {.crl = old_.revoke("crl", {})}).value();
+            const Handle own = old_.credentials("b");
+            Node& a = start(judge);
+            Node& b = start(own);
+            link(dials ? b : a, dials ? a : b);
+            const tls::CertificateFiles next = old_.issue("next");
+            renew(own, tls::Credentials::load(next).value());
+            run_for(1100ms);
+            link(a, b);
+            const std::int64_t distrusted = metric("transport.tls.distrusted");
+            old_.revoke("crl", {next.chain});
+            EXPECT_TRUE(tls::reload(judge, runtime_->wall_now()).value());
+            ASSERT_TRUE(run_until([&] { return metric("transport.tls.distrusted") > distrusted; }, 1s));
+            expect_silence(b, a);
+        }
+}
+
+TEST_P(RenewedLinksInVirtualTime, AreReplacedIfTheirHandshakeBeganBeforeTheRenewal) {
+    common_.same_host = SameHost::Off;
+    const Handle own = old_.credentials("a");
+    const Handle next = old_.credentials("next");
+    Node& a = start(own);
+    common_.decorate_connection = [&](std::unique_ptr<net::Connection> accepted, net::ConnectionRole) {
+        runtime_->schedule(runtime_->monotonic_now() + 50us,
+                           [this, own, next] { EXPECT_TRUE(tls::renew(own, next, runtime_->wall_now())); });
+        return accepted;
+    };
+    ASSERT_TRUE(delivers(a, start(old_.credentials("b"))));
+    run_for(5s);
+    EXPECT_EQ(metric("transport.links.renewed"), 1);
+}
+
+TEST_P(RenewedLinksInVirtualTime, StayOpenWhenTheOwnCertificateStays) {
+    const tls::CertificateFiles files = old_.issue("a");
+    const Handle own = tls::load_certificates(files, {.crl = old_.revoke("crl", {})}).value();
+    link(start(own), start(old_.credentials("b")));
+    old_.revoke("crl", {old_.issue("other").chain});
+    EXPECT_TRUE(tls::reload(own, runtime_->wall_now()).value());
+    run_for(5s);
+    EXPECT_EQ(metric("transport.links.renewed"), 0);
+    EXPECT_EQ(metric("transport.links.inbound"), 1);
+}
+
+TEST_P(RenewedLinksInVirtualTime, AreReplacedOneAfterTheOther) {
+    common_.same_host = SameHost::Off;
+    const Handle own = old_.credentials("a");
+    Node& a = start(own);
+    for (int i = 0; i < 6; ++i) ASSERT_TRUE(delivers(start(old_.credentials("b")), a));
+    ASSERT_TRUE(tls::renew(own, old_.credentials("next"), runtime_->wall_now()));
+    ASSERT_TRUE(run_until([&] { return metric("transport.links.renewed") != 0; }));
+    run_for(50ms);
+    EXPECT_LE(metric("transport.links.renewed"), 3);
+    run_for(100ms);
+    EXPECT_EQ(metric("transport.links.renewed"), 6);
+    EXPECT_EQ(metric("transport.links.inbound"), 0);
+}
+
+TEST_P(RenewedLinks, LoseNoTellOfEitherDirectionWhileTheyAreReplaced) {
+    common_.frame_timeout = 2s; // for a sweep every 250 ms
+    const std::array own{old_.credentials("a"), old_.credentials("b")};
+    const std::array ends{&start(own[0]), &start(own[1])};
+    std::size_t sent = 0;
+    const auto both_have = [&](std::size_t count) {
+        return ends[0]->sink->count() >= count && ends[1]->sink->count() >= count;
+    };
+    const auto tell_until_renewed = [&](std::int64_t renewed) {
+        while (metric("transport.links.renewed") == renewed && sent < 20'000) {
+            const Told told{.text = std::to_string(sent++)};
+            for (std::size_t i = 0; i < 2; ++i)
+                ends.at(i)->transport->tell(ends.at(1 - i)->address(), told.tell());
+            run_for(1ms);
+        }
+    };
+    for (const Handle& renewing : own) {
+        ends[0]->transport->tell(ends[1]->address(), Told{.text = std::to_string(sent)}.tell());
+        ends[1]->transport->tell(ends[0]->address(), Told{.text = std::to_string(sent++)}.tell());
+        ASSERT_TRUE(run_until([&] { return both_have(sent); }));
+        const std::int64_t renewed = metric("transport.links.renewed");
+        renew(renewing, old_.credentials("next"));
+        tell_until_renewed(renewed);
+    }
+    ASSERT_TRUE(run_until([&] { return both_have(sent); }));
+    EXPECT_GE(metric("transport.links.renewed"), 2);
+    for (const Node* const end : ends) {
+        const auto records = end->sink->records();
+        ASSERT_EQ(records.size(), sent);
+        for (std::size_t i = 0; i < sent; ++i) ASSERT_EQ(records[i].payload.text(), std::to_string(i));
+    }
+    EXPECT_EQ(metric("transport.tells.dropped.unconfirmed"), 0);
+}
+
+TEST_P(RenewedLinksInVirtualTime, AFinalDotInAnAdvertisedNameMatchesTheCertificate) {
+    backend_.network->set_name("node.example.", {net::Endpoint::parse("127.0.0.1", 0).value()});
+    common_.advertised_host = "node.example.";
+    for (const std::string name :
+         {"DNS:node.example", "URI:muster://node.example", "URI:muster://node.example."}) {
+        common_.tls.certificate_uri = name.starts_with("URI") ? "muster://{host}" : "";
+        const Handle own = old_.credentials("a", {.names = {name}});
+        link(start(own), start(own));
+    }
+    EXPECT_EQ(logged("transport.tls.certificate.wrong_name"), 0U);
 }
 
 TEST_P(RenewedLinks, CloseWhenThePeersCaIsRemoved) {
@@ -152,7 +263,7 @@ TEST_P(RenewedLinks, LoseNoTellWhileTheCaIsRotated) {
         }
     ASSERT_TRUE(delivers(a, b));
     EXPECT_TRUE(run_until([&] { return b.sink->count() == sent + 1; })) << b.sink->count();
-    EXPECT_GT(metric("transport.tls.distrusted"), 0);
+    EXPECT_GT(metric("transport.tls.distrusted") + metric("transport.links.renewed"), 0);
     EXPECT_EQ(metric("transport.tells.dropped.unconfirmed"), 0);
 }
 

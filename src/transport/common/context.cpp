@@ -125,6 +125,11 @@ void Context::report(SessionEnd end) {
     });
 }
 
+std::shared_ptr<SessionAccount> Context::account_of(const Address& peer) const {
+    const auto found = accounts.find(peer);
+    return found == accounts.end() ? nullptr : found->second.lock();
+}
+
 void sink_failed(Context& context, std::span<const ReceivedTell> tells, LogPeer peer) {
     std::size_t failed = tells.size();
     LogFields fields{{"target", std::string{tells.front().target_path}}};

@@ -14,7 +14,9 @@
 #include "transport/link/link.hpp"
 #include "transport/link/memory_budget.hpp"
 #include "transport/link/quarantine_list.hpp"
+#include "transport/session/session_account.hpp"
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <muster/net/task_group.hpp>
@@ -122,6 +124,8 @@ struct Context : std::enable_shared_from_this<Context> {
     void arm_sweep();
     /// Tells the node, later in this loop iteration.
     void report(SessionEnd end);
+    /// Of the session to `peer`. Null: there is none.
+    std::shared_ptr<SessionAccount> account_of(const Address& peer) const;
 
     net::Runtime& runtime;
     const TcpTransportOptions options;
@@ -144,6 +148,8 @@ struct Context : std::enable_shared_from_this<Context> {
     MemoryBudget text_credits; ///< granted to members for wide numbers
     StrangerDials stranger_dials;
     QuarantineList quarantine_list;
+    /// At most one for each association, which owns it. The sweep erases those that have expired.
+    std::map<Address, std::weak_ptr<SessionAccount>> accounts;
     SplitMix64 random; ///< for jitter
     std::shared_ptr<RemoteMessageSink> sink;
     bool started = false;

@@ -63,6 +63,7 @@ struct Counters {
           handshakes_refused(m.counter("transport.handshakes.refused")),
           handshakes_failed(m.counter("transport.handshakes.failed")),
           handshakes_timed_out(m.counter("transport.handshakes.timed_out")),
+          handshakes_probed(m.counter("transport.handshakes.probed")),
           claims_questions(m.counter("transport.claims.questions")),
           claims_taken(m.counter("transport.claims.refused.address_taken")),
           claims_unanswered(m.counter("transport.claims.refused.unanswered")),
@@ -93,6 +94,8 @@ struct Counters {
           sessions_ended(m.counter("transport.sessions.ended")),
           sessions_refused(m.counter("transport.sessions.refused")),
           sessions_violations(m.counter("transport.sessions.violations")),
+          own_tells_dropped(m.counter("transport.sessions.own_tells_dropped")),
+          links_renewed(m.counter("transport.links.renewed")),
           links_stalled(m.counter("transport.links.stalled")),
           side_channels(m.counter("transport.side_channels.opened")),
           outbound(m.gauge("transport.links.outbound")), same_host(m.gauge("transport.links.same_host")),
@@ -156,6 +159,7 @@ struct Counters {
     Counter& handshakes_refused;
     Counter& handshakes_failed;
     Counter& handshakes_timed_out;
+    Counter& handshakes_probed;
     Counter& claims_questions;
     Counter& claims_taken;
     Counter& claims_unanswered;
@@ -186,6 +190,8 @@ struct Counters {
     Counter& sessions_ended;
     Counter& sessions_refused;
     Counter& sessions_violations;
+    Counter& own_tells_dropped;
+    Counter& links_renewed;
     Counter& links_stalled;
     Counter& side_channels;
     Gauge& outbound;

@@ -259,6 +259,11 @@ bool Guard::is_answered(const tls::Knock& said) const {
     return answer_(held, challenge);
 }
 
+bool Guard::is_outdated(const net::Connection& connection) const {
+    const auto* const secured = dynamic_cast<const tls::Connection*>(&connection);
+    return secured != nullptr && secured->session() != nullptr && keyring_->is_outdated(*secured->session());
+}
+
 std::unique_ptr<PeerProof> Guard::proof_of(net::Connection& connection, const Reporter& reporter) {
     const auto* const secured = dynamic_cast<tls::Connection*>(&connection);
     if (secured == nullptr) return nullptr;

@@ -55,6 +55,8 @@ public:
     void hear_knocks(std::function<bool(const wire::Token& held, const wire::Token& challenge)> answer) {
         answer_ = std::move(answer);
     }
+    /// Whether the peer of `connection` knows this node by a certificate that has been replaced.
+    bool is_outdated(const net::Connection& connection) const;
     /// Null when the connection is not encrypted, and never will be.
     std::unique_ptr<PeerProof> proof_of(net::Connection& connection, const Reporter& reporter);
     /// For a dialled connection, before anything is said on it: shakes hands, and looks whether the peer may

@@ -28,6 +28,7 @@ public:
     // --- the present links, in the order of arrival
     bool empty() const noexcept { return links_.empty(); }
     std::size_t size() const noexcept { return links_.size(); }
+    const std::vector<std::shared_ptr<LiveLink>>& links() const noexcept { return links_; }
     void close_all(wire::GoodbyeReason reason, std::string_view detail);
     /// The links whose Hello named `peer`.
     std::vector<std::shared_ptr<LiveLink>> links_of(const UniqueAddress& peer) const;

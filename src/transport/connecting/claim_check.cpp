@@ -84,6 +84,21 @@ net::Task<void> ClaimCheck::dial_once(std::shared_ptr<Context> keep, UniqueAddre
     }
 }
 
+bool ClaimCheck::look_for_life(const Address& address) {
+    if (context_.cancelled() || looks_ == looks_max || !can_be_asked(address)) return false;
+    ++looks_;
+    context_.counters.handshakes_probed.add();
+    // Not among the questions, which end when a shutdown begins: it may have tells to deliver.
+    context_.tasks.spawn(look(context_.shared_from_this(), address));
+    return true;
+}
+
+net::Task<void> ClaimCheck::look(std::shared_ptr<Context> keep, Address address) {
+    const Answer answer = co_await answer_from(std::move(address));
+    --looks_;
+    if (answer.from && !keep->cancelled()) observer_.answered_at_its_address(*answer.from);
+}
+
 void ClaimCheck::stop() {
     stopped_ = true;
     waiting_.clear();

@@ -34,6 +34,8 @@ public:
     static constexpr std::chrono::milliseconds question_timeout{2000};
     /// At a time; more come to nothing.
     static constexpr std::size_t probes_max = 64;
+    /// Of look_for_life(), at a time.
+    static constexpr std::size_t looks_max = 8;
     /// `owner`: the node that answered, if one did.
     using Done = LinkObserver::Settled;
 
@@ -48,6 +50,9 @@ public:
     /// Dials `node`'s address once, besides all questions. The reporter then says ReconnectRefused of it, or
     /// who answered.
     void probe(const UniqueAddress& node);
+    /// Dials `address` once for a handshake that is silent. The observer learns who answered. False: too many
+    /// are under way, or none can be made.
+    bool look_for_life(const Address& address);
     /// Asks nothing more, and no longer waits for answers.
     void stop();
     net::Task<void> join();
@@ -57,6 +62,7 @@ private:
     void ask_next();
     net::Task<void> ask(std::shared_ptr<Context> keep, Address address);
     net::Task<void> dial_once(std::shared_ptr<Context> keep, UniqueAddress node);
+    net::Task<void> look(std::shared_ptr<Context> keep, Address address);
     struct Answer {
         std::optional<UniqueAddress> from;
         bool is_refused = false;
@@ -71,6 +77,7 @@ private:
     std::map<Claims::Id, Done> waiting_;
     std::set<UniqueAddress> proving_;
     std::size_t probes_ = 0; ///< under way
+    std::size_t looks_ = 0;  ///< under way
     net::TaskGroup questions_;
     net::TimerId timer_ = net::TimerId::None;
     bool stopped_ = false;

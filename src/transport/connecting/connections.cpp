@@ -76,8 +76,12 @@ net::Task<ConnectOutcome> connect_to(Context& context, Address address, net::Con
         tried.push_back(endpoints[i]);
         if (connection) {
             if (i + 1 == endpoints.size()) tried.clear();
-            outcome = {context.decorated(std::move(*connection), net::ConnectionRole::Dialled), std::nullopt,
-                       true, false, std::move(tried)};
+            outcome = {context.decorated(std::move(*connection), net::ConnectionRole::Dialled),
+                       std::nullopt,
+                       true,
+                       false,
+                       std::move(tried),
+                       context.now() - now};
             break;
         }
         outcome.error = connection.error();

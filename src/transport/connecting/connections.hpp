@@ -13,6 +13,7 @@ struct ConnectOutcome {
     bool is_refused = false; ///< by every address of the name
     /// Set if the name has further addresses: those tried so far, the connected one included.
     std::vector<net::Endpoint> tried;
+    Duration round_trip{}; ///< how long the connect that succeeded took
 };
 
 /// Tries the addresses of a host in turn, each with its share of the time until options.deadline. Skips

@@ -24,11 +24,19 @@ DiallingLimits dialling_limits_of(const TcpTransportOptions& options) {
             options.connect_timeout};
 }
 
+Error dead_connection() {
+    return Error{Errc::timed_out,
+                 "handshake",
+                 "no reply came on this connection, but the peer answers on another",
+                 {}};
+}
+
 } // namespace
 
 Dialler::Dialler(const DialServices& services, const Address& address, DiallingObserver& observer)
     : services_(services), context_(services.links.context), address_(address), observer_(observer),
-      dialling_(dialling_limits_of(context_.options), context_.random) {}
+      dialling_(dialling_limits_of(context_.options), context_.random),
+      patience_(context_.guard ? HandshakeWatch::first_tls_patience : HandshakeWatch::patience_min) {}
 
 /// Whether the last knock named a connection that the peer had opened.
 bool Dialler::named_theirs() const {
@@ -75,6 +83,7 @@ net::Task<std::shared_ptr<net::Connection>> Dialler::connect() {
                               std::exchange(tried_, {}));
     const ConnectOutcome outcome = co_await std::move(attempt);
     tried_ = outcome.tried;
+    round_trip_ = outcome.round_trip;
     if (outcome.connection || (outcome.error && *outcome.error == Errc::cancelled))
         co_return outcome.connection;
     drive([&](Dialling& dialling, DiallingActions& out) {
@@ -92,6 +101,7 @@ void Dialler::use(const std::shared_ptr<LiveLink>& link) {
     link_ = link;
     asked_on_ = {};
     tried_.clear();
+    patience_ = HandshakeWatch::patience_min;
     if (!link->dials()) return;
     if (link->link().goes_both_ways()) pair_.leads_to(link->peer());
     link->follow(former_of(*link));
@@ -103,21 +113,42 @@ net::Task<std::shared_ptr<LiveLink>> Dialler::open_link(net::Notifier& wake) {
     std::shared_ptr<net::Connection> connection = co_await connect();
     if (!connection) co_return nullptr;
     dialling_.connected();
-    const Instant deadline = dialling_.deadline(context_.options.handshake_timeout, context_.now());
-    elsewhere_ = false;
-    if (context_.guard) {
-        const bool is_secured = co_await secure(connection, deadline);
-        if (!is_secured && !elsewhere_) co_return nullptr;
-    }
-    std::shared_ptr<LiveLink> link;
-    if (!elsewhere_) {
-        link = std::make_shared<LiveLink>(services_.links, std::move(connection), Link::Role::Dialler);
-        co_await link->greet(address_, deadline, dialling_.level_of_failure(), *this);
-    }
-    if (elsewhere_) link = co_await wait_for_theirs(wake);
+    std::shared_ptr<LiveLink> link = co_await shake_hands(std::move(connection));
+    const bool has_reply = link != nullptr;
+    if (elsewhere_) link = co_await wait_for_theirs(wake, has_reply);
     if (!link || !link->link().about().was_open) co_return nullptr;
     if (link->dials()) co_await leave_the_network(link);
     co_return link;
+}
+
+/// Null when TLS came to nothing. The Dialling knows of a failure, unless it is elsewhere_.
+net::Task<std::shared_ptr<LiveLink>> Dialler::shake_hands(std::shared_ptr<net::Connection> connection) {
+    const Instant deadline = dialling_.deadline(context_.options.handshake_timeout, context_.now());
+    elsewhere_ = false;
+    std::shared_ptr<LiveLink> link;
+    auto give_up = [&link, &connection] {
+        if (link)
+            link->drive([](Link& it, LinkActions& out) { it.give_up_greeting(dead_connection(), out); });
+        else
+            connection->close(net::Close::Abort);
+    };
+    // An answer to a stranger is worth one connection.
+    Duration patience_with_stranger = context_.options.handshake_timeout;
+    const auto watch = std::make_shared<HandshakeWatch>(
+        context_, services_.claims, address_, dialling_.dials_once() ? patience_with_stranger : patience_,
+        round_trip_, std::move(give_up));
+    watch_ = watch;
+    if (context_.guard) {
+        const bool is_secured = co_await secure(connection, deadline, *watch);
+        if (!is_secured) co_return nullptr;
+    }
+    link = std::make_shared<LiveLink>(services_.links, connection, Link::Role::Dialler);
+    co_await link->greet(address_, deadline, dialling_.level_of_failure(), *this);
+    co_return link;
+}
+
+void Dialler::peer_answers() {
+    if (const auto watch = watch_.lock()) watch->peer_answers();
 }
 
 /// A peer that has a connection to this node, or is opening one, need not shake hands for a second one. It is
@@ -139,17 +170,20 @@ bool Dialler::knock(net::Connection& connection) {
 
 /// False when it is elsewhere_, or when the peer and this node do not accept each other, which the Dialling
 /// then knows.
-net::Task<bool> Dialler::secure(std::shared_ptr<net::Connection> connection, Instant deadline) {
+net::Task<bool> Dialler::secure(std::shared_ptr<net::Connection> connection, Instant deadline,
+                                const HandshakeWatch& watch) {
     const AbortAt enough{context_.runtime, deadline, connection};
     // Of two nodes that dial at once only the lower address answers a knock. Any other reset is a failure.
     const bool knocked = knock(*connection) && (named_theirs() || address_ < context_.identity.address());
     auto secured = co_await Guard::secure(connection, address_, *context_.guard, context_.reporter);
     if (secured) co_return true;
-    elsewhere_ = knocked && (secured.error() == Errc::end_of_stream || secured.error() == Errc::reset);
+    elsewhere_ = knocked && !watch.has_given_up() &&
+                 (secured.error() == Errc::end_of_stream || secured.error() == Errc::reset);
     if (elsewhere_) co_return false;
     Error why = secured.error();
     if (enough.expired()) why = Error{Errc::timed_out, "TLS", "the handshake timed out", {}};
-    pair_.is_over();
+    if (watch.has_given_up()) why = dead_connection();
+    pair_.has_failed();
     context_.refused_by_tls(why, address_.to_string(), dialling_.level_of_failure());
     drive([this](Dialling&, DiallingActions& out) { handshake_failed(false, out); });
     if (is_refusal_over_tls(why)) context_.reporter.handshake_refused(address_, why);
@@ -167,14 +201,21 @@ std::shared_ptr<LiveLink> Dialler::take_theirs() {
 }
 
 /// The peer has answered at its address, and its own connection is to stay. It proves itself as soon as its
-/// side is open.
-net::Task<std::shared_ptr<LiveLink>> Dialler::wait_for_theirs(net::Notifier& wake) {
+/// side is open. Not `is_certain`: the answer was the reset after a knock, which the network may have caused.
+net::Task<std::shared_ptr<LiveLink>> Dialler::wait_for_theirs(net::Notifier& wake, bool is_certain) {
     const Instant deadline = dialling_.deadline(proof_timeout, context_.now());
+    Instant due =
+        is_certain ? deadline : context_.now() + patience_ + HandshakeWatch::grace + 3 * round_trip_;
     bool hears = named_theirs();
     while (theirs_.expired() && !context_.cancelled() && context_.now() < deadline) {
         const bool heard = std::exchange(hears, services_.acceptor.held_from(address_).has_value());
         if (heard && !hears) break; // it has ended meanwhile
-        co_await wake.wait_until(deadline);
+        if (context_.now() >= due) {
+            if (context_.handshake_turns->waiting() == 0) break; // else its handshake may be among these
+            due = deadline;
+        }
+        const Instant until = std::min(due, deadline);
+        co_await wake.wait_until(until);
     }
     if (auto theirs = take_theirs()) co_return theirs;
     failed();
@@ -203,7 +244,10 @@ net::Task<void> Dialler::leave_the_network(std::shared_ptr<LiveLink> link) {
 void Dialler::shaken(const action::Shaken& shaken) {
     const Instant now = context_.now();
     DiallingActions actions;
-    if (shaken.outcome != action::Shaken::Outcome::Open) pair_.is_over();
+    if (shaken.outcome == action::Shaken::Outcome::Failed)
+        pair_.has_failed();
+    else if (shaken.outcome != action::Shaken::Outcome::Open)
+        pair_.is_over();
     switch (shaken.outcome) {
     case action::Shaken::Outcome::Open:
         context_.counters.outbound.add(1);

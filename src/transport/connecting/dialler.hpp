@@ -2,6 +2,7 @@
 #pragma once
 /// Obtains the link on which this node sends to one address.
 #include "acceptor.hpp"
+#include "handshake_watch.hpp"
 #include "live_link.hpp"
 #include "transport/link/dialling.hpp"
 #include "transport/link/pair.hpp"
@@ -21,6 +22,7 @@ struct DialServices {
     const LinkServices& links;
     Acceptor& acceptor;
     SameHostSocket& same_host;
+    ClaimCheck& claims;
 };
 
 /// Drives a Dialling and a Pair: connects, secures and shakes hands, or takes over the connection that the
@@ -45,6 +47,8 @@ public:
     net::Task<std::shared_ptr<LiveLink>> dial(net::Notifier& wake);
     /// `theirs` was opened by the peer, which has proven where it lives.
     void offer(const std::shared_ptr<LiveLink>& theirs) noexcept { theirs_ = theirs; }
+    /// A node at the address has completed a handshake on another connection than the one being dialled.
+    void peer_answers();
     /// The offered link, if it is still open.
     std::shared_ptr<LiveLink> take_theirs();
 
@@ -69,10 +73,12 @@ public:
 private:
     net::Task<std::shared_ptr<LiveLink>> open_link(net::Notifier& wake);
     net::Task<std::shared_ptr<net::Connection>> connect();
+    net::Task<std::shared_ptr<LiveLink>> shake_hands(std::shared_ptr<net::Connection> connection);
     bool knock(net::Connection& connection);
     bool named_theirs() const;
-    net::Task<bool> secure(std::shared_ptr<net::Connection> connection, Instant deadline);
-    net::Task<std::shared_ptr<LiveLink>> wait_for_theirs(net::Notifier& wake);
+    net::Task<bool> secure(std::shared_ptr<net::Connection> connection, Instant deadline,
+                           const HandshakeWatch& watch);
+    net::Task<std::shared_ptr<LiveLink>> wait_for_theirs(net::Notifier& wake, bool is_certain);
     net::Task<void> leave_the_network(std::shared_ptr<LiveLink> link);
     void shaken(const action::Shaken& shaken) override;
     void failed();
@@ -88,6 +94,9 @@ private:
     std::shared_ptr<LiveLink> link_;
     std::weak_ptr<LiveLink> opened_; ///< the last one that this node dialled
     std::weak_ptr<LiveLink> theirs_;
+    std::weak_ptr<HandshakeWatch> watch_;
+    Duration patience_;        ///< of the next HandshakeWatch
+    Duration round_trip_{};    ///< of the last connect
     bool elsewhere_ = false;   ///< the last handshake said that the peer's connection stays
     wire::Token asked_on_{};   ///< the connection of the peer's that the last knock named
     wire::Token their_dial_{}; ///< what a knock of the peer's names while both dial

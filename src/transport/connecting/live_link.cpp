@@ -478,6 +478,13 @@ void LiveLink::close(wire::GoodbyeReason reason, std::string_view detail) {
     if (sender_) sender_->look(); // it says what has to wait
 }
 
+bool LiveLink::retire() {
+    bool is_retired = false;
+    drive([&](Link& link, LinkActions& out) { is_retired = link.retire(context_.now(), out); });
+    if (sender_) sender_->look();
+    return is_retired;
+}
+
 void LiveLink::superseded(const UniqueAddress& by) {
     drive([&](Link& link, LinkActions& out) { link.superseded(by, context_.now(), out); });
 }

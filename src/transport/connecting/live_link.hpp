@@ -63,6 +63,8 @@ public:
     // --- what others ask of the link
     /// Says Goodbye (Link::close).
     void close(wire::GoodbyeReason reason, std::string_view detail) override;
+    /// Link::retire().
+    bool retire();
     /// `by` answers at the peer's address, or opened a later connection from there.
     void superseded(const UniqueAddress& by);
     /// The peer has gone on from `former` to this link. What it said there comes first, or not at all: tells

@@ -102,6 +102,9 @@ public:
     /// After a failed send the peer's Goodbye is awaited so long.
     static constexpr Duration linger_after_failure = std::chrono::milliseconds{100};
 
+    /// A retired link without sessions waits so long for a pause, since its end would cut a fragmented tell.
+    static constexpr Duration retirement_patience = std::chrono::seconds{5};
+
     struct About {
         UniqueAddress peer; ///< whom the handshake named; the unknown node before
         std::uint16_t lane = 0;
@@ -176,6 +179,9 @@ public:
     /// Says Goodbye: the acceptor now (before the handshake it aborts, during it as soon as it is done), the
     /// dialler when it is flushed.
     void close(wire::GoodbyeReason reason, std::string_view detail, Instant now, LinkActions& out);
+    /// Ends an open link in favour of a new connection, also under a flood. What the peer has sent is still
+    /// taken, and what is queued goes on the next link. False: it is not open, or about to end anyway.
+    bool retire(Instant now, LinkActions& out);
     /// Gives the connection up for a reason of this side's.
     void fail(Errc code, std::string_view advice, LinkActions& out);
     /// Whether this accepted link gave `token`, to be said on one that replaces it: good once, and no longer
@@ -205,6 +211,8 @@ public:
     bool is_mute(Instant since, const FrameReader::Progress& frame, Instant now) const noexcept;
     /// A mute link whose peer answers on a new connection: this one is at fault.
     void give_up_mute(Instant now, LinkActions& out);
+    /// Likewise for a dialled link that waits for its HelloReply. Does nothing in another phase.
+    void give_up_greeting(const Error& why, LinkActions& out);
     /// Reports how the link ended.
     void over(LinkActions& out) const;
 
@@ -311,6 +319,7 @@ private:
     std::string due_detail_;                    ///< of the goodbye that the outflow owes
     std::optional<Error> error_;                ///< why it ended, when nobody said goodbye
     std::optional<Instant> deadline_;
+    std::optional<Instant> retired_;
     Instant offered_{};                  ///< about_.same_host, by the acceptor
     std::optional<Instant> frame_began_; ///< whose end has not arrived
     AnswerRate answers_;

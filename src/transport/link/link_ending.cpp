@@ -48,6 +48,15 @@ void Link::close(GoodbyeReason reason, std::string_view detail, Instant now, Lin
     deadline_ = now + linger_max;
 }
 
+bool Link::retire(Instant now, LinkActions& out) {
+    if (phase_ != Phase::Open || outflow_.is_leaving()) return false;
+    retired_ = now;
+    close(GoodbyeReason::Link, {}, now, out);
+    if (!is_served() && both_ways_) phase_ = Phase::Parting;
+    if (has_sessions()) outflow_.hurry();
+    return true;
+}
+
 void Link::say_goodbye(GoodbyeReason reason, std::string_view detail, LinkActions& out) {
     phase_ = Phase::Lingering;
     closed_ = reason;
@@ -105,6 +114,7 @@ void Link::time(Instant now, LinkActions& out) {
         }
         grant(now, out);
     }
+    if (retired_ && now - *retired_ >= retirement_patience) outflow_.hurry();
     if (is_served() && (phase_ == Phase::Open || phase_ == Phase::Broken || closed_) &&
         check_silence(now, out))
         return;

@@ -310,6 +310,12 @@ void Link::leave(Outcome outcome, GoodbyeReason reason, std::string_view detail,
     out.emplace_back(action::Shaken{outcome, peer});
 }
 
+void Link::give_up_greeting(const Error& why, LinkActions& out) {
+    if (phase_ != Phase::Greeting) return;
+    out.emplace_back(action::CloseStream{action::CloseStream::How::Abort});
+    handshake_failed(why, out);
+}
+
 void Link::handshake_failed(const Error& error, LinkActions& out) {
     phase_ = Phase::Ended;
     deadline_.reset();

@@ -20,7 +20,7 @@ public:
     enum class Due : std::uint8_t {
         Nothing,
         WhenFlushed,
-        AtOnce, ///< nobody may have what is queued
+        AtOnce, ///< what is queued is not for this connection
     };
 
     void begins(Instant now, Traffic what = Traffic::Needed) noexcept {
@@ -33,8 +33,8 @@ public:
     Allowance& allowance() noexcept { return allowance_; }
     Due due() const noexcept {
         if (!goodbye_) return Due::Nothing;
-        const bool now =
-            goodbye_ == wire::GoodbyeReason::Quarantined || goodbye_ == wire::GoodbyeReason::Incarnation;
+        const bool now = is_urgent_ || goodbye_ == wire::GoodbyeReason::Quarantined ||
+                         goodbye_ == wire::GoodbyeReason::Incarnation;
         return now ? Due::AtOnce : Due::WhenFlushed;
     }
     /// Whether a Goodbye is due that no further send takes back.
@@ -55,6 +55,8 @@ public:
         goodbye_ = reason;
         is_idle_ = false;
     }
+    /// The Goodbye that is owed waits for no flush.
+    void hurry() noexcept { is_urgent_ = true; }
     /// Nobody uses the link: it ends unless something is sent before.
     void owe_for_idleness() noexcept {
         goodbye_ = wire::GoodbyeReason::Link;
@@ -73,7 +75,8 @@ private:
     Allowance allowance_;
     LinkUse use_;
     std::optional<wire::GoodbyeReason> goodbye_;
-    bool is_idle_ = false;         ///< which is why goodbye_ is due
+    bool is_idle_ = false; ///< which is why goodbye_ is due
+    bool is_urgent_ = false;
     std::optional<Instant> began_; ///< the send in flight
     Instant last_began_{};
 };

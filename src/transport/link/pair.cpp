@@ -25,9 +25,13 @@ void Pair::leads_to(const UniqueAddress& peer) {
 }
 
 void Pair::is_over() noexcept {
+    has_failed();
+    owed_.clear();
+}
+
+void Pair::has_failed() noexcept {
     dialled_ = {};
     leads_to_ = {};
-    owed_.clear();
     was_asked_ = false;
 }
 

@@ -31,6 +31,8 @@ public:
     void leads_to(const UniqueAddress& peer);
     /// It has ended, or came to nothing. The challenge stays good: it may come on the peer's.
     void is_over() noexcept;
+    /// Its handshake has failed. The peer may wait for the proofs that are owed, so the next one says them.
+    void has_failed() noexcept;
     bool is_named(const wire::Token& name) const noexcept {
         return dialled_ != wire::Token{} && wire::is_same_token(dialled_, name);
     }

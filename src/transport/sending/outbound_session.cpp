@@ -40,18 +40,26 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
     peer_ = peer;
     agreement_ = agreement;
     progressed_ = false;
-    if (stream_)
+    if (!account_) context_.accounts[peer.address()] = account_ = std::make_shared<SessionAccount>();
+    if (stream_) {
         queues_.resume();
-    else
-        report(SessionEnd::Reason::Lost, queues_.begin(agreement, false));
+    } else if (const std::size_t dropped = queues_.begin(agreement, false); dropped != 0) {
+        *account_ = {};
+        report(SessionEnd::Reason::Lost, dropped);
+    }
     attached_ = true;
 }
 
 void OutboundSession::detach() {
     attached_ = false;
-    if (stream_ && (!stream_->sender.is_established() || !has_tells())) stream_.reset();
+    if (stream_ && !stream_->sender.is_established()) stream_.reset();
+    if (stream_ && !has_tells()) {
+        stream_.reset();
+        *account_ = {};
+    }
     if (stream_) stream_->sender.disconnect();
     queues_.suspend(stream_ != nullptr);
+    if (account_) account_->mark();
 }
 
 // --- sending
@@ -81,7 +89,9 @@ std::size_t OutboundSession::collect(SendBatch& batch) {
 void OutboundSession::connect(SendBatch& batch) {
     if (!stream_) stream_ = std::make_unique<Stream>(context_.options);
     if (attempts_ == 0) context_.runtime.fill_entropy(token_);
-    batch.add_frame(stream_->sender.connect(token_, ++attempts_, context_.now()));
+    const wire::Resume resume = stream_->sender.connect(token_, ++attempts_, context_.now());
+    account_->set_name({resume.token, resume.session, resume.attempt + 1});
+    batch.add_frame(resume);
 }
 
 std::size_t OutboundSession::refill(wire::Lane lane, LaneQueue& queue) {
@@ -147,7 +157,14 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
         checked_at_.reset();
     }
     for (const wire::Lane lane : wire::all_lanes) release(lane, stream_->sender.consumed(lane));
+    if (ack) settle(ack->lane);
     return std::nullopt;
+}
+
+void OutboundSession::settle(wire::Lane lane) {
+    const LaneQueue* const queue = queues_.find(lane);
+    if (queue && stream_->sender.is_settled(lane) && queue->empty())
+        account_->settle(lane, stream_->sender.tells(lane));
 }
 
 Violation OutboundSession::resumed(const wire::Resumed& reply) {
@@ -191,26 +208,43 @@ bool OutboundSession::has_expired(Instant now) {
 
 void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
     if (!exists()) return;
+    // Once one of the two incarnations is gone, muster's own messages between them have no purpose.
+    const bool is_final = reason != SessionEnd::Reason::TimedOut && reason != SessionEnd::Reason::Lost;
     std::uint64_t tells = 0;
-    if (unsent == Unsent::All) {
-        // These were never answered Queued.
-        context_.counters.tells_refused_no_route.add(
-            queues_.sum([](LaneQueue& queue) { return queue.drop_waiting(TellResult::NoRoute); }));
-        tells += queues_.sum(&LaneQueue::drop_queued);
+    for (const wire::Lane lane : wire::all_lanes) {
+        const SessionAccount::Loss loss = drop(lane, unsent);
+        tells += loss.of_application + (is_final ? 0 : loss.own);
+        if (is_final) context_.counters.own_tells_dropped.add(loss.own);
     }
-    if (unsent == Unsent::Marked) tells += queues_.sum(&LaneQueue::drop_marked);
-    if (stream_) {
-        tells += stream_->sender.unconfirmed() + queues_.sum(&LaneQueue::drop_unfinished);
-        for (const wire::Lane lane : wire::all_lanes)
-            release(lane, std::numeric_limits<std::uint64_t>::max());
-        stream_.reset();
-    }
+    stream_.reset();
+    *account_ = {};
     attached_ = false;
     if (reason != SessionEnd::Reason::Lost) checked_at_.reset();
     report(reason, tells);
-    if (reason == SessionEnd::Reason::TimedOut || reason == SessionEnd::Reason::Lost) return;
+    if (!is_final) return;
+    account_.reset();
     peer_ = {};
     attempts_ = 0;
+}
+
+SessionAccount::Loss OutboundSession::drop(wire::Lane lane, Unsent unsent) {
+    LaneQueue* const queue = queues_.find(lane);
+    if (!queue) return {};
+    SessionAccount::Balance balance{.which = unsent};
+    if (unsent == Unsent::All) {
+        // These were never answered Queued.
+        context_.counters.tells_refused_no_route.add(queue->drop_waiting(TellResult::NoRoute));
+        balance.dropped = queue->drop_queued();
+    }
+    if (unsent == Unsent::Marked) balance.dropped = queue->drop_marked();
+    if (stream_) {
+        balance.sent = stream_->sender.tells(lane);
+        balance.confirmed = stream_->sender.confirmed(lane);
+        balance.dropped += queue->drop_unfinished();
+        release(lane, std::numeric_limits<std::uint64_t>::max());
+    }
+    if (queue->empty()) balance.which = Unsent::All;
+    return account_->loss(lane, balance);
 }
 
 void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {

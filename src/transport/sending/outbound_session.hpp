@@ -12,7 +12,7 @@ namespace muster::transport {
 class OutboundSession final : public TellOutput {
 public:
     /// Which of the unsent tells end with a session.
-    enum class Unsent : std::uint8_t { None, Marked, All };
+    using Unsent = SessionAccount::Dropped;
 
     OutboundSession(Context& context, TellQueues& queues);
     ~OutboundSession() override;
@@ -52,6 +52,8 @@ private:
     void add_segment(wire::Lane lane, SendBatch& batch);
     Violation resumed(const wire::Resumed& reply);
     void release(wire::Lane lane, std::uint64_t consumed);
+    void settle(wire::Lane lane);
+    SessionAccount::Loss drop(wire::Lane lane, Unsent unsent);
     void report(SessionEnd::Reason reason, std::uint64_t tells);
 
     Context& context_;
@@ -61,6 +63,7 @@ private:
     wire::Token token_{}; ///< the same for all sessions between two incarnations
     std::uint64_t attempts_ = 0;
     std::unique_ptr<Stream> stream_;
+    std::shared_ptr<SessionAccount> account_; ///< while the session exists()
     bool attached_ = false;
     bool progressed_ = false;
     Duration waited_{}; ///< with tells, since the last progress

@@ -34,6 +34,7 @@ public:
     AckDue ack_due() const noexcept;
     /// The position to send to the peer.
     wire::LanePosition acknowledge() noexcept;
+    std::uint64_t delivered() const noexcept { return position_.tells; }
     std::size_t window() const noexcept { return window_; }
     std::size_t backlog() const noexcept { return position_.received - position_.consumed; }
     std::size_t pinned() const noexcept { return pinned_; }

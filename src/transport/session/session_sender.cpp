@@ -112,14 +112,7 @@ wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant
 }
 
 bool SessionSender::is_settled() const noexcept {
-    return std::ranges::all_of(lanes_.items,
-                               [](const LaneState& lane) { return lane.acked.consumed == lane.bytes.end(); });
-}
-
-std::uint64_t SessionSender::unconfirmed() const noexcept {
-    std::uint64_t tells = 0;
-    for (const LaneState& lane : lanes_.items) tells += lane.tells - lane.acked.tells;
-    return tells;
+    return std::ranges::all_of(wire::all_lanes, [this](wire::Lane lane) { return is_settled(lane); });
 }
 
 std::optional<Instant> SessionSender::oldest_send() const noexcept {

@@ -53,7 +53,10 @@ public:
     bool is_established() const noexcept { return established_; }
     /// Whether everything appended was consumed.
     bool is_settled() const noexcept;
-    std::uint64_t unconfirmed() const noexcept;
+    bool is_settled(wire::Lane lane) const noexcept { return consumed(lane) == lanes_[lane].bytes.end(); }
+    /// How many tells were appended to a lane, and how many of them the peer has confirmed.
+    std::uint64_t tells(wire::Lane lane) const noexcept { return lanes_[lane].tells; }
+    std::uint64_t confirmed(wire::Lane lane) const noexcept { return lanes_[lane].acked.tells; }
     /// Rises whenever the peer acknowledges new bytes, or all that were sent.
     std::uint64_t progress() const noexcept { return progress_; }
     /// By how much the oldest unacknowledged send exceeds the window's drain time.

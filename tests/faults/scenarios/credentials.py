@@ -11,6 +11,7 @@ from load_node import wait_until
 
 RELOADS = "node.credentials.reloads.done"
 DISTRUSTED = "transport.tls.distrusted"
+RENEWED = "transport.links.renewed"
 
 
 def publish(volume: pathlib.Path, files: dict[str, str]) -> None:
@@ -66,12 +67,14 @@ def rotating_certificates_ca_and_secret_under_a_flood_loses_nothing(c: Any) -> N
         return total(DISTRUSTED) - closed
 
     assert step([identity(old_pki, f"second{host}") for host in range(5)]) == 0
+    wait_until("links are replaced", lambda: total(RENEWED))
     assert step([{"ca.pem": old_ca + new_ca}] * 5) == 0
     assert step([identity(new_pki, f"third{host}") for host in range(5)]) == 0
     c.facts["closed_for_ca"] = step([{"ca.pem": new_ca}] * 5)
     assert step([{"secret": old_secret + new_secret}] * 5) == 0
     assert step([{"secret": new_secret + old_secret}] * 5) == 0
     c.facts["closed_for_secret"] = step([{"secret": new_secret}] * 5)
-    assert c.facts["closed_for_ca"] and c.facts["closed_for_secret"], c.facts
+    c.facts["renewed"] = total(RENEWED)
+    assert c.facts["closed_for_secret"], c.facts  # most links of the old CA were replaced before its removal
     assert total("node.credentials.reloads.failed") == total("transport.tls.refused") == 0
     c.check_unharmed()

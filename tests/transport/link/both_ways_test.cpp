@@ -72,6 +72,29 @@ TEST_F(TheirConnection, IsNotSentOnBeforeItsPeerHasSaidTheChallenge) {
     EXPECT_FALSE(link.frame(wire::Proof{challenge}).has<action::Proven>()) << "it is known";
 }
 
+TEST_F(TheirConnection, StillTakesWhatThePeerHasSentWhenItIsRetired) {
+    open();
+    const auto made = link.input([&](LinkActions& out) { EXPECT_TRUE(link.link.retire(link.now, out)); });
+    EXPECT_TRUE(made.said_a<wire::Goodbye>());
+    EXPECT_TRUE(link.link.takes_frames());
+    link.input([&](LinkActions& out) { EXPECT_FALSE(link.link.retire(link.now, out)); });
+}
+
+TEST_F(OurConnection, WaitsForNoFlushWhenItIsRetiredWithSessions) {
+    open();
+    link.input([&](LinkActions& out) { link.link.retire(link.now, out); });
+    EXPECT_EQ(link.link.outflow().due(), Outflow::Due::AtOnce);
+}
+
+TEST_F(OurConnection, WaitsForAFlushOnlyForAWhileWhenItIsRetiredWithoutSessions) {
+    open(wire::features_known & ~std::uint64_t{wire::feature_sessions});
+    link.input([&](LinkActions& out) { link.link.retire(link.now, out); });
+    link.passes(Link::retirement_patience - 1ms);
+    EXPECT_EQ(link.link.outflow().due(), Outflow::Due::WhenFlushed);
+    link.passes(1ms);
+    EXPECT_EQ(link.link.outflow().due(), Outflow::Due::AtOnce);
+}
+
 TEST_F(TheirConnection, EndsWithItsHandshakeWhereOursStays) {
     ask(); // and of two that are dialled at once the lower address's stays, which is this node's
     const auto reply = link.frame(hello()).said_a<wire::HelloReply>();

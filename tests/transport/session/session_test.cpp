@@ -135,6 +135,24 @@ protected:
         EXPECT_EQ(a.metric("transport.tells.dropped.unconfirmed"), unconfirmed);
         EXPECT_EQ(log->count("transport.session.ended"), 1U);
     }
+    /// Queues one message of each of muster's own protocols from `a` to `b`, on the loop as the node does.
+    void tell_own() {
+        a.runtime->post([this] {
+            for (const Tell& own :
+                 {Tell{.target_path = "/temp/ask/0", .manifest = "muster.ownership", .priority = true},
+                  Tell{.target_path = "/temp/ask/muster/topics", .priority = true},
+                  Tell{.target_path = "/temp/ask/watch", .manifest = "muster.watch"},
+                  Tell{.target_path = "/temp/ask/9", .manifest = "muster.ask.failed"}})
+                EXPECT_EQ(a.transport->tell(b.address(), own), TellResult::Queued);
+        });
+        network.run_for(10ms);
+    }
+    /// Leaves the application's tells on all lanes confirmed, and the session open.
+    void use_all_lanes() {
+        for (const char* const path : {"/priority", "/temp/ask/1", "/x"}) tell(a, path);
+        ASSERT_TRUE(all_arrive());
+        network.run_for(1s);
+    }
     void cut() {
         links->cut({&a.id, 1}, {&b.id, 1});
         network.reset_connections(a.id, b.id);
@@ -289,6 +307,46 @@ TEST_F(Sessions, EndWhenThePeerRestarts) {
     expect_end(Reason::Restarted, 3);
     EXPECT_TRUE(tell(a, "/y") && arrives("/y"));
     EXPECT_EQ(b.sink->next["/x"], 0);
+}
+
+TEST_F(Sessions, ReportNoLossOfOwnTellsToAPeerThatHasStopped) {
+    use_all_lanes();
+    const UniqueAddress peer = b.transport->self();
+    b.transport->shutdown(network.now() + 1s, [] {});
+    tell_own();
+    tell_own();
+    a.transport->quarantine(peer, true);
+    network.run_for(1s);
+    EXPECT_TRUE(a.handler.sessions_ended.empty());
+    EXPECT_EQ(log->count("transport.session.ended"), 0U);
+    EXPECT_EQ(a.metric("transport.sessions.own_tells_dropped"), 8);
+}
+
+TEST_F(Sessions, ReportTheApplicationsTellsAmongOwnOnes) {
+    use_all_lanes();
+    cut();
+    tell_own();
+    for (const char* const path : {"/priority", "/temp/ask/1", "/x"}) tell(a, path);
+    tell_own();
+    a.transport->quarantine(b.transport->self(), true);
+    expect_end(Reason::Removed, 3);
+}
+
+TEST_F(Sessions, DoNotSetOwnTellsThatStayQueuedAgainstALoss) {
+    hold_three(a);
+    cut();
+    network.run_for(10ms);
+    tell_own();
+    a.transport->renew_incarnation(Uid{77});
+    expect_end(Reason::Restarted, 3);
+}
+
+TEST_F(Sessions, ReportTheLossOfOwnTellsAtATimeout) {
+    use_all_lanes();
+    cut();
+    tell_own();
+    network.run_for(58s);
+    expect_end(Reason::TimedOut, 4);
 }
 
 TEST_F(Sessions, DeliverNothingOfAQuarantinedSender) {

@@ -155,7 +155,7 @@ TEST(SessionValues, RefuseEachPositionThatIsTooHighOrGoesBackwards) {
                                            {8, 5, 0, limit},
                                            {8, 5, 1, limit - 1}})
         EXPECT_TRUE(ends.sender.acknowledged({Lane::Reply, wrong}, ends.now));
-    EXPECT_EQ(ends.sender.unconfirmed(), 1U);
+    EXPECT_EQ(ends.sender.tells(Lane::Reply) - ends.sender.confirmed(Lane::Reply), 1U);
     ends.sender.disconnect();
     ends.sender.connect({}, 2, ends.now);
     EXPECT_TRUE(ends.sender.resumed({true, 0, {}}, ends.now)) << "a resume goes backwards";

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Ends a dialled handshake whose connection is dead (transport.md, Silent handshakes).
+#include "claim_check.hpp"
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace muster::transport {
+
+/// A dialler that waits for a reply sends nothing, so TCP does not tell it of a reset that only the acceptor
+/// has seen. Silence alone is no reason to give up, since the peer may be slow or paused. Silence while the
+/// peer answers on another connection is. Lives as long as the handshake. Runtime's thread.
+class HandshakeWatch {
+public:
+    /// The silence before the first probe, beyond the handshake's round trips.
+    static constexpr Duration patience_min = std::chrono::milliseconds{150};
+    /// For the first encrypted handshake with an address: a seed may have hundreds waiting, and a probe is
+    /// one more.
+    static constexpr Duration first_tls_patience = std::chrono::milliseconds{600};
+    /// After the peer has answered elsewhere. With patience_min it outlasts one retransmission (200 ms).
+    static constexpr Duration grace = std::chrono::milliseconds{100};
+
+    /// `patience` doubles with each probe; the caller keeps it for its next attempt, until one succeeds.
+    /// `round_trip`: how long connecting took. `give_up` is called at most once.
+    HandshakeWatch(Context& context, ClaimCheck& claims, const Address& address, Duration& patience,
+                   Duration round_trip, UniqueFunction<void()> give_up);
+
+    /// A node at the address has completed a handshake on another connection.
+    void peer_answers();
+    bool has_given_up() const noexcept { return has_given_up_; }
+
+private:
+    /// TLS and Hello need one each, and one is for jitter.
+    static constexpr int handshake_round_trips = 3;
+    /// A longer connect has repeated its SYN.
+    static constexpr Duration connect_round_trip_max = std::chrono::milliseconds{500};
+
+    void check();
+
+    Context& context_;
+    ClaimCheck& claims_;
+    const Address& address_;
+    Duration& patience_;
+    const Duration round_trip_;
+    const Instant overdue_at_;
+    UniqueFunction<void()> give_up_;
+    DeadlineTimer timer_;
+    bool has_answered_ = false;
+    bool has_given_up_ = false;
+};
+
+inline HandshakeWatch::HandshakeWatch(Context& context, ClaimCheck& claims, const Address& address,
+                                      Duration& patience, Duration round_trip, UniqueFunction<void()> give_up)
+    : context_(context), claims_(claims), address_(address), patience_(patience),
+      round_trip_(std::min(round_trip, connect_round_trip_max)),
+      overdue_at_(context.now() + handshake_round_trips * round_trip_ + patience_min),
+      give_up_(std::move(give_up)), timer_(context.runtime, [this] { check(); }) {
+    timer_.set(overdue_at_ + (patience_ - patience_min));
+}
+
+inline void HandshakeWatch::peer_answers() {
+    if (std::exchange(has_answered_, true)) return;
+    timer_.set(std::max(context_.now(), overdue_at_) + round_trip_ + grace);
+}
+
+inline void HandshakeWatch::check() {
+    // While handshakes queue on this loop, the peer's may well do so too, and they are not served in order.
+    const bool is_crowded = context_.handshake_turns->waiting() != 0;
+    if (is_crowded || (!has_answered_ && !claims_.look_for_life(address_))) {
+        timer_.set(context_.now() + grace);
+    } else if (has_answered_) {
+        has_given_up_ = true;
+        give_up_();
+    } else {
+        patience_ *= 2; // until it exceeds handshake_timeout, after which no timer fires
+        timer_.set(context_.now() + handshake_round_trips * round_trip_ + patience_);
+    }
+}
+
+} // namespace muster::transport
