@@ -147,8 +147,8 @@ TEST_P(SilentHandshakesInVirtualTime, PassOnTheProofThatThePeerWaitsFor) {
     start(steps[1], "x");
     ASSERT_LT(a_->address(), b_->address()) << "only the lower address answers a knock";
     a_->transport->tell(b_->address(), Told{}.tell());
-    run_for(10ms);
-    EXPECT_TRUE(delivers(*b_, *a_, 800ms));
+    run_for(500ms); // the first attempt is given up at 700 ms
+    EXPECT_TRUE(delivers(*b_, *a_, 400ms));
     EXPECT_EQ(metric("transport.handshakes.spared"), 1);
 }
 
