@@ -25,7 +25,15 @@ Identity HubView::identity() const { return hub_.identity.get(); }
 bool HubView::stops() const { return hub_.stopping; }
 bool HubView::acquainted(const Address& address) const { return hub_.reporter.acquainted(address); }
 bool HubView::has_place_for_stranger() const { return hub_.acceptor_.has_place_for_stranger(); }
-Quarantined HubView::quarantine_of(const UniqueAddress& node) { return hub_.quarantine_of(node); }
+/// A link asks this about the peer of its handshake, and must not be re-entered meanwhile.
+Quarantined HubView::quarantine_of(const UniqueAddress& node) {
+    const Quarantined quarantined = hub_.quarantine_of(node);
+    if (quarantined != Quarantined::No)
+        hub_.runtime.post([weak = hub_.weak_from_this(), node] {
+            if (const auto context = weak.lock()) context->reporter.quarantined_seen(node);
+        });
+    return quarantined;
+}
 bool HubView::is_claimed(const UniqueAddress& peer) {
     const auto association = hub_.table().find(peer.address());
     if (association && is_claim(peer, association->resident().known())) return true;

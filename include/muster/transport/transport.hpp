@@ -216,6 +216,13 @@ public:
     }
     /// Also called during shutdown(), before it completes. May use the transport.
     virtual void on_session_ended(const SessionEnd& end) { static_cast<void>(end); }
+    /// Tells for `peer` have waited for seconds without a connection, handshake or acknowledgement
+    /// (protocol.md §12.11). Repeated at least once a second while that lasts.
+    virtual void on_stalled(const Address& peer) { static_cast<void>(peer); }
+    /// The peer of on_stalled() has responded.
+    virtual void on_stall_ended(const Address& peer) { static_cast<void>(peer); }
+    /// A handshake named `peer`, which this node has quarantined. The name is not verified.
+    virtual void on_quarantined_seen(const UniqueAddress& peer) { static_cast<void>(peer); }
 };
 
 /// A transport a whole node runs on.

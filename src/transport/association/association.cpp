@@ -197,7 +197,26 @@ void Association::close_link(wire::GoodbyeReason reason) {
     notify();
 }
 
+void Association::report_stall(Instant now) {
+    if (address_ == context_.identity.address()) return;
+    // A peer without sessions acknowledges nothing, so its connection has to do.
+    const auto& link = dialler_.link();
+    if (link && link->is_open() && !link->link().has_sessions()) outgoing_.stall.on_response();
+    const StallWatch::Report report = outgoing_.stall.check(outgoing_.session.has_tells(), now);
+    if (report == StallWatch::Report::None) return;
+    // Posted, because the handler may start associations while the sweep iterates over them.
+    context_.runtime.post([weak = alive_, peer = address_, report] {
+        const auto context = weak.lock();
+        if (!context) return;
+        if (report == StallWatch::Report::Stalled)
+            context->reporter.stalled(peer);
+        else
+            context->reporter.stall_ended(peer);
+    });
+}
+
 void Association::sweep(Instant now) {
+    report_stall(now);
     // There is no room as long as nobody answers, and callers hear that before the queued tells are given up.
     if (dialler_.dialling().unanswered(now))
         context_.counters.tells_refused_unreachable.add(

@@ -90,6 +90,7 @@ private:
     void carry_out(DiallingActions&& actions) override;
     void drop_tells(Counted cause);
     void drop_stale_tells();
+    void report_stall(Instant now);
 
     const Address address_;
     // The references are valid while this can be locked, and in calls from the transport.

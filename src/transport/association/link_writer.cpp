@@ -68,6 +68,7 @@ void LinkWriter::credited() {
 }
 
 void LinkWriter::acknowledged(const wire::SessionFrame& frame) {
+    outgoing_.stall.on_response();
     if (const Violation wrong = outgoing_.session.receive(frame))
         link_->close(wire::GoodbyeReason::Protocol, *wrong);
     wake_.notify();

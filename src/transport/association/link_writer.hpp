@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Writes the messages and tells of an association on one link.
+#include "stall_watch.hpp"
 #include "stream_watch.hpp"
 #include "transport/sending/sessionless_output.hpp"
 
@@ -15,6 +16,7 @@ struct Outgoing {
     MessageQueue messages;
     TellQueues tells;
     OutboundSession session;
+    StallWatch stall;
     std::weak_ptr<SideChannel> side;
     std::uint64_t sent_bytes = 0;
 };

@@ -21,6 +21,15 @@ void Reporter::lookup_delayed(const Address& peer) {
 void Reporter::quarantined_by(const UniqueAddress& peer) {
     if (handler_) handler_->on_quarantined_by(peer);
 }
+void Reporter::quarantined_seen(const UniqueAddress& peer) {
+    if (handler_) handler_->on_quarantined_seen(peer);
+}
+void Reporter::stalled(const Address& peer) {
+    if (handler_) handler_->on_stalled(peer);
+}
+void Reporter::stall_ended(const Address& peer) {
+    if (handler_) handler_->on_stall_ended(peer);
+}
 
 void Reporter::report_sessions() {
     for (const SessionEnd& end : std::exchange(ended_, {}))

@@ -21,6 +21,9 @@ public:
     void other_address(const Address& dialled, const Address& advertised);
     void lookup_delayed(const Address& peer);
     void quarantined_by(const UniqueAddress& peer);
+    void quarantined_seen(const UniqueAddress& peer);
+    void stalled(const Address& peer);
+    void stall_ended(const Address& peer);
     /// Keeps `end` for report_sessions(), where the handler may use the transport.
     void note(SessionEnd end) { ended_.push_back(std::move(end)); }
     void report_sessions();
