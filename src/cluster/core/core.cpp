@@ -167,7 +167,11 @@ void ClusterCore::on_new_incarnation(const UniqueAddress& self, const Now& now, 
     MUSTER_CORE_INPUT(on_new_incarnation(self, now, out));
 }
 void ClusterCore::expect_app_version() { impl_->joining.expect_app_version(); }
-void ClusterCore::report_failures() { impl_->reports.begin(); }
+void ClusterCore::expect_hand_overs(Duration patience) { impl_->exit_grace.begin(patience); }
+void ClusterCore::report_failures() {
+    impl_->reports.begin();
+    impl_->exit_grace.trust_refusals();
+}
 void ClusterCore::expect_removal_margin(Duration margin) { impl_->health->fit_into(margin); }
 void ClusterCore::watch_for_other_clusters() {
     impl_->split_watch.begin();
@@ -219,11 +223,25 @@ void ClusterCore::on_lookup_delayed(const Address& peer, const Now& now, Effects
     MUSTER_CORE_INPUT(joining.on_lookup_delayed(peer, now));
 }
 
+void ClusterCore::on_stalled(const Address& peer, const Now& now, Effects& out) {
+    MUSTER_CORE_INPUT(on_stalled(peer, now, out));
+}
+void ClusterCore::on_stall_ended(const Address& peer, const Now& now, Effects& out) {
+    MUSTER_CORE_INPUT(on_stall_ended(peer, now, out));
+}
+void ClusterCore::on_quarantined_by(const UniqueAddress& peer, const Now& now, Effects& out) {
+    MUSTER_CORE_INPUT(on_quarantined_by(peer, now, out));
+}
+void ClusterCore::on_quarantined_seen(const UniqueAddress& peer, const Now& now, Effects& out) {
+    MUSTER_CORE_INPUT(split_watch.on_removed_seen(peer, now.monotonic, out));
+}
+
 void ClusterCore::note_tick(Instant due, const Now& now, Effects& out) {
     if (!impl_->core.is_stopped()) impl_->health->on_timer(due, now.monotonic, out);
 }
 void ClusterCore::tick_gossip(const Now& now, Effects& out) { MUSTER_CORE_INPUT(exchange.tick(out)); }
 void ClusterCore::tick_leader_actions(const Now& now, Effects& out) {
+    impl_->exit_grace.tick(now.monotonic);
     MUSTER_CORE_INPUT(tick_leader_actions(now, out));
 }
 void ClusterCore::tick_reaper(const Now& now, Effects& out) { MUSTER_CORE_INPUT(tick_reaper(now, out)); }

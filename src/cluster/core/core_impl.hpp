@@ -7,6 +7,7 @@
 #include "eager_gossip.hpp"
 #include "emit.hpp"
 #include "evidence.hpp"
+#include "exit_grace.hpp"
 #include "failure_reports.hpp"
 #include "gossip_exchange.hpp"
 #include "gossip_sender.hpp"
@@ -84,7 +85,7 @@ struct ClusterCore::Impl {
     void on(const ClusterInfo& m, const Now& now, Effects& out);
     void on(const ClusterYield& m, const Now& now, Effects& out);
     void on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
-    /// Downs every member once they have agreed to yield to an older cluster (§5.7).
+    /// Downs every member once they have agreed to yield to an older cluster or a larger side (§5.7).
     void yield_if_agreed(const Now& now, Effects& out);
 
     // --- core/wiring_exchange.cpp
@@ -127,6 +128,9 @@ struct ClusterCore::Impl {
     void run_exiting_tasks(Effects& out);
     void exiting_completed(const Now& now, Effects& out);
     void shutdown_self_when_down(Effects& out);
+    void on_quarantined_by(const UniqueAddress& peer, const Now& now, Effects& out);
+    /// The member `witness` has removed this node, which stops whatever its status.
+    void stop_as_removed(const UniqueAddress& witness, const Now& now, Effects& out);
     /// Reacts to the status of self in a newly installed state (§6.3).
     void react_to_own_status(MemberStatus before, Effects& out);
     void stop(std::optional<ShutdownReason> reason, Effects& out);
@@ -146,6 +150,8 @@ struct ClusterCore::Impl {
     void follow_events(const std::vector<ClusterEvent>& events, const Now& now, Effects& out);
     void on_removed(const UniqueAddress& node, MemberStatus previous, Effects& out);
     void on_link(const UniqueAddress& peer, LinkEvent event, const Now& now, Effects& out);
+    void on_stalled(const Address& peer, const Now& now, Effects& out);
+    void on_stall_ended(const Address& peer, const Now& now, Effects& out);
     void on(const FailureReport& m, const Now& now, Effects& out);
     /// A change of this node's rows: installed and published.
     void write_rows(std::optional<Reachability> table, const Now& now, Effects& out);
@@ -185,7 +191,8 @@ struct ClusterCore::Impl {
     EagerGossip eager{core, books, sender, settling, *health};
     GossipExchange exchange{core, links, sender};
     Admission admission{core, links, sender, config};
-    Leadership leadership{core};
+    ExitGrace exit_grace{core, links, *health};
+    Leadership leadership{core, &exit_grace};
     Leaving leaving{core, links, sender};
     ClusterIdentity identity{core, joining.seeds()};
     SplitWatch split_watch{core, joining.seeds(), links, identity};

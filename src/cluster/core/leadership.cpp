@@ -59,7 +59,10 @@ LeaderActionInputs Leadership::inputs(std::vector<UniqueAddress> expired) const 
 std::optional<Leadership::Step> Leadership::act(std::vector<UniqueAddress> expired, WallTime now,
                                                 Effects& out) {
     const LeaderActionInputs inputs = this->inputs(std::move(expired));
-    const LeaderActions actions = core_.membership()->leader_actions(inputs);
+    LeaderActions actions = core_.membership()->leader_actions(inputs);
+    std::erase_if(actions.removed, [this](const UniqueAddress& node) {
+        return grace_ != nullptr && !sorted_contains(exiting_confirmed_, node) && grace_->spares(node);
+    });
     Step step{apply_actions(actions, inputs.expired_tombstones, now, core_.gossip()), {}};
     if (step.next.version_id() == core_.gossip().version_id()) return std::nullopt;
     for (const Member& m : actions.changed)

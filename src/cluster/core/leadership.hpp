@@ -2,6 +2,7 @@
 #pragma once
 /// The leader's work (protocol.md §8, §9): when it may act, what it does, and what it waits for.
 #include "core_state.hpp"
+#include "exit_grace.hpp"
 #include <cstdint>
 #include <muster/cluster/core/report.hpp>
 #include <muster/cluster/protocol/effects.hpp>
@@ -16,7 +17,9 @@ namespace muster {
 /// (Tombstones::expired()).
 class Leadership {
 public:
-    explicit Leadership(const CoreState& core) noexcept : core_(core) {}
+    /// Without `grace`, an Exiting member is removed as soon as it is unreachable.
+    explicit Leadership(const CoreState& core, const ExitGrace* grace = nullptr) noexcept
+        : core_(core), grace_(grace) {}
 
     /// What a restored core knows.
     void restore(std::vector<UniqueAddress> exiting_confirmed);
@@ -53,6 +56,7 @@ private:
     void explain_waiting(ConvergenceReport& r, std::vector<UniqueAddress> expired, bool is_leave_held) const;
 
     const CoreState& core_;
+    const ExitGrace* grace_;
     std::vector<UniqueAddress> exiting_confirmed_; ///< sorted
     std::uint64_t not_converged_ticks_ = 0;
 };

@@ -48,7 +48,8 @@ std::vector<Address> SplitWatch::seeds_to_contact() const {
 }
 
 bool SplitWatch::has_work() const {
-    return !identity_.id() || !contacts_.empty() || poll_ || is_alarmed() || !seeds_to_contact().empty();
+    return !identity_.id() || !contacts_.empty() || poll_ || is_alarmed() || rival_.has_work() ||
+           !seeds_to_contact().empty();
 }
 
 void SplitWatch::look(Effects& out) {
@@ -66,6 +67,7 @@ void SplitWatch::on_timer(Instant now, Effects& out) {
     expire(now, out);
     identity_.ask(now, out);
     for (const Address& seed : seeds_to_contact()) contact_seed(seed, now, out);
+    tend_rival(now, out);
     poll_members(now, out);
 }
 
@@ -123,7 +125,8 @@ bool SplitWatch::has_place_for(const Address& node) const {
 }
 
 bool SplitWatch::is_foreign(const UniqueAddress& node, const ClusterClaim& claim) const {
-    return claim.is_member && claim.deployment == seeds_.deployment && !core_.gossip().has_member(node);
+    return claim.is_member && (claim.deployment == seeds_.deployment || is_of_rival(claim)) &&
+           !core_.gossip().has_member(node);
 }
 
 void SplitWatch::on_probe(const ClusterProbe& m, Instant now, Effects& out) {
@@ -140,6 +143,7 @@ void SplitWatch::on_probe(const ClusterProbe& m, Instant now, Effects& out) {
 
 void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
     if (!is_on_ || !identity_.claim().is_member) return;
+    rival_.on_answered(m.from);
     const bool is_member = core_.gossip().has_member(m.from);
     if (poll_ && is_member && m.claim.yields && m.claim.cluster == identity_.id())
         poll_->agreed.insert(m.from);
@@ -153,6 +157,13 @@ void SplitWatch::on_info(const ClusterInfo& m, Instant now, Effects& out) {
     const auto claimant = std::exchange(asked->second.claimant, std::nullopt);
     if (claimant && (claimant != m.from || !(foreign || is_member)))
         count(out, "cluster.split.claims_unverified");
+    if (foreign && claimant == m.from && is_of_rival(m.claim)) {
+        rival_.on_newcomer(m.from, now);
+        // More nodes may have to be verified than there are places.
+        undecided_.erase(m.from.address());
+        contacts_.erase(asked);
+        return;
+    }
     if (foreign) return on_foreign(m.from, m.claim, now, out);
     undecided_.erase(m.from.address());
 }
@@ -175,10 +186,7 @@ void SplitWatch::on_foreign(const UniqueAddress& node, const ClusterClaim& claim
                 "this cluster is younger and yields, unless a member runs an older release or has "
                 "yield-to-older-cluster off",
                 now, out);
-    if (!poll_) poll_ = Poll{};
-    poll_->winner = {node, *claim.cluster};
-    poll_->seen_at = now;
-    poll_members(now, out);
+    propose_yield({node, *claim.cluster}, now, out);
 }
 
 void SplitWatch::on_undecided(const Address& node, Instant now, Effects& out) {
@@ -199,7 +207,60 @@ void SplitWatch::raise_alarm(const Address& node, const std::optional<ClusterId>
         {{"own_cluster", text(identity_.id())}, {"their_cluster", text(theirs)}, {"next", next}});
 }
 
+// --- sides that have removed each other
+
+void SplitWatch::on_published(std::span<const ClusterEvent> events, Instant now) {
+    if (is_on_) rival_.on_published(events, now);
+}
+
+bool SplitWatch::is_of_rival(const ClusterClaim& claim) const {
+    return rival_.is_met() && claim.cluster && claim.cluster == identity_.id();
+}
+
+void SplitWatch::on_removed_seen(const UniqueAddress& node, Instant now, Effects& out) {
+    const Address& address = node.address();
+    if (!is_on_ || !identity_.claim().is_member || !core_.gossip().is_tombstoned(node) ||
+        !core_.gossip().find_all(address).empty())
+        return;
+    if (!has_place_for(address)) return count(out, "cluster.split.claims_unverified");
+    const auto known = contacts_.find(address);
+    if (known == contacts_.end() || now - known->second.asked_at >= recheck_interval)
+        probe(address, now, out);
+}
+
+void SplitWatch::on_quarantined_by(const UniqueAddress& node, Instant now, Effects& out) {
+    if (!is_on_ || !identity_.claim().is_member || !core_.gossip().is_tombstoned(node)) return;
+    rival_.on_refusal(node, now);
+    idle_at_.reset();
+    raise_alarm(node.address(), identity_.id(),
+                "two sides of this cluster have removed each other; the smaller one yields, unless a member "
+                "of it has yield-to-older-cluster off or it runs an older release",
+                now, out);
+}
+
+void SplitWatch::tend_rival(Instant now, Effects& out) {
+    if (!rival_.begin_round(now)) return;
+    rival_.expire(now);
+    if (!rival_.has_work()) return;
+    for (const Address& former : rival_.next_contacts(now))
+        send(out, former, ClusterProbe{core_.self(), 0, identity_.claim()});
+    // The other side can only count the members that joined after the split if they probe it.
+    if (const auto contact = rival_.contact_for_newcomers(); contact && rival_.is_watcher())
+        for (const Member& member : core_.gossip().members())
+            if (member.unique_address() != core_.self())
+                send(out, member.unique_address(), SilenceVote{core_.self(), *contact, true});
+    if (const auto witness = rival_.winner(now); witness && core_.settings().yield_to_older_cluster)
+        propose_yield({*witness, identity_.id().value_or(ClusterId{})}, now, out);
+}
+
 // --- yielding
+
+void SplitWatch::propose_yield(Winner winner, Instant now, Effects& out) {
+    if (!poll_) poll_ = Poll{};
+    poll_->winner = std::move(winner);
+    poll_->seen_at = now;
+    poll_members(now, out);
+}
 
 bool SplitWatch::must_agree(const Member& member) const {
     const UniqueAddress& node = member.unique_address();

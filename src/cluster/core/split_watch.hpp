@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Finds other clusters of this deployment, and decides whether this one yields (protocol.md §5.7).
+/// Finds other clusters of this deployment, and other sides of this cluster, and decides whether this one
+/// yields (protocol.md §5.7).
 #include "cluster_identity.hpp"
 #include "core_state.hpp"
 #include "peer_links.hpp"
+#include "rival_side.hpp"
 #include "seed_list.hpp"
 #include <cstddef>
 #include <cstdint>
@@ -11,6 +13,7 @@
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
 #include <set>
+#include <span>
 #include <vector>
 
 namespace muster {
@@ -25,7 +28,7 @@ public:
     /// Non-seed addresses being verified at a time. Further claims are dropped and counted.
     static constexpr std::size_t claims_max = 16;
 
-    /// The older cluster that this one yields to.
+    /// The older cluster that this one yields to, or with this cluster's `id` the larger side.
     struct Winner {
         UniqueAddress witness;
         ClusterId id;
@@ -34,7 +37,7 @@ public:
     /// All arguments must live as long as this.
     SplitWatch(const CoreState& core, const SeedList& seeds, const PeerLinks& links,
                ClusterIdentity& identity) noexcept
-        : core_(core), seeds_(seeds), links_(links), identity_(identity) {}
+        : core_(core), seeds_(seeds), links_(links), identity_(identity), rival_(core) {}
 
     void begin() noexcept { is_on_ = true; }
     bool is_on() const noexcept { return is_on_; }
@@ -49,8 +52,14 @@ public:
     void on_ack(const InitJoinAck& m, Instant now, Effects& out);
     void on_other_address(const Address& dialled, const Address& advertised, Instant now, Effects& out);
 
+    void on_published(std::span<const ClusterEvent> events, Instant now);
+    /// `node`, which is no member, was dialled and has quarantined this node.
+    void on_quarantined_by(const UniqueAddress& node, Instant now, Effects& out);
+    /// Somebody claims that `node` runs. If it was removed, it is probed.
+    void on_removed_seen(const UniqueAddress& node, Instant now, Effects& out);
+
     bool is_alarmed() const noexcept { return alarm_logged_at_.has_value(); }
-    /// Set when an older cluster is verified and every reachable member has agreed to yield.
+    /// Set when an older cluster or a larger side is verified and every reachable member has agreed to yield.
     std::optional<Winner> winner() const;
 
 private:
@@ -82,6 +91,9 @@ private:
     void on_undecided(const Address& node, Instant now, Effects& out);
     void raise_alarm(const Address& node, const std::optional<ClusterId>& theirs, const char* next,
                      Instant now, Effects& out);
+    bool is_of_rival(const ClusterClaim& claim) const;
+    void tend_rival(Instant now, Effects& out);
+    void propose_yield(Winner winner, Instant now, Effects& out);
     bool must_agree(const Member& member) const;
     void poll_members(Instant now, Effects& out);
 
@@ -89,6 +101,7 @@ private:
     const SeedList& seeds_;
     const PeerLinks& links_;
     ClusterIdentity& identity_;
+    RivalSide rival_;
     bool is_on_ = false;
     bool is_timer_set_ = false;
     std::optional<Hash128> idle_at_; ///< the gossip version that gave no work

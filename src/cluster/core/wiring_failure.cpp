@@ -70,6 +70,7 @@ void ClusterCore::Impl::on(const SilenceCheck& m, const Now& now, Effects& out) 
 }
 
 void ClusterCore::Impl::on(const SilenceVote& m, const Now& now, Effects& out) {
+    if (m.heard && is_member(m.from)) split_watch.on_removed_seen(m.subject, now.monotonic, out);
     MutualHeartbeats* const mutual = heartbeats.mutual();
     if (mutual != nullptr && mutual->on_vote(m, now, out)) say_who_is_silent(now, out);
 }
@@ -104,6 +105,33 @@ void ClusterCore::Impl::on_link(const UniqueAddress& peer, LinkEvent event, cons
     if (event == LinkEvent::Established || event == LinkEvent::Answered) on_answered(peer, now, out);
 }
 
+// --- monitoring on demand (protocol.md §12.11)
+
+void ClusterCore::Impl::on_stalled(const Address& peer, const Now& now, Effects& out) {
+    if (!may_accuse()) return;
+    for (const Member& member : gossip().find_all(peer)) {
+        const UniqueAddress& node = member.unique_address();
+        if (node == self || !state->is_own_dc(member) || state->is_unreachable_for_enough(node)) continue;
+        if (!heartbeats.watch(node, now.monotonic)) continue;
+        count(out, "cluster.monitor.on_demand");
+        log(out, LogLevel::Info, "cluster.monitor.on_demand", node.to_string(),
+            {{"reason", "tells for it get no response"}});
+    }
+    if (MutualHeartbeats* const mutual = heartbeats.mutual()) mutual->arm(now, out);
+}
+
+void ClusterCore::Impl::on_stall_ended(const Address& peer, const Now& now, Effects& out) {
+    bool is_accused = false;
+    for (const Member& member : gossip().find_all(peer)) {
+        const UniqueAddress& node = member.unique_address();
+        // The response came from the incarnation that is connected, and says nothing of its predecessor.
+        const PeerLink* const link = links.find(node);
+        if (link == nullptr || link->open == 0 || !heartbeats.release(node, now.monotonic)) continue;
+        is_accused = is_accused || !gossip().reachability().is_reachable(self, node);
+    }
+    if (is_accused) say_who_is_silent(now, out);
+}
+
 void ClusterCore::Impl::on(const FailureReport& m, const Now&, Effects& out) { reports.on_report(m, out); }
 
 void ClusterCore::Impl::write_rows(std::optional<Reachability> table, const Now& now, Effects& out) {
@@ -118,6 +146,8 @@ void ClusterCore::Impl::follow_events(const std::vector<ClusterEvent>& events, c
         if (const auto* removed = std::get_if<MemberRemoved>(&event))
             on_removed(removed->member.unique_address(), removed->previous, out);
     evidence.on_published(events, active_before, now, out);
+    exit_grace.on_published(events, now.monotonic);
+    split_watch.on_published(events, now.monotonic);
     if (MutualHeartbeats* const mutual = heartbeats.mutual()) mutual->arm(now, out);
 }
 

@@ -6,13 +6,20 @@
 namespace muster {
 namespace {
 
-void log_yield(const UniqueAddress& witness, const ClusterId& older, Effects& out) {
+void log_yield(const UniqueAddress& witness, const ClusterId& theirs, const std::optional<ClusterId>& own,
+               Effects& out) {
+    const bool is_side = theirs == own;
     count(out, "cluster.split.yielded");
     log(out, LogLevel::Error, "cluster.split.yielded", witness.to_string(),
-        {{"reason", "an older cluster with the same name and seeds exists, so this one downs itself"},
-         {"their_cluster", to_string(older)},
+        {{"reason", is_side
+                        ? "two sides have removed each other; this one has fewer members, or as many "
+                          "without the lowest address, so it downs itself"
+                        : "an older cluster with the same name and seeds exists, so this one downs itself"},
+         {"their_cluster", to_string(theirs)},
          {"advice",
-          "restart this node to join it; bootstrap-expect or no-bootstrap prevents a second cluster"}});
+          is_side
+              ? "restart this node to join the other side; down only members that have stopped"
+              : "restart this node to join it; bootstrap-expect or no-bootstrap prevents a second cluster"}});
 }
 
 } // namespace
@@ -36,7 +43,7 @@ void ClusterCore::Impl::on(const ClusterInfo& m, const Now& now, Effects& out) {
 
 void ClusterCore::Impl::on(const ClusterYield& m, const Now&, Effects& out) {
     if (m.to != self || !is_member(m.from)) return count(out, "cluster.split.claims_unverified");
-    log_yield(m.witness, m.older, out);
+    log_yield(m.witness, m.older, identity.id(), out);
 }
 
 void ClusterCore::Impl::on_other_address(const Address& dialled, const Address& advertised, const Now& now,
@@ -48,7 +55,7 @@ void ClusterCore::Impl::on_other_address(const Address& dialled, const Address& 
 void ClusterCore::Impl::yield_if_agreed(const Now& now, Effects& out) {
     const auto winner = split_watch.winner();
     if (!winner) return;
-    log_yield(winner->witness, winner->id, out);
+    log_yield(winner->witness, winner->id, identity.id(), out);
     const std::vector<Member> everybody(gossip().members().begin(), gossip().members().end());
     for (const Member& member : everybody)
         if (const UniqueAddress& node = member.unique_address(); node != self)

@@ -77,6 +77,30 @@ void ClusterCore::Impl::shutdown_self_when_down(Effects& out) {
     stop(ShutdownReason::Downed, out);
 }
 
+void ClusterCore::Impl::on_quarantined_by(const UniqueAddress& peer, const Now& now, Effects& out) {
+    if (!is_initialized()) return;
+    const Member* const member = gossip().find(peer);
+    if (member == nullptr)
+        split_watch.on_quarantined_by(peer, now.monotonic, out);
+    else if (member->status() != MemberStatus::Down)
+        stop_as_removed(peer, now, out);
+}
+
+void ClusterCore::Impl::stop_as_removed(const UniqueAddress& witness, const Now& now, Effects& out) {
+    // The removal answers the farewell of a node that waits for one.
+    if (leaving.is_saying_farewell()) {
+        leaving.end_farewell("removed", out);
+        stop(std::nullopt, out);
+        return;
+    }
+    // A Down node stops within five leader ticks, and may have to inform other Down members first.
+    if (!is_member(self) || self_status() == MemberStatus::Down) return;
+    log(out, LogLevel::Error, "cluster.self_down", witness.to_string(),
+        {{"reason", "a member has removed this node"}, {"status", std::string(to_string(self_status()))}});
+    down({*gossip().find(self)}, now, out);
+    stop(ShutdownReason::Downed, out);
+}
+
 void ClusterCore::Impl::stop(std::optional<ShutdownReason> reason, Effects& out) {
     if (core.is_stopped()) return;
     joining.stop();

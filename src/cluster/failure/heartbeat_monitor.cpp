@@ -200,6 +200,20 @@ bool HeartbeatMonitor::is_active(const UniqueAddress& node) const noexcept {
     return is_watched(node) || cross_.is_receiver(node);
 }
 
+bool HeartbeatMonitor::watch(const UniqueAddress& node, Instant now) {
+    if (mutual_) return mutual_->watch(node, now);
+    if (!own_.watch(node)) return false;
+    follow_active(now);
+    return true;
+}
+
+bool HeartbeatMonitor::release(const UniqueAddress& node, Instant now) {
+    if (mutual_) return mutual_->release(node);
+    if (!own_.release(node)) return false;
+    follow_active(now);
+    return true;
+}
+
 void HeartbeatMonitor::mark_dead(const UniqueAddress& node) {
     if (mutual_) mutual_->mark_dead(node);
     if (own_.is_active(node))

@@ -56,13 +56,20 @@ bool HeartbeatReceivers::unite() {
     return true;
 }
 
+bool HeartbeatReceivers::watch(const UniqueAddress& node) {
+    return !is_active(node) && sorted_insert(old_unreachable_, node) && unite();
+}
+
+bool HeartbeatReceivers::release(const UniqueAddress& node) {
+    if (!sorted_erase(old_unreachable_, node)) return false;
+    if (!sorted_contains(receivers_, node)) detectors_.remove(node);
+    return unite();
+}
+
 std::optional<HeartbeatRecorded> HeartbeatReceivers::on_reply(const UniqueAddress& from, Instant now) {
     if (!is_active(from)) return std::nullopt;
     const HeartbeatRecorded recorded = detectors_.heartbeat(from, now);
-    if (sorted_erase(old_unreachable_, from)) {
-        if (!sorted_contains(receivers_, from)) detectors_.remove(from);
-        unite();
-    }
+    release(from);
     return recorded;
 }
 

@@ -20,6 +20,8 @@ constexpr std::size_t asked_max = 4;
 constexpr std::uint32_t asks_every = 50;
 /// Between the probes of one inquiry.
 constexpr Duration inquiry_probe_interval = std::chrono::seconds{1};
+/// A member that is monitored on demand and replies to probes may be silent for this many times alone-after.
+constexpr int on_demand_silences_max = 4;
 
 void send(const UniqueAddress& to, ClusterMessage message, Effects& out) {
     out.emplace_back(effect::Send{Destination(to), std::move(message)});
@@ -63,7 +65,7 @@ bool MutualHeartbeats::take_events(std::span<const ClusterEvent> events, const G
             if (around_.others > 0) --around_.others;
             // From some size on all are neighbours.
             moves =
-                moves || peers_.erase(node) != 0 || around_.others <= settings_.monitored_by_nr_of_members;
+                peers_.erase(node) != 0 || moves || around_.others <= settings_.monitored_by_nr_of_members;
         } else if (std::holds_alternative<UnreachableMember>(event)) {
             changes = sorted_insert(unreachable_, node);
         } else if (std::holds_alternative<ReachableMember>(event)) {
@@ -100,7 +102,7 @@ void MutualHeartbeats::follow_graph(Instant now) {
     // Who is silent stays until it is heard or removed: else this node could not take back what it said.
     std::erase_if(peers_, [](const auto& item) {
         const Peer& peer = item.second;
-        return !peer.is_neighbour && peer.is_available() && !peer.inquiry;
+        return !peer.is_neighbour && !peer.is_on_demand && peer.is_available() && !peer.inquiry;
     });
     set_active();
 }
@@ -112,6 +114,25 @@ void MutualHeartbeats::greet(const UniqueAddress& node, Peer& peer, Instant now)
         is_linked_ && last_joined_ && now - *last_joined_ < first_link_time_ && !is_linked_(node);
     const Duration for_link = peer.awaits_link ? first_link_time_ : Duration{};
     peer.detector.expect(now, peer.next_beat - now + settings_.expected_response_after + for_link);
+}
+
+bool MutualHeartbeats::watch(const UniqueAddress& node, Instant now) {
+    const auto [at, is_new] = peers_.try_emplace(node, prototype_);
+    if (!is_new) return false;
+    at->second.is_on_demand = true;
+    greet(node, at->second, now);
+    set_active();
+    return true;
+}
+
+bool MutualHeartbeats::release(const UniqueAddress& node) {
+    const auto found = peers_.find(node);
+    if (found == peers_.end() || !std::exchange(found->second.is_on_demand, false) ||
+        found->second.is_neighbour)
+        return false;
+    peers_.erase(found);
+    set_active();
+    return true;
 }
 
 void MutualHeartbeats::set_active() {
@@ -168,6 +189,7 @@ void MutualHeartbeats::on_beat(const Beat& beat, const Now& now, Effects& out) {
     if (peer == nullptr) return;
 
     count_if_any(heartbeat_code::received, 1, out);
+    if (peer->is_on_demand && release(beat.from)) return;
     const bool is_answer = beat.next_ms == 0;
     if (is_answer && peer->asked_at && beat.heard == peer->asked_number)
         peer->round_trip = now.monotonic - *std::exchange(peer->asked_at, std::nullopt);
@@ -347,7 +369,15 @@ void MutualHeartbeats::vouch(Peer& peer, Instant now) const {
 }
 
 void MutualHeartbeats::on_answered(const UniqueAddress& node, Instant now) {
-    if (const auto found = peers_.find(node); found != peers_.end()) vouch(found->second, now);
+    const auto found = peers_.find(node);
+    if (found == peers_.end()) return;
+    Peer& peer = found->second;
+    vouch(peer, now);
+    // One lossy link raises no local health score, and it is monitored just when its stream has stalled.
+    if (peer.is_on_demand && !peer.is_neighbour && peer.inquiry)
+        peer.inquiry->hold_until(
+            std::min<Instant>(now + settings_.alone_after,
+                              peer.detector.last() + on_demand_silences_max * settings_.alone_after));
 }
 
 void MutualHeartbeats::on_check(const SilenceCheck& check, const Now& now, Effects& out) {

@@ -126,6 +126,9 @@ public:
     /// time, so joiners are gathered (§6.6), and gossip and the first heartbeats wait for links (§12.8):
     /// heartbeats for `first_link_time` at most. Who is lost has to be noticed before others decide about it.
     void expect_links(LinkCost cost, Duration first_link_time);
+    /// §9.3: from now on the leader keeps an Exiting member that may still be handing over, until it has been
+    /// unreachable for `patience`.
+    void expect_hand_overs(Duration patience);
     /// §15.9: from now on tells the leader of members that seem to be gone, and as the leader answers with
     /// effect::Evidence.
     void report_failures();
@@ -150,6 +153,15 @@ public:
     void on_other_address(const Address& dialled, const Address& advertised, const Now& now, Effects& out);
     /// The lookup of `peer`'s host name is slow or has failed temporarily (§5.3).
     void on_lookup_delayed(const Address& peer, const Now& now, Effects& out);
+    /// Tells for `peer` get no response, so the member there is monitored (§12.11).
+    void on_stalled(const Address& peer, const Now& now, Effects& out);
+    /// The peer of on_stalled() has responded.
+    void on_stall_ended(const Address& peer, const Now& now, Effects& out);
+    /// `peer` was dialled, and has quarantined this node. If it is a member, this node stops (§15.6). If this
+    /// node has removed it too, the cluster is split (§5.7).
+    void on_quarantined_by(const UniqueAddress& peer, const Now& now, Effects& out);
+    /// A handshake named `peer`, which this node has quarantined (§5.7).
+    void on_quarantined_seen(const UniqueAddress& peer, const Now& now, Effects& out);
 
     // --- time
     /// Reports to the local health that a tick which was due at `due` runs now. Call it before the tick.

@@ -65,6 +65,12 @@ public:
     std::vector<UniqueAddress> unavailable(Instant now) const;
     bool is_monitoring(const UniqueAddress& node) const noexcept;
 
+    /// Monitors a member of the own data center until it responds, is removed or released (protocol.md
+    /// §12.11). False if it is monitored already.
+    bool watch(const UniqueAddress& node, Instant now);
+    /// Ends watch(), unless `node` has become a neighbour or ring receiver. False if nothing changed.
+    bool release(const UniqueAddress& node, Instant now);
+
     /// protocol.md §12.7, for nodes this one monitors (is_active); others are ignored.
     void mark_dead(const UniqueAddress& node);
     /// Undoes mark_dead(): heartbeats alone judge the node again.

@@ -34,6 +34,11 @@ public:
         return reachable_members(std::span(&node, 1), now);
     }
 
+    /// Makes `node` a receiver until it replies, is removed or released (protocol.md §12.11).
+    bool watch(const UniqueAddress& node);
+    /// Drops a receiver that the ring does not assign to this node.
+    bool release(const UniqueAddress& node);
+
     /// A response. nullopt: not from an active receiver, so ignored.
     std::optional<HeartbeatRecorded> on_reply(const UniqueAddress& from, Instant now);
 

@@ -54,12 +54,19 @@ public:
     bool is_available(const UniqueAddress& node) const noexcept;
     /// In UniqueAddress order.
     std::vector<UniqueAddress> unavailable() const;
-    /// The neighbours, and former ones that were silent and have not been heard since. In UniqueAddress
-    /// order.
+    /// The neighbours, former ones that were silent and have not been heard since, and those of watch(). In
+    /// UniqueAddress order.
     const std::vector<UniqueAddress>& active() const noexcept { return active_; }
     bool is_active(const UniqueAddress& node) const noexcept { return peers_.contains(node); }
     std::vector<UniqueAddress> monitors(const UniqueAddress& subject) const;
     std::vector<PeerHealth> peers(Instant now) const;
+
+    // --- monitoring on demand (protocol.md §12.11)
+    /// Monitors `node` until it responds, is removed or released. False if it is monitored already. arm()
+    /// must follow.
+    bool watch(const UniqueAddress& node, Instant now);
+    /// Ends watch(), unless `node` has become a neighbour. False if it stays monitored, or was not.
+    bool release(const UniqueAddress& node);
 
     // --- evidence (protocol.md §12.7)
     void mark_dead(const UniqueAddress& node);
@@ -94,9 +101,10 @@ private:
         std::uint8_t asked_number = 0;
         bool is_neighbour = false;
         bool is_fast = false;
-        bool is_silent = false;   ///< confirmed
-        bool is_dead = false;     ///< proven
-        bool awaits_link = false; ///< its first sign of life may take longer
+        bool is_on_demand = false; ///< by watch()
+        bool is_silent = false;    ///< confirmed
+        bool is_dead = false;      ///< proven
+        bool awaits_link = false;  ///< its first sign of life may take longer
 
         bool is_available() const noexcept { return !is_silent && !is_dead; }
     };

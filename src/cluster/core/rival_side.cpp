@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "rival_side.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace muster {
+namespace {
+
+constexpr Duration rival_round_interval = std::chrono::seconds{1};
+/// A refused node dials again after at most backoff-max, which is 5 s by default.
+constexpr Duration sighting_counts_for = std::chrono::seconds{12};
+/// The smaller side stays this long after the meeting, so that the larger one can verify it and raise the
+/// alarm.
+constexpr Duration rival_yields_after = std::chrono::seconds{1};
+/// Removals this close together count as one loss.
+constexpr Duration one_loss_within = std::chrono::minutes{1};
+constexpr std::ptrdiff_t rival_watchers = 3;
+/// Dials per round, while searching and while counting.
+constexpr std::size_t search_contacts_max = 4;
+constexpr std::size_t census_contacts_max = 64;
+
+} // namespace
+
+// --- whom to look for
+
+void RivalSide::on_published(std::span<const ClusterEvent> events, Instant now) {
+    std::size_t promoted = 0;
+    bool has_lost = false;
+    for (const ClusterEvent& event : events) {
+        promoted += std::holds_alternative<MemberUp>(event) ? 1 : 0;
+        const auto* const removed = std::get_if<MemberRemoved>(&event);
+        // The other side may have yielded to this one as it was, so it is counted anew.
+        if (removed != nullptr || std::holds_alternative<MemberDowned>(event)) {
+            sightings_.clear();
+            met_at_.reset();
+        }
+        if (removed == nullptr || removed->previous == MemberStatus::Exiting || removed->process_ended)
+            continue;
+        if (!std::exchange(has_lost, true)) expire(now);
+        if (formers_.size() < nodes_max)
+            formers_.try_emplace(removed->member.unique_address(), Former{.removed_at = now});
+    }
+    if (has_lost) seek_if_outnumbered(promoted, now);
+}
+
+/// Of two sides, at least one has lost half of the members that both knew. After other removals nobody dials.
+void RivalSide::seek_if_outnumbered(std::size_t promoted, Instant now) {
+    const auto is_recent = [now](const auto& item) {
+        return now - item.second.removed_at <= one_loss_within;
+    };
+    const auto kept = std::ranges::count_if(core_.gossip().members(), [](const Member& member) {
+        return member.status() != MemberStatus::Down && member.up_number() != Member::never_up;
+    });
+    if (std::ranges::count_if(formers_, is_recent) + static_cast<std::ptrdiff_t>(promoted) < kept) return;
+    for (auto& item : formers_) item.second.is_sought = item.second.is_sought || is_recent(item);
+}
+
+void RivalSide::on_answered(const UniqueAddress& node) {
+    std::erase_if(formers_, [&](const auto& item) {
+        return item.first.address() == node.address() && item.first != node;
+    });
+}
+
+void RivalSide::expire(Instant now) {
+    const Gossip& gossip = core_.gossip();
+    std::erase_if(formers_, [&](const auto& item) {
+        return !gossip.is_tombstoned(item.first) || !gossip.find_all(item.first.address()).empty();
+    });
+    std::erase_if(sightings_, [&](const auto& item) {
+        return now - item.second.at >= sighting_counts_for || gossip.has_member(item.first);
+    });
+    if (contact_for_newcomers()) return;
+    sightings_.clear();
+    met_at_.reset();
+}
+
+bool RivalSide::is_watcher() const {
+    const Gossip& gossip = core_.gossip();
+    const Member* const own = gossip.find(core_.self());
+    if (own == nullptr) return false;
+    const auto is_before = [&](const Member& other) {
+        return !remove_unreachable.contains(other.status()) && core_.membership()->is_own_dc(other) &&
+               Member::age_ordering(other, *own) < 0 &&
+               gossip.reachability().is_reachable(other.unique_address());
+    };
+    return std::ranges::count_if(gossip.members(), is_before) < rival_watchers;
+}
+
+bool RivalSide::has_work() const {
+    return is_met() ||
+           (std::ranges::any_of(formers_, [](const auto& item) { return item.second.is_sought; }) &&
+            is_watcher());
+}
+
+bool RivalSide::begin_round(Instant now) noexcept {
+    if (now < next_round_) return false;
+    next_round_ = now + rival_round_interval;
+    return true;
+}
+
+std::vector<Address> RivalSide::next_contacts(Instant now) {
+    std::vector<std::pair<Instant, UniqueAddress>> due;
+    for (const auto& [node, former] : formers_)
+        if (former.is_sought || is_met()) due.emplace_back(former.contacted_at, node);
+    std::ranges::sort(due); // the longest wait first
+    std::vector<Address> addresses;
+    for (const auto& [since, node] : due) {
+        if (addresses.size() == (is_met() ? census_contacts_max : search_contacts_max)) break;
+        formers_.at(node).contacted_at = now;
+        addresses.push_back(node.address());
+    }
+    return addresses;
+}
+
+// --- counting
+
+void RivalSide::note(const UniqueAddress& node, Sighting sighting) {
+    if (sightings_.size() < nodes_max || sightings_.contains(node))
+        sightings_.insert_or_assign(node, sighting);
+}
+
+void RivalSide::on_refusal(const UniqueAddress& node, Instant now) {
+    note(node, {.at = now, .is_refusal = true});
+    if (met_at_) return;
+    met_at_ = now;
+    next_round_ = now;
+}
+
+void RivalSide::on_newcomer(const UniqueAddress& node, Instant now) {
+    if (is_met()) note(node, {.at = now});
+}
+
+std::optional<UniqueAddress> RivalSide::contact_for_newcomers() const {
+    for (const auto& [node, sighting] : sightings_)
+        if (sighting.is_refusal) return node;
+    return std::nullopt;
+}
+
+std::optional<UniqueAddress> RivalSide::winner(Instant now) const {
+    if (!met_at_ || now - *met_at_ < rival_yields_after || sightings_.empty()) return std::nullopt;
+    const UniqueAddress& theirs = sightings_.begin()->first;
+    std::size_t own = 0;
+    bool has_lowest = false;
+    for (const Member& member : core_.gossip().members()) {
+        if (member.status() == MemberStatus::Down) continue;
+        ++own;
+        has_lowest = has_lowest || member.unique_address() < theirs;
+    }
+    if (sightings_.size() > own || (sightings_.size() == own && !has_lowest)) return theirs;
+    return std::nullopt;
+}
+
+} // namespace muster

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The other side of this cluster, after two sides have removed each other (protocol.md §5.7).
+#include "core_state.hpp"
+#include <cstddef>
+#include <map>
+#include <muster/cluster/state/events.hpp>
+#include <optional>
+#include <span>
+#include <vector>
+
+namespace muster {
+
+/// The sides have quarantined each other, so they cannot exchange their sizes. Each counts the nodes of the
+/// other that it has verified. That count is never too high, so two sides cannot both find themselves
+/// smaller.
+class RivalSide {
+public:
+    /// Removed members that are remembered, and nodes that are counted. Further ones are ignored.
+    static constexpr std::size_t nodes_max = 4096;
+
+    /// `core` must live as long as this.
+    explicit RivalSide(const CoreState& core) noexcept : core_(core) {}
+
+    void on_published(std::span<const ClusterEvent> events, Instant now);
+    /// `node`, which this side has removed, was dialled and has quarantined this node.
+    void on_refusal(const UniqueAddress& node, Instant now);
+    /// `node` is a verified member of this cluster that this side does not know. Ignored unless is_met().
+    void on_newcomer(const UniqueAddress& node, Instant now);
+    /// `node` runs at its address, so its predecessors there have ended.
+    void on_answered(const UniqueAddress& node);
+    void expire(Instant now);
+
+    /// Whether a removed member has recently shown that it has removed this node too.
+    bool is_met() const noexcept { return met_at_.has_value(); }
+    bool has_work() const;
+    /// Whether this is one of the oldest members, which search for the other side and count it.
+    bool is_watcher() const;
+    /// True once a second.
+    bool begin_round(Instant now) noexcept;
+    /// The addresses of removed members to dial in this round.
+    std::vector<Address> next_contacts(Instant now);
+    /// The removed member to which this side's newer members are to introduce themselves.
+    std::optional<UniqueAddress> contact_for_newcomers() const;
+    /// A node of the other side, if that is larger, or as large and has the lowest address.
+    std::optional<UniqueAddress> winner(Instant now) const;
+
+private:
+    struct Former {
+        Instant removed_at{};
+        Instant contacted_at = Instant::min();
+        bool is_sought = false; ///< the removal left at most half of the members, who may be the smaller side
+    };
+    struct Sighting {
+        Instant at{};
+        bool is_refusal = false;
+    };
+
+    void seek_if_outnumbered(std::size_t promoted, Instant now);
+    void note(const UniqueAddress& node, Sighting sighting);
+
+    const CoreState& core_;
+    std::map<UniqueAddress, Former> formers_; ///< removed without a graceful leave, and not known to be dead
+    std::map<UniqueAddress, Sighting> sightings_;
+    std::optional<Instant> met_at_;
+    Instant next_round_{};
+};
+
+} // namespace muster
