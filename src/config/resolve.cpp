@@ -96,7 +96,7 @@ void apply_exit_deadline(Config& config) {
     const milliseconds drain = config.management ? config.management->drain : milliseconds{0};
     auto& first_phase = config.node.daemon.shutdown_phase(ShutdownPhase::BeforeServiceUnbind);
     first_phase.timeout = std::max(first_phase.timeout, drain + margin);
-    const auto needed = config.node.daemon.shutdown_time_max() + drain + margin;
+    const auto needed = config.node.daemon.shutdown_time_max() + margin;
     if (config.exit_deadline.count() == 0) {
         config.exit_deadline = needed;
     } else if (config.exit_deadline < needed) {

@@ -131,6 +131,7 @@ void Service::Impl::stop_gracefully() {
     if (config.exit_deadline.count() != 0)
         runtime->schedule(runtime->monotonic_now() + config.exit_deadline, [this] {
             say(fmt::format("not stopped within --exit-deadline ({} ms)", config.exit_deadline.count()));
+            NodeServices{*node}.announce_exit();
             exit_code = ExitCode::Deadline;
             runtime->stop();
         });

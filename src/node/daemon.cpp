@@ -141,20 +141,23 @@ CoordinatedShutdown::Phases phases_of(const DaemonConfig& config) {
     const auto at = [&](ShutdownPhase phase) -> auto& {
         return phases[static_cast<std::size_t>(phase)].timeout;
     };
-    at(ShutdownPhase::ClusterLeave) = timeout + std::chrono::seconds(1);
-    at(ShutdownPhase::ClusterExiting) = timeout + exiting_time_min + std::chrono::seconds(1);
+    at(ShutdownPhase::ClusterLeave) = timeout + leave_phase_slack;
+    at(ShutdownPhase::ClusterExiting) = timeout + exiting_time_min + leave_phase_slack;
     return phases;
 }
 
 } // namespace
 
 std::chrono::milliseconds DaemonConfig::shutdown_time_max() const {
-    // The phases without membership tasks are the application's.
-    const auto at = [&](ShutdownPhase phase) { return shutdown_phase(phase).timeout; };
-    const auto leave = cluster.patient_leave
-                           ? leave_timeout.value_or(leave_timeout_min()) + exiting_time_min
-                           : at(ShutdownPhase::ClusterLeave) + at(ShutdownPhase::ClusterExiting);
-    return leave + at(ShutdownPhase::ClusterExitingDone) + transport_shutdown_timeout;
+    CoordinatedShutdown::Phases phases = phases_of(*this);
+    // Beyond this, cluster-exiting gets only the time that cluster-leave has left (exiting_deadline).
+    if (cluster.patient_leave)
+        phases[static_cast<std::size_t>(ShutdownPhase::ClusterExiting)].timeout =
+            exiting_time_min + leave_phase_slack;
+    std::chrono::milliseconds total{0};
+    for (const ShutdownPhaseSettings& phase : phases)
+        if (phase.enabled) total += phase.timeout;
+    return total;
 }
 
 Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -176,6 +179,8 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (config_.expect_app_version) core_.expect_app_version();
     if (config_.sbr && config_.sbr->fast_failover) core_.report_failures();
     make_resolver();
+    if (config_.cluster.patient_leave)
+        core_.expect_hand_overs(resolver_ ? Duration{resolver_->settings().stable_after} : exiting_time_min);
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
     snapshot_.state = core_.state();
 }
@@ -296,6 +301,16 @@ void Daemon::on_other_address(const Address& dialled, const Address& advertised)
 
 void Daemon::on_lookup_delayed(const Address& peer) {
     feed([&](const Now& now, Effects& out) { core_.on_lookup_delayed(peer, now, out); });
+}
+
+void Daemon::on_stalled(const Address& peer) {
+    feed([&](const Now& now, Effects& out) { core_.on_stalled(peer, now, out); });
+    update_monitored();
+}
+
+void Daemon::on_stall_ended(const Address& peer) {
+    feed([&](const Now& now, Effects& out) { core_.on_stall_ended(peer, now, out); });
+    update_monitored();
 }
 
 bool Daemon::is_acquainted(const Address& address) const {

@@ -45,6 +45,8 @@ result<void> validate_discovery(const DaemonConfig& config);
 
 /// The least time of a leave between being Leaving and giving up.
 inline constexpr std::chrono::seconds exiting_time_min{10};
+/// The timeouts of cluster-leave and cluster-exiting exceed the deadlines of the leave by this much.
+inline constexpr std::chrono::seconds leave_phase_slack{1};
 
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public std::enable_shared_from_this<Daemon> {
@@ -143,6 +145,9 @@ public:
     void on_other_address(const Address& dialled, const Address& advertised) override;
     void on_lookup_delayed(const Address& peer) override;
     void on_quarantined_by(const UniqueAddress& peer) override;
+    void on_quarantined_seen(const UniqueAddress& peer) override;
+    void on_stalled(const Address& peer) override;
+    void on_stall_ended(const Address& peer) override;
     void on_features_missing(const UniqueAddress& peer, std::uint64_t features) override;
     bool is_acquainted(const Address& address) const override;
     bool is_member(const UniqueAddress& node) const override;
@@ -278,6 +283,10 @@ private:
     void carry_out(shutdown_step::Finished& step);
     void leave_then(UniqueFunction<void()> done);
     void exit_then(UniqueFunction<void()> done);
+    /// When cluster-exiting, if it begins now, gives up. Empty if only the phase's timeout applies.
+    std::optional<Instant> exiting_deadline() const;
+    /// A leaver that was downed can hand nothing over, so cluster-exiting does not wait for the leave's time.
+    void end_leave_time();
     /// Calls `action` at `when`, unless the daemon has ended.
     void at_leave_deadline(Instant deadline, void (*action)(Daemon&));
     ShutdownReason end_reason() const;

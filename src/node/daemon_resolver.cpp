@@ -83,6 +83,12 @@ void Daemon::update_departed() {
 void Daemon::on_quarantined_by(const UniqueAddress& peer) {
     if (resolver_)
         feed([&](const Now& now, Effects& out) { resolver_->quarantined_by_remote(peer, now, out); });
+    // The resolver may be absent, a dry run or waiting for its lease, and it downs no Exiting member.
+    feed([&](const Now& now, Effects& out) { core_.on_quarantined_by(peer, now, out); });
+}
+
+void Daemon::on_quarantined_seen(const UniqueAddress& peer) {
+    feed([&](const Now& now, Effects& out) { core_.on_quarantined_seen(peer, now, out); });
 }
 
 // --- quorum observers

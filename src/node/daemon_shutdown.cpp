@@ -73,7 +73,11 @@ void Daemon::remove_shutdown_task(ShutdownPhase phase, const std::string& name) 
 }
 
 void Daemon::begin_shutdown(ShutdownReason reason) {
-    if (ended_ || shutdown_.reason()) return;
+    if (ended_) return;
+    if (shutdown_.reason()) {
+        if (reason == ShutdownReason::Downed) end_leave_time();
+        return;
+    }
     {
         const std::lock_guard lock(snapshot_mutex_);
         snapshot_.shutdown_reason = reason;
@@ -119,15 +123,17 @@ void Daemon::carry_out(shutdown_step::RunTask& step) {
 }
 
 void Daemon::carry_out(shutdown_step::SetTimeout& step) {
-    phase_timeouts_[step.phase] = runtime_.schedule(runtime_.monotonic_now() + step.delay,
-                                                    [weak = weak_from_this(), phase = step.phase] {
-                                                        const auto self = weak.lock();
-                                                        if (!self) return;
-                                                        self->phase_timeouts_.erase(phase);
-                                                        ShutdownSteps steps;
-                                                        self->shutdown_.on_timeout(phase, steps);
-                                                        self->carry_out(std::move(steps));
-                                                    });
+    Instant due = runtime_.monotonic_now() + step.delay;
+    if (const auto last = exiting_deadline(); last && step.phase == ShutdownPhase::ClusterExiting)
+        due = std::min<Instant>(due, *last + leave_phase_slack);
+    phase_timeouts_[step.phase] = runtime_.schedule(due, [weak = weak_from_this(), phase = step.phase] {
+        const auto self = weak.lock();
+        if (!self) return;
+        self->phase_timeouts_.erase(phase);
+        ShutdownSteps steps;
+        self->shutdown_.on_timeout(phase, steps);
+        self->carry_out(std::move(steps));
+    });
 }
 
 void Daemon::carry_out(shutdown_step::CancelTimeout& step) {
@@ -181,15 +187,28 @@ void Daemon::leave_then(UniqueFunction<void()> done) {
 void Daemon::exit_then(UniqueFunction<void()> done) {
     constexpr StatusSet over = status_set(MemberStatus::Exiting, MemberStatus::Down, MemberStatus::Removed);
     if (core_.exiting_tasks_in_progress()) return done(); // whatever a merge made of its status (§1.5)
-    if (leave_deadline_ && config_.cluster.patient_leave) {
-        // By then a crash is noticed, decided on and removed; a leave that has not ended now never will.
-        const Instant last = std::max(*leave_deadline_, runtime_.monotonic_now()) + exiting_time_min;
-        at_leave_deadline(last, [](Daemon& d) {
+    if (const auto last = exiting_deadline())
+        at_leave_deadline(*last, [](Daemon& d) {
             d.leave_is_late_ = true;
             d.check_status_waiters();
         });
-    }
     wait_for_status(over, std::move(done), true);
+}
+
+std::optional<Instant> Daemon::exiting_deadline() const {
+    if (!leave_deadline_ || !config_.cluster.patient_leave) return std::nullopt;
+    // By then a crash is noticed, decided on and removed; a leave that has not ended now never will.
+    return std::max(*leave_deadline_, runtime_.monotonic_now()) + exiting_time_min;
+}
+
+void Daemon::end_leave_time() {
+    const Instant now = runtime_.monotonic_now();
+    if (!config_.cluster.patient_leave || (leave_deadline_ && *leave_deadline_ <= now)) return;
+    leave_deadline_ = now;
+    constexpr ShutdownPhase phase = ShutdownPhase::ClusterExiting;
+    if (shutdown_.current() != phase) return;
+    carry_out({shutdown_step::CancelTimeout{phase},
+               shutdown_step::SetTimeout{phase, shutdown_.settings_of(phase).timeout}});
 }
 
 void Daemon::at_leave_deadline(Instant deadline, void (*action)(Daemon&)) {

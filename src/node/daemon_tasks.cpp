@@ -48,6 +48,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     co_await finished_.wait();
 
     deliver_publications();
+    services_.announce_exit();
     ownership_->stop();
     bus_.close();
     tasks_.cancel();

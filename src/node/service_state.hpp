@@ -6,9 +6,11 @@
 #include <map>
 #include <memory>
 #include <muster/error.hpp>
+#include <muster/unique_function.hpp>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 
 namespace muster {
 
@@ -18,6 +20,15 @@ struct ServiceState {
     std::optional<Error> leave_error;
     std::uint64_t last_number = 0;
     std::size_t tell_bytes_max = SIZE_MAX; ///< see tell_bytes_max_of()
+    std::map<std::string, UniqueFunction<void()>> exit_reports;
+
+    /// See NodeServices::announce_exit().
+    void announce_exit() {
+        std::unique_lock lock{mutex};
+        auto reports = std::exchange(exit_reports, {});
+        lock.unlock();
+        for (auto& [name, report] : reports) report();
+    }
 };
 
 } // namespace muster

@@ -71,6 +71,17 @@ bool NodeServices::has_leave_failed() const {
     return state.leave_error.has_value();
 }
 
+void NodeServices::on_exit(const std::string& name, UniqueFunction<void()> report) const {
+    ServiceState& state = daemon_->services();
+    const std::scoped_lock lock{state.mutex};
+    if (report)
+        state.exit_reports.insert_or_assign(name, std::move(report));
+    else
+        state.exit_reports.erase(name);
+}
+
+void NodeServices::announce_exit() const { daemon_->services().announce_exit(); }
+
 std::uint64_t NodeServices::next_number() const {
     ServiceState& state = daemon_->services();
     const std::scoped_lock lock{state.mutex};

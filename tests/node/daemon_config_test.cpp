@@ -158,9 +158,14 @@ TEST(ShutdownPhases, ASettingThatCannotWorkIsRefusedByName) {
 
 TEST(ShutdownPhases, TheLongestShutdownFollowsThem) {
     DaemonConfig config;
+    config.sbr.emplace();
     const auto before = config.shutdown_time_max();
+    EXPECT_EQ(before, 120s);
     config.shutdown_phase(ShutdownPhase::ClusterExitingDone).timeout += 4s;
-    EXPECT_EQ(config.shutdown_time_max(), before + 4s);
+    config.shutdown_phase(ShutdownPhase::ClusterShardingShutdownRegion).timeout += 30s;
+    config.shutdown_phase(ShutdownPhase::ServiceStop).timeout += 1s;
+    config.shutdown_phase(ShutdownPhase::ServiceUnbind).enabled = false;
+    EXPECT_EQ(config.shutdown_time_max(), before + 4s + 30s + 1s - 5s);
 }
 
 } // namespace

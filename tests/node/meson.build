@@ -7,7 +7,7 @@ node_tests = executable('muster-node-tests',
         'dispatcher_test.cpp', 'downing_test.cpp', 'event_bus_test.cpp', 'file_lease_test.cpp',
         'lease_test.cpp', 'mailbox_test.cpp', 'questions_test.cpp', 'reference_names_test.cpp', 'replay.cpp',
         'replies_test.cpp', 'service_paths_test.cpp', 'sessions_test.cpp', 'shards_test.cpp', 'two_clusters_test.cpp', 'versions_test.cpp',
-        'discovery_test.cpp',
+        'discovery_test.cpp', 'broken_link_test.cpp', 'removed_sides_test.cpp',
         'atomr_receive_test.cpp', 'atomr_send_test.cpp'),
   cpp_args: test_args + ['-DMUSTER_GOLDEN_DIR="@0@"'.format(meson.project_source_root() / 'tests/wire/golden')],
   override_options: test_units, dependencies: [muster_sharding, muster_sim, boost_json, gtest, gmock, threads])

@@ -49,6 +49,10 @@ def released_flags_keep_their_meaning(c):
     for flags, released in released_cases():
         now = printed(c, *flags)
         for name, value in released.items():
+            if name == "exit-deadline" and "--exit-deadline" not in flags:
+                # The release derived it from only some of the shutdown phases.
+                assert int(now[name].removesuffix("ms")) > int(value.removesuffix("ms")), (flags, value, now[name])
+                continue
             assert same_meaning(value, now[name]), (flags, name, value, now[name])
     listed = set(re.findall(r"--[\w-]+", node_output(c, "--help-all").stdout))
     assert set(re.findall(r"(?m)^muster-node (--\S+)", (RELEASED / "flags.txt").read_text())) <= listed
@@ -64,6 +68,8 @@ def released_keys_and_variables_mean_what_the_flags_mean(c):
             "MUSTER_" + name.upper().replace("-", "_"): ",".join(value) if isinstance(value, list) else str(value)
             for name, value in released.items()}
         from_variables = printed(c, env=variables)
+        # The file states the deadline that the release derived.
+        expected["exit-deadline"] = released["exit-deadline"]
         for name in released:
             assert from_file[name] == expected[name], (flags, name, from_file[name])
             has_comma = isinstance(expected[name], list) and "," in "".join(expected[name])

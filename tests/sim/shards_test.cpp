@@ -22,18 +22,27 @@ Scenario frozen_owner(std::string strategy) {
     return scenario;
 }
 
+/// The same, but node 1 is cut off, and so does not learn of its removal.
+Scenario cut_off_owner(std::string strategy) {
+    Scenario scenario = frozen_owner(std::move(strategy));
+    scenario.faults.front().kind = Fault::Kind::Partition;
+    return scenario;
+}
+
 TEST(SimShards, AFrozenOwnerThatIsDownedDoesNotRunBesideItsSuccessor) {
-    const Outcome outcome = run(frozen_owner("keep-majority"));
-    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+    for (const char* strategy : {"keep-majority", "none"}) {
+        const Outcome outcome = run(frozen_owner(strategy));
+        EXPECT_TRUE(outcome.ok()) << strategy << ": " << outcome.detail;
+    }
 }
 
 /// Without a resolver there is no quorum to grant leases. This also shows that the checker sees two owners.
-TEST(SimShards, WithoutAResolverAFrozenOwnerRunsBesideItsSuccessor) {
-    EXPECT_EQ(run(frozen_owner("none")).broken, "shard-two-owners");
+TEST(SimShards, WithoutAResolverACutOffOwnerRunsBesideItsSuccessor) {
+    EXPECT_EQ(run(cut_off_owner("none")).broken, "shard-two-owners");
 }
 
 TEST(SimShards, AnAimedFaultBeginsOnlyAfterAHandOver) {
-    Scenario scenario = frozen_owner("none");
+    Scenario scenario = cut_off_owner("none");
     scenario.faults.front().after_hand_over = 1ms;
     scenario.faults.back().after_hand_over = 1s;
     EXPECT_TRUE(run(scenario).ok()) << "no shard moves";

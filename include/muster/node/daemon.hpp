@@ -150,8 +150,8 @@ struct DaemonConfig {
     /// acquire_lease_delay_for_minority and two lease_operation_timeouts more. 48 s with the defaults, 60 s
     /// with lease-majority.
     std::chrono::milliseconds leave_timeout_min() const;
-    /// The longest a shutdown takes, the application's own tasks aside. 66 s with the defaults, 78 s with
-    /// lease-majority.
+    /// The longest a shutdown takes: the sum of the timeouts of its enabled phases. 120 s with the defaults,
+    /// 132 s with lease-majority.
     std::chrono::milliseconds shutdown_time_max() const;
 };
 

@@ -48,6 +48,12 @@ public:
     /// Makes async_leave() complete with `why` although the node leaves. The first call counts.
     void fail_leave(Error why) const;
     bool has_leave_failed() const;
+    /// Sets the function with which the service `name` logs what it loses, if the node stops or the process
+    /// exits before the service has finished. It runs once, on the Runtime's thread. An empty one removes it.
+    void on_exit(const std::string& name, UniqueFunction<void()> report) const;
+    /// Runs those functions now, because the process exits without waiting for the node. On the Runtime's
+    /// thread only.
+    void announce_exit() const;
     /// 1, 2, 3 and so on, per node.
     std::uint64_t next_number() const;
 

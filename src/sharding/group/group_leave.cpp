@@ -15,6 +15,11 @@ constexpr std::array group_shutdown_phases = {ShutdownPhase::ClusterShardingShut
                                               ShutdownPhase::BeforeActorSystemTerminate};
 constexpr std::chrono::milliseconds confirm_poll_interval{2};
 
+bool is_asked_to_leave(const NodeServices& node) {
+    const auto reason = node.snapshot().shutdown_reason;
+    return reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
+}
+
 } // namespace
 
 void ShardGroup::Impl::add_shutdown_tasks(ClusterDaemonHandle& node) {
@@ -28,6 +33,11 @@ void ShardGroup::Impl::add_shutdown_tasks(ClusterDaemonHandle& node) {
                                            self->router_->drop_buffered();
                                        }};
     node.on_stopped([at_end](ShutdownReason) {});
+    // The last of the phases may be disabled or skipped, and the process may exit before it.
+    node_.on_exit(message_path_, [weak = weak_from_this()] {
+        const auto self = weak.lock();
+        if (self && !self->is_stopped_ && !self->is_finished_) self->finish();
+    });
     for (const ShutdownPhase phase : group_shutdown_phases)
         node.add_shutdown_task(phase, message_path_,
                                [weak = weak_from_this(), phase](UniqueFunction<void()> done) {
@@ -38,6 +48,7 @@ void ShardGroup::Impl::add_shutdown_tasks(ClusterDaemonHandle& node) {
 }
 
 void ShardGroup::Impl::remove_shutdown_tasks() {
+    node_.on_exit(message_path_, {});
     for (const ShutdownPhase phase : group_shutdown_phases) node_.remove_shutdown_task(phase, message_path_);
 }
 
@@ -48,9 +59,7 @@ void ShardGroup::Impl::on_shutdown(ShutdownPhase phase, UniqueFunction<void()> d
     shutdown_waiters_.push_back(std::move(done));
     update_members();
     if (!core_ || phase == ShutdownPhase::BeforeActorSystemTerminate) return finish();
-    const auto reason = node_.snapshot().shutdown_reason;
-    const bool leaves = reason == ShutdownReason::Requested || reason == ShutdownReason::Leaving;
-    if (leaves && phase != ShutdownPhase::ClusterShutdown)
+    if (is_asked_to_leave(node_) && phase != ShutdownPhase::ClusterShutdown)
         core_->leave();
     else
         core_->halt();
@@ -88,18 +97,27 @@ void ShardGroup::Impl::finish() {
     const std::string subject = "shard group " + options_.name;
     const bool is_refused = core_ && core_->refusal();
     router_->close(is_refused ? *core_->refusal() : Error{Errc::closed, subject, "this node has stopped"});
-    std::optional<Error> failure = core_ ? core_->leave_failure() : std::nullopt;
-    if (const std::size_t dropped = router_->drop_buffered(); dropped > 0 && flush_deadline_ && !failure)
-        failure = Error{Errc::unreachable, subject,
-                        std::to_string(dropped) + " buffered messages found no owner, and are dropped"};
-    if (flush_deadline_ && !is_confirmed_ && !failure)
-        failure = Error{Errc::timed_out, subject,
-                        "an owner has not confirmed this node's last messages, which may be lost"};
-    if (failure) {
+    const auto report = [this](Error loss) {
         node_.log(LogLevel::Error, "sharding.leave.incomplete",
-                  {{"group", options_.name}, {"cause", failure->message()}});
-        node_.fail_leave(*std::move(failure));
+                  {{"group", options_.name}, {"cause", loss.message()}});
+        if (core_) node_.fail_leave(std::move(loss)); // else the node was never a member
+    };
+    const bool leaves = flush_deadline_ || is_asked_to_leave(node_);
+    if (core_ && !core_->is_halted()) { // the shutdown was cut short
+        if (leaves) core_->leave();
+        core_->halt();
     }
+    if (auto failure = core_ ? core_->leave_failure() : std::nullopt) report(*std::move(failure));
+    const std::size_t dropped = router_->drop_buffered();
+    if (dropped > 0 && leaves)
+        report({Errc::unreachable, subject,
+                std::to_string(dropped) + " buffered messages found no owner, and are dropped"});
+    else if (flush_deadline_ && !is_confirmed_)
+        report({Errc::timed_out, subject,
+                "an owner has not confirmed this node's last messages, which may be lost"});
+    const bool is_stuck = core_ && (!core_->has_ended() || worker_->is_stalled());
+    if (leaves && is_stuck && worker_->has_waiting_messages())
+        report({Errc::timed_out, subject, "received messages were not handled in time, and are dropped"});
     worker_->wake(); // drops what waits for the lease
     for (auto& done : std::exchange(shutdown_waiters_, {})) done();
 }

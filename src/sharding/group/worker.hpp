@@ -36,6 +36,7 @@ public:
     bool post(UniqueFunction<void()> action);
     void post_own(UniqueFunction<void()> action);
     void wake();
+    bool has_waiting_messages() const noexcept { return !inbox_.is_empty(); }
     bool is_stalled() const noexcept { return is_stalled_; }
     /// See ~ShardGroup.
     void stop();
