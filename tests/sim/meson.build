@@ -12,6 +12,7 @@ sim_world_test_sources = files(
   'data_centers_test.cpp',
   'failover_test.cpp',
   'found_test.cpp',
+  'hiccups_test.cpp',
   'leak_test.cpp',
   'leavers_test.cpp',
   'links_test.cpp',

@@ -61,8 +61,8 @@ bool votes(const Scenario& s) {
 }
 
 bool is_aimed(const Scenario& s) {
-    return std::ranges::any_of(s.faults,
-                               [](const Fault& fault) { return fault.lead || fault.after_hand_over; });
+    return std::ranges::any_of(
+        s.faults, [](const Fault& fault) { return fault.lead || fault.after_hand_over || fault.in_phase; });
 }
 
 bool is_one_survivable_outage(const Scenario& s) {

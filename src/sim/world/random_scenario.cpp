@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios from a seed alone.
 #include "discovery_scenario.hpp"
+#include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
 #include "split_brain_scenario.hpp"
 #include <algorithm>
@@ -748,7 +749,8 @@ private:
 } // namespace
 
 Scenario Scenario::draw(std::uint64_t seed) {
-    return with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw())));
+    return with_drawn_hiccup(
+        with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw()))));
 }
 
 } // namespace muster::sim

@@ -2,6 +2,7 @@
 // Runs a Scenario: the faults, the application's tells, and an operator who restarts downed nodes.
 #include "aim.hpp"
 #include "discovery_scenario.hpp"
+#include "hiccup_scenario.hpp"
 #include "host_faults.hpp"
 #include "load.hpp"
 #include "promises.hpp"
@@ -134,6 +135,8 @@ public:
     void schedule() {
         boot();
         for (const Fault& m : s_.faults) world_->after(m.at, [this, &m] { begin_when_due(m); });
+        if (const Fault* const link = the_broken_link(s_))
+            world_->after(link->at + broken_link_decided_within(s_), [this, link] { check_decided(*link); });
         every(operator_interval, [this] { operate(); });
         if (s_.tells_per_second > 0) every(1s, [this] { tell_some(); });
     }
@@ -317,8 +320,31 @@ private:
     // --- faults
 
     void begin_when_due(const Fault& m) {
+        if (m.in_phase) return begin_in_phase(m, *m.in_phase);
         if (!m.after_hand_over) return begin(m);
         shards_->on_next_end([this, &m] { world_->after(*m.after_hand_over, [this, &m] { begin(m); }); });
+    }
+
+    /// The task keeps the phase open until the fault has begun.
+    void begin_in_phase(const Fault& m, ShutdownPhase phase) {
+        World::Node& node = (*world_)[m.nodes.front()];
+        if (!node.running()) return;
+        auto task = [this, &m, runtime = node.runtime.get()](UniqueFunction<void()> done) {
+            world_->after(0s, [this, &m] { begin(m); });
+            runtime->schedule(runtime->monotonic_now() + 1us, std::move(done));
+        };
+        node.daemon().add_shutdown_task(phase, fmt::format("fault-{}", &m - s_.faults.data()), task);
+    }
+
+    void check_decided(const Fault& link) {
+        const auto has_stopped = [this](std::size_t n) {
+            return !(*world_)[n].running() || (*world_)[n].lives > 1;
+        };
+        const bool first = has_stopped(link.nodes[0]);
+        if (first == has_stopped(link.others[0]))
+            world_->checker().report("link-undecided",
+                                     fmt::format("nodes {} and {} {}", link.nodes[0], link.others[0],
+                                                 first ? "have both stopped" : "both still run"));
     }
 
     void begin(const Fault& m) {
@@ -334,7 +360,11 @@ private:
         case Kind::Crash:
         case Kind::PowerOff: kill(m); break;
         case Kind::Leave:
-            for (const std::size_t n : m.nodes) leave(n, m.length);
+            for (const std::size_t n : m.nodes) {
+                leave(n, m.length);
+                for (const std::size_t by : m.others)
+                    if (has_joined(by)) (*world_)[by].daemon().leave((*world_)[n].address);
+            }
             break;
         case Kind::Pause:
             for (const std::size_t n : m.nodes) world_->pause(n, m.length);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/world/scenario.hpp>
 
+#include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
 #include "promises.hpp"
 #include "shards/expectations.hpp"
@@ -275,6 +276,12 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
         std::iota(all.begin(), all.end(), std::size_t{0});
         return all;
     }
+    if (const Fault* const link = the_broken_link(*this)) {
+        std::vector<std::size_t> others;
+        for (std::size_t i = 0; i < nodes; ++i)
+            if (i != link->nodes[0] && i != link->others[0]) others.push_back(i);
+        return others;
+    }
     std::vector<bool> touched(nodes, false);
     bool harmless = true;
     bool clean = true;
@@ -415,6 +422,8 @@ result<void> Scenario::validate() const {
             return wrong(subject, "use an amount (in ns) that lets all nodes pause within the length");
         if (m.lead && (m.kind == Kind::Start || m.kind == Kind::Expiry || m.kind == Kind::StaleDns))
             return wrong(subject, "remove lead: this kind of fault does not support it");
+        if (m.in_phase && (m.lead || m.after_hand_over))
+            return wrong(subject, "use only one of in_phase, lead and after_hand_over");
         if (m.lead && (*m.lead < seconds(-60) || *m.lead > seconds(60)))
             return wrong(subject, "use a lead of at most a minute");
         if (m.kind == Kind::Expiry && !certificates)

@@ -34,6 +34,7 @@ json::object to_object(const Fault& m) {
     if (m.amount != 0) o["amount"] = m.amount;
     if (m.lead) o["lead_us"] = *m.lead / std::chrono::microseconds(1);
     if (m.after_hand_over) o["after_hand_over_us"] = *m.after_hand_over / std::chrono::microseconds(1);
+    if (m.in_phase) o["in_phase"] = to_string(*m.in_phase);
     return o;
 }
 
@@ -191,7 +192,13 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.integer("amount", m.amount);
     fields.microseconds("lead_us", m.lead);
     fields.microseconds("after_hand_over_us", m.after_hand_over);
+    std::string phase;
+    fields.text("in_phase", phase);
     fields.done();
+    m.in_phase = parse_shutdown_phase(phase);
+    if (!phase.empty() && !m.in_phase)
+        bad(where + ".in_phase",
+            fmt::format("'{}' is no shutdown phase; use one such as cluster-exiting", phase));
     const auto parsed = parse_fault_kind(kind);
     if (!parsed) bad(where + ".kind", fmt::format("unknown value '{}'", kind));
     m.kind = *parsed;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios by name, and faults in words.
 #include "discovery_scenario.hpp"
+#include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
 #include "shards/drawing.hpp"
 #include "split_brain_scenario.hpp"
@@ -127,6 +128,8 @@ constexpr std::array named_scenarios = {
     Named{"supervised-restart", make_supervised_restart},
     Named{"bad-discovery", make_bad_discovery},
     Named{"stale-dns", make_stale_dns},
+    Named{"broken-link", make_broken_link},
+    Named{"paused-leave", make_paused_leave},
 };
 
 // --- faults in words
@@ -165,7 +168,10 @@ std::string describe(const Fault& m) {
     case Kind::Start: return fmt::format("first start: {}", who);
     case Kind::Crash: return fmt::format("crash: {}{}", who, name_return(m, "restart"));
     case Kind::PowerOff: return fmt::format("power off: {}{}", who, name_return(m, "power on"));
-    case Kind::Leave: return fmt::format("leave: {}{}", who, name_return(m, "rejoin"));
+    case Kind::Leave:
+        return fmt::format("leave: {}{}{}", who,
+                           m.others.empty() ? "" : "; asked at " + name_one(m.others, 0),
+                           name_return(m, "rejoin"));
     case Kind::Pause: return fmt::format("pause: {}", who);
     case Kind::Stutter:
         return fmt::format("stutter: {}; alternately paused and running for {}", who, short_time(amount));
@@ -227,6 +233,7 @@ std::string describe_with_times(const Fault& m) {
         m.lead              ? fmt::format("{} {} the first Down from ", short_time(std::chrono::abs(*m.lead)),
                              *m.lead < Duration::zero() ? "after" : "before")
         : m.after_hand_over ? short_time(*m.after_hand_over) + " after the first hand-over from "
+        : m.in_phase        ? fmt::format("in {} from ", to_string(*m.in_phase))
                             : "at ";
     return fmt::format("{}{}{}, {}", aim, short_time(m.at), lasts ? " for " + short_time(m.length) : "",
                        describe(m));

@@ -34,6 +34,7 @@ namespace muster::sim {
 /// - exiting-cut-short: an Exiting node was removed before its exiting tasks ended, though reachable [14]
 /// - healthy-downed: a protected node was downed, removed, or stopped
 /// - both-sides-live: after a clean partition the resolvers acted, and both sides run [7]
+/// - link-undecided: both ends of one broken link that tells need still run, or both have stopped (§12.11)
 /// - two-survivors: two running nodes have removed each other, and neither is Down [7]
 /// - loser-outlives-margin: a removed node still runs after the survivors' removal margin
 /// - second-cluster: a node bootstrapped although a cluster was running

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <muster/error.hpp>
+#include <muster/node/coordinated_shutdown.hpp>
 #include <muster/sim/world/recorder.hpp>
 #include <muster/time.hpp>
 #include <optional>
@@ -68,7 +69,9 @@ struct Fault {
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};
     std::vector<std::size_t> nodes;
-    std::vector<std::size_t> others; ///< Partition, OneWay, Reject, ForgedReset: none is all the rest
+    /// Partition, OneWay, Reject, ForgedReset: none is all the rest. Leave: the members that are also given
+    /// the command, so that the node becomes Leaving before its hand-over.
+    std::vector<std::size_t> others;
     Duration length{};
     std::int64_t amount = 0;
     /// Aims the fault: it begins this long before the first member is marked Down after `at`, or not at all
@@ -77,6 +80,9 @@ struct Fault {
     /// Aims the fault: it begins this long after the first shard that ends from `at` on, or not at all if
     /// none does. Whole microseconds, up to a minute. Needs Scenario::shards.
     std::optional<Duration> after_hand_over{};
+    /// Aims the fault: it begins when the process that runs on nodes[0] at `at` enters this phase of its
+    /// shutdown, or not at all if it never does.
+    std::optional<ShutdownPhase> in_phase{};
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;

@@ -11,15 +11,15 @@ using namespace std::chrono_literals;
 
 ShardExpectations ShardExpectations::of(const Scenario& s) {
     using enum Fault::Kind;
-    const auto is_graceful = [](const Fault& fault) {
+    const bool has_defaults = s.strategy == "keep-majority" && s.stable_after == SbrSettings{}.stable_after;
+    const auto is_graceful = [has_defaults](const Fault& fault) {
         return fault.kind == Start || fault.kind == Leave || fault.kind == RollingRestart ||
-               fault.kind == Reset;
+               fault.kind == Reset || (has_defaults && fault.kind == Pause && fault.length <= 2s);
     };
     const auto is_tolerated = [](const Fault& fault) {
         return fault.nodes.size() == 1 &&
                (fault.kind == Crash || fault.kind == PowerOff || (fault.kind == Pause && fault.length <= 2s));
     };
-    const bool has_defaults = s.strategy == "keep-majority" && s.stable_after == SbrSettings{}.stable_after;
     return {.is_graceful = std::ranges::all_of(s.faults, is_graceful),
             .is_uninterrupted =
                 has_defaults && s.nodes >= 3 && s.faults.size() == 1 && is_tolerated(s.faults.front())};
