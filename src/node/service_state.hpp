@@ -6,9 +6,11 @@
 #include <map>
 #include <memory>
 #include <muster/error.hpp>
+#include <muster/unique_function.hpp>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 
 namespace muster {
 
@@ -17,6 +19,15 @@ struct ServiceState {
     std::map<std::string, std::weak_ptr<void>, std::less<>> objects;
     std::optional<Error> leave_error;
     std::uint64_t last_number = 0;
+    std::map<std::string, UniqueFunction<void()>> exit_reports;
+
+    /// See NodeServices::announce_exit().
+    void announce_exit() {
+        std::unique_lock lock{mutex};
+        auto reports = std::exchange(exit_reports, {});
+        lock.unlock();
+        for (auto& [name, report] : reports) report();
+    }
 };
 
 } // namespace muster

@@ -110,8 +110,7 @@ void HostQueue::run_actions() {
     for (std::size_t count = 0; count < actions_per_job && now() - start < action_time_max; ++count) {
         const Next next = run_action();
         if (next == Next::Nothing || (next == Next::Message && !is_empty() && !waits_for_lease_)) break;
-        const std::scoped_lock lock{mutex_};
-        if (!loop_ && !calls_.empty()) break; // no coroutine resumes before this job ends
+        if (!loop_ && has_calls_) break;
     }
     const std::scoped_lock lock{mutex_};
     is_scheduled_ = !actions_.empty();
@@ -145,7 +144,7 @@ bool HostQueue::try_deliver(const ReceivedTell& tell, const Envelope& envelope) 
     return is_on_node_loop_ && is_empty() && deliver(tell, envelope);
 }
 
-bool HostQueue::handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept {
+bool HostQueue::handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller& caller) noexcept {
     if (has_actions_.load(std::memory_order_relaxed)) [[unlikely]]
         for (std::size_t count = 0; count < actions_per_job && run_action() == Next::Action;) ++count;
     const Envelope envelope = Envelope::read(tell.payload).value_or(Envelope{}); // Hosting has checked it
@@ -154,6 +153,7 @@ bool HostQueue::handle(const ReceivedTell& tell, const mail::Origin& origin, con
         context_->listener.on_waiting();
         return false;
     }
+    caller.yields = has_calls_.load(std::memory_order_relaxed);
     (*static_cast<const MarkedOrigin&>(origin).marks)[index_].sequence.store(envelope.sequence,
                                                                              std::memory_order_release);
     return true;
@@ -229,6 +229,7 @@ boost::asio::any_io_executor HostQueue::executor() {
 HostQueue::Signal HostQueue::start_call(Shard shard) {
     const std::scoped_lock lock{mutex_};
     busy_for_.reset();
+    has_calls_ = true;
     return (calls_[shard] = {std::make_shared<boost::asio::cancellation_signal>(), std::nullopt}).signal;
 }
 
@@ -236,6 +237,7 @@ void HostQueue::finish_call(Shard shard, const std::exception_ptr& thrown, std::
     {
         const std::scoped_lock lock{mutex_};
         calls_.erase(shard);
+        has_calls_ = !calls_.empty();
         busy_for_.reset();
     }
     context_->listener.on_returned(shard, thrown ? Returned{Returned::Kind::Threw, what_of(thrown)}

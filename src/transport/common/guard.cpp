@@ -259,6 +259,11 @@ bool Guard::is_answered(const tls::Knock& said) const {
     return answer_(held, challenge);
 }
 
+bool Guard::is_outdated(const net::Connection& connection) const {
+    const auto* const secured = dynamic_cast<const tls::Connection*>(&connection);
+    return secured != nullptr && secured->session() != nullptr && keyring_->is_outdated(*secured->session());
+}
+
 std::unique_ptr<PeerProof> Guard::proof_of(net::Connection& connection, const Reporter& reporter) {
     const auto* const secured = dynamic_cast<tls::Connection*>(&connection);
     if (secured == nullptr) return nullptr;
@@ -289,8 +294,11 @@ std::optional<Error> Guard::objection(const tls::Session& session, const Address
         return refused(
             fmt::format("the peer's certificate does not cover {}: it has {}", host, session.names()));
     }
-    const std::string uri = certificate_uri_of(options_, cluster_name_, address);
-    if (std::ranges::binary_search(session.uris(), uri)) return std::nullopt;
+    const std::vector<std::string> uris = session.uris();
+    const std::string uri = certificate_uri_of(options_, cluster_name_, without_final_dot(address));
+    if (std::ranges::binary_search(uris, uri) ||
+        std::ranges::binary_search(uris, certificate_uri_of(options_, cluster_name_, address)))
+        return std::nullopt;
     return refused(fmt::format("the peer's certificate has no URI {}", uri));
 }
 
