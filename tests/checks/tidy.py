@@ -10,6 +10,7 @@ It needs clang-format-16, and no other version: two versions format differently.
 """
 import collections
 import concurrent.futures
+import itertools
 import os
 import pathlib
 import re
@@ -174,18 +175,26 @@ def unincluded(tree):
             yield f'{path}: {"only its own source includes it" if users[path] else "nobody includes it"}'
 
 
+def mentions(name, text):
+    """The positions of `name` as a word. A pattern that begins with a literal is searched much faster than a look-behind."""
+    for match in re.finditer(rf'{re.escape(name)}\b', text):
+        if not match.start() or not re.match(r'[\w-]', text[match.start() - 1]):
+            yield match.start()
+
+
 def unnamed(tree):
     text = '\n'.join(t for p, t in tree.texts.items() if p.suffix != '.json')
+    imported = set(re.findall(r'(?m)^ *(?:from|import) (\w+)', text))
     for path in tree.paths:
         if path.suffix in CPP or path.name in ('meson.build', 'LICENSE', 'README.md') or path.name.startswith('.'):
             continue
         # Many scripts are called run.
         name = f'{path.parent.name}/{path.name}' if path.name in ('run', 'Makefile') and path.parent.name != 'refused' else path.name
         shown = name if path.name != 'Makefile' else path.parent.name
-        if path.suffix == '.py' and re.search(rf'^ *(?:from|import) {path.stem}\b', text, re.MULTILINE):
+        if path.suffix == '.py' and path.stem in imported:
             continue
-        own = tree.texts.get(path, '')
-        if len(re.findall(rf'(?<![\w-]){re.escape(shown)}\b', text)) <= len(re.findall(rf'(?<![\w-]){re.escape(shown)}\b', own)):
+        own = len(list(mentions(shown, tree.texts.get(path, ''))))
+        if next(itertools.islice(mentions(shown, text), own, None), None) is None:
             yield str(path)
 
 
@@ -209,6 +218,7 @@ def unused(tree):
     code = {path: code_of(tree.texts[path]) for path in tree.cpp}
     count = collections.Counter(word for text in code.values() for word in WORD.findall(text))
     sources = '\n'.join(text for path, text in code.items() if path.suffix == '.cpp')
+    defined = {name for head in re.findall(r'(?m)^\w[^\n;]*', sources) for name in re.findall(r'(?<=\W)(\w+)\(', head)}
     for path, text in code.items():
         if path.suffix == '.cpp' or path.parts[0] in TESTS_AND_BENCHES:
             continue
@@ -222,7 +232,7 @@ def unused(tree):
                 continue
             if count[name] == 1:
                 yield f'{path}: {name} stands nowhere else'
-            elif count[name] == 2 and name in functions and re.search(rf'^\w[^\n;]*\b{name}\(', sources, re.MULTILINE):
+            elif count[name] == 2 and name in functions and name in defined:
                 yield f'{path}: {name} is defined, and nobody uses it'
 
 
@@ -285,6 +295,10 @@ SELF_TEST = [
     ('tests/run', '#!/bin/sh\n# tests/run\n', 'licence'),
     ('tests/run', '#!/bin/sh\n# tests/run again\n', 'licence'),
     ('tests/other.py', P, 'unnamed'),
+    ('src/a/notes.txt', 'notes.txt names only itself: notes.txt\n', 'unnamed'),
+    ('src/a/cense-Identifier', 'x\n', 'unnamed'),
+    ('src/a/Identifier', 'x\n', 'unnamed'),
+    ('src/a/Apach', 'x\n', 'unnamed'),
     ('tests/run', '#!/usr/bin/env python3\n' + P + 'import tool\n', None),
     ('src/a/meson.build', "x = files('a.cpp')\n", 'licence'),
     ('src/a/a.cpp', A.removeprefix(S), 'licence'),
