@@ -75,6 +75,7 @@ stage_symbols() {
 # A user's project that knows only an installed prefix: once the whole one, once one that has static libraries alone.
 stage_consumer() {
     local kind build needs
+    counted cmake-version tests/consumer/cmake_version_test.py
     need release || return
     rm -rf build-consumer && mkdir -p build-consumer
     cp -r "$prefix" build-consumer/prefix-static && rm -f build-consumer/prefix-static/lib/*.so*
