@@ -45,4 +45,31 @@ std::optional<std::vector<TypeReport>> decode_report(std::string_view text) {
     return types;
 }
 
+std::string encode_owner_question(std::string_view type, std::string_view key) {
+    return fmt::format("{}\n{}", type, key);
+}
+
+std::pair<std::string_view, std::string_view> decode_owner_question(std::string_view text) {
+    const auto end = text.find('\n');
+    return {text.substr(0, end), end == std::string_view::npos ? std::string_view{} : text.substr(end + 1)};
+}
+
+std::string encode_owner(const KeyOwner& owner) {
+    return fmt::format("{} {}\n", owner.shard, owner.node ? owner.node->to_string() : "");
+}
+
+std::optional<KeyOwner> decode_owner(std::string_view text) {
+    const auto line_end = text.find('\n');
+    if (line_end == std::string_view::npos) return std::nullopt;
+    KeyOwner owner;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + line_end, owner.shard);
+    if (error != std::errc{} || *end != ' ') return std::nullopt;
+    const std::string_view address{end + 1, text.data() + line_end};
+    if (address.empty()) return owner;
+    auto node = Address::parse(address);
+    if (!node) return std::nullopt;
+    owner.node = *std::move(node);
+    return owner;
+}
+
 } // namespace muster::sharding

@@ -3,6 +3,7 @@
 #include "group_fixture.hpp"
 #include "node/asks.hpp"
 
+#include <gmock/gmock.h>
 #include <muster/cluster/state/questions.hpp>
 
 namespace muster::test {
@@ -79,6 +80,117 @@ TEST_F(ShardMoves, RestartTheShardsOfACrashedHostAsLostInAHigherEpoch) {
         EXPECT_GT(begins[shard].back().start.token.epoch, epoch);
     }
     EXPECT_EQ(begins[kept.at(0)].size(), begins_of_kept);
+}
+
+class ShardOutages : public GroupedNodes {
+protected:
+    /// The node's records of outages, each from the last word of its code on.
+    std::vector<std::string> outages(std::size_t node) {
+        constexpr std::string_view front = "sharding.shards.";
+        std::vector<std::string> lines;
+        for (const LogRecord& record : world[node].log->records()) {
+            const std::string line = record.to_line();
+            if (record.code.starts_with(front)) lines.push_back(line.substr(line.find(front) + front.size()));
+        }
+        return lines;
+    }
+    static auto is_record(const std::string& kind, std::size_t shards, const std::string& part = {}) {
+        return testing::AllOf(testing::StartsWith(kind + " group=test count=" + std::to_string(shards) + ' '),
+                              testing::HasSubstr(part));
+    }
+};
+
+TEST_F(ShardOutages, AreLoggedOnceOnEverySurvivorAfterACrash) {
+    form(4, 3);
+    start_proxy(3);
+    ASSERT_TRUE(settle());
+    const std::size_t lost = shards_on(0).size();
+    const std::string victim = world[0].address().host_port();
+    crash(0);
+    ASSERT_TRUE(settle());
+    run_for(60s);
+    for (const std::size_t node : {1U, 2U, 3U}) {
+        auto lines = outages(node);
+        // Whether they count as stuck first depends on stable-after.
+        if (!lines.empty() && lines.front().starts_with("stuck")) lines.erase(lines.begin());
+        EXPECT_THAT(lines, testing::ElementsAre(is_record("lost", lost, victim),
+                                                is_record("restarted", lost, "after_ms=")));
+    }
+}
+
+TEST_F(ShardOutages, AreNotLoggedForGracefulChanges) {
+    form(4, 3);
+    start(3);
+    ASSERT_TRUE(settle());
+    for (const std::size_t node : {0U, 2U}) ASSERT_TRUE(leave(node));
+    run_for(60s);
+    for (std::size_t node = 0; node < 4; ++node) EXPECT_THAT(outages(node), testing::IsEmpty());
+}
+
+TEST_F(ShardOutages, NameAnUnreachableHostUntilItIsBack) {
+    for (std::size_t node = 0; node < 3; ++node) {
+        world.add_host();
+        RemoteAdapterConfig config = world.config(node);
+        config.daemon.cluster.seed_nodes = {world.address_of(0)};
+        config.daemon.sbr.reset();
+        world.start(node, std::move(config));
+    }
+    ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+    for (std::size_t node = 0; node < 3; ++node) start(node);
+    ASSERT_TRUE(settle());
+    const std::size_t cut_off = shards_on(2).size();
+    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
+    run_for(9s);
+    EXPECT_THAT(outages(0), testing::IsEmpty());
+    run_for(30s);
+    world.links->heal();
+    run_for(30s);
+    EXPECT_THAT(outages(0), testing::ElementsAre(is_record("stuck", cut_off, world[2].address().host_port()),
+                                                 is_record("resumed", cut_off)));
+}
+
+TEST_F(ShardOutages, SayThatNoMemberHostsTheGroup) {
+    form(2, 0);
+    start_proxy(0);
+    run_for(60s);
+    start(1);
+    ASSERT_TRUE(settle());
+    EXPECT_THAT(outages(0),
+                testing::ElementsAre(is_record("stuck", count, "no member hosts this group\" shards=0-11"),
+                                     is_record("resumed", count)));
+}
+
+TEST_F(ShardOutages, NameOnlyTheShardWhoseBeginKeepsFailing) {
+    form(1, 0);
+    ShardHost host = host_of(0);
+    host.begin = [begin = host.begin](ShardStart start) {
+        if (start.shard == 7) throw std::runtime_error{"no database"};
+        begin(std::move(start));
+    };
+    start(0, std::move(host));
+    run_for(120s);
+    EXPECT_THAT(outages(0), testing::ElementsAre(is_record("stuck", 1, "shards=7")));
+}
+
+TEST_F(ShardMessages, ThatFailNameTheirKeyAndGroupAndAreCounted) {
+    form(2, 0);
+    start_proxy(0);
+    EXPECT_EQ(ask(0, 3, "alice", 1s).error().subject, "key \"alice\" in shard 3 of test");
+    ShardHost host = host_of(1);
+    host.receive = [](std::size_t, std::string_view key, const Delivery& message) {
+        if (key == "fine") message.reply({});
+        if (key == "bad") message.fail("overdrawn");
+    };
+    start(1, std::move(host));
+    ASSERT_TRUE(settle());
+    const std::string place = "shard 3 of test on " + world[1].address().host_port();
+    EXPECT_EQ(ask(0, 3, "bad").error().subject, "key \"bad\" in " + place);
+    const Error silence = ask(0, 3, "\x1b\"" + std::string(100, 'k'), 1s).error();
+    EXPECT_EQ(silence.subject, "key \"\\x1b\\x22" + std::string(62, 'k') + "\"... in " + place);
+    EXPECT_EQ(silence.code, Errc::timed_out);
+    EXPECT_EQ(ask(0, 3, "", 1s).error().subject, place);
+    EXPECT_TRUE(ask(0, 3, "fine"));
+    EXPECT_EQ(metric(0, "sharding.asks.failed"), 4);
 }
 
 TEST_F(ShardMoves, RaiseTokensAlthoughEveryParticipantHasCrashed) {

@@ -52,6 +52,7 @@ TEST(ShardProtocol, LosesNoStateAndNoMessageWhileNodesJoinAndLeave) {
         SCOPED_TRACE("seed " + std::to_string(seed));
         ProtocolWorld world{seed, 8};
         churn(world, false);
+        EXPECT_EQ(world.losses_announced, 0U);
         EXPECT_EQ(world.delivered, world.told);
     }
 }

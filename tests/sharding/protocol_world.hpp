@@ -119,6 +119,10 @@ public:
             else
                 running.erase(shard);
         }
+        std::set<NodeId> unreachable() override { return {}; }
+        void announce(const Outage& outage) override {
+            if (outage.kind == Outage::Kind::Lost) ++world_.losses_announced;
+        }
         void report(Incident incident, const Error&) override { ++incidents[incident]; }
         void count_move(Duration) override { ++world_.moves; }
 
@@ -231,6 +235,7 @@ public:
     std::size_t delivered = 0;
     std::size_t segments = 0;
     std::size_t moves = 0;
+    std::size_t losses_announced = 0;
 
 private:
     Duration delay() {

@@ -30,9 +30,12 @@ public:
     void stop();
     ShardGroupStatus status() const;
     const NodeServices& node() const noexcept { return node_; }
+    const ShardGroupOptions& options() const noexcept { return options_; }
     sharding::Router& router() noexcept { return *router_; }
     sharding::Worker& worker() noexcept { return *worker_; }
     bool is_host() const noexcept { return lease_.has_value(); }
+    /// On the Runtime's thread. Null until the node is a member.
+    const sharding::GroupCore* core() const noexcept { return core_ ? &*core_ : nullptr; }
 
 private:
     using NodeId = sharding::NodeId;
@@ -86,6 +89,8 @@ private:
     void call_begin(ShardStart start) override;
     void call_end(Shard shard) override;
     void set_running(Shard shard, std::optional<FencingToken> token) override;
+    std::set<NodeId> unreachable() override;
+    void announce(const sharding::Outage& outage) override;
     void report(sharding::Incident incident, const Error& error) override;
     void count_move(Duration took) override;
 

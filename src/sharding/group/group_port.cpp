@@ -10,7 +10,7 @@ constexpr std::chrono::seconds greeting_timeout{2};
 
 struct IncidentNames {
     LogLevel level{};
-    std::string_view code; ///< of the log record and of the counter
+    std::string_view code; ///< of the log record, and of an Incident's counter
 };
 
 IncidentNames names_of(sharding::Incident incident) noexcept {
@@ -25,6 +25,30 @@ IncidentNames names_of(sharding::Incident incident) noexcept {
     case Malformed: break;
     }
     return {LogLevel::Warning, "sharding.protocol.malformed"};
+}
+
+/// "3-5,9", cut to fit a log line.
+std::string shard_list(const std::vector<sharding::Shard>& shards) {
+    constexpr std::size_t list_bytes_max = 400;
+    std::string text;
+    for (std::size_t first = 0, last = 0; first < shards.size(); first = ++last) {
+        if (text.size() > list_bytes_max) return text + ",...";
+        while (last + 1 < shards.size() && shards[last + 1] == shards[last] + 1) ++last;
+        text += (first == 0 ? "" : ",") + std::to_string(shards[first]);
+        if (last != first) text += '-' + std::to_string(shards[last]);
+    }
+    return text;
+}
+
+IncidentNames names_of(sharding::Outage::Kind kind) noexcept {
+    using enum sharding::Outage::Kind;
+    switch (kind) {
+    case Lost: return {LogLevel::Warning, "sharding.shards.lost"};
+    case Stuck: return {LogLevel::Warning, "sharding.shards.stuck"};
+    case Restarted: return {LogLevel::Warning, "sharding.shards.restarted"};
+    case Resumed: break;
+    }
+    return {LogLevel::Info, "sharding.shards.resumed"};
 }
 
 } // namespace
@@ -119,6 +143,25 @@ void ShardGroup::Impl::call_end(Shard shard) {
 void ShardGroup::Impl::set_running(Shard shard, std::optional<FencingToken> token) {
     running_ += (token ? 1 : 0) - (worker_->table().has(shard) ? 1 : 0);
     worker_->set_running(shard, token);
+}
+
+std::set<sharding::NodeId> ShardGroup::Impl::unreachable() {
+    const auto state = node_.snapshot().state;
+    std::set<NodeId> nodes;
+    for (const auto& [subject, observers] : state->latest().reachability().observers_by_unreachable())
+        if (subject != state->self) nodes.insert(sharding::id_of(subject));
+    return nodes;
+}
+
+void ShardGroup::Impl::announce(const sharding::Outage& outage) {
+    const IncidentNames names = names_of(outage.kind);
+    LogFields fields{{"group", options_.name}, {"count", std::to_string(outage.shards.size())}};
+    if (outage.cause.empty())
+        fields.push_back({"after_ms", std::to_string(outage.after / std::chrono::milliseconds{1})});
+    else
+        fields.push_back({"cause", outage.cause});
+    fields.push_back({"shards", shard_list(outage.shards)});
+    node_.log(names.level, names.code, std::move(fields));
 }
 
 void ShardGroup::Impl::report(sharding::Incident incident, const Error& error) {

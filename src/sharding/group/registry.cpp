@@ -24,6 +24,18 @@ std::string report_of(const NodeServices& node) {
     return encode_report(types);
 }
 
+std::string owner_reply(const NodeServices& node, std::string_view question) {
+    const auto [type, key] = decode_owner_question(question);
+    for (const auto& group : GroupRegistry::groups(node)) {
+        const GroupCore* const core = group->core();
+        if (group->options().name != type || core == nullptr || core->has_ended()) continue;
+        KeyOwner found{shard_of_key(key, group->options().count)};
+        if (const auto owner = core->owner(static_cast<Shard>(found.shard))) found.node = owner->address();
+        return encode_owner(found);
+    }
+    return {};
+}
+
 } // namespace
 
 GroupRegistry::GroupRegistry(ClusterDaemonHandle& node) : node_(std::make_shared<NodeServices>(node)) {
@@ -31,6 +43,11 @@ GroupRegistry::GroupRegistry(ClusterDaemonHandle& node) : node_(std::make_shared
         if (const auto services = weak.lock()) static_cast<void>(ask.reply(text(report_of(*services))));
     });
     if (handler) reports_ = *std::move(handler);
+    auto owners = node.receive(std::string{owner_path}, [weak = std::weak_ptr{node_}](const Delivery& ask) {
+        if (const auto services = weak.lock())
+            static_cast<void>(ask.reply(text(owner_reply(*services, ask.text()))));
+    });
+    if (owners) owners_ = *std::move(owners);
 }
 
 std::shared_ptr<GroupRegistry> GroupRegistry::of(ClusterDaemonHandle& node) {

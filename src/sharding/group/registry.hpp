@@ -11,7 +11,7 @@ namespace muster::sharding {
 /// Thread-safe.
 class GroupRegistry {
 public:
-    /// Answers the management's asks for a report (report.hpp).
+    /// Answers the management's asks for a report or an owner (report.hpp).
     explicit GroupRegistry(ClusterDaemonHandle& node);
     /// Creates it if the node has none.
     static std::shared_ptr<GroupRegistry> of(ClusterDaemonHandle& node);
@@ -24,6 +24,7 @@ public:
 private:
     const std::shared_ptr<const NodeServices> node_; ///< weak in the handler, which the node owns
     Registration reports_;
+    Registration owners_;
     std::mutex mutex_;
     std::map<std::string, std::weak_ptr<ShardGroup::Impl>> groups_;
 };

@@ -3,7 +3,7 @@
 
 #include "base/setting_limits.hpp"
 #include "group_impl.hpp"
-#include <muster/hash.hpp>
+#include "named_ask.hpp"
 
 namespace muster {
 namespace {
@@ -92,7 +92,7 @@ std::optional<FencingToken> ShardGroup::token(std::size_t shard) const noexcept 
 std::size_t ShardGroup::count() const noexcept { return impl_ ? impl_->worker().table().size() : 0; }
 
 std::size_t ShardGroup::shard_of(std::string_view key) const noexcept {
-    return impl_ ? Hasher{"muster.shard"}.add(key).finish().low % count() : 0;
+    return impl_ ? sharding::shard_of_key(key, count()) : 0;
 }
 
 ShardGroupStatus ShardGroup::status() const { return impl_ ? impl_->status() : ShardGroupStatus{}; }
@@ -118,7 +118,8 @@ void ShardGroup::StartAsk::start(std::size_t shard, std::string_view key, const 
                                  std::chrono::milliseconds timeout,
                                  std::shared_ptr<detail::Completable<result<Answer>>> asker) const {
     if (!impl) return asker->complete(Error{Errc::closed, "shard group", "it was moved from"});
-    impl->router().ask(shard, key, question, timeout, asker);
+    impl->router().ask(shard, key, question, timeout,
+                       std::make_shared<sharding::NamedAsk>(impl, shard, key, std::move(asker)));
 }
 
 } // namespace muster

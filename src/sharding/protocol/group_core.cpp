@@ -18,7 +18,8 @@ constexpr bool is_any_of = (std::is_same_v<T, Types> || ...);
 
 GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddress& self, Port& port)
     : settings_(std::move(settings)), role_(std::move(role)), port_(port), roster_(settings_, self, port),
-      coordinator_(settings_, roster_, port), host_(settings_, roster_, port) {}
+      coordinator_(settings_, roster_, port), host_(settings_, roster_, port),
+      outages_(settings_, roster_, port) {}
 
 void GroupCore::on_members(std::span<const Member> members, Instant now) {
     if (roster_.on_members(members, now)) coordinator_.on_removal();
@@ -33,6 +34,7 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
 void GroupCore::leave() {
     if (std::exchange(is_leaving_, true)) return;
     host_.leave();
+    outages_.silence();
     if (may_get_shards_) roster_.send(followed_, Leaving{});
 }
 
@@ -41,10 +43,13 @@ void GroupCore::halt() {
     was_cut_short_ = remaining_ != Remaining::Nobody || has_bystander(false);
     coordinator_.resign();
     host_.halt();
+    outages_.silence();
 }
 
 Instant GroupCore::tend(Instant now) {
+    const std::vector<UniqueAddress> dismissed = roster_.take_dismissed();
     if (has_ended()) return Instant::max();
+    for (const UniqueAddress& participant : dismissed) outages_.on_dismissed(participant, now);
     do { // messages to this node itself are handled at once
         while (auto next = roster_.take_message())
             if (!is_halted_) dispatch(next->from, next->message, now);
@@ -65,6 +70,7 @@ Instant GroupCore::tend(Instant now) {
 void GroupCore::ping(Instant now) {
     if (now < ping_at_) return;
     ping_at_ = now + ping_interval;
+    outages_.inspect(now);
     if (!coordinator_.is_active()) return roster_.ping(roster_.oldest_host());
     for (const auto& [id, entry] : roster_.entries()) roster_.ping(id);
 }
@@ -83,7 +89,7 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
         else if constexpr (std::is_same_v<T, Begin>)
             host_.on(m);
         else if constexpr (std::is_same_v<T, Routes>)
-            for (const ShardAt& running : m.running) port_.route(running.shard, running.node);
+            on_routes(m, now);
         else if constexpr (std::is_same_v<T, Chunk>)
             host_.on(from, std::move(m));
         else if constexpr (std::is_same_v<T, Accepted>)
@@ -117,6 +123,7 @@ void GroupCore::on_plan(const Plan& plan, Instant now) {
     remaining_ = plan.remaining;
     planned_ = plan.owners;
     host_.on(plan);
+    outages_.on_plan(plan, now);
     for (Shard shard = 0; shard < settings_.count; ++shard)
         port_.route(shard, plan.routes[shard] == 0 ? NodeId::None : plan.owners[plan.routes[shard] - 1]);
     Paused paused{epoch_};
@@ -124,6 +131,11 @@ void GroupCore::on_plan(const Plan& plan, Instant now) {
         if (const std::uint64_t sequence = port_.last_sent(source))
             paused.marks.push_back({source, sequence});
     roster_.send(followed_, std::move(paused));
+}
+
+void GroupCore::on_routes(const Routes& routes, Instant now) {
+    for (const ShardAt& running : routes.running) port_.route(running.shard, running.node);
+    outages_.on_routes(routes, now);
 }
 
 bool GroupCore::has_bystander(bool could_host) const {

@@ -4,6 +4,7 @@
 /// socket or thread. Call tend() after any number of inputs, and again at the time that it returns.
 #include "coordinator.hpp"
 #include "host.hpp"
+#include "outages.hpp"
 
 namespace muster::sharding {
 
@@ -50,12 +51,14 @@ public:
     std::optional<Error> leave_failure() const;
     const std::optional<Error>& refusal() const noexcept { return roster_.refusal(); }
     bool is_coordinator() const noexcept { return coordinator_.is_active(); }
+    std::optional<UniqueAddress> owner(Shard shard) const { return outages_.owner(shard); }
     Epoch epoch() const noexcept { return epoch_; }
 
 private:
     void dispatch(NodeId from, Message& message, Instant now);
     void on_claim(NodeId from, const Claim& claim);
     void on_plan(const Plan& plan, Instant now);
+    void on_routes(const Routes& routes, Instant now);
     void ping(Instant now);
     bool may_have_successor() const;
     /// Whether a member is joining or Up that has never taken part; with `could_host`, one that has the role.
@@ -67,6 +70,7 @@ private:
     Roster roster_;
     Coordinator coordinator_;
     Host host_;
+    Outages outages_;
 
     NodeId followed_{}; ///< the coordinator of epoch_
     Epoch epoch_ = 0;

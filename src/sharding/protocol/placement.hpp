@@ -3,8 +3,14 @@
 /// Placement: owner_of() for all shards, computed anew only where a change of the hosts can matter.
 #include "messages.hpp"
 #include <muster/cluster/state/member.hpp>
+#include <muster/hash.hpp>
 
 namespace muster::sharding {
+
+/// The same in every release.
+inline std::size_t shard_of_key(std::string_view key, std::size_t count) noexcept {
+    return Hasher{"muster.shard"}.add(key).finish().low % count;
+}
 
 class Placement {
 public:

@@ -3,6 +3,7 @@
 /// What the protocol of a shard group needs from its surroundings.
 #include "messages.hpp"
 #include <muster/time.hpp>
+#include <set>
 
 namespace muster::sharding {
 
@@ -27,6 +28,20 @@ enum class Incident : std::uint8_t {
     DrainTimedOut,
     Malformed,
     Mismatch,
+};
+
+/// A change in the availability of shards, as one node sees it.
+struct Outage {
+    enum class Kind : std::uint8_t {
+        Lost,      ///< their host is gone without a hand-over
+        Stuck,     ///< they have had no reachable owner for a while
+        Restarted, ///< all lost shards run again
+        Resumed,   ///< all other stuck shards run again
+    };
+    Kind kind{};
+    std::vector<Shard> shards; ///< ascending
+    std::string cause{};       ///< of Lost and Stuck
+    Duration after{};          ///< of Restarted and Resumed: since the first report
 };
 
 /// No function calls back into the protocol before it has returned.
@@ -59,6 +74,9 @@ public:
     /// Nothing: the shard no longer runs.
     virtual void set_running(Shard shard, std::optional<FencingToken> token) = 0;
 
+    /// The members that are unreachable now.
+    virtual std::set<NodeId> unreachable() = 0;
+    virtual void announce(const Outage& outage) = 0;
     virtual void report(Incident incident, const Error& error) = 0;
     /// The target has accepted a state, this long after the coordinator ordered the move.
     virtual void count_move(Duration took) = 0;

@@ -89,6 +89,7 @@ void Roster::dismiss(Entry& entry) {
         return one.from == id && std::holds_alternative<Claim>(one.message);
     });
     ++version_;
+    dismissed_.push_back(entry.member.unique_address());
     port_.remove_peer(id);
 }
 

@@ -10,6 +10,7 @@
 #include <map>
 #include <muster/cluster/state/member.hpp>
 #include <span>
+#include <utility>
 
 namespace muster::sharding {
 
@@ -48,6 +49,8 @@ public:
     void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now);
     /// Messages wait until this node is ready.
     std::optional<Received> take_message();
+    /// The participants that have gone since the last call.
+    std::vector<UniqueAddress> take_dismissed() { return std::exchange(dismissed_, {}); }
     void flush(Instant now);
     Instant next_due() const;
     /// Takes no further part.
@@ -93,6 +96,7 @@ private:
     Phase phase_ = Phase::Joining;
     std::map<NodeId, Entry> entries_; ///< all members
     std::deque<Received> inbox_;
+    std::vector<UniqueAddress> dismissed_;
     std::uint64_t version_ = 0;
     Epoch promised_;
     bool has_existed_ = false;

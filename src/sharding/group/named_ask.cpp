@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "named_ask.hpp"
+
+#include <fmt/format.h>
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::size_t key_bytes_shown = 64;
+
+/// Keys are any bytes, and errors end up in terminals and logs.
+std::string quoted_key(std::string_view key) {
+    std::string text = "\"";
+    for (const char byte : key.substr(0, key_bytes_shown)) {
+        if (byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\')
+            text += byte;
+        else
+            text += fmt::format("\\x{:02x}", static_cast<unsigned char>(byte));
+    }
+    return text + (key.size() > key_bytes_shown ? "\"..." : "\"");
+}
+
+} // namespace
+
+NamedAsk::NamedAsk(const std::shared_ptr<ShardGroup::Impl>& group, std::size_t shard, std::string_view key,
+                   NodeServices::Asker asker)
+    : group_(group), name_(group->options().name), key_(key.substr(0, key_bytes_shown + 1)), shard_(shard),
+      asker_(std::move(asker)) {}
+
+void NamedAsk::complete(result<Answer> answer) {
+    if (!answer) note_failure(answer);
+    asker_->complete(std::move(answer));
+}
+
+void NamedAsk::complete_at_once(result<Answer> answer) {
+    if (!answer) note_failure(answer);
+    asker_->complete_at_once(std::move(answer));
+}
+
+void NamedAsk::note_failure(result<Answer>& answer) const {
+    if (asker_->is_over()) return;
+    if (const auto group = group_.lock()) group->node().count("sharding.asks.failed");
+    Error error = std::move(answer).error();
+    // The subject of an ask that was sent is the group's path on the owner.
+    const auto target = ActorAddress::parse(error.subject);
+    error.subject = fmt::format("{}shard {} of {}{}", key_.empty() ? "" : "key " + quoted_key(key_) + " in ",
+                                shard_, name_, target ? " on " + target->node().host_port() : "");
+    answer = std::move(error);
+}
+
+} // namespace muster::sharding
