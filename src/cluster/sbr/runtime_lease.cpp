@@ -144,6 +144,18 @@ std::string SbrRuntime::lease_wait(const Now& now) const {
            seconds(watch.time_to_live) + " s after which it expires";
 }
 
+std::string SbrRuntime::decision_wait(const Now& now) const {
+    if (wait_) return lease_wait(now);
+    if (stopped_ || model_.unreachable().empty()) return {};
+    const std::string who = is_deciding() ? "the resolver" : "the leader's resolver";
+    const std::string dry = settings_.dry_run ? " (dry run: it downs nobody)" : "";
+    const auto left = std::chrono::ceil<std::chrono::seconds>(stable_since_ + patience() - now.monotonic);
+    if (left.count() <= 0)
+        return who + " is due to decide, once the reachable members have confirmed the failure" + dry;
+    return who + " decides in " + std::to_string(left.count()) + " s, unless a change restarts stable-after" +
+           dry;
+}
+
 std::string SbrRuntime::lease_overdue() const {
     const std::string limit = std::to_string(settings_.lease_operation_timeout.count());
     if (wait_->step == LeaseWait::Step::Checking)

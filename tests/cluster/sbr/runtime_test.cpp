@@ -71,6 +71,20 @@ TEST(SbrRuntime, TheLeaderDownsTheUnreachableOnceStable) {
     EXPECT_EQ(r.take_downs(), "c");
 }
 
+TEST(SbrRuntime, SaysWhenItWillDecide) {
+    Resolver r = three_nodes(settings_of("keep-majority", 20'000));
+    EXPECT_EQ(r.runtime.decision_wait(at(0)), "");
+    r.unreachable(1000, "c");
+    EXPECT_EQ(r.runtime.decision_wait(at(6500)),
+              "the resolver decides in 15 s, unless a change restarts stable-after");
+    r.up(7000, "d");
+    EXPECT_TRUE(r.runtime.decision_wait(at(7000)).starts_with("the resolver decides in 20 s"));
+    EXPECT_TRUE(r.runtime.decision_wait(at(27'000)).starts_with("the resolver is due to decide"));
+    Resolver follower = three_nodes(settings_of("keep-majority", 20'000), "b");
+    follower.unreachable(0, "c");
+    EXPECT_TRUE(follower.runtime.decision_wait(at(0)).starts_with("the leader's resolver decides in 20 s"));
+}
+
 TEST(SbrRuntime, NobodyButTheLeaderDecides) {
     Resolver r = three_nodes(settings_of("keep-majority"), "b");
     r.unreachable(0, "c");

@@ -154,6 +154,9 @@ public:
     bool is_waiting_for_lease() const noexcept { return wait_.has_value(); }
     /// One sentence about the lease that a decision waits for; empty when none waits.
     std::string lease_wait(const Now& now) const;
+    /// One sentence about what the next decision waits for: stable-after, the other members or the lease.
+    /// Empty while no decision is needed.
+    std::string decision_wait(const Now& now) const;
     /// Whether self was removed; then the resolver does nothing more.
     bool is_stopped() const noexcept { return stopped_; }
     /// Whether this node's side would survive, as far as it can see. Costs one decision.
