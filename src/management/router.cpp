@@ -121,6 +121,8 @@ std::string Router::openapi() const {
         if (!path.is_object()) path = json::object{};
         path.as_object()[lower_letters(to_string(route.method))] = operation_of(route);
     }
+    json::value all_schemas = json::parse(schemas());
+    for (const auto& [name, text] : schemas_) all_schemas.as_object()[name] = json::parse(text);
     const json::object document{
         {"openapi", "3.1.0"},
         {"info",
@@ -130,7 +132,7 @@ std::string Router::openapi() const {
         {"servers", json::array{{{"url", base_path_.empty() ? "/" : base_path_}}}},
         {"paths", std::move(paths)},
         {"components",
-         {{"schemas", json::parse(schemas())},
+         {{"schemas", std::move(all_schemas)},
           {"securitySchemes", {{"token", {{"type", "http"}, {"scheme", "bearer"}}}}}}}};
     return json::serialize(document);
 }

@@ -54,6 +54,8 @@ public:
     /// `base_path` stands before every route.
     explicit Router(std::string base_path) : base_path_(std::move(base_path)) {}
     void add(Route route) { routes_.push_back(std::move(route)); }
+    /// For a route's answer that schemas() lacks. Both texts are literals.
+    void add_schema(std::string_view name, std::string_view json) { schemas_.emplace_back(name, json); }
 
     struct Match {
         const Route* route = nullptr; ///< null: `refusal` says why
@@ -70,6 +72,7 @@ public:
 private:
     std::string base_path_;
     std::vector<Route> routes_;
+    std::vector<std::pair<std::string_view, std::string_view>> schemas_;
 };
 
 /// The JSON text of components/schemas of the OpenAPI document.

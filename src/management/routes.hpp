@@ -25,5 +25,9 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
 
 /// /cluster/shards.
 void add_shard_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon);
+/// /cluster/owner.
+void add_owner_route(Router& router, ClusterDaemonHandle& daemon);
+/// /cluster/versions.
+void add_version_route(Router& router, ClusterDaemonHandle& daemon);
 
 } // namespace muster::management

@@ -13,6 +13,7 @@
 #include <array>
 #include <cstring>
 #include <exception>
+#include <muster/version.hpp>
 #include <mutex>
 #include <utility>
 
@@ -231,6 +232,8 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     }
     void bury(std::string_view path, const ReceivedTell& tell, Failures& failures) {
         const Delivery delivery{tell, path, port};
+        if (path == version_path && delivery.is_question())
+            return static_cast<void>(delivery.reply(text(version())));
         const bool is_probe = is_service_path(path);
         if (port && !is_probe) port->unhandled.add();
         // The watch of a node that is not yet known as a member is repeated, so it must not fail.

@@ -10,6 +10,9 @@ namespace muster {
 /// wire::ask_path_front, where no earlier release lets a program register a handler.
 inline constexpr std::string_view service_path_front = "/temp/ask/muster/";
 
+/// Every node answers an ask to this path with muster::version().
+inline constexpr std::string_view version_path = "/temp/ask/muster/version";
+
 inline bool is_service_path(std::string_view path) noexcept { return path.starts_with(service_path_front); }
 
 } // namespace muster

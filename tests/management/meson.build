@@ -5,3 +5,7 @@ management_tests = executable('muster-management-tests',
         'server_test.cpp', 'shard_routes_test.cpp', 'target_test.cpp', 'set_tls_test.cpp', 'token_files_test.cpp', '../tls/pki.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_management, muster_sim, boost_json, openssl, gtest, gmock, threads])
 test('management', management_tests, protocol: 'gtest', timeout: 300)
+if toml.found()
+  executable('status-page-application', files('status_page/application.cpp'), cpp_args: test_args,
+    dependencies: [muster_config, muster_sharding, threads])
+endif

@@ -15,9 +15,9 @@ namespace {
 namespace json = boost::json;
 using testing::HasSubstr;
 
-constexpr std::string_view read_routes[] = {"/cluster/members",      "/cluster/why",   "/cluster/decisions",
-                                            "/cluster/reachability", "/cluster/peers", "/log-level",
-                                            "/openapi.json",         "/cluster/shards"};
+constexpr std::string_view read_routes[] = {"/cluster/members",      "/cluster/why",    "/cluster/decisions",
+                                            "/cluster/reachability", "/cluster/peers",  "/log-level",
+                                            "/openapi.json",         "/cluster/shards", "/cluster/versions"};
 
 TEST(ManagementServer, ShowsMembersInPekkosForm) {
     ManagedWorld world(3);
@@ -284,7 +284,7 @@ TEST(OpenApi, DescribesEveryRouteThatAnswers) {
     ManagedWorld world(1);
     const json::object document = json::parse(world.ask(get("/openapi.json")).second).as_object();
     const auto& paths = document.at("paths").as_object();
-    EXPECT_EQ(paths.size(), 16U);
+    EXPECT_EQ(paths.size(), 18U);
     for (const auto& [path, operations] : paths) {
         for (const auto& [method, operation] : operations.as_object()) {
             std::string name = method;
@@ -294,7 +294,8 @@ TEST(OpenApi, DescribesEveryRouteThatAnswers) {
                 at.replace(brace, std::string::npos, "x:1");
             if (at == "/cluster/domain-events") continue; // never ends
             const int status = world.ask(get(at, {}, name)).first;
-            EXPECT_TRUE(status == 200 || status == 401 || (status == 404 && at.ends_with("x:1")))
+            EXPECT_TRUE(status == 200 || status == 401 || (status == 404 && at.ends_with("x:1")) ||
+                        (status == 400 && at == "/cluster/owner"))
                 << name << ' ' << at << ' ' << status;
         }
     }

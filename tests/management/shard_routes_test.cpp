@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "http_client.hpp"
 
+#include "node/asks.hpp"
+#include "node/service_path.hpp"
 #include "sharding/report.hpp"
 #include <boost/json/parse.hpp>
 #include <muster/sharding/entities.hpp>
+#include <muster/version.hpp>
 
 namespace muster::test {
 namespace {
@@ -78,6 +81,92 @@ TEST(ShardsRoute, AsksTheMembersOnceForRequestsInQuickSuccession) {
     world.run_until([] { return false; }, 250ms);
     shards_of(world);
     EXPECT_EQ(asked, 2);
+}
+
+struct Inert final : Entity {
+    void receive(const Delivery&) override {}
+};
+
+TEST(OwnerRoute, FindsTheMemberThatRunsAKeyFromANodeWithoutTheType) {
+    ManagedWorld world(4);
+    const EntityHost host{.create = [](const EntityStart&) { return std::make_unique<Inert>(); }};
+    const std::array types{Entities::start(world[1].daemon(), {.name = "a/b c"}, host).value(),
+                           Entities::start(world[2].daemon(), {.name = "a/b c"}, host).value()};
+    const auto other = Entities::start_proxy(world[3].daemon(), {.name = "orphan"}).value();
+    world.run_until([] { return false; }, 3s);
+    const auto look_up = [&](const std::string& query) {
+        return boost::json::parse(world.ask(get("/cluster/owner?" + query)).second);
+    };
+    std::string key_on_first;
+    for (int number = 0; number < 20; ++number) {
+        const std::string key = std::to_string(number);
+        const std::size_t shard = types[0].group().shard_of("k\n" + key);
+        const auto found = look_up("type=a%2Fb+c&key=k%0A" + key);
+        EXPECT_EQ(found.at("shard"), shard);
+        EXPECT_EQ(found.at("owner").as_string(),
+                  world[types[0].group().runs(shard) ? 1 : 2].address().to_string());
+        EXPECT_EQ(found.at("reachable"), true);
+        if (types[0].group().runs(shard)) key_on_first = key;
+    }
+    EXPECT_FALSE(look_up("type=orphan").as_object().contains("owner"));
+    EXPECT_EQ(world.ask(get("/cluster/owner?type=unknown")).first, 404);
+
+    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2], world.hosts[3]});
+    ASSERT_TRUE(world.run_until([&] {
+        return !world[0].snapshot().state->latest().reachability().is_reachable(
+            world[1].daemon().unique_address());
+    }));
+    EXPECT_EQ(look_up("type=a%2Fb+c&key=k%0A" + key_on_first).at("reachable"), false);
+    EXPECT_EQ(world.ask(get("/cluster/owner?type=unknown")).first, 503);
+}
+
+TEST(OwnerRoute, RefusesAMissingTypeAndAnOversizedKey) {
+    ManagedWorld world(1);
+    for (const std::string& query :
+         {std::string{"key=a"}, std::string{"type=a%0Ab"}, "type=a&key=" + std::string(1025, 'k')})
+        EXPECT_EQ(world.ask(get("/cluster/owner?" + query)).first, 400) << query;
+}
+
+TEST(OwnerReply, ToleratesFurtherLinesAndRejectsCutText) {
+    const sharding::KeyOwner owner{7, Address::remote("akka.tcp", "t", "h", 1)};
+    const std::string encoded = encode_owner(owner);
+    EXPECT_EQ(sharding::decode_owner(encoded + "more\n"), owner);
+    EXPECT_EQ(sharding::decode_owner("7 \n"), sharding::KeyOwner{7});
+    for (std::size_t length = 0; length < encoded.size(); ++length)
+        EXPECT_FALSE(sharding::decode_owner(encoded.substr(0, length))) << length;
+    EXPECT_FALSE(sharding::decode_owner("7 nowhere\n"));
+}
+
+TEST(VersionsRoute, AsksEachIncarnationUntilItHasReplied) {
+    ManagedWorld world(4);
+    int asked = 0;
+    const auto reply_late = [&](const Delivery& ask) {
+        if (++asked > 1) ask.reply(text("9.8.7"));
+    };
+    const auto newer = world[2].daemon().receive(std::string{version_path}, reply_late).value();
+    const auto versions = [&] {
+        return boost::json::parse(world.ask(get("/cluster/versions")).second).at("members").as_array();
+    };
+    const auto first = versions();
+    for (const std::size_t node : {0U, 1U, 3U}) {
+        EXPECT_EQ(first.at(node).at("node").as_string(), world[node].address().to_string());
+        EXPECT_EQ(first.at(node).at("musterVersion").as_string(), version());
+        EXPECT_EQ(first.at(node).at("appVersion"), "0.0.0");
+    }
+    EXPECT_FALSE(first.at(2).as_object().contains("musterVersion"));
+    for (int i = 0; i < 3; ++i) EXPECT_EQ(versions().at(2).at("musterVersion"), "9.8.7");
+    EXPECT_EQ(asked, 2);
+    for (const SimNode* node : world.all()) EXPECT_TRUE(node->sink->empty());
+}
+
+TEST(VersionsRoute, RecognisesTheReleaseThatHasNoHandlerForTheAsk) {
+    ManagedWorld world(2);
+    const auto refuse = [](const Delivery& ask) {
+        ask.reply(ask_failed_manifest, payload_of(ask_failure_payload(AskFailure::NoRecipient, {})));
+    };
+    const auto older = world[1].daemon().receive(std::string{version_path}, refuse).value();
+    const auto versions = boost::json::parse(world.ask(get("/cluster/versions")).second);
+    EXPECT_EQ(versions.at("members").at(1).at("musterVersion"), "0.3.0");
 }
 
 TEST(ShardReport, ToleratesFurtherNumbersAndRejectsCutText) {

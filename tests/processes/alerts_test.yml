@@ -100,3 +100,16 @@ tests:
       - eval_time: 6m
         alertname: MusterDiscoveryEmpty
         exp_alerts: [{exp_labels: {severity: warning, job: m, instance: empty}, exp_annotations: {summary: discovery lists no node for empty}}]
+  - name: the first loss of shards raises an alert as a later one does, and it ends
+    interval: 1m
+    input_series:
+      - {series: 'muster_sharding_shards_lost_total{job="m", instance="a"}', values: '_x4 32x24 64x10'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: MusterShardsLost}
+      - eval_time: 6m
+        alertname: MusterShardsLost
+        exp_alerts: [{exp_labels: {severity: warning, job: m}, exp_annotations: {summary: shards began without their state on 1 nodes}}]
+      - {eval_time: 20m, alertname: MusterShardsLost}
+      - eval_time: 32m
+        alertname: MusterShardsLost
+        exp_alerts: [{exp_labels: {severity: warning, job: m}, exp_annotations: {summary: shards began without their state on 1 nodes}}]

@@ -95,7 +95,7 @@ def every_answer_follows_its_schema_while_a_member_dies_leaves_and_comes_back(c)
 
     def check_all():
         for path, operations in document["paths"].items():
-            if "get" not in operations:
+            if "get" not in operations or path == "/cluster/owner":  # muster-node has no shards
                 continue
             content = operations["get"]["responses"]["200"]["content"]
             if "application/json" not in content:
@@ -195,6 +195,7 @@ def metrics_are_read_by_strict_parsers(c):
     samples = {sample.name for family in families.values() for sample in family.samples}
     # Of a node with a lease and discovery; tests/compat/run checks that it still has them.
     samples |= set(re.findall(r"muster_node_(?:lease|discovery)\w+", (ROOT / "tests/compat/fafd130/replies.txt").read_text()))
+    samples.add("muster_sharding_shards_lost_total")  # appears with the first loss; the status page's test sees it
     dashboard = json.loads((ROOT / "src/doc/operations/dashboard.json").read_text())
     expressions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
     asked = set(re.findall(r"\bmuster_[a-z_]+", " ".join(expressions) + (ROOT / "src/doc/operations/alerts.yml").read_text()))
@@ -357,6 +358,8 @@ def the_command_line_shows_and_changes_a_cluster(c):
         if command != "metrics":
             code, out, err = muster(c, "--json", command, urls=urls[:1])
             assert code == 0 and isinstance(json.loads(out), dict) and out.count("\n") == 1, (command, out)
+    code, out, err = muster(c, "owner", "accounts", "alice", urls=urls[:1])
+    assert code == 1 and "runs 'accounts'" in err, out + err
     assert muster(c, "members", urls=[nobody])[0] == 3
     assert muster(c, "down", "1.2.3.4:5", urls=urls[:1])[0] == 1
     assert muster(c, "down", addresses[1], urls=urls[:1], token="not-the-right-one")[0] == 4

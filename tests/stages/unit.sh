@@ -12,7 +12,8 @@ stage_unit() {
 stage_browser() {
     need default || return
     suites browser build-test --only timeline-browser
-    counted status-page tests/management/status_page/run "$root/build-test/src/tools/muster-node"
+    counted status-page tests/management/status_page/run "$root/build-test/src/tools/muster-node" \
+        "$root/build-test/tests/management/status-page-application"
 }
 
 stage_seeds() {

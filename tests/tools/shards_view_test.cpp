@@ -23,6 +23,16 @@ TEST(ShardsView, ShowsEachNodesShareAndWhatIsMissing) {
               "no response from d:1\n");
 }
 
+TEST(OwnerView, TellsARunningShardFromOneThatIsCutOffOrRunsNowhere) {
+    const auto view = [](const std::string& more) {
+        return owner_view(boost::json::parse(R"({"type":"a\u001b","shard":7)" + more + "}"), false);
+    };
+    EXPECT_EQ(view(R"(,"owner":"x://s@b:1","reachable":true)"), "shard 7 of a? runs on b:1\n");
+    EXPECT_EQ(view(R"(,"owner":"x://s@b:1","reachable":false)"),
+              "shard 7 of a? belongs to b:1, which is unreachable\n");
+    EXPECT_EQ(view(""), "shard 7 of a? has no owner\n");
+}
+
 TEST(ShardsView, CannotSteerTheTerminal) {
     const auto shards = boost::json::parse(R"({"types":[{"name":"\u001b[2J"},7],"unanswered":["\u001b"]})");
     EXPECT_EQ(shards_view(shards, false).find('\x1b'), std::string::npos);

@@ -66,3 +66,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "discovery lists no node for {{ $labels.instance }}"}
+      - alert: MusterShardsLost
+        # The counter appears with the first loss, which increase() alone would miss.
+        expr: >-
+          count by (job) (increase(muster_sharding_shards_lost_total[10m]) > 0
+            or (muster_sharding_shards_lost_total > 0 unless muster_sharding_shards_lost_total offset 10m))
+        labels: {severity: warning}
+        annotations: {summary: "shards began without their state on {{ $value }} nodes"}

@@ -2,7 +2,7 @@
 // Turns the node's replies into what the page shows. No DOM.
 
 /**
- * @typedef {{node: string, status: string, roles: string[]}} Member
+ * @typedef {{node: string, nodeUid: string, status: string, roles: string[]}} Member
  * @typedef {{node: string, observedBy: string[]}} Unreachable
  * @typedef {{selfNode: string, leader?: string, oldest?: string, members: Member[], unreachable: Unreachable[]}} Members
  * @typedef {{converged: boolean, notSeen: string[], unreachable: {node: string, blocks: boolean}[],
@@ -10,14 +10,18 @@
  * @typedef {{when_ms: number, strategy: string, trigger: string, decision: string, rule: string, down: string[],
  *            dry_run: boolean}} Decision
  * @typedef {{node: string, host: boolean, shards: number, suspended: number, entities: number, bufferedBytes: number}} ShardNode
- * @typedef {{name: string, count: number, running: number, nodes: ShardNode[]}} ShardType
+ * @typedef {{name: string, dataCenter: string, count: number, running: number, nodes: ShardNode[]}} ShardType
  * @typedef {{types: ShardType[], unanswered: string[]}} Shards
- * @typedef {{sent: number, delivered: number, dropped: number, refused: number}} Tells
+ * @typedef {{node: string, nodeUid: string, appVersion: string, musterVersion?: string}} Versions
+ * @typedef {{type: string, shard: number, owner?: string, reachable?: boolean}} Owner
+ * @typedef {{sent: number, delivered: number, dropped: number, refused: number, timedOut: number, failed: number}} Traffic
  * @typedef {'bad' | 'moving' | 'good'} Tone
- * @typedef {{address: string, status: string, tone: Tone, notes: string[], roles: string[], shards: string[]}} MemberRow
+ * @typedef {{address: string, status: string, tone: Tone, notes: string[], roles: string[], shards: string[],
+ *            muster: string, application: string}} MemberRow
  */
 
 const NAMES_LISTED_MAX = 5;
+const UNSET_VERSION = '0.0.0';
 const collator = new Intl.Collator('en', {numeric: true});
 
 /**
@@ -45,14 +49,54 @@ function hasJoined(members) {
 }
 
 /**
- * Members that need attention come first.
- * @param {Members} members @param {Shards} shards @returns {MemberRow[]}
+ * A member keeps the status Up until it is downed, even if it is dead.
+ * @param {Members} members @returns {number}
  */
-function memberRows(members, shards) {
+function healthyCount(members) {
+  const unreachable = new Set(members.unreachable.map(one => one.node));
+  return members.members.filter(member => member.status === 'Up' && !unreachable.has(member.node)).length;
+}
+
+/**
+ * A shard that runs nowhere serves nobody, for whatever reason.
+ * @param {ShardType} type @returns {{text: string, tone: Tone}}
+ */
+function shardState({count, running}) {
+  if (running >= count) return {text: `${running} of ${count}`, tone: 'good'};
+  return {text: `${running} of ${count}` + (running === 0 ? ', runs nowhere' : ''), tone: 'bad'};
+}
+
+/**
+ * A type whose nodes have all fallen silent is in no reply. It stays listed, as running nowhere.
+ * @param {Shards} now @param {Shards} before @returns {Shards}
+ */
+function withSilentTypes(now, before) {
+  const silent = before.types.filter(type => type.nodes.every(one => now.unanswered.includes(one.node)) &&
+    !now.types.some(other => other.name === type.name && other.dataCenter === type.dataCenter));
+  const idle = {host: false, shards: 0, suspended: 0, entities: 0, bufferedBytes: 0};
+  const kept = silent.map(type => ({...type, running: 0, nodes: type.nodes.map(one => ({...one, ...idle}))}));
+  return {...now, types: [...now.types, ...kept]};
+}
+
+/** @param {Owner} found @returns {{text: string, tone: Tone}} */
+function ownerState({type, shard, owner, reachable}) {
+  const subject = `Shard ${shard} of ${type}`;
+  if (!owner) return {text: `${subject} has no owner`, tone: 'bad'};
+  if (!reachable) return {text: `${subject} belongs to ${hostPort(owner)}, which is unreachable`, tone: 'bad'};
+  return {text: `${subject} runs on ${hostPort(owner)}`, tone: 'good'};
+}
+
+/**
+ * Members that need attention come first.
+ * @param {Members} members @param {Shards} shards @param {Versions[]} versions @returns {MemberRow[]}
+ */
+function memberRows(members, shards, versions) {
+  const versionsOf = new Map(versions.map(one => [`${one.node}#${one.nodeUid}`, one]));
   const unreachable = new Set(members.unreachable.map(one => one.node));
   const marks = Object.entries({leader: members.leader, oldest: members.oldest, 'this node': members.selfNode});
   const types = shards.types.map(type => ({name: type.name, of: new Map(type.nodes.map(one => [one.node, one]))}));
-  const rows = members.members.map(({node, status, roles}) => {
+  const rows = members.members.map(({node, nodeUid, status, roles}) => {
+    const known = versionsOf.get(`${node}#${nodeUid}`);
     const isBad = unreachable.has(node) || status === 'Down';
     return /** @type {MemberRow} */ ({
       address: hostPort(node),
@@ -60,6 +104,8 @@ function memberRows(members, shards) {
       tone: isBad ? 'bad' : status === 'Up' ? 'good' : 'moving',
       notes: marks.filter(([, address]) => address === node).map(([mark]) => mark),
       roles,
+      muster: known?.musterVersion ?? '',
+      application: known?.appVersion === UNSET_VERSION ? '' : known?.appVersion ?? '',
       shards: types.flatMap(({name, of}) => of.get(node)?.host ? [`${name}: ${of.get(node)?.shards}`] : []),
     });
   });
@@ -74,23 +120,27 @@ function reasons(members, why) {
   const blocking = why.unreachable.filter(one => one.blocks).map(one => one.node);
   return [
     blocking.length > 0 ? `Unreachable, and neither back nor downed yet: ${listed(blocking)}` : '',
+    why.resolverWaitsFor ? why.resolverWaitsFor[0].toUpperCase() + why.resolverWaitsFor.slice(1) : '',
     why.notSeen.length > 0 ? `Yet to confirm the latest state: ${listed(why.notSeen)}` : '',
     ...why.leaderWaitsFor.slice(0, NAMES_LISTED_MAX).map(sentence => `Leader: ${sentence}`),
-    why.resolverWaitsFor ? `Split-brain resolver: ${why.resolverWaitsFor}` : '',
   ].filter(Boolean);
 }
 
-/** @param {string} metrics in the Prometheus text format @returns {Tells} */
-function tellCounters(metrics) {
-  const totals = {sent: 0, delivered: 0, dropped: 0, refused: 0};
-  const samples = /^muster_transport_tells_(sent|delivered|dropped|refused)\w*(?:\{.*\})? (\S+)$/gm;
-  for (const [, kind, value] of metrics.matchAll(samples)) totals[/** @type {keyof Tells} */ (kind)] += Number(value);
-  return totals;
+/** @param {string} metrics in the Prometheus text format @returns {Traffic} */
+function trafficCounters(metrics) {
+  const sum = (/** @type {string} */ name) =>
+    [...metrics.matchAll(new RegExp(`^muster_${name}\\w*(?:\\{.*\\})? (\\S+)$`, 'gm'))]
+        .reduce((total, [, value]) => total + Number(value), 0);
+  return {
+    sent: sum('transport_tells_sent'), delivered: sum('transport_tells_delivered'),
+    dropped: sum('transport_tells_dropped'), refused: sum('transport_tells_refused'),
+    timedOut: sum('node_asks_timed_out'), failed: sum('sharding_asks_failed'),
+  };
 }
 
-/** @param {Tells} before @param {Tells} after @param {number} seconds @returns {Tells | null} null after a restart */
-function tellRates(before, after, seconds) {
-  const rate = (/** @type {keyof Tells} */ kind) => (after[kind] - before[kind]) / seconds;
-  const rates = {sent: rate('sent'), delivered: rate('delivered'), dropped: rate('dropped'), refused: rate('refused')};
+/** @param {Traffic} before @param {Traffic} after @param {number} seconds @returns {Traffic | null} null after a restart */
+function trafficRates(before, after, seconds) {
+  const rates = {...after};
+  for (const kind of /** @type {(keyof Traffic)[]} */ (Object.keys(rates))) rates[kind] = (after[kind] - before[kind]) / seconds;
   return Object.values(rates).every(value => value >= 0) ? rates : null;
 }

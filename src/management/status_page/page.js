@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps the page current. Events trigger a refresh of the membership; rates and shards have no events and are polled.
+// Keeps the page current. Events trigger a refresh of the membership; rates, shards and versions have no events and are polled.
 
 /** A burst of events costs the node one refresh. */
 const REFRESH_GAP_MS = 200;
@@ -29,8 +29,13 @@ class Session {
     this.cluster = null;
     /** @type {Shards} */
     this.shards = {types: [], unanswered: []};
-    /** @type {Tells | null} */
+    /** @type {Versions[]} */
+    this.versions = [];
+    /** @type {Traffic | null} */
     this.rates = null;
+    /** @type {Traffic | null} */
+    this.totals = null;
+    this.ownerQuery = '';
     this.changes = new EventTarget();
     this.isOutdated = false;
   }
@@ -39,13 +44,19 @@ class Session {
   async run() {
     const {signal} = this.stop;
     filterInput.addEventListener('input', () => this.show(), {signal});
+    fill('owner', []);
+    byId('lookup').addEventListener('submit', () => {
+      const value = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (byId(id)).value;
+      this.ownerQuery = String(new URLSearchParams({type: value('owner-type'), key: value('owner-key')}));
+      this.lookUpOwner();
+    }, {signal});
     // The node allows a limited number of streams, and a hidden tab needs none.
     document.addEventListener('visibilitychange', () => document.hidden && this.stop.abort(), {signal});
     try {
       // Nothing else is requested before the stream has opened, so a wrong token counts as one attempt.
       const stream = this.api.follow(this.stop, () => this.outdate());
       await Promise.race([stream, nextEvent(this.changes, 'change')]);
-      await Promise.race([stream, this.refresh(), this.pollRates(), this.pollShards()]);
+      await Promise.race([stream, this.refresh(), this.pollRates(), this.pollMembers()]);
     } finally {
       this.stop.abort();
     }
@@ -71,8 +82,9 @@ class Session {
   async pollRates() {
     let before = null;
     while (!this.stop.signal.aborted) {
-      const now = {tells: tellCounters(await this.api.text('metrics')), at: performance.now()};
-      this.rates = before && tellRates(before.tells, now.tells, (now.at - before.at) / 1000);
+      const now = {totals: trafficCounters(await this.api.text('metrics')), at: performance.now()};
+      this.rates = before && trafficRates(before.totals, now.totals, (now.at - before.at) / 1000);
+      this.totals = now.totals;
       before = now;
       // What the resolver waits for, and a dry run's decision, change without an event.
       if (this.cluster && !this.cluster.why.converged) this.outdate();
@@ -81,21 +93,33 @@ class Session {
     }
   }
 
-  async pollShards() {
+  async pollMembers() {
     while (!this.stop.signal.aborted) {
-      this.shards = await this.api.json('cluster/shards');
+      const [shards, {members}] = await Promise.all([this.api.json('cluster/shards'), this.api.json('cluster/versions')]);
+      this.shards = withSilentTypes(shards, this.shards);
+      this.versions = members;
       this.show();
+      await this.lookUpOwner();
       // The node asks every member for this, so the interval grows with the cluster.
       await delay(POLL_INTERVAL_MS + 25 * (this.cluster?.members.members.length ?? 0));
     }
   }
 
+  /** The query is repeated with every poll, so that an old owner does not stay on the page. */
+  async lookUpOwner() {
+    const query = this.ownerQuery;
+    if (!query) return;
+    const state = await this.api.json(`cluster/owner?${query}`).then(ownerState, error => ({text: error.message, tone: 'bad'}));
+    if (query === this.ownerQuery) showOwner(/** @type {{text: string, tone: Tone}} */ (state));
+  }
+
   show() {
     if (!this.cluster || this.stop.signal.aborted) return;
     const {members, why, decisions} = this.cluster;
-    showSummary(members, why, this.rates);
+    showSummary(members, why, this.shards);
+    showTraffic(this.rates, this.totals);
     showProblems(members, why);
-    showMembers(memberRows(members, this.shards), filterInput.value);
+    showMembers(memberRows(members, this.shards, this.versions), filterInput.value);
     showShards(this.shards);
     showDecisions(decisions);
     showConnection('Live', 'good');
@@ -121,7 +145,7 @@ async function askForToken(problem) {
 }
 
 async function main() {
-  byId('login').addEventListener('submit', event => event.preventDefault());
+  for (const form of document.forms) form.addEventListener('submit', event => event.preventDefault());
   byId('map').addEventListener('click', ({target}) => {
     filterInput.value = /** @type {HTMLElement} */ (target).dataset.address ?? '';
     filterInput.dispatchEvent(new Event('input'));

@@ -43,13 +43,26 @@ function fillTable(id, headings, rows, whenEmpty = 'None') {
   fill(id, [element('thead', [element('tr', head)]), element('tbody', body)]);
 }
 
-/** @param {Members} members @param {Why} why @param {Tells | null} rates */
-function showSummary(members, why, rates) {
-  const tile = (/** @type {string} */ name, /** @type {string} */ value, tone = '') =>
-    element('div', [element('dt', name), element('dd', value, tone)]);
-  const rate = (/** @type {keyof Tells} */ kind, tone = '') =>
-    tile(`Tells ${kind} on this node`, rates ? `${compact.format(rates[kind])}/s` : '–', rates?.[kind] ? tone : '');
-  const up = members.members.filter(member => member.status === 'Up').length;
+/** @param {string} name @param {string} value @returns {HTMLElement} */
+function tile(name, value, tone = '') {
+  return element('div', [element('dt', name), element('dd', value, tone)]);
+}
+
+/** @param {Traffic | null} rates @param {Traffic | null} totals since the node's start */
+function showTraffic(rates, totals) {
+  const rate = (/** @type {keyof Traffic} */ kind) => rates ? `${compact.format(rates[kind])}/s` : '–';
+  const tells = (/** @type {keyof Traffic} */ kind, tone = '') =>
+    tile(`Tells ${kind}`, rate(kind), rates?.[kind] ? tone : '');
+  const asks = (/** @type {string} */ name, /** @type {keyof Traffic} */ kind) =>
+    tile(name, rate(kind) + (totals?.[kind] ? `, ${compact.format(totals[kind])} in all` : ''), rates?.[kind] ? 'bad' : '');
+  fill('rates', [tells('sent'), tells('delivered'), tells('refused', 'moving'), tells('dropped', 'bad'),
+    asks('Asks timed out', 'timedOut'), asks('Asks to shards failed', 'failed')]);
+}
+
+/** @param {Members} members @param {Why} why @param {Shards} shards */
+function showSummary(members, why, shards) {
+  const up = healthyCount(members);
+  const missing = shards.types.reduce((total, type) => total + Math.max(0, type.count - type.running), 0);
   const [state, tone] = !hasJoined(members) ? ['Not joined', 'moving'] :
     why.converged ? ['Converged', 'good'] : ['Not converged', 'bad'];
   document.title = `${state} · ${clusterName(members.selfNode)}`;
@@ -57,11 +70,11 @@ function showSummary(members, why, rates) {
   fill('self', [new Text(`as seen by ${hostPort(members.selfNode)}`)]);
   fill('summary', [
     tile('State', state, tone),
-    tile('Members Up', `${up} of ${members.members.length}`),
+    tile('Members Up and reachable', `${up} of ${members.members.length}`, members.unreachable.length > 0 ? 'bad' : ''),
     tile('Unreachable', String(members.unreachable.length), members.unreachable.length > 0 ? 'bad' : ''),
+    ...shards.types.length > 0 ? [tile('Shards not running', String(missing), missing > 0 ? 'bad' : '')] : [],
     tile('Leader', members.leader ? hostPort(members.leader) : 'none'),
   ]);
-  fill('rates', [rate('sent'), rate('delivered'), rate('refused', 'moving'), rate('dropped', 'bad')]);
 }
 
 /** @param {Members} members @param {Why} why */
@@ -78,12 +91,13 @@ function showProblems(members, why) {
 function showMembers(rows, filter) {
   const wanted = filter.trim().toLowerCase();
   const hasShards = rows.some(row => row.shards.length > 0);
-  const columns = hasShards ? 5 : 4;
+  const columns = hasShards ? 7 : 6;
   const shown = rows.filter(row =>
-    [row.address, row.status, ...row.notes, ...row.roles].some(text => text.toLowerCase().includes(wanted)));
-  fillTable('members', ['Address', 'Status', '', 'Roles', 'Shards'].slice(0, columns), shown.map(row => [
+    [row.address, row.status, row.muster, row.application, ...row.notes, ...row.roles]
+        .some(text => text.toLowerCase().includes(wanted)));
+  fillTable('members', ['Address', 'Status', '', 'Roles', 'muster', 'Application', 'Shards'].slice(0, columns), shown.map(row => [
     row.address, {text: row.status, classes: `badge ${row.tone}`}, {text: row.notes.join(', '), classes: 'muted'},
-    row.roles.join(', '), row.shards.join(', '),
+    row.roles.join(', '), row.muster, row.application, row.shards.join(', '),
   ].slice(0, columns)), wanted ? 'No member matches the filter' : 'None');
   const mappedMin = 16; // fewer members fit the table without scrolling
   const inPlace = [...rows].sort((a, b) => collator.compare(a.address, b.address));
@@ -99,15 +113,23 @@ function showMembers(rows, filter) {
 function showShards({types, unanswered}) {
   byId('shards-section').hidden = types.length === 0;
   const headings = ['Type', 'Running', 'Per host', 'Hosts', 'Suspended', 'Entities', 'Buffered bytes'];
-  fillTable('shards', headings, types.map(({name, count, running, nodes}) => {
+  fillTable('shards', headings, types.map(type => {
+    const {name, nodes} = type;
+    const {text, tone} = shardState(type);
     const sum = (/** @type {'suspended' | 'entities' | 'bufferedBytes'} */ field) =>
       nodes.reduce((total, node) => total + node[field], 0);
     const shares = nodes.filter(node => node.host).map(node => node.shards);
     const perHost = [...new Set([Math.min(...shares), Math.max(...shares)])].join(' to ');
-    return [name, {text: `${running} of ${count}`, classes: `badge ${running === count ? 'good' : 'moving'}`},
+    return [name, {text, classes: `badge ${tone}`},
       shares.length > 0 ? perHost : '', shares.length, sum('suspended'), sum('entities'), sum('bufferedBytes')];
   }));
+  fill('owner-type', [...new Set(types.map(type => type.name))].map(name => new Option(name, name)));
   fill('shards-note', unanswered.length > 0 ? [new Text(`No reply from ${listed(unanswered)}`)] : []);
+}
+
+/** @param {{text: string, tone: Tone}} state */
+function showOwner({text, tone}) {
+  fill('owner', [element('span', text, tone)]);
 }
 
 /** @param {Decision[]} decisions oldest first */

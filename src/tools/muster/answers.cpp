@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
+#include <map>
 
 namespace muster::tools {
 namespace json = boost::json;
@@ -26,6 +27,24 @@ json::value look(const result<Answer>& answer, std::string& trouble) {
     if (answer->status == 200) return value;
     trouble = text_at(value, "message");
     return nullptr;
+}
+
+json::value with_versions(Client& client, json::value members) {
+    if (list_at(members, "members").empty()) return members;
+    std::string trouble;
+    const json::value versions = look(client, "/cluster/versions", trouble);
+    const auto incarnation = [](const json::value& one) {
+        return text_at(one, "node") + '#' + text_at(one, "nodeUid");
+    };
+    std::map<std::string, const json::value*> known;
+    for (const json::value& one : list_at(versions, "members")) known[incarnation(one)] = &one;
+    for (json::value& member : members.at("members").as_array()) {
+        const auto found = known.find(incarnation(member));
+        if (found == known.end() || !member.is_object()) continue;
+        for (const std::string_view name : {"musterVersion", "appVersion"})
+            member.as_object()[name] = at(*found->second, name);
+    }
+    return members;
 }
 
 std::string refusal_text(const Answer& answer) {

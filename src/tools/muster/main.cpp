@@ -24,7 +24,6 @@ struct Shown {
     View view;
 };
 constexpr Shown shown[] = {
-    {"members", "/cluster/members", members_view},
     {"why", "/cluster/why", why_view},
     {"reachability", "/cluster/reachability", reachability_view},
     {"peers", "/cluster/peers", peers_view},
@@ -64,6 +63,19 @@ MusterExit show(const result<Answer>& answer, const MusterOptions& options, View
     if (answer->status != 200) return refused(*answer);
     print(options.json ? answer->body + '\n' : view(parsed(answer->body), options.coloured));
     return MusterExit::Done;
+}
+
+MusterExit show_members(Client& client, const MusterOptions& options) {
+    const auto members = client.get("/cluster/members");
+    if (options.json || !members || members->status != 200) return show(members, options, members_view);
+    print(members_view(with_versions(client, parsed(members->body)), options.coloured));
+    return MusterExit::Done;
+}
+
+MusterExit show_owner(Client& client, const MusterOptions& options) {
+    const std::string query =
+        "?type=" + percent_encoded(options.argument) + "&key=" + percent_encoded(options.key);
+    return show(client.get("/cluster/owner" + query), options, owner_view);
 }
 
 MusterExit show_status(Client& client, const MusterOptions& options) {
@@ -144,6 +156,8 @@ MusterExit log_level(Client& client, const MusterOptions& options) {
 MusterExit run_once(Client& client, const MusterOptions& options) {
     for (const Shown& one : shown)
         if (one.command == options.command) return show(client.get(one.path), options, one.view);
+    if (options.command == "members") return show_members(client, options);
+    if (options.command == "owner") return show_owner(client, options);
     if (options.command == "status") return show_status(client, options);
     if (options.command == "metrics") return show_metrics(client, options);
     if (options.command == "events") return show_events(client, options);

@@ -26,12 +26,14 @@ struct Command {
     bool required = false;
 };
 constexpr Command commands[] = {
-    {"members", "list all members with their status and reachability"},
+    {"members", "list all members with their status, versions and reachability"},
     {"status", "show a short summary of the cluster"},
     {"why", "explain why the cluster has not converged"},
     {"reachability", "show which nodes cannot reach which"},
     {"peers", "list the peers that this node monitors"},
     {"shards", "show the distribution of shards and entities over the members"},
+    {"owner", "show the shard of a key and the member that runs it", "TYPE",
+     "the name of an entity type or singleton", true},
     {"decisions", "show the split-brain resolver's latest decisions"},
     {"events", "stream the current state and every change until interrupted"},
     {"metrics", "print the metrics in Prometheus text format", "FILTER",
@@ -120,6 +122,7 @@ void add_commands(CLI::App& app, MusterOptions& options) {
     }
     add_repeatable(*app.get_subcommand("events"), "--type", options.types,
                    "show only these events or groups (MemberEvent); repeatable");
+    app.get_subcommand("owner")->add_option("KEY", options.key, "the entity's key; none for a singleton");
     app.get_subcommand("log-level")
         ->add_option("--prefix", options.prefix,
                      "apply only to log codes with this prefix, such as transport or cluster.sbr");

@@ -29,7 +29,8 @@ struct Condition {
 struct MusterOptions {
     Client::Options client;
     std::string command;
-    std::string argument; ///< an address, a level or a filter
+    std::string argument; ///< an address, a level, a filter or a type
+    std::string key;      ///< owner
     std::string prefix;   ///< log-level
     std::vector<std::string> types;
     bool json = false;

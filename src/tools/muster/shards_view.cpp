@@ -29,8 +29,8 @@ std::string shard_type_view(const boost::json::value& type, bool coloured) {
                    warning_unless_zero(text_at(node, "suspended")), text_at(node, "entities"),
                    warning_unless_zero(text_at(node, "bufferedBytes")), kind});
     }
-    return in_colour(for_terminal(title), running == count ? Colour::Green : Colour::Yellow, coloured) +
-           '\n' + table.text(coloured);
+    return in_colour(for_terminal(title), running == count ? Colour::Green : Colour::Red, coloured) + '\n' +
+           table.text(coloured);
 }
 
 } // namespace
@@ -45,6 +45,16 @@ std::string shards_view(const boost::json::value& shards, bool coloured) {
                           coloured) +
                 '\n';
     return text;
+}
+
+std::string owner_view(const boost::json::value& owner, bool coloured) {
+    const std::string shard =
+        for_terminal(fmt::format("shard {} of {}", text_at(owner, "shard"), text_at(owner, "type")));
+    const std::string node = for_terminal(short_address(text_at(owner, "owner")));
+    if (node.empty()) return shard + ' ' + in_colour("has no owner", Colour::Red, coloured) + '\n';
+    if (flag_at(owner, "reachable")) return shard + " runs on " + node + '\n';
+    return shard + " belongs to " + node + ", " + in_colour("which is unreachable", Colour::Red, coloured) +
+           '\n';
 }
 
 } // namespace muster::tools

@@ -8,5 +8,7 @@ namespace muster::tools {
 
 /// One table per shard type, from the answer of /cluster/shards.
 std::string shards_view(const boost::json::value& shards, bool coloured);
+/// One line for the answer of /cluster/owner.
+std::string owner_view(const boost::json::value& owner, bool coloured);
 
 } // namespace muster::tools

@@ -5,6 +5,7 @@
 #include "json_lines.hpp"
 #include <algorithm>
 #include <fmt/format.h>
+#include <muster/version.hpp>
 #include <unistd.h>
 
 namespace muster::tools {
@@ -116,6 +117,7 @@ void NodeApp::print_listening() {
     line["cluster"] = node_->address().system;
     line["takes"] = settings.node.transport.listen_host.find(':') == std::string::npos ? "IPv4" : "IPv6 only";
     line["backend"] = runtime_->backend();
+    line["version"] = version();
     const auto* const server = service_->management();
     if (server != nullptr && !settings.management->probes_only) {
         line["management"] = server->local().to_string();

@@ -18,11 +18,13 @@ REPLIES = {
     '/cluster/members': {
         'selfNode': NODES[0], 'leader': NODES[0], 'oldest': NODES[1],
         'unreachable': [{'node': node, 'observedBy': NODES[100:109]} for node in LOST],
-        'members': [{'node': node, 'status': 'Joining' if node in JOINING else 'Up',
+        'members': [{'node': node, 'nodeUid': '1', 'status': 'Joining' if node in JOINING else 'Up',
                      'roles': [MARKUP if node == NODES[3] else 'accounts', 'dc-default']} for node in NODES]},
     '/cluster/why': {
         'converged': False, 'notSeen': NODES[10:60], 'unreachable': [{'node': node, 'blocks': True} for node in LOST],
-        'leaderWaitsFor': [MARKUP], 'resolverWaitsFor': 'stable-after, for another 12 s'},
+        'leaderWaitsFor': [MARKUP], 'resolverWaitsFor': 'the resolver decides in 12 s'},
+    '/cluster/versions': {'members': [{'node': node, 'nodeUid': '1', 'musterVersion': '0.4.0', 'appVersion': '2.1.0'}
+                                      for node in NODES]},
     '/cluster/decisions': {'decisions': [{
         'when_ms': 1_800_000_000_000, 'strategy': MARKUP, 'trigger': 'stable', 'decision': 'DownUnreachable',
         'rule': 'majority', 'down': NODES[200:230], 'dry_run': True}]},
