@@ -52,7 +52,8 @@ struct Error {
     friend bool operator==(const Error& e, Errc c) noexcept { return e.code == c; }
 };
 
-/// Thrown only by result<T>::value() on an unchecked error; muster itself never throws it across an API.
+/// Thrown by result<T>::value() on an error, and by the few functions that return no result<T> and say so,
+/// such as ClusterRemoteAdapter::actor and make_runtime for an io_context.
 class ErrorException : public std::runtime_error {
 public:
     explicit ErrorException(Error e) : std::runtime_error(e.message()), error_(std::move(e)) {}

@@ -161,10 +161,14 @@ void Daemon::on_started(UniqueFunction<void(result<void>)> done) {
 ConvergenceReport Daemon::report() const {
     if (ended_) return {};
     ConvergenceReport report = core_.not_converged_report();
+<<<<<<< ours
     if (resolver_) report.resolver_waits_for = resolver_->lease_wait(runtime_.now());
     for (BootstrapHold& hold : report.bootstrap_holds)
         if (hold.is_terminating)
             hold.advice = config_.discovery->advice_on_terminating(hold.node) + "; " + hold.advice;
+=======
+    if (resolver_) report.resolver_waits_for = resolver_->decision_wait(runtime_.now());
+>>>>>>> theirs
     return report;
 }
 

@@ -347,11 +347,14 @@ def management_beyond_loopback_needs_a_token_and_encryption(c):
 
 @test
 def the_command_line_shows_and_changes_a_cluster(c):
-    addresses = c.form(4, *with_writes(c))
+    addresses = c.form(4, *with_writes(c), per_node=lambda i: ("--app-version", f"7.{i}.0"))
     urls = [url_of(c, a) for a in addresses]
     nobody = f"http://127.0.0.1:{mp.free_ports(1)[0]}"
     code, out, err = muster(c, "members", urls=[nobody, urls[0]])
     assert code == 0 and all(a in out for a in addresses) and "leader" in out, out + err
+    version = muster(c, "--version")[1].split()[1]
+    for i, address in enumerate(addresses):
+        assert re.search(rf"(?m)^{address} +Up +\S+ +{version} +7\.{i}\.0", out), out
     for command in ("status", "why", "reachability", "peers", "decisions", "config", "metrics", "log-level"):
         code, out, err = muster(c, command, urls=urls[:1])
         assert code == 0 and out and not err, (command, out, err)

@@ -100,8 +100,8 @@ struct Hello {
     std::string cluster_name;
     UniqueAddress from;
     Address to;                        ///< as dialled: the acceptor refuses a Hello to another address
-    std::uint16_t lane = 0;            ///< 0: membership (and tells); 1..: a further connection for tells
-    std::vector<std::byte> extensions; ///< of later versions: ignored here
+    std::uint16_t lane = 0;            ///< 0: normal; 1: a side channel; 65 535: an address check
+    std::vector<std::byte> extensions; ///< tagged entries (wire.md, Extensions); unknown tags are skipped
     Offer offer() const noexcept { return {version_min, version_max, features}; }
     bool operator==(const Hello&) const = default;
 };

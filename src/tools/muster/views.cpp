@@ -80,7 +80,11 @@ std::string_view short_address(std::string_view address) noexcept {
 
 std::string members_view(const json::value& members, bool coloured) {
     if (!has_joined(members)) return not_joined(coloured) + '\n';
-    Table table({"NODE", "STATUS", "ROLES", "", "UNREACHABLE FOR"});
+    // A node of 0.3.0 or earlier reports no versions.
+    const bool has_versions = !at(list_at(members, "members").front(), "appVersion").is_null();
+    std::vector<std::string> heads{"NODE", "STATUS", "ROLES", "", "UNREACHABLE FOR"};
+    if (has_versions) heads.insert(heads.begin() + 3, {"MUSTER", "APP"});
+    Table table(std::move(heads));
     const auto observers = observers_of(members);
     const std::string self = text_at(members, "selfNode");
     const std::string leader = text_at(members, "leader");
@@ -90,11 +94,15 @@ std::string members_view(const json::value& members, bool coloured) {
         const auto cut_off = observers.find(node);
         std::string marks = node == self ? "answers" : "";
         if (node == leader) marks += marks.empty() ? "leader" : ", leader";
-        table.add({std::string{short_address(node)},
-                   {status, colour_of_status(status)},
-                   joined(list_at(member, "roles")),
-                   marks,
-                   {cut_off == observers.end() ? "" : cut_off->second, Colour::Red}});
+        std::vector<Cell> row{std::string{short_address(node)},
+                              {status, colour_of_status(status)},
+                              joined(list_at(member, "roles")),
+                              marks,
+                              {cut_off == observers.end() ? "" : cut_off->second, Colour::Red}};
+        const std::string own = text_at(member, "musterVersion");
+        const std::string app = text_at(member, "appVersion");
+        if (has_versions) row.insert(row.begin() + 3, {own.empty() ? "?" : own, app == "0.0.0" ? "-" : app});
+        table.add(std::move(row));
     }
     return table.text(coloured);
 }
