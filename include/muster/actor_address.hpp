@@ -3,9 +3,6 @@
 /// ActorAddress: a node and a path on it, the target of tells and the place for answers.
 #include <muster/language.hpp> // first
 
-#include <atomic>
-#include <boost/smart_ptr/intrusive_ptr.hpp>
-#include <boost/smart_ptr/intrusive_ref_counter.hpp>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -14,21 +11,42 @@
 #include <muster/error.hpp>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace muster {
 namespace detail {
 struct ActorAccess;
 } // namespace detail
 
-/// `protocol://system@host:port/path`. A handle to a shared immutable value: 8 bytes, copies are a reference
-/// count. A tell is made of path() and text() without allocation. Safe to share between threads.
-/// Keep it for repeated tells: it caches what the first one looked up.
+/// `protocol://system@host:port/path`. A handle to a shared immutable value: 16 bytes, copies are a reference
+/// count. Safe to share between threads.
+///
+/// Keep it for repeated tells, and pass path() and text() as they are: the transport recognises these views
+/// without reading them, also as Tell::sender_path. They are valid while any copy of the address lives.
 class ActorAddress {
 public:
     static constexpr std::size_t path_bytes_max = 1024;
 
     /// Nobody: an empty text.
-    ActorAddress() noexcept;
+    ActorAddress() noexcept = default;
+    ActorAddress(const ActorAddress& other) noexcept
+        : text_(other.text_), size_(other.size_), path_at_(other.path_at_) {
+        if (size_ != 0) retain(text_);
+    }
+    /// Leaves `other` as nobody.
+    ActorAddress(ActorAddress&& other) noexcept { swap(other); }
+    ActorAddress& operator=(const ActorAddress& other) noexcept {
+        ActorAddress{other}.swap(*this);
+        return *this;
+    }
+    ActorAddress& operator=(ActorAddress&& other) noexcept {
+        ActorAddress{std::move(other)}.swap(*this);
+        return *this;
+    }
+    ~ActorAddress() {
+        if (size_ != 0) release(text_);
+    }
+
     /// Errors: those of check_path().
     static result<ActorAddress> of(const Address& node, std::string_view path);
     /// Reads the text form. Errors: Errc::invalid_argument naming the text and the right form.
@@ -37,18 +55,16 @@ public:
     /// Errc::invalid_argument, Errc::too_large.
     static result<void> check_path(std::string_view path);
 
-    const Address& node() const noexcept { return rep_->node->address; }
+    const Address& node() const noexcept;
     /// "/user/x": the target path of a tell to `node()`.
-    std::string_view path() const noexcept {
-        return {rep_->text() + rep_->path_at, rep_->size - rep_->path_at};
-    }
+    std::string_view path() const noexcept { return {text_ + path_at_, size_ - path_at_}; }
     /// The whole text: the sender path of this actor's tells.
-    std::string_view text() const noexcept { return {rep_->text(), rep_->size}; }
+    std::string_view text() const noexcept { return {text_, size_}; }
     std::string to_string() const { return std::string{text()}; }
-    bool is_nobody() const noexcept { return rep_->size == 0; }
+    bool is_nobody() const noexcept { return size_ == 0; }
 
     friend bool operator==(const ActorAddress& a, const ActorAddress& b) noexcept {
-        return a.rep_ == b.rep_ || a.text() == b.text();
+        return a.text_ == b.text_ || a.text() == b.text();
     }
     /// By text.
     friend std::strong_ordering operator<=>(const ActorAddress& a, const ActorAddress& b) noexcept {
@@ -58,32 +74,22 @@ public:
 private:
     friend struct detail::ActorAccess;
 
-    /// Shared by the actors of one node.
-    struct Node : boost::intrusive_ref_counter<Node, boost::thread_safe_counter> {
-        Node(Address a, std::string t, std::size_t h) : address(std::move(a)), text(std::move(t)), hash(h) {}
-        Address address;
-        std::string text;
-        std::size_t hash;
-    };
-    /// One allocation, in which the text follows this header.
-    struct Rep {
-        const char* text() const noexcept { return reinterpret_cast<const char*>(this + 1); }
-        friend void intrusive_ptr_add_ref(const Rep* rep) noexcept {
-            rep->references.fetch_add(1, std::memory_order_relaxed);
-        }
-        friend void intrusive_ptr_release(const Rep* rep) noexcept { rep->release(); }
-        void release() const noexcept;
+    /// Takes over a reference.
+    ActorAddress(std::string_view text, std::size_t path_at) noexcept
+        : text_(text.data()), size_(static_cast<std::uint32_t>(text.size())),
+          path_at_(static_cast<std::uint32_t>(path_at)) {}
+    static void retain(const char* text) noexcept;
+    static void release(const char* text) noexcept;
+    void swap(ActorAddress& other) noexcept {
+        std::swap(text_, other.text_);
+        std::swap(size_, other.size_);
+        std::swap(path_at_, other.path_at_);
+    }
 
-        boost::intrusive_ptr<const Node> node;
-        std::uint32_t size = 0;
-        std::uint32_t path_at = 0;
-        mutable std::atomic<std::uint32_t> references{0};
-        mutable std::atomic<std::uint32_t> path_number{0}; ///< the interned id that the path had last
-    };
-    static boost::intrusive_ptr<const Node> shared_node(const Address& address);
-    static ActorAddress make(boost::intrusive_ptr<const Node> node, std::string_view path);
-    explicit ActorAddress(boost::intrusive_ptr<const Rep> rep) noexcept : rep_(std::move(rep)) {}
-    boost::intrusive_ptr<const Rep> rep_;
+    // The lengths are here so that text() and path() cause no cache miss.
+    const char* text_ = "";
+    std::uint32_t size_ = 0;
+    std::uint32_t path_at_ = 0;
 };
 
 } // namespace muster

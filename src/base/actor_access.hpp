@@ -1,17 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What an ActorAddress caches for the transport.
+/// What the library knows of an ActorAddress beyond its public interface.
+#include "actor_arena.hpp"
 #include <muster/actor_address.hpp>
 
 namespace muster::detail {
 
 struct ActorAccess {
-    /// hash_value(actor.node()).
-    static std::size_t node_hash(const ActorAddress& actor) noexcept { return actor.rep_->node->hash; }
-    /// A hint that any lane of any transport may overwrite, so each use checks it against the path.
-    static std::atomic<std::uint32_t>& path_number(const ActorAddress& actor) noexcept {
-        return actor.rep_->path_number;
+    /// The same object for all live addresses of one node; null for nobody. Usually touches no memory of
+    /// the address itself.
+    static const ActorNode* node(const ActorAddress& actor) noexcept {
+        if (actor.is_nobody()) return nullptr;
+        const ActorSlab* const slab = ActorSlab::of(actor.text_);
+        return slab ? slab->node : ActorCell::of(actor.text_).node;
     }
+    /// The address whose text() or path() `text` is, if it has an ActorPlace; else nobody. Whoever keeps a
+    /// tell for later keeps this instead of a copy of the text, which the transport would have to look up.
+    static ActorAddress owner_of(std::string_view text) noexcept;
 };
 
 } // namespace muster::detail

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/actor_address.hpp>
 
+#include "actor_access.hpp"
+#include "actor_registry.hpp"
 #include "setting_limits.hpp"
 #include "utf8.hpp"
-#include <algorithm>
-#include <array>
 #include <fmt/format.h>
-#include <mutex>
-#include <new>
 #include <utility>
 
 namespace muster {
@@ -24,40 +22,29 @@ std::string shown(std::string_view text) {
 
 } // namespace
 
-ActorAddress::ActorAddress() noexcept {
+void ActorAddress::retain(const char* text) noexcept {
+    detail::ActorCell::of(text).references.fetch_add(1, std::memory_order_relaxed);
+}
+
+void ActorAddress::release(const char* text) noexcept {
+    detail::ActorCell& cell = detail::ActorCell::of(text);
+    if (cell.references.fetch_sub(1, std::memory_order_acq_rel) == 1) detail::unregister_actor(cell);
+}
+
+const Address& ActorAddress::node() const noexcept {
+    if (const detail::ActorNode* const known = detail::ActorAccess::node(*this)) return known->address;
     // Never destroyed: an ActorAddress may live in a static object that dies later.
-    static const auto& nobody = *new ActorAddress{make(new Node{Address{}, std::string{}, 0}, {})};
-    rep_ = nobody.rep_;
+    static const Address& nowhere = *new Address{};
+    return nowhere;
 }
 
-void ActorAddress::Rep::release() const noexcept {
-    if (references.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-    this->~Rep();
-    ::operator delete(const_cast<Rep*>(this));
-}
-
-/// A bounded cache of recent nodes. A collision costs memory only: actors then share fewer Nodes.
-boost::intrusive_ptr<const ActorAddress::Node> ActorAddress::shared_node(const Address& address) {
-    struct Slot {
-        std::mutex mutex;
-        boost::intrusive_ptr<const Node> node;
-    };
-    static auto& slots = *new std::array<Slot, 1024>{}; // never destroyed, as above
-    const std::size_t hash = hash_value(address);
-    Slot& slot = slots[hash % slots.size()];
-    const std::scoped_lock lock{slot.mutex};
-    if (!slot.node || slot.node->address != address) slot.node = new Node{address, address.to_string(), hash};
-    return slot.node;
-}
-
-ActorAddress ActorAddress::make(boost::intrusive_ptr<const Node> node, std::string_view path) {
-    const std::size_t path_at = node->text.size();
-    const std::size_t size = path_at + path.size();
-    auto* const memory = static_cast<char*>(::operator new(sizeof(Rep) + size + 1));
-    char* const path_begin = std::ranges::copy(node->text, memory + sizeof(Rep)).out;
-    *std::ranges::copy(path, path_begin).out = '\0';
-    return ActorAddress{new (memory) Rep{std::move(node), static_cast<std::uint32_t>(size),
-                                         static_cast<std::uint32_t>(path_at)}};
+ActorAddress detail::ActorAccess::owner_of(std::string_view text) noexcept {
+    const ActorPlace place = ActorPlace::of(text);
+    if (!place) return {};
+    const std::size_t path_at = place.slab->path_at;
+    const char* const begin = text.data() - (place.is_path ? path_at : 0);
+    ActorAddress::retain(begin);
+    return {std::string_view{begin, path_at + ActorCell::of(begin).path_bytes}, path_at};
 }
 
 result<void> ActorAddress::check_path(std::string_view path) {
@@ -73,7 +60,9 @@ result<void> ActorAddress::check_path(std::string_view path) {
 
 result<ActorAddress> ActorAddress::of(const Address& node, std::string_view path) {
     if (auto ok = check_path(path); !ok) return std::move(ok).error();
-    return make(shared_node(node), path);
+    detail::ActorCell& cell = detail::register_actor(node, path);
+    const std::size_t path_at = cell.node->text.size();
+    return ActorAddress{{cell.text(), path_at + path.size()}, path_at};
 }
 
 result<ActorAddress> ActorAddress::parse(std::string_view text) {

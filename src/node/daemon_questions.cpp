@@ -46,14 +46,17 @@ class AskPath {
 public:
     AskPath(std::string_view front, std::uint64_t number) noexcept {
         char* const out = std::copy_n(front.data(), front.size(), text_.data());
+        number_ = {out, number};
         end_ = std::to_chars(out, text_.data() + text_.size(), number).ptr;
     }
     std::string_view text() const noexcept { return {text_.data(), end_}; }
+    const detail::AskNumber& number() const noexcept { return number_; }
 
 private:
     static constexpr std::size_t address_bytes_max = 3 * wire::name_bytes_max + 16;
     std::array<char, address_bytes_max + wire::ask_path_front.size() + 20> text_;
     char* end_ = nullptr;
+    detail::AskNumber number_;
 };
 
 } // namespace
@@ -85,6 +88,7 @@ void Daemon::ask(const ActorAddress& to, const Tell& question, std::chrono::mill
         Tell tell = question;
         tell.target_path = to.path();
         tell.sender_path = sender.text();
+        tell.ask = sender.number();
         const TellResult told = transport.tell_actor(to, tell);
         if (told != TellResult::Queued) asks_.fail(added->number, tell_error(told, to.to_string()));
     });

@@ -44,11 +44,13 @@ TellResult Delivery::reply(Tell answer) const {
     if (!port_ || !target) return TellResult::NoRoute;
     answer.sender_path = path_;
     answer.target_path = target.path();
+    answer.ask = tell_.ask;
     const auto pause = [this] {
         return pause_requests(tell_.from->address(), tell_.gate ? tell_.gate->get() : nullptr,
                               call_ ? call_->mailbox : nullptr);
     };
-    return port_->replies->send(target.node(), answer, {.pause = pause});
+    return port_->replies->send(target.node(), answer, {.pause = pause},
+                                target.is_forwarded() ? nullptr : tell_.from);
 }
 
 void Delivery::fail(std::string_view why) const {

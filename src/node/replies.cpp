@@ -11,6 +11,8 @@ namespace {
 
 /// Until the next attempt, when the transport does not let a reply wait.
 constexpr std::chrono::milliseconds reply_retry_interval{20};
+/// A route keeps its association from being forgotten.
+constexpr std::chrono::seconds reply_routes_kept_for{1};
 /// A queue below this fraction of the limit always accepts a reply, so one peer cannot exclude the others.
 constexpr std::size_t reply_shares = 64;
 
@@ -68,11 +70,14 @@ Replies::Drop Replies::drop_of(TellResult result) noexcept {
     return result == TellResult::Full ? Drop::Full : Drop::NoRoute;
 }
 
-TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait) {
+TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait, const UniqueAddress* peer) {
     TellResult told = TellResult::NoRoute;
     const bool runs = node_.pass([&](net::Runtime&, ClusterTransport& transport) {
         // A reply must not overtake those that wait: the first one to an ask counts.
-        told = has_queue(to, reply) ? TellResult::Full : transport.tell(to, reply);
+        if (has_queue(to, reply))
+            told = TellResult::Full;
+        else
+            told = peer ? tell(transport, *peer, reply) : transport.tell(to, reply);
         if (told == TellResult::Queued) {
             if (wait.caller) wait.caller->complete({});
             return;
@@ -84,6 +89,20 @@ TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait)
             report(to, reply, drop_of(told), wait.caller);
     });
     if (!runs && wait.caller) wait.caller->complete(replier_stopped(to));
+    return told;
+}
+
+TellResult Replies::tell(ClusterTransport& transport, const UniqueAddress& peer, const Tell& reply) {
+    const TellResult told = routes_.tell(transport, peer, reply);
+    if (has_routes_.load() || has_routes_.exchange(true)) [[likely]]
+        return told;
+    const auto clear = [weak = weak_from_this()] {
+        const auto self = weak.lock();
+        if (!self) return;
+        self->has_routes_ = false;
+        self->routes_.clear();
+    };
+    node_.call_after(reply_routes_kept_for, clear).detach();
     return told;
 }
 
@@ -242,6 +261,7 @@ void Replies::end_flush() {
 
 void Replies::close() {
     on_flushed_ = {};
+    routes_.clear();
     std::map<Key, Queue> left;
     {
         const std::scoped_lock lock{mutex_};

@@ -3,6 +3,7 @@
 /// Sends a node's replies. A reply that meets a full queue waits here; one that cannot be sent fails its ask.
 #include "asks.hpp"
 #include "node_access.hpp"
+#include "reply_routes.hpp"
 #include <array>
 #include <atomic>
 #include <list>
@@ -34,8 +35,10 @@ public:
 
     Replies(NodeAccess node, Metrics& metrics, Duration timeout, std::size_t bytes_max);
 
-    /// Queued also if the reply waits. It may wait if it answers an ask, or has a caller.
-    TellResult send(const Address& to, const Tell& reply, const Wait& wait);
+    /// Queued also if the reply waits. It may wait if it answers an ask, or has a caller. `peer`, if known,
+    /// is the incarnation at `to`, whose route is then cached.
+    TellResult send(const Address& to, const Tell& reply, const Wait& wait,
+                    const UniqueAddress* peer = nullptr);
     /// Fails an ask that gets no reply. Pauses nothing.
     void reject(const Address& to, std::string_view ask_path, AskFailure failure, std::string_view cause);
 
@@ -58,6 +61,7 @@ private:
 
     static Lane lane_of(const Tell& reply) noexcept;
     static Drop drop_of(TellResult result) noexcept;
+    TellResult tell(ClusterTransport& transport, const UniqueAddress& peer, const Tell& reply);
     bool has_queue(const Address& to, const Tell& reply) const;
     bool enqueue(const Address& to, const Tell& reply, const Wait& wait);
     void pump_after(Duration delay, const Key& key);
@@ -77,6 +81,9 @@ private:
     Gauge& waiting_bytes_;
     Counter& notices_dropped_;
     const std::array<Counter*, 5> dropped_; ///< by Drop
+
+    ReplyRoutes routes_;
+    std::atomic<bool> has_routes_{false}; ///< and so a timer that clears them
 
     mutable std::mutex mutex_;
     /// A queue exists for as long as exactly one pump() or on_room() is pending for it.

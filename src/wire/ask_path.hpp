@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The paths to which answers go (wire.md, Questions): "/temp/ask/NUMBER", each used once.
+#include <bit>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <muster/wire/tell.hpp>
 #include <optional>
 #include <string_view>
 
@@ -47,9 +49,23 @@ inline std::optional<AskPathParts> split_ask_path(std::string_view text) noexcep
     return AskPathParts{front, number};
 }
 
+/// Whether `known` is the number with which `text` ends.
+inline bool ends_with_number(std::string_view text, const muster::detail::AskNumber& known) noexcept {
+    const std::size_t at =
+        reinterpret_cast<std::uintptr_t>(known.digits) - reinterpret_cast<std::uintptr_t>(text.data());
+    return at < text.size() && at >= ask_path_front.size();
+}
+/// split_ask_path(), which need not read `text` if its number is `known`.
+inline std::optional<AskPathParts> split_ask_path(std::string_view text,
+                                                  const muster::detail::AskNumber& known) noexcept {
+    if (ends_with_number(text, known)) return AskPathParts{{text.data(), known.digits}, known.value};
+    return split_ask_path(text);
+}
+
 /// The number in a question's path, which has no address in front; nullopt for other paths.
-inline std::optional<std::uint64_t> ask_number(std::string_view path) noexcept {
-    const auto parts = split_ask_path(path);
+inline std::optional<std::uint64_t> ask_number(std::string_view path,
+                                               const muster::detail::AskNumber& known = {}) noexcept {
+    const auto parts = split_ask_path(path, known);
     if (!parts || parts->front.size() != ask_path_front.size()) return std::nullopt;
     return parts->number;
 }
@@ -58,17 +74,24 @@ inline std::optional<std::uint64_t> ask_number(std::string_view path) noexcept {
 inline bool is_ask_path(std::string_view text) noexcept {
     if (text.size() <= ask_path_front.size() || (text[0] == '/' && text[1] != ask_path_front[1]))
         return false;
-    return split_ask_path(text).has_value();
+    std::size_t at = text.size();
+    while (at > ask_path_front.size() && static_cast<unsigned>(text[at - 1]) - '0' <= 9) --at;
+    return text.substr(at - ask_path_front.size(), ask_path_front.size()) == ask_path_front &&
+           split_ask_path(text).has_value();
 }
+
+/// Of the number of an ask, as text.
+inline constexpr std::size_t ask_digits_max = 20;
 
 /// The number as it stands before the payload of an interned question or answer: 8 bytes, the lowest first.
 inline std::byte* put_question(std::byte* out, std::uint64_t number) noexcept {
-    for (unsigned shift = 0; shift < 64; shift += 8) *out++ = static_cast<std::byte>(number >> shift);
-    return out;
+    static_assert(std::endian::native == std::endian::little);
+    std::memcpy(out, &number, sizeof number);
+    return out + sizeof number;
 }
 inline std::uint64_t get_question(const std::byte* in) noexcept {
     std::uint64_t number = 0;
-    for (unsigned shift = 0; shift < 64; shift += 8) number |= std::to_integer<std::uint64_t>(*in++) << shift;
+    std::memcpy(&number, in, sizeof number);
     return number;
 }
 

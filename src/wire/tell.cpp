@@ -240,6 +240,7 @@ namespace muster {
 
 KeptTell::KeptTell(const KeptTell& other)
     : tell_(other.tell_), payload_(other.payload_), rest_(other.rest_), borrows_(false) {
+    tell_.ask = {}; // it refers to the borrowed text
     if (!other.borrows_) return;
     const std::size_t sender_bytes = tell_.sender_path ? tell_.sender_path->size() : 0;
     const std::size_t bytes =

@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "base/actor_access.hpp"
 #include <gtest/gtest.h>
+#include <map>
 #include <muster/actor_address.hpp>
+#include <random>
+#include <thread>
+#include <tuple>
 #include <unordered_set>
+#include <vector>
 
 namespace muster {
 namespace {
@@ -53,6 +59,96 @@ TEST(ActorAddress, RefusesATextWithoutNodeOrPath) {
     for (const char* text :
          {"", "/user/x", "akka.tcp://a@h:1", "akka.tcp://a@h:port/x", "akka.tcp:///x", "://"})
         EXPECT_FALSE(ActorAddress::parse(text)) << text;
+}
+
+ActorAddress numbered_actor(std::size_t number) {
+    return ActorAddress::of(node, "/user/" + std::to_string(number)).value();
+}
+
+TEST(ActorAddress, KeepsItsViewsWhileACopyLives) {
+    for (const std::string& path :
+         {std::string{"/a"}, std::string{"/temp/ask/7"}, "/" + std::string(1023, 'x')}) {
+        ActorAddress first = ActorAddress::of(node, path).value();
+        const std::string_view text = first.text();
+        ActorAddress second = first;
+        first = numbered_actor(1);
+        const ActorAddress third = std::move(second);
+        EXPECT_TRUE(second.is_nobody()); // NOLINT(bugprone-use-after-move)
+        for (std::size_t i = 0; i < 1000; ++i) numbered_actor(i);
+        EXPECT_EQ(text, node.to_string() + path);
+        EXPECT_EQ(text.data(), third.text().data());
+        EXPECT_EQ(third.node(), node);
+    }
+    EXPECT_EQ(ActorAddress{}.node(), Address{});
+}
+
+TEST(ActorAddress, SharesItsTextWithEqualOnes) {
+    const ActorAddress one = numbered_actor(1);
+    EXPECT_EQ(ActorAddress::parse(one.to_string()).value().text().data(), one.text().data());
+}
+
+TEST(ActorPlace, IsKnownForTheTextAndThePathOfAnAddressOnly) {
+    using detail::ActorPlace;
+    for (std::size_t length = 1; length < 500; ++length) {
+        std::vector<ActorAddress> actors;
+        for (char last = 'a'; last <= 'z'; ++last)
+            actors.push_back(ActorAddress::of(node, std::string(length, '/') + last).value());
+        for (const ActorAddress& actor : actors) {
+            const ActorPlace text = ActorPlace::of(actor.text());
+            const ActorPlace path = ActorPlace::of(actor.path());
+            ASSERT_TRUE(text && path && !text.is_path && path.is_path && text.cell == path.cell) << length;
+            ASSERT_FALSE(ActorPlace::of(actor.text().substr(1)));
+            ASSERT_FALSE(ActorPlace::of(actor.to_string()));
+            ASSERT_EQ(detail::ActorAccess::owner_of(actor.text()), actor);
+            ASSERT_EQ(detail::ActorAccess::owner_of(actor.path()).path(), actor.path());
+        }
+    }
+    EXPECT_FALSE(ActorPlace::of(ActorAddress{}.text()));
+    EXPECT_TRUE(detail::ActorAccess::owner_of("/user/literal").is_nobody());
+    EXPECT_FALSE(ActorPlace::of(ActorAddress::of(node, "/temp/ask/via/1/x/temp/ask/5").value().path()));
+    EXPECT_TRUE(ActorPlace::of(ActorAddress::of(node, "/temp/ask/watch").value().path()));
+}
+
+TEST(ActorPlace, NeverHasTwoTextsUnderOneStamp) {
+    std::mt19937 random{1};
+    std::vector<ActorAddress> live(2000);
+    std::map<std::tuple<const void*, std::uint32_t, std::uint64_t>, std::string> seen;
+    std::unordered_set<const char*> memory;
+    constexpr std::size_t made = 30'000;
+    for (std::size_t i = 0; i < made; ++i) {
+        if (i % 10'000 == 0) live.assign(live.size(), {}); // whole slabs change hands
+        const ActorAddress& actor = live[random() % live.size()] =
+            ActorAddress::of(node, std::string(1 + i % 3 * 30, '/') + std::to_string(i)).value();
+        const auto place = detail::ActorPlace::of(actor.text());
+        ASSERT_TRUE(seen.try_emplace({place.slab, place.cell, place.slab->stamp}, actor.text()).second) << i;
+        memory.insert(actor.text().data());
+    }
+    EXPECT_LT(memory.size(), made / 3) << "cells were reused";
+}
+
+TEST(ActorAddress, TakesMemoryInProportionToTheLiveOnes) {
+    const std::size_t before = detail::actor_arena_bytes_in_use();
+    std::vector<ActorAddress> survivors;
+    for (std::size_t i = 0; i < 100'000; ++i)
+        if (const ActorAddress actor = numbered_actor(i); i % 50 == 0) survivors.push_back(actor);
+    EXPECT_LE(detail::actor_arena_bytes_in_use(), before + 2 * survivors.size() * 64);
+    survivors.clear();
+    EXPECT_LE(detail::actor_arena_bytes_in_use(), before + detail::ActorSlab::bytes);
+    for (std::uint16_t port = 1; port < 20'000; ++port)
+        ASSERT_TRUE(ActorAddress::of(Address::remote("akka.tcp", "a", "gone", port), "/user/x"));
+    EXPECT_LE(detail::actor_arena_bytes_in_use(), before + 1024 * detail::ActorSlab::bytes);
+}
+
+TEST(ActorAddress, MayBeMadeOnOneThreadWhileAnEqualOneEndsOnAnother) {
+    std::vector<std::jthread> threads;
+    for (int t = 0; t < 4; ++t)
+        threads.emplace_back([] {
+            for (std::size_t i = 0; i < 20'000; ++i) {
+                const ActorAddress actor = numbered_actor(i % 3);
+                const ActorAddress other = numbered_actor(100 + i);
+                ASSERT_EQ(actor.path(), "/user/" + std::to_string(i % 3));
+            }
+        });
 }
 
 } // namespace

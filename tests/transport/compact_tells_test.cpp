@@ -3,11 +3,15 @@
 #include "link/tell_decoder.hpp"
 #include "transport/sending/outbox.hpp"
 
+#include "base/actor_arena.hpp"
 #include <deque>
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <random>
+#include <set>
 #include <string>
+#include <sys/mman.h>
+#include <unistd.h>
 
 namespace muster::transport {
 namespace {
@@ -31,6 +35,7 @@ struct Spelled {
 
 class CompactTells : public testing::Test {
 protected:
+    static constexpr std::array x{std::byte{'x'}};
     static constexpr std::size_t budget_bytes = 4U << 20U;
 
     void SetUp() override { connect(); }
@@ -46,10 +51,31 @@ protected:
         read(beginning.definitions);
         return beginning.lost.frames;
     }
-    void tell(const Spelled& told, NumberHint* hint = nullptr) {
-        const auto put = outbox.put_interned(told.tell(), hint);
+    void put(const Tell& tell) {
+        const auto put = outbox.put_interned(tell);
         ASSERT_TRUE(put == Outbox::Put::Queued || put == Outbox::Put::Wake);
+    }
+    void tell(const Spelled& told) {
+        put(told.tell());
         expected.push_back(told);
+    }
+    static ActorAddress recipient(std::size_t i) {
+        return ActorAddress::parse(
+                   fmt::format("akka.tcp://c@peer:1/user/{}{}", std::string(i % 3 * 20, 'x'), i))
+            .value();
+    }
+    static ActorAddress sender(std::size_t i) {
+        return ActorAddress::parse(fmt::format("akka.tcp://c@h:1/user/{}", i)).value();
+    }
+    static Tell between(const ActorAddress& to, const ActorAddress& from) {
+        return {.target_path = to.path(), .manifest = "m", .payload = x, .sender_path = from.text()};
+    }
+    void expect(const ActorAddress& to, const ActorAddress& from) {
+        expected.push_back({std::string{to.path()}, "m", from.to_string()});
+    }
+    void tell(const ActorAddress& to, const ActorAddress& from) {
+        put(between(to, from));
+        expect(to, from);
     }
     /// Delivers what is queued, and acknowledges it.
     void send(std::size_t bytes_max = 1U << 30U) {
@@ -63,23 +89,34 @@ protected:
     void read(const Slice& bytes) {
         FrameReader frames{1U << 20U};
         frames.feed(bytes);
-        decoder->reader().prefetch(frames.ahead(), 16);
-        for (FrameReader::Frame frame; frames.next(frame) == FrameReader::Next::Frame;) {
-            ReceivedTell got;
-            if (!decoder->reader().read(frame.body, got)) {
-                const auto fault = decoder->frame(frame, true, {}, actions);
-                ASSERT_FALSE(fault) << fault->detail;
-                ++other_frames;
+        std::array<ReceivedTell, TellReader::batch_max> batch;
+        for (FrameReader::Frame frame; !HasFatalFailure();) {
+            const TellReader::Run run = decoder->reader().read_run(frames.ahead().body, 1U << 20U, batch);
+            frames.skip(run.bytes);
+            for (const ReceivedTell& got : std::span{batch}.first(run.tells)) check(got);
+            if (frames.next(frame) != FrameReader::Next::Frame) return;
+            if (decoder->reader().read(frame.body, batch[0])) {
+                check(batch[0]);
                 continue;
             }
-            const Spelled spelled{std::string{got.target_path}, std::string{got.manifest},
-                                  std::optional<std::string>{got.sender_path},
-                                  std::string{Slice{got.trace_context}.text()},
-                                  std::string{Slice{got.payload}.text()}};
-            ASSERT_FALSE(expected.empty());
-            ASSERT_TRUE(spelled == expected.front()) << spelled.target << " for " << expected.front().target;
-            expected.pop_front();
-            tagged += got.target_tag ? 1 : 0;
+            const auto fault = decoder->frame(frame, true, {}, actions);
+            ASSERT_FALSE(fault) << fault->detail;
+            ++other_frames;
+        }
+    }
+    void check(const ReceivedTell& got) {
+        const Spelled spelled{std::string{got.target_path}, std::string{got.manifest},
+                              std::optional<std::string>{got.sender_path},
+                              std::string{Slice{got.trace_context}.text()},
+                              std::string{Slice{got.payload}.text()}};
+        ASSERT_FALSE(expected.empty());
+        ASSERT_TRUE(spelled == expected.front()) << spelled.target << " for " << expected.front().target;
+        expected.pop_front();
+        tagged += got.target_tag ? 1 : 0;
+        for (const std::string_view path : {got.target_path, got.sender_path.value_or("")}) {
+            if (!wire::ends_with_number(path, got.ask)) continue;
+            ASSERT_EQ(wire::split_ask_path(path).value().number, got.ask.value);
+            ++binary_numbers;
         }
     }
     void tell_each(std::size_t first, std::size_t count) {
@@ -93,8 +130,13 @@ protected:
     std::string fault_of(std::initializer_list<int> numbers) {
         std::vector<std::byte> body;
         for (const int number : numbers) body.push_back(static_cast<std::byte>(number));
+        std::vector<std::byte> stream(wire::frame_header_bytes + body.size());
+        std::ranges::copy(body, wire::put_frame_length(stream.data(), body.size()));
         ReceivedTell got;
-        if (decoder->reader().read(body, got)) return "delivered";
+        const bool is_in_run = decoder->reader().read_run(stream, body.size(), {&got, 1}).tells == 1;
+        EXPECT_EQ(decoder->reader().read_run(stream, body.size() - 1, {&got, 1}).tells, 0U) << "too large";
+        EXPECT_EQ(decoder->reader().read(body, got), is_in_run);
+        if (is_in_run) return "delivered";
         return decoder->frame({body, nullptr, true}, true, {}, actions).value_or(StreamFault{}).detail;
     }
 
@@ -107,6 +149,7 @@ protected:
     std::deque<Spelled> expected;
     std::size_t tagged = 0;
     std::size_t other_frames = 0;
+    std::size_t binary_numbers = 0;
 };
 
 TEST_F(CompactTells, KeepTheirNumbersWithATraceContext) {
@@ -128,6 +171,61 @@ TEST_F(CompactTells, CarryAsksRepliesAndTextsThatAreTooLongToIntern) {
     send();
     EXPECT_TRUE(expected.empty());
     EXPECT_EQ(tagged, 2U) << "only /user/a";
+    EXPECT_EQ(binary_numbers, 2U);
+}
+
+TEST_F(CompactTells, TakeTheNumberOfAnAskFromTheTellIfItBelongsToThePath) {
+    const std::string path = "/temp/ask/7";
+    const std::string other = "/temp/ask/8";
+    tell({path});
+    const muster::detail::AskNumber unlike_the_text{&path.back(), 9};
+    put({.target_path = path, .manifest = "m", .payload = x, .ask = unlike_the_text});
+    expected.push_back({"/temp/ask/9"});
+    put({.target_path = other, .manifest = "m", .payload = x, .ask = unlike_the_text});
+    expected.push_back({other});
+    send();
+    EXPECT_EQ(binary_numbers, 3U);
+}
+
+TEST_F(CompactTells, ReadNoMemoryOfAnActorAddressThatHasANumber) {
+    using muster::detail::ActorSlab;
+    if (ActorSlab::bytes % static_cast<std::size_t>(sysconf(_SC_PAGESIZE)) != 0)
+        GTEST_SKIP() << "large pages";
+    std::vector<std::pair<ActorAddress, ActorAddress>> pairs;
+    for (std::size_t i = 0; i < 5000; ++i) pairs.emplace_back(recipient(i), sender(i));
+    for (int round = 0; round < 4; ++round) { // the credit for wide numbers grows meanwhile
+        for (const auto& [to, from] : pairs) tell(to, from);
+        send();
+    }
+    const auto protect = [&](int rights) {
+        for (const auto& [to, from] : pairs)
+            for (const ActorAddress* actor : {&to, &from})
+                ASSERT_EQ(mprotect(ActorSlab::of(actor->text().data())->block, ActorSlab::bytes, rights), 0);
+    };
+    protect(PROT_NONE);
+    std::vector<Tell> batch;
+    for (const auto& [to, from] : pairs) put(batch.emplace_back(between(to, from)));
+    EXPECT_EQ(outbox.put_interned(batch).tells, batch.size());
+    protect(PROT_READ | PROT_WRITE);
+    EXPECT_EQ(outbox.bytes(), 2 * pairs.size() * 16);
+    for (int round = 0; round < 2; ++round)
+        for (const auto& [to, from] : pairs) expect(to, from);
+    send();
+    EXPECT_TRUE(expected.empty());
+}
+
+TEST_F(CompactTells, GoToTheNewAddressWhereAFreedOneWas) {
+    const ActorAddress lasting = recipient(0);
+    std::set<const char*> places;
+    for (std::size_t i = 1000; i < 3000; ++i) {
+        const ActorAddress to = recipient(3 * i);
+        places.insert(to.text().data());
+        tell(to, sender(i));
+        tell(lasting, sender(i));
+    }
+    ASSERT_LT(places.size(), 500U) << "their memory was reused";
+    send();
+    EXPECT_TRUE(expected.empty());
 }
 
 TEST_F(CompactTells, LeaveWhatIsNotSendableToTheCaller) {
@@ -180,15 +278,21 @@ TEST_F(CompactTells, AreLostAndCountedWhenTheNextPeerDoesNotTakeThem) {
     EXPECT_TRUE(expected.empty());
 }
 
-TEST_F(CompactTells, ArriveAsToldAcrossSessionsWhateverTheCachedNumbersSay) {
+/// More addresses than numbers, some of which end and are made again.
+TEST_F(CompactTells, ArriveAsToldAcrossSessionsWhateverBecomesOfTheAddresses) {
     std::mt19937 random{1};
-    std::array<NumberHint, 100> hints{}; // each is shared by many recipients
+    std::vector<ActorAddress> recipients(30'000);
+    std::vector<ActorAddress> senders(10'000);
     for (int round = 0; round < 400; ++round) {
         for (int i = 0; i < 200; ++i) {
-            const std::size_t to = random() % 40'000;
-            const std::string sender = fmt::format("akka.tcp://c@h:1/user/{}", random() % 10'000);
-            tell({fmt::format("/user/{}{}", std::string(to % 90, 'x'), to), to % 2 ? "m" : "n", sender},
-                 &hints[to % hints.size()]);
+            ActorAddress& to = recipients[random() % (i % 2 ? recipients.size() : 500)];
+            ActorAddress& from = senders[random() % (i % 3 ? senders.size() : 500)];
+            if (to.is_nobody() || random() % 8 == 0) to = recipient(random() % 40'000);
+            if (from.is_nobody() || random() % 8 == 0) from = sender(random() % 40'000);
+            if (i % 10 == 0)
+                tell({std::string{to.path()}, "n", from.to_string()});
+            else
+                tell(to, from);
         }
         if (round % 150 == 149) {
             ASSERT_GT(outbox.interned(), wire::interned_texts_max);
@@ -199,6 +303,33 @@ TEST_F(CompactTells, ArriveAsToldAcrossSessionsWhateverTheCachedNumbersSay) {
     }
     send();
     EXPECT_TRUE(expected.empty());
+}
+
+/// So a simulation does not depend on where its addresses lie.
+TEST_F(CompactTells, AreTheSameBytesForAnAddressAndForACopyOfItsPath) {
+    std::vector<ActorAddress> actors;
+    for (std::size_t i = 0; i < 4500; ++i) actors.push_back(recipient(i));
+    const auto stream_of = [&](bool copies) {
+        Outbox box{ChunkPool::create(), outbox.limits()};
+        std::mt19937 random{1};
+        std::string stream;
+        for (int round = 0; round < 300; ++round) {
+            if (round % 140 == 0) {
+                box.mark();
+                stream += box.begin(true, true, true, true).definitions.text();
+            }
+            for (int i = 0; i < 500; ++i) {
+                const ActorAddress& to = actors[random() % actors.size()];
+                const std::string copy{to.path()};
+                box.put_interned(Tell{.target_path = copies ? copy : to.path(), .manifest = "m"});
+            }
+            std::vector<Slice> parts;
+            if (round % 10 == 5) box.sent(box.take(parts, 1U << 20U).bytes);
+            for (const Slice& part : parts) stream += part.text();
+        }
+        return stream;
+    };
+    EXPECT_TRUE(stream_of(false) == stream_of(true));
 }
 
 TEST_F(CompactTells, NameTheirNodeOrNobodyAsSender) {
@@ -228,6 +359,13 @@ TEST_F(CompactTells, ThatAreMalformedEndTheSession) {
     EXPECT_TRUE(refused({48, 0, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, 'm'}, "head"));
     EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/', 0xff}, "UTF-8"));
     EXPECT_TRUE(refused({48, number_5, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, 'm'}, "interned text 5"));
+    tell({"/user/a"}); // defines 0 and 1
+    send();
+    constexpr int number_0 = 1;
+    EXPECT_EQ(fault_of({48, number_0, 0, 0, number_0, 0, 0, number_0, 0, 0, 1, 't'}), "delivered");
+    EXPECT_TRUE(refused({48, number_0, 0, 0, number_0, 0, 0, number_0, 0, 0, 2, 't'}, "head"));
+    EXPECT_TRUE(refused({48, number_0, 0, 0, number_0, 0, 0, 4, 0, 0, 0}, "head"));
+    EXPECT_TRUE(refused({48, number_0, 0, 0, number_0, 0, 0, number_5, 0, 0, 0}, "interned text 5"));
     EXPECT_TRUE(refused({21, 252, 0, 0, 16, 0, 1, '/'}, "must be less than 1048576"));
     connect(false);
     EXPECT_TRUE(refused({48, one_byte, 0, 0, one_byte, 0, 0, 0, 0, 0, 0, '/', 'm'}, "not a tell"));

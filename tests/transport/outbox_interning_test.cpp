@@ -104,7 +104,7 @@ private:
     std::string text(std::uint32_t number) const {
         const DefinedText* const found = texts_.find(number);
         EXPECT_NE(found, nullptr) << number << " is not defined";
-        return std::string{found ? found->text.view() : "?"};
+        return std::string{found ? found->view() : "?"};
     }
     MemoryBudget budget_{64U << 20U};
     DefinedTexts texts_{budget_};

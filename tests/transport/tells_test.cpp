@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <map>
 #include <memory>
 #include <muster/wire/frame.hpp>
 #include <span>
@@ -18,6 +19,8 @@ namespace {
 using namespace std::chrono_literals;
 
 std::string numbered(int i) { return "number " + std::to_string(i); }
+
+std::span<const std::byte> chars_as_bytes(std::string_view text) { return std::as_bytes(std::span{text}); }
 
 /// Records the tells of each batch.
 struct BatchSink final : RemoteMessageSink {
@@ -101,6 +104,69 @@ TEST_P(Tells, ThatArriveTogetherReachTheSinkTogether) {
     sink->kept.clear();
     stop(*a);
     listening.value().reset();
+}
+
+TEST_P(Tells, OfABatchKeepTheOrderOfEachLane) {
+    auto a = node();
+    auto b = node();
+    const TellRoute route = a->transport->route(b->address());
+    route.tell(Told{}.tell());
+    ASSERT_TRUE(run_until([&] { return b->sink->count() == 1; }));
+    const ActorAddress ordinary = ActorAddress::of(b->address(), "/user/a").value();
+    const ActorAddress reply = ActorAddress::of(b->address(), "/temp/ask/1").value();
+    const ActorAddress urgent = ActorAddress::of(b->address(), "/user/urgent").value();
+    std::vector<std::string> texts(300);
+    std::vector<Tell> tells;
+    std::map<std::string, std::vector<std::string>> told;
+    for (std::size_t i = 0; i < texts.size(); ++i) {
+        const ActorAddress& to = i % 7 < 4 ? ordinary : i % 7 < 6 ? reply : urgent;
+        texts[i] = std::to_string(i);
+        tells.push_back(
+            {.target_path = to.path(), .payload = chars_as_bytes(texts[i]), .priority = to == urgent});
+        told[std::string{to.path()}].push_back(texts[i]);
+    }
+    EXPECT_EQ(route.tell_batch(tells).queued, tells.size());
+    ASSERT_TRUE(run_until([&] { return b->sink->count() == 1 + tells.size(); }));
+    std::map<std::string, std::vector<std::string>> got;
+    for (const auto& tell : b->sink->records()) got[tell.target_path].emplace_back(tell.payload.text());
+    got.erase(Told{}.path);
+    EXPECT_EQ(got, told);
+    stop(*a);
+    stop(*b);
+}
+
+TEST_P(Tells, ToKeptAddressesReachARestartedPeerUnderTheirNames) {
+    auto a = node();
+    auto b = node();
+    auto same_port = options();
+    same_port.listen_port = *b->address().port;
+    std::vector<ActorAddress> actors;
+    for (int i = 0; i < 20; ++i)
+        actors.push_back(ActorAddress::of(b->address(), "/user/" + std::to_string(i)).value());
+    const ActorAddress from = ActorAddress::of(a->address(), "/user/from").value();
+    const auto tell = [&](const ActorAddress& to) {
+        return a->transport->tell_actor(
+            to, {.target_path = to.path(), .payload = chars_as_bytes(to.path()), .sender_path = from.text()});
+    };
+    for (int life = 0; life < 3; ++life) {
+        for (std::size_t round = 1; round <= 3; ++round) {
+            for (const ActorAddress& to : actors) ASSERT_EQ(tell(to), TellResult::Queued);
+            ASSERT_TRUE(run_until([&] { return b->sink->count() == round * actors.size(); })) << life;
+        }
+        for (const auto& got : b->sink->records()) {
+            EXPECT_EQ(got.target_path, got.payload.text());
+            EXPECT_EQ(got.sender_path, from.text());
+        }
+        const UniqueAddress former = b->self();
+        stop(*b);
+        b = node(same_port);
+        b->transport->tell(a->address(), Told{}.tell());
+        ASSERT_TRUE(run_until([&] { return a->sink->count() == static_cast<std::size_t>(life) + 1; }));
+        ASSERT_NE(b->self(), former);
+        std::ranges::reverse(actors); // so that they get other numbers
+    }
+    stop(*a);
+    stop(*b);
 }
 
 TEST_P(Tells, OfABatchAreQueuedAsFarAsThereIsRoom) {

@@ -17,6 +17,17 @@ namespace muster {
 /// Of Tell::trace_context. A W3C traceparent has 55.
 inline constexpr std::size_t trace_context_bytes_max = 128;
 
+namespace detail {
+
+/// The number with which the path of an ask ends (wire.md, Asks), so that muster need not parse what it has
+/// written. It counts only for the path in whose memory `digits` lies.
+struct AskNumber {
+    const char* digits = nullptr;
+    std::uint64_t value = 0;
+};
+
+} // namespace detail
+
 /// One tell, as views: into the caller's memory when it is sent, into the frame's body when it was parsed.
 struct Tell {
     std::string_view target_path{};
@@ -34,6 +45,7 @@ struct Tell {
     /// Sends the tell on the priority lane, which is meant for system messages. That lane has its own queue
     /// (TcpTransportOptions::priority_bytes_max), credit and order, so its tells overtake ordinary ones.
     bool priority = false;
+    detail::AskNumber ask{}; ///< set by muster
 };
 
 /// A tell for later. It borrows what its Tell borrows; a copy of it, which is also what it is moved to, has
@@ -86,6 +98,7 @@ struct ReceivedTell {
     /// Null if the transport cannot pause. May be kept beyond the call, and used from any thread, by copying
     /// the shared pointer.
     const std::shared_ptr<DeliveryGate>* gate = nullptr;
+    detail::AskNumber ask{}; ///< set by muster
 
     /// Keeps the payload beyond the call, without copying it where that is possible.
     Slice retain() const { return payload_owner ? Slice{payload, payload_owner} : Slice::copy_of(payload); }

@@ -3,6 +3,7 @@
 
 #include "association.hpp"
 #include <algorithm>
+#include <unordered_set>
 #include <utility>
 
 namespace muster::transport {
@@ -35,13 +36,19 @@ std::shared_ptr<Association> AssociationTable::get(const Address& to) {
 }
 
 std::optional<TellResult> AssociationTable::tell(const ActorAddress& to, const Tell& tell) {
-    NumberHint* const number = &muster::detail::ActorAccess::path_number(to);
-    if (const AssociationCache::Lookup lookup{cache_, to}; lookup.found()) [[likely]]
-        return lookup.found()->tells().tell(tell, number);
+    const muster::detail::ActorNode* const node = muster::detail::ActorAccess::node(to);
+    if (!node) return std::nullopt;
+    if (const AssociationCache::Lookup lookup{cache_, *node}; lookup.found()) [[likely]]
+        return lookup.found()->tells().tell(tell);
+    return tell_uncached(to, tell);
+}
+
+[[gnu::noinline]] std::optional<TellResult> AssociationTable::tell_uncached(const ActorAddress& to,
+                                                                            const Tell& tell) {
     const std::shared_ptr<Association> association = get(to.node());
     if (!association) return std::nullopt;
     cache_.insert(to, *association);
-    return association->tells().tell(tell, number);
+    return association->tells().tell(tell);
 }
 
 std::shared_ptr<Association> AssociationTable::find(const Address& to) {
@@ -83,12 +90,19 @@ void AssociationTable::forget_dormant() {
     if (searched_ && now - *searched_ < dormant_search_interval) return;
     searched_ = now;
     const auto before = table_.size();
-    const auto is_unused = [](const auto& association) {
-        return association.use_count() == 1 && association->dormant();
-    };
-    // Asked twice, because a tell may come through the cache until the eviction.
+    // Nobody can put these into the cache, which takes a reference from get().
+    std::unordered_set<const Association*> unused;
+    for (const auto& [address, association] : table_)
+        if (association.use_count() == 1 && association->dormant()) unused.insert(association.get());
+    if (!cache_.evict([&](const Association* cached) { return unused.contains(cached); },
+                      [&](const Association* cached) { unused.erase(cached); })) {
+        searched_.reset();
+        return;
+    }
+    // Asked again, because a tell may come through the cache until the eviction.
     std::erase_if(table_, [&](const auto& entry) {
-        return is_unused(entry.second) && cache_.evict(entry.first) && is_unused(entry.second);
+        return unused.contains(entry.second.get()) && entry.second.use_count() == 1 &&
+               entry.second->dormant();
     });
     context_.counters.associations.add(-static_cast<std::int64_t>(before - table_.size()));
 }

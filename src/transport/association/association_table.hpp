@@ -44,6 +44,7 @@ public:
     const std::vector<Association*>& running() const noexcept { return running_; }
 
 private:
+    std::optional<TellResult> tell_uncached(const ActorAddress& to, const Tell& tell);
     void forget_dormant();
 
     Context& context_;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "defined_texts.hpp"
 
-#include "base/prefetch.hpp"
 #include <algorithm>
 
 namespace muster::transport {
@@ -10,7 +9,25 @@ namespace {
 /// About 5000 recipients. Credit then doubles with each round trip for as long as the sender uses it up.
 constexpr std::size_t text_credit_first = 512 * 1024;
 
+/// A block grows in steps of so many words, so that a text of similar length reuses it.
+constexpr std::size_t text_step_words = 4;
+
+std::size_t text_words(std::size_t bytes) noexcept {
+    constexpr std::size_t step = text_step_words * sizeof(std::uint64_t);
+    return (bytes + step - 1) / step * text_step_words;
+}
+
 } // namespace
+
+void DefinedText::assign(std::string_view text) {
+    if (!block_ || text_words(text.size()) != text_words(size_))
+        block_ = std::make_unique<std::uint64_t[]>(tags + text_words(text.size()));
+    std::ranges::copy(text, reinterpret_cast<char*>(block_.get() + tags));
+    size_ = static_cast<std::uint16_t>(text.size());
+    *target_tag() = *manifest_tag() = *sender_tag() = 0;
+    may_send_ = Verdict::Unknown;
+    is_ask_front_ = text.ends_with(wire::ask_path_front);
+}
 
 DefinedTexts::~DefinedTexts() {
     budget_.give_back(charge_of(bytes_));
@@ -33,8 +50,8 @@ DefinedTexts::Outcome DefinedTexts::define(std::uint32_t number, std::string_vie
     const DefinedText* const before = find(number);
     Bytes after = bytes_;
     std::size_t& changed = number < wire::interned_texts_max ? after.narrow : after.wide;
-    changed += text.size() + overhead_bytes + places * sizeof(void*);
-    if (before) changed -= before->text.size() + overhead_bytes;
+    changed += text.size() + overhead_bytes + places * sizeof(DefinedText);
+    if (before) changed -= before->view().size() + overhead_bytes;
     // Only growth needs room, or a full budget would refuse a change of nothing.
     if (charge_of(after) <= charge_of(bytes_))
         budget_.give_back(charge_of(bytes_) - charge_of(after));
@@ -42,21 +59,9 @@ DefinedTexts::Outcome DefinedTexts::define(std::uint32_t number, std::string_vie
         return Outcome::NoRoom;
     bytes_ = after;
     if (places) texts_.resize(std::size_t{number} + 1);
-    if (!before) texts_[number] = std::make_unique<DefinedText>();
-    DefinedText& defined = *texts_[number];
-    defined.text.assign(text);
-    defined.target_tag = defined.manifest_tag = defined.sender_tag = 0;
-    defined.may_send.reset();
+    places_ = static_cast<std::uint32_t>(texts_.size());
+    texts_[number].assign(text);
     return Outcome::Taken;
-}
-
-void DefinedTexts::prefetch(std::span<const std::uint32_t> numbers) const noexcept {
-    for (const std::uint32_t number : numbers) {
-        const DefinedText* const text = find(number);
-        if (!text) continue;
-        prefetch_line(text); // it may lie in two cache lines
-        prefetch_line(reinterpret_cast<const char*>(text) + sizeof(DefinedText) - 1);
-    }
 }
 
 } // namespace muster::transport

@@ -61,10 +61,13 @@ public:
         return next_slowly(out);
     }
 
-    /// The received bytes behind the last frame that next() gave. Empty while a frame is being assembled.
-    std::span<const std::byte> ahead() const noexcept {
-        return assembly_bytes_ == 0 ? current_.bytes() : std::span<const std::byte>{};
+    /// The received bytes behind the last frame that next() gave, with their length prefixes. Empty while a
+    /// frame is being assembled.
+    Frame ahead() const noexcept {
+        return assembly_bytes_ == 0 ? Frame{current_.bytes(), current_.owner(), true} : Frame{};
     }
+    /// Passes over whole frames of ahead().
+    void skip(std::size_t bytes) noexcept { current_.remove_prefix(bytes); }
 
     /// Takes up to `count` of the bytes that follow the last frame, without cutting them. Empty: feed() more.
     Slice take(std::size_t count) noexcept {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "intern_table.hpp"
 
+#include <algorithm>
 #include <cstring>
+#include <new>
 #include <utility>
 
 namespace muster::transport {
@@ -45,10 +47,56 @@ InternTable::Entry* InternTable::look_up(std::string_view text) const noexcept {
     return found == index_.end() ? nullptr : found->entry;
 }
 
+InternTable::Entry* InternTable::find(Role role, std::string_view text) noexcept {
+    if (const Place place = place_of(role, text)) {
+        if (const auto* const shortcut = shortcuts_.find(place, text.size()))
+            return &entry_of(shortcut->number);
+    } else if (Entry* const entry = recent(role, text); entry && same_text(entry->text.view(), text)) {
+        return entry;
+    }
+    Entry* const entry = look_up(text);
+    if (entry) remember(role, text, *entry);
+    return entry;
+}
+
+/// Lets use_known() find `entry` by this view of its text.
+void InternTable::remember(Role role, std::string_view text, Entry& entry) noexcept {
+    const Place place = place_of(role, text);
+    if (!place) {
+        recent(role, text) = &entry;
+        return;
+    }
+    drop_shortcut(entry);
+    try {
+        entry.shortcut = shortcuts_.make(place, size(), [this](const AddressShortcuts::Shortcut& former) {
+            drop_shortcut(entry_of(former.number));
+        });
+    } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch): the text is found by its hash
+    }
+    if (!entry.shortcut) return;
+    entry.shortcut->number = entry.number % wire::compact_texts_max;
+    entry.shortcut->size = text.size() % (2 * wire::interned_text_bytes_max);
+}
+
+/// Takes over the use that only the shortcut knows of. One that is more than 4 GiB ago may seem later than it
+/// was, which only keeps the number for longer.
+void InternTable::collect_use(Entry& entry) const noexcept {
+    const std::uint32_t used_at = entry.shortcut ? std::exchange(entry.shortcut->used_at, 0) : 0;
+    if (used_at == 0) return;
+    const std::uint32_t ago = static_cast<std::uint32_t>(in_frame_) - used_at;
+    use(entry, std::max(entry.used_until, in_frame_ - ago));
+}
+
+void InternTable::drop_shortcut(Entry& entry) const noexcept {
+    collect_use(entry);
+    if (entry.shortcut) *std::exchange(entry.shortcut, nullptr) = {};
+}
+
 InternTable::Entry* InternTable::add(Role role, std::string_view text, Position taken) {
     if (text.size() > wire::interned_text_bytes_max) return nullptr;
     const std::size_t hash = hash_of_text(text);
-    const bool wide = !narrow_.has_free() && role == Role::Target && credit_ != 0;
+    const bool wide =
+        !narrow_.has_free() && credit_ != 0 && (role == Role::Target || has_free_number(role, text));
     Range& range = wide ? wide_ : narrow_;
     if (!has_free_number(role, text) && !(seen_lately(hash) && make_room(range, text, taken))) return nullptr;
     Entry& entry = range.next_free();
@@ -58,13 +106,14 @@ InternTable::Entry* InternTable::add(Role role, std::string_view text, Position 
     entry.defined = true;
     use(entry, taken);
     if (wide) wide_bytes_ += cost_of(text);
+    remember(role, text, entry);
     return &entry;
 }
 
 /// Frees the number of one text that nobody needs any more. The peer keeps that text until the number is
 /// defined anew, so a wide one is freed only if `text` then fits the credit.
 bool InternTable::make_room(Range& range, std::string_view text, Position taken) {
-    Entry* const unused = range.next_unused(taken);
+    Entry* const unused = next_unused(range, taken);
     if (!unused) return false;
     if (is_wide(unused->number) && wide_bytes_ - unused->text.size() + text.size() > credit_) return false;
     remove(range, *unused);
@@ -83,10 +132,11 @@ InternTable::Entry& InternTable::Range::next_free() {
     return at(free.back());
 }
 
-InternTable::Entry* InternTable::Range::next_unused(Position taken) noexcept {
-    for (std::size_t looks = 0; looks < looks_max && size != 0; ++looks) {
-        Entry& entry = at(hand);
-        hand = (hand + 1) % size;
+InternTable::Entry* InternTable::next_unused(Range& range, Position taken) noexcept {
+    for (std::size_t looks = 0; looks < looks_max && range.size != 0; ++looks) {
+        Entry& entry = range.at(range.hand);
+        range.hand = (range.hand + 1) % range.size;
+        collect_use(entry);
         if (entry.defined && entry.used_until <= taken && !std::exchange(entry.used_again, false))
             return &entry;
     }
@@ -98,6 +148,8 @@ void InternTable::remove(Range& range, Entry& entry) noexcept {
     index_.erase(Slot{hash_of_text(entry.text.view()), &entry});
     if (is_wide(entry.number)) wide_bytes_ -= cost_of(entry.text.view());
     entry.defined = false;
+    drop_shortcut(entry);
+    for (auto& of_role : recent_) std::ranges::replace(of_role, &entry, nullptr);
     range.free.push_back(entry.number - range.first);
 }
 
@@ -109,9 +161,11 @@ bool InternTable::seen_lately(std::size_t hash) {
 
 void InternTable::forget_before(Position taken) {
     for (Range* range : {&narrow_, &wide_})
-        for (std::uint32_t i = 0; i < range->size; ++i)
-            if (Entry& entry = range->at(i); entry.defined && entry.used_until <= taken)
-                remove(*range, entry);
+        for (std::uint32_t i = 0; i < range->size; ++i) {
+            Entry& entry = range->at(i);
+            collect_use(entry);
+            if (entry.defined && entry.used_until <= taken) remove(*range, entry);
+        }
     if (index_.empty()) clear();
 }
 

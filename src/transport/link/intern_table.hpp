@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The texts that the sender's side of a lane has given numbers (wire.md, Interned tells).
+#include "address_shortcuts.hpp"
 #include "small_memory.hpp"
 #include "small_text.hpp"
 #include "wire/compact_tell.hpp"
@@ -16,11 +17,15 @@
 
 namespace muster::transport {
 
-/// Any text may get one of the 4096 narrow numbers. Recipients also get wide ones, within the peer's credit.
+/// Any text may get one of the 4096 narrow numbers. Recipients also get wide ones, within the peer's credit,
+/// and so do senders that are ActorAddresses.
 ///
 /// A number is given to another text only when no unsent frame uses it, and then to the place of a text that
 /// was not used for long (second chance). While all numbers are taken a text gets one on its second use
 /// within a short while: thousands of recipients that are told in turn would otherwise be defined each time.
+///
+/// A text is found by its shortcut, among the recent ones, or by its hash. The way has no effect on which
+/// texts have numbers: it depends on memory addresses, and a simulation must not.
 ///
 /// Where a frame lies in the queue is said as the bytes that were ever accepted up to its end. Not
 /// thread-safe.
@@ -32,11 +37,12 @@ public:
 
     /// Keeps its address until clear().
     struct alignas(64) Entry {
-        Position used_until = 0; ///< the end of the last frame with its number
+        Position used_until = 0;                        ///< the end of the last frame with its number
+        AddressShortcuts::Shortcut* shortcut = nullptr; ///< may know of a later use
         std::uint32_t number = 0;
         bool defined = false;
         bool used_again = false; ///< since the search for a place last passed
-        SmallText<48> text;
+        SmallText<40> text;
     };
 
     /// The entry of `number` if that means `text`, else null. Any number may be tried.
@@ -46,13 +52,27 @@ public:
         Entry& entry = range.at(number - range.first);
         return entry.defined && same_text(entry.text.view(), text) ? &entry : nullptr;
     }
-    /// Null when it has no number. Tells have few manifests, so the last one is tried first.
-    Entry* find(Role role, std::string_view text) noexcept {
-        if (role != Role::Manifest) return look_up(text);
-        if (Entry* const last = check(last_manifest_, text)) return last;
-        Entry* const entry = look_up(text);
-        if (entry) last_manifest_ = entry->number;
-        return entry;
+    /// Null when it has no number.
+    Entry* find(Role role, std::string_view text) noexcept;
+
+    static constexpr std::uint32_t unknown = ~std::uint32_t{0};
+    /// The next frame begins at `begin`.
+    void begin_frame(Position begin) noexcept { in_frame_ = (begin + 1) | 1U; }
+    /// The number of `text`, which that frame uses; `unknown` if only find() can tell. Does not read the view
+    /// of an ActorAddress.
+    [[gnu::always_inline]] std::uint32_t use_known(Role role, std::string_view text) noexcept {
+        if (const Place place = place_of(role, text)) {
+            AddressShortcuts::Shortcut* const shortcut = shortcuts_.find(place, text.size());
+            if (!shortcut) return unknown;
+            shortcut->used_at = static_cast<std::uint32_t>(in_frame_);
+            return shortcut->number;
+        }
+        Entry* const entry = recent(role, text);
+        return entry && same_text(entry->text.view(), text) ? use_in_frame(*entry) : unknown;
+    }
+    std::uint32_t use_in_frame(Entry& entry) const noexcept {
+        use(entry, in_frame_);
+        return entry.number;
     }
     /// The frame that ends at `until` has its number.
     static void use(Entry& entry, Position until) noexcept {
@@ -64,7 +84,7 @@ public:
     Entry* add(Role role, std::string_view text, Position taken);
     /// Whether add() has a number for `text` that no other text has to give up.
     bool has_free_number(Role role, std::string_view text) const noexcept {
-        return narrow_.has_free() || (role == Role::Target && wide_.has_free() && has_credit(cost_of(text)));
+        return narrow_.has_free() || (wide_.has_free() && has_credit(role, text));
     }
     /// What the wide numbers may cost the peer, in bytes. 0 after clear().
     void set_credit(std::uint64_t bytes) noexcept { credit_ = bytes; }
@@ -74,6 +94,7 @@ public:
 
     std::size_t size() const noexcept { return index_.size(); }
     bool has_wide_numbers() const noexcept { return wide_bytes_ != 0; }
+    std::size_t shortcut_bytes() const noexcept { return shortcuts_.bytes(); }
     /// Calls `visit(const Entry&)` for each, in the order of numbers.
     template <class Visit>
     void for_each(Visit visit) const {
@@ -83,6 +104,8 @@ public:
     }
 
 private:
+    using Place = AddressShortcuts::Place;
+
     /// Places that a search for one looks at: what it costs has a limit.
     static constexpr std::size_t looks_max = 64;
     static constexpr std::size_t doors = 4096;
@@ -96,7 +119,6 @@ private:
         }
         bool has_free() const noexcept { return !free.empty() || size < size_max; }
         Entry& next_free();
-        Entry* next_unused(Position taken) noexcept;
 
         std::uint32_t first;
         std::uint32_t size_max;
@@ -136,16 +158,37 @@ private:
         return text.size() + wire::text_overhead_bytes;
     }
     const Range& range_of(std::uint32_t number) const noexcept { return is_wide(number) ? wide_ : narrow_; }
-    bool has_credit(std::size_t bytes) const noexcept { return wide_bytes_ + bytes <= credit_; }
+    Entry& entry_of(std::uint32_t number) const noexcept {
+        return range_of(number).at(number - range_of(number).first);
+    }
+    /// Senders leave the last quarter to recipients, whose numbers also save the peer a look-up.
+    bool has_credit(Role role, std::string_view text) const noexcept {
+        if (role == Role::Target) return wide_bytes_ + cost_of(text) <= credit_;
+        return wide_bytes_ + cost_of(text) <= credit_ - credit_ / 4 && place_of(role, text);
+    }
+    [[gnu::always_inline]] static Place place_of(Role role, std::string_view text) noexcept {
+        return role == Role::Manifest ? Place{} : Place::of(text);
+    }
+    /// Callers tend to keep a text where it is, so its address chooses the place.
+    Entry*& recent(Role role, std::string_view text) noexcept {
+        const std::uint64_t mixed = reinterpret_cast<std::uintptr_t>(text.data()) * 0x9e37'79b9'7f4a'7c15;
+        return recent_[static_cast<std::size_t>(role)][mixed >> 62U];
+    }
+    void remember(Role role, std::string_view text, Entry& entry) noexcept;
+    void collect_use(Entry& entry) const noexcept;
+    void drop_shortcut(Entry& entry) const noexcept;
+    Entry* next_unused(Range& range, Position taken) noexcept;
     Entry* look_up(std::string_view text) const noexcept;
     bool seen_lately(std::size_t hash);
     bool make_room(Range& range, std::string_view text, Position taken);
     void remove(Range& range, Entry& entry) noexcept;
 
+    Position in_frame_ = 1; // an odd position inside the latest frame
+    AddressShortcuts shortcuts_;
+    std::array<std::array<Entry*, 4>, 3> recent_{}; // by role; defined or null
     Range narrow_{0, wire::interned_texts_max};
     Range wide_{wire::interned_texts_max, wire::compact_texts_max};
     boost::unordered_flat_set<Slot, Hash, Equal> index_;
-    std::uint32_t last_manifest_ = 0;
     std::uint64_t credit_ = 0;
     std::uint64_t wide_bytes_ = 0;    // of the credit
     std::vector<std::uint16_t> door_; // parts of the hashes of texts seen without a number

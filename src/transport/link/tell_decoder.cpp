@@ -128,8 +128,7 @@ TellDecoder::Outcome TellDecoder::undelivered(const wire::InternedTell& tell, Li
     if (undefined)
         return malformed_tell(
             fmt::format("InternedTell uses interned text {} before its Define frame", *undefined), out);
-    if (sender && !reader_.admits(sender->text.view()))
-        return foreign("InternedTell", sender->text.view(), out);
+    if (sender && !reader_.admits(sender->view())) return foreign("InternedTell", sender->view(), out);
     return malformed_tell("InternedTell lacks the id of its ask", out);
 }
 
@@ -146,7 +145,7 @@ TellDecoder::Outcome TellDecoder::undelivered_compact(std::span<const std::byte>
             last = {text.bytes, text.value};
             if (!wire::is_utf8(last)) return malformed_tell("CompactTell has a text that is not UTF-8", out);
         } else if (const DefinedText* const defined = reader_.texts().find(text.value)) {
-            last = defined->text.view();
+            last = defined->view();
         } else {
             return malformed_tell(
                 fmt::format("CompactTell uses interned text {} before its Define frame", text.value), out);

@@ -46,29 +46,87 @@ bool TellReader::read(std::span<const std::byte> body, ReceivedTell& out) {
     return true;
 }
 
-void TellReader::prefetch(std::span<const std::byte> stream, std::size_t count) const noexcept {
-    if (!texts_.are_many()) return;
-    std::array<std::uint32_t, 2 * std::size_t{TurnBudget::light_per_look}> numbers{};
-    std::size_t found = 0;
-    for (count = std::min(count, numbers.size() / 2); count != 0 && stream.size() > wire::frame_header_bytes;
-         --count) {
-        const std::size_t bytes = wire::get_frame_length(stream.data());
-        stream = stream.subspan(wire::frame_header_bytes);
-        if (bytes > stream.size()) break;
-        if (wire::is_compact_tell(stream.first(bytes))) {
-            for (const auto& text :
-                 {wire::compact_word(stream.data(), 0), wire::compact_word(stream.data(), 2)})
-                if (text.form == wire::CompactText::Form::Number) numbers[found++] = text.value;
-        }
-        stream = stream.subspan(bytes);
+/// Passes over up to `count` frames.
+void TellReader::prefetch(const std::byte* from, const std::byte* end, std::size_t count) const noexcept {
+    constexpr std::ptrdiff_t head_bytes = wire::frame_header_bytes + wire::compact_head_bytes;
+    for (; count != 0 && end - from >= head_bytes; --count) {
+        const std::byte* const body = from + wire::frame_header_bytes;
+        texts_.prefetch(wire::compact_word(body, 0).value); // harmless if it is no number
+        texts_.prefetch(wire::compact_word(body, 2).value);
+        from =
+            body + std::min<std::size_t>(wire::get_frame_length(from), static_cast<std::size_t>(end - body));
     }
-    texts_.prefetch(std::span{numbers}.first(found));
+}
+
+[[gnu::always_inline]] inline bool TellReader::may_send(DefinedText& sender) const {
+    return sender.may_send([this](std::string_view text) { return senders_.allow(text); });
+}
+
+/// The usual CompactTell, whose texts are all numbers. False for others, too.
+[[gnu::always_inline]] inline bool TellReader::read_numbers(std::span<const std::byte> body,
+                                                            ReceivedTell& out) {
+    using Form = wire::CompactText::Form;
+    const wire::CompactText to = wire::compact_word(body.data(), 0);
+    const wire::CompactText type = wire::compact_word(body.data(), 1);
+    const wire::CompactText from = wire::compact_word(body.data(), 2);
+    const auto trace_bytes = std::to_integer<std::size_t>(body[wire::compact_head_bytes - 1]);
+    const std::span<const std::byte> rest = body.subspan(wire::compact_head_bytes);
+    if (to.form != Form::Number || type.form != Form::Number ||
+        trace_bytes > std::min(rest.size(), trace_context_bytes_max))
+        return false;
+    DefinedText* const target = texts_.find(to.value);
+    DefinedText* const manifest = texts_.find(type.value);
+    if (!target || !manifest) return false;
+    if (from.form == Form::Number) {
+        DefinedText* const sender = texts_.find(from.value);
+        if (!sender || !may_send(*sender)) return false;
+        out.sender_path.emplace(sender->view());
+        out.sender_tag = sender->sender_tag();
+    } else {
+        if (from.form != Form::Absent || from.value != 0) return false;
+        out.sender_path.reset();
+        out.sender_tag = nullptr;
+    }
+    out.target_path = target->view();
+    out.target_tag = target->target_tag();
+    out.manifest = manifest->view();
+    out.manifest_tag = manifest->manifest_tag();
+    out.trace_context = rest.first(trace_bytes);
+    out.payload = rest.subspan(trace_bytes);
+    out.from = &peer_;
+    out.ask.digits = nullptr;
+    return true;
+}
+
+TellReader::Run TellReader::read_run(std::span<const std::byte> stream, std::size_t body_bytes_max,
+                                     std::span<ReceivedTell> out) {
+    if (!takes_compact_) return {};
+    const std::byte* in = stream.data();
+    const std::byte* const end = in + stream.size();
+    const bool prefetches = texts_.are_many() && out.size() > 1;
+    if (prefetches && in != prefetched_) prefetch(in, end, out.size());
+    std::size_t count = 0;
+    for (; count != out.size() && static_cast<std::size_t>(end - in) > wire::frame_header_bytes; ++count) {
+        const std::byte* const begin = in + wire::frame_header_bytes;
+        const std::size_t bytes = wire::get_frame_length(in);
+        if (bytes > std::min(static_cast<std::size_t>(end - begin), body_bytes_max)) break;
+        const std::span<const std::byte> body{begin, bytes};
+        if (!wire::is_compact_tell(body)) break;
+        if (!read_numbers(body, out[count]) && !read_compact(body, out[count])) break;
+        in = begin + bytes;
+    }
+    if (prefetches && count == out.size()) {
+        prefetch(in, end, batch_max);
+        prefetched_ = in;
+    }
+    return {count, static_cast<std::size_t>(in - stream.data())};
 }
 
 /// False for an undefined number, and for an inline text that is not UTF-8. `defined` is null if it is
 /// inline.
 [[gnu::always_inline]] inline bool TellReader::resolve(const wire::CompactText& text, std::string_view& shown,
-                                                       DefinedText*& defined) {
+                                                       DefinedText*& defined,
+                                                       muster::detail::AskNumber& ask) {
     if (text.form == wire::CompactText::Form::Inline) {
         defined = nullptr;
         shown = {text.bytes, text.value};
@@ -76,14 +134,11 @@ void TellReader::prefetch(std::span<const std::byte> stream, std::size_t count) 
     }
     defined = texts_.find(text.value);
     if (!defined) return false;
-    shown = defined->text.view();
-    if (text.form == wire::CompactText::Form::Question) shown = numbered(shown, text.question);
+    shown = defined->view();
+    if (text.form != wire::CompactText::Form::Question) return true;
+    shown = numbered(shown, text.question);
+    if (defined->is_ask_front()) ask = {shown.data() + defined->view().size(), text.question};
     return true;
-}
-
-[[gnu::always_inline]] inline bool TellReader::may_send(DefinedText& sender) const {
-    if (!sender.may_send) sender.may_send = senders_.allow(sender.text.view());
-    return *sender.may_send;
 }
 
 bool TellReader::read_compact(std::span<const std::byte> body, ReceivedTell& out) {
@@ -91,13 +146,14 @@ bool TellReader::read_compact(std::span<const std::byte> body, ReceivedTell& out
     wire::CompactTell tell;
     DefinedText* target = nullptr;
     DefinedText* manifest = nullptr;
-    if (!wire::parse_compact_tell(body, tell) || !resolve(tell.target, out.target_path, target) ||
-        !resolve(tell.manifest, out.manifest, manifest))
+    out.ask = {};
+    if (!wire::parse_compact_tell(body, tell) || !resolve(tell.target, out.target_path, target, out.ask) ||
+        !resolve(tell.manifest, out.manifest, manifest, out.ask))
         return false;
     out.payload = tell.payload;
     out.from = &peer_;
-    out.target_tag = tell.target.form == Form::Number ? &target->target_tag : nullptr;
-    out.manifest_tag = manifest ? &manifest->manifest_tag : nullptr;
+    out.target_tag = tell.target.form == Form::Number ? target->target_tag() : nullptr;
+    out.manifest_tag = manifest ? manifest->manifest_tag() : nullptr;
     out.trace_context = tell.trace_context;
     out.sender_tag = nullptr;
     if (tell.sender.form == Form::Absent) {
@@ -105,9 +161,9 @@ bool TellReader::read_compact(std::span<const std::byte> body, ReceivedTell& out
         return true;
     }
     DefinedText* sender = nullptr;
-    if (!resolve(tell.sender, out.sender_path.emplace(), sender)) return false;
+    if (!resolve(tell.sender, out.sender_path.emplace(), sender, out.ask)) return false;
     if (!sender) return senders_.allow(*out.sender_path);
-    if (tell.sender.form == Form::Number) out.sender_tag = &sender->sender_tag;
+    if (tell.sender.form == Form::Number) out.sender_tag = sender->sender_tag();
     return may_send(*sender);
 }
 
@@ -146,11 +202,10 @@ bool TellReader::read_question(wire::InternedTellView view, std::span<const std:
 }
 
 std::string_view TellReader::numbered(std::string_view front, std::uint64_t number) {
-    constexpr std::size_t ring = 2 * std::size_t{TurnBudget::light_per_look};
+    constexpr std::size_t ring = 2 * (batch_max + 1);
     if (made_.size() < ring) made_.resize(ring);
     std::string& room = made_[next_made_++ % ring];
-    constexpr std::size_t digits_max = 20;
-    if (room.size() < front.size() + digits_max) room.resize(front.size() + digits_max);
+    if (room.size() < front.size() + wire::ask_digits_max) room.resize(front.size() + wire::ask_digits_max);
     const auto out = std::as_writable_bytes(std::span{room});
     copy_small(out.data(), std::as_bytes(std::span{front}));
     return {room.data(), std::to_chars(room.data() + front.size(), room.data() + room.size(), number).ptr};
@@ -163,20 +218,21 @@ bool TellReader::show(const wire::InternedTellView& view, std::span<const std::b
     if (!target || !manifest) return false;
     // Member by member, and the payload by itself: to copy as a whole what was just written in pieces makes
     // the processor wait for longer than all else here takes.
-    out.target_path = target->text.view();
-    out.manifest = manifest->text.view();
+    out.target_path = target->view();
+    out.manifest = manifest->view();
     out.payload = payload;
     out.from = &peer_;
-    out.target_tag = &target->target_tag;
-    out.manifest_tag = &manifest->manifest_tag;
+    out.target_tag = target->target_tag();
+    out.manifest_tag = manifest->manifest_tag();
     out.sender_path.reset();
     out.sender_tag = nullptr;
     out.trace_context = {};
+    out.ask = {};
     if (!view.sender) return true;
     DefinedText* const sender = texts_.find(*view.sender);
     if (!sender) return false;
-    out.sender_path = sender->text.view();
-    out.sender_tag = &sender->sender_tag;
+    out.sender_path = sender->view();
+    out.sender_tag = sender->sender_tag();
     return may_send(*sender);
 }
 

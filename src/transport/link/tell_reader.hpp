@@ -30,10 +30,17 @@ public:
         texts_.widen(credits);
     }
     bool takes_compact_tells() const noexcept { return takes_compact_; }
-    /// Starts to load the recipients and senders of the first `count` frames in `stream`, so that their cache
-    /// misses overlap.
-    void prefetch(std::span<const std::byte> stream, std::size_t count) const noexcept;
 
+    /// Tells whose views are valid together.
+    static constexpr std::size_t batch_max = TurnBudget::light_per_look;
+    struct Run {
+        std::size_t tells = 0;
+        std::size_t bytes = 0;
+    };
+    /// Does what read() does for the whole CompactTells with which `stream` begins, as many as fit `out`.
+    /// Stops before any frame that is another, above `body_bytes_max` or not to be delivered. Also starts to
+    /// load the texts of the next batch, so that their cache misses overlap with the delivery of this one.
+    Run read_run(std::span<const std::byte> stream, std::size_t body_bytes_max, std::span<ReceivedTell> out);
     /// Whether the frame in `body` is a tell that may be delivered, which `out` then shows: its sender is of
     /// the peer, or nobody, and its numbers are defined. `out` says nothing of who owns the payload.
     bool read(std::span<const std::byte> body, ReceivedTell& out);
@@ -59,8 +66,11 @@ public:
     }
 
 private:
+    void prefetch(const std::byte* from, const std::byte* end, std::size_t count) const noexcept;
+    bool read_numbers(std::span<const std::byte> body, ReceivedTell& out);
     bool read_compact(std::span<const std::byte> body, ReceivedTell& out);
-    bool resolve(const wire::CompactText& text, std::string_view& shown, DefinedText*& defined);
+    bool resolve(const wire::CompactText& text, std::string_view& shown, DefinedText*& defined,
+                 muster::detail::AskNumber& ask);
     bool may_send(DefinedText& sender) const;
     bool read_interned(std::span<const std::byte> body, ReceivedTell& out);
     bool read_question(wire::InternedTellView view, std::span<const std::byte> payload, ReceivedTell& out);
@@ -76,7 +86,9 @@ private:
     bool takes_questions_ = false;
     bool takes_traces_ = false;
     bool takes_compact_ = false;
-    /// Texts with a number behind them, in a ring: those of two tells of each place in a batch.
+    const std::byte* prefetched_ = nullptr; ///< where the next run is expected to begin; only compared
+    /// Texts with a number behind them, in a ring: two for each tell of a batch, and for one that is read
+    /// twice.
     std::vector<std::string> made_;
     std::size_t next_made_ = 0;
 };

@@ -64,7 +64,6 @@ bool LaneDelivery::grant() {
 
 /// Takes about `count` tells or frames. Empty: there may be more.
 std::optional<DeliveryStop> LaneDelivery::collect(std::size_t count) {
-    decoder_.reader().prefetch(reader_.ahead(), count);
     FrameReader::Frame frame;
     for (; count != 0; --count) {
         if (closed_) [[unlikely]]
@@ -75,6 +74,8 @@ std::optional<DeliveryStop> LaneDelivery::collect(std::size_t count) {
         } else if (decoder_.assembly().waits_for_room()) [[unlikely]] {
             carry_out(decoder_.settle(acquainted_, actions_));
             if (decoder_.assembly().waits_for_room()) return DeliveryStop::NoMemory;
+        } else if (const std::size_t tells = take_run(count); tells != 0) {
+            count -= tells - 1;
         } else {
             for (FrameReader::Next next; (next = reader_.next(frame)) != FrameReader::Next::Frame;)
                 if (const auto stop = refill(next)) return stop;
@@ -103,6 +104,20 @@ std::optional<DeliveryStop> LaneDelivery::refill(FrameReader::Next why) {
         carry_out(no_room_fault(reader_.claimed(), context_.assembly.bytes(), actions_));
     }
     return DeliveryStop::Idle;
+}
+
+/// Takes up to `count` compact tells that follow each other in the receive buffer. Returns how many.
+std::size_t LaneDelivery::take_run(std::size_t count) {
+    const FrameReader::Frame frames = reader_.ahead();
+    if (!tells_.can_share(frames) || tells_.parts_with(frames)) return 0;
+    const TellReader::Run run =
+        decoder_.reader().read_run(frames.body, reader_.frame_bytes_max(), tells_.next_run(count));
+    if (run.tells == 0) return 0;
+    tells_.add_run(run.tells, frames);
+    reader_.skip(run.bytes);
+    frames_ += run.tells;
+    delivered_ += run.tells;
+    return run.tells;
 }
 
 void LaneDelivery::take(const FrameReader::Frame& frame) {

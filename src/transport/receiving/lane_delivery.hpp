@@ -40,6 +40,7 @@ private:
     bool grant();
     std::optional<DeliveryStop> collect(std::size_t count);
     std::optional<DeliveryStop> refill(FrameReader::Next why);
+    std::size_t take_run(std::size_t count);
     void take(const FrameReader::Frame& frame);
     void carry_out(TellDecoder::Outcome outcome);
     void note_shortage();

@@ -3,7 +3,9 @@
 /// The way of received tells to the sink.
 #include "receive_budget.hpp"
 #include "transport/common/context.hpp"
-#include "transport/link/turn_budget.hpp"
+#include "transport/link/frame_reader.hpp"
+#include "transport/link/tell_reader.hpp"
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <span>
@@ -33,7 +35,7 @@ private:
 class TellDelivery {
 public:
     /// As many as are handled between two looks at the clock.
-    static constexpr std::size_t batch_max = TurnBudget::light_per_look;
+    static constexpr std::size_t batch_max = TellReader::batch_max;
 
     explicit TellDelivery(Context& context) noexcept : context_(context) {}
     ~TellDelivery() { drop_hold(); }
@@ -74,6 +76,20 @@ public:
         if (&place != &tell) place = tell;
         place.payload_owner = hold_;
         place.gate = &gate_;
+    }
+    /// The places for up to `count` tells that lie in one receive buffer.
+    std::span<ReceivedTell> next_run(std::size_t count) noexcept {
+        return std::span{batch_}.subspan(count_, std::min(count, batch_max - count_));
+    }
+    /// Collects the first `count` of those, which lie in `frames`. It can_share(), and not parts_with().
+    void add_run(std::size_t count, const FrameReader::Frame& frames) {
+        if (!hold_ || hold_->source() != frames.owner) [[unlikely]]
+            hold(*frames.owner);
+        for (ReceivedTell& tell : next_run(count)) {
+            tell.payload_owner = hold_;
+            tell.gate = &gate_;
+        }
+        count_ += count;
     }
     /// Hands over a tell that lies in `memory`. Call flush() before.
     template <class Peer>

@@ -11,16 +11,6 @@ constexpr std::size_t referred_bytes_min = 32 * 1024;
 
 // --- any thread
 
-TellResult LaneQueue::tell(const Tell& tell, NumberHint* target) {
-    if (takes_small_at_once()) [[likely]] {
-        const std::optional<Outbox::Put> put = outbox_.put_interned(tell, target);
-        if (put == Outbox::Put::Queued) [[likely]]
-            return TellResult::Queued;
-        if (put) return answer(*put);
-    }
-    return tell_plain(tell);
-}
-
 TellBatchResult LaneQueue::tell_batch(std::span<const Tell> tells) {
     TellBatchResult done{0, TellResult::Queued};
     while (done.last == TellResult::Queued && done.queued < tells.size()) {

@@ -34,8 +34,15 @@ public:
         : owner_(owner), lifeline_(lifeline), outbox_(std::move(chunks), limits),
           large_(outbox_, tell_bytes_max) {}
 
-    /// `target`, if any, is where the caller caches the number of the target path.
-    TellResult tell(const Tell& tell, NumberHint* target = nullptr);
+    TellResult tell(const Tell& tell) {
+        if (takes_small_at_once()) [[likely]] {
+            const std::optional<Outbox::Put> put = outbox_.put_interned(tell);
+            if (put == Outbox::Put::Queued) [[likely]]
+                return TellResult::Queued;
+            if (put) return answer(*put);
+        }
+        return tell_plain(tell);
+    }
     TellBatchResult tell_batch(std::span<const Tell> tells);
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The unsent tells of one association: written by any thread, emptied by its writer on the Runtime's thread.
+#include "base/brief_mutex.hpp"
 #include "base/mutants.hpp"
 #include "transport/link/intern_table.hpp"
 #include <atomic>
@@ -17,9 +18,6 @@
 #include <vector>
 
 namespace muster::transport {
-
-/// The number that a text had when it was last used. It may be stale, or of another lane.
-using NumberHint = std::atomic<std::uint32_t>;
 
 /// Frames in the order in which they were accepted, packed back to back into chunks of the Runtime's pool, so
 /// that the writer sends hundreds of them as one piece. A large frame runs on from chunk to chunk: recycled
@@ -66,7 +64,7 @@ public:
     };
     Puts put_interned(std::span<const Tell> tells);
     /// The same for one tell. Nothing when it has to be put another way.
-    std::optional<Put> put_interned(const Tell& tell, NumberHint* target = nullptr);
+    std::optional<Put> put_interned(const Tell& tell);
     /// Puts one frame that tells the first of `targets` the same: as many as have numbers. `tell` has no
     /// target, and its payload an owner if it is larger than whole_bytes_max. `tells` says for how many it
     /// was; none when they have to be told one by one.
@@ -200,10 +198,14 @@ private:
     std::size_t queued_bytes() const noexcept { return bytes_ + tail_bytes(); }
     std::uint64_t accepted_bytes() const noexcept { return sealed_bytes_ + tail_bytes(); }
     bool is_small(const Tell& tell) const noexcept;
-    std::optional<Put> encode(const Tell& tell, NumberHint* target);
-    bool define(Texts& texts);
-    bool may_add(const Text& text) noexcept;
-    Put put_compact(const Tell& tell, const Texts& texts, bool has_room);
+    std::optional<Put> encode(const Tell& tell);
+    std::optional<Put> encode_looking_up(const Tell& tell, std::uint32_t target, std::uint32_t manifest,
+                                         std::uint32_t sender);
+    std::optional<Put> encode_defining(const Tell& tell, bool replaces);
+    wire::CompactText name(InternTable::Role role, std::string_view text, std::uint32_t known,
+                           const Tell& tell);
+    bool define(Texts& texts, bool replaces);
+    Put put_compact(const wire::CompactTell& frame, bool has_room);
     Put put_numbered(const Tell& tell, const Texts& texts, bool has_room);
     Put put_plain(const Tell& tell, bool has_room);
     void forget_unused_texts();
@@ -225,7 +227,7 @@ private:
     Batch drop_pieces(std::uint64_t before);
     void release_memory() noexcept;
 
-    mutable std::mutex mutex_;
+    mutable BriefMutex mutex_;
     const std::shared_ptr<ChunkPool> chunks_;
     const Limits limits_;
     // Both without what is in the tail only: a tell changes one number.
@@ -239,7 +241,7 @@ private:
     InternTable texts_;
     bool compact_ = false;
     std::uint64_t compact_until_ = 0; // the end of the last CompactTell
-    std::uint32_t misses_ = 0;        // of texts for which no number was free
+    std::uint32_t misses_ = 0;        // tells with a text for which no number was free
     bool takes_all_ = false;
     std::uint64_t told_all_until_ = 0; // the end of the last TellAll
     bool takes_questions_ = false;

@@ -17,7 +17,7 @@ using Role = InternTable::Role;
 /// A target, manifest or sender of the tell that is being encoded.
 struct Outbox::Text {
     /// One look-up at most. The path of an ask is used once, so only what precedes its number is interned.
-    [[gnu::always_inline]] void find(InternTable& table, bool splits) noexcept {
+    void find(InternTable& table, bool splits) noexcept {
         if (const auto parts = splits ? wire::split_ask_path(whole) : std::nullopt) {
             interned = parts->front;
             question = parts->number;
@@ -26,7 +26,7 @@ struct Outbox::Text {
     }
     bool is_missing() const noexcept { return present && !entry; }
     bool has_question() const noexcept { return interned.size() != whole.size(); }
-    [[gnu::always_inline]] wire::CompactText compact() const noexcept {
+    wire::CompactText compact() const noexcept {
         using Form = wire::CompactText::Form;
         if (entry) return {has_question() ? Form::Question : Form::Number, entry->number, question};
         if (!present) return {};
@@ -53,12 +53,8 @@ struct Outbox::Texts {
         : target{Role::Target, true, tell.target_path}, manifest{Role::Manifest, true, tell.manifest},
           sender{Role::Sender, tell.sender_path.has_value(), tell.sender_path.value_or(std::string_view{})} {}
 
-    [[gnu::always_inline]] void find(InternTable& table, NumberHint* hint) noexcept {
-        if (hint) target.entry = table.check(hint->load(std::memory_order_relaxed), target.whole);
-        if (!target.entry) {
-            target.find(table, true);
-            if (hint && target.entry) hint->store(target.entry->number, std::memory_order_relaxed);
-        }
+    void find(InternTable& table) noexcept {
+        target.find(table, true);
         manifest.find(table, false);
         if (sender.present) sender.find(table, true);
     }
@@ -100,6 +96,46 @@ constexpr std::uint32_t misses_per_attempt = 31;
 
 } // namespace
 
+/// Whether it fits one piece and the peer's limit in every encoding.
+[[gnu::always_inline]] inline bool Outbox::is_small(const Tell& tell) const noexcept {
+    const std::size_t bytes = small_head_bytes_max + tell.target_path.size() + tell.manifest.size() +
+                              (tell.sender_path ? tell.sender_path->size() : 0) + tell.trace_context.size() +
+                              tell.payload.size();
+    return bytes <= std::min(whole_bytes_max, limits_.body_bytes_max) &&
+           tell.trace_context.size() <= (compact_ ? trace_context_bytes_max : 0);
+}
+
+[[gnu::always_inline]] inline Outbox::Put Outbox::put_compact(const wire::CompactTell& frame, bool has_room) {
+    const std::size_t bytes = wire::compact_frame_bytes(frame);
+    if (!has_room && !takes(bytes)) [[unlikely]]
+        return refusal(bytes);
+    copy_small(wire::write_compact_head(room_for(bytes), frame, bytes), frame.payload);
+    wrote(bytes, 1);
+    compact_until_ = accepted_bytes();
+    return accepted();
+}
+
+/// Nothing when the tell has to be put another way.
+[[gnu::always_inline]] inline std::optional<Outbox::Put> Outbox::encode(const Tell& tell) {
+    using Form = wire::CompactText::Form;
+    if (!interning_.load(std::memory_order_relaxed) || !is_small(tell)) [[unlikely]]
+        return std::nullopt;
+    if (!compact_) [[unlikely]]
+        return encode_defining(tell, true);
+    texts_.begin_frame(accepted_bytes());
+    const std::uint32_t target = texts_.use_known(Role::Target, tell.target_path);
+    const std::uint32_t sender = tell.sender_path ? texts_.use_known(Role::Sender, *tell.sender_path) : 0;
+    const std::uint32_t manifest = texts_.use_known(Role::Manifest, tell.manifest);
+    if ((target | manifest | sender) == InternTable::unknown) [[unlikely]]
+        return encode_looking_up(tell, target, manifest, sender);
+    return put_compact({{Form::Number, target},
+                        {Form::Number, manifest},
+                        {tell.sender_path ? Form::Number : Form::Absent, sender},
+                        tell.trace_context,
+                        tell.payload},
+                       false);
+}
+
 Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
     Puts done;
     while (done.tells < tells.size() && interning_.load(std::memory_order_relaxed)) {
@@ -107,7 +143,7 @@ Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
         const std::size_t end = std::min(tells.size(), done.tells + tells_per_lock_max);
         const std::uint64_t bytes_max = accepted_bytes() + bytes_per_lock_max;
         for (; done.tells != end && accepted_bytes() < bytes_max; ++done.tells) {
-            const std::optional<Put> put = encode(tells[done.tells], nullptr);
+            const std::optional<Put> put = encode(tells[done.tells]);
             if (put == Put::Wake) {
                 done.wake = true;
             } else if (put != Put::Queued) {
@@ -119,56 +155,80 @@ Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
     return done;
 }
 
-std::optional<Outbox::Put> Outbox::put_interned(const Tell& tell, NumberHint* target) {
+std::optional<Outbox::Put> Outbox::put_interned(const Tell& tell) {
     if (!interning_.load(std::memory_order_relaxed)) return std::nullopt;
     const std::scoped_lock lock{mutex_};
-    return encode(tell, target);
+    return encode(tell);
 }
 
 Outbox::Put Outbox::put(const Tell& tell, std::size_t plain_bytes) {
     const std::scoped_lock lock{mutex_};
     if (!takes(plain_bytes)) return refusal(plain_bytes);
-    if (const std::optional<Put> put = encode(tell, nullptr)) return *put;
+    if (interning_.load(std::memory_order_relaxed) && is_small(tell))
+        if (const std::optional<Put> put = encode_defining(tell, !compact_)) return *put;
     return put_plain(tell, true);
 }
 
-/// Whether it fits one piece and the peer's limit in every encoding.
-[[gnu::always_inline]] inline bool Outbox::is_small(const Tell& tell) const noexcept {
-    const std::size_t bytes = small_head_bytes_max + tell.target_path.size() + tell.manifest.size() +
-                              (tell.sender_path ? tell.sender_path->size() : 0) + tell.trace_context.size() +
-                              tell.payload.size();
-    return bytes <= std::min(whole_bytes_max, limits_.body_bytes_max) &&
-           tell.trace_context.size() <= (compact_ ? trace_context_bytes_max : 0);
+/// How a text of `tell` travels in the next frame, for which use_known() has answered `known`.
+[[gnu::always_inline]] inline wire::CompactText Outbox::name(Role role, std::string_view text,
+                                                             std::uint32_t known, const Tell& tell) {
+    using Form = wire::CompactText::Form;
+    if (known != InternTable::unknown) return {Form::Number, known};
+    if (role != Role::Manifest && (wire::ends_with_number(text, tell.ask) || wire::is_ask_path(text))) {
+        const wire::AskPathParts parts = *wire::split_ask_path(text, tell.ask);
+        if (InternTable::Entry* const front = texts_.find(role, parts.front))
+            return {Form::Question, texts_.use_in_frame(*front), parts.number};
+    } else if (InternTable::Entry* const entry = texts_.find(role, text)) {
+        return {Form::Number, texts_.use_in_frame(*entry)};
+    }
+    return {Form::Inline, static_cast<std::uint32_t>(text.size()), 0, text.data()};
 }
 
-[[gnu::always_inline]] inline Outbox::Put Outbox::put_compact(const Tell& tell, const Texts& texts,
-                                                              bool has_room) {
-    const wire::CompactTell frame{texts.target.compact(), texts.manifest.compact(), texts.sender.compact(),
+/// A compact tell of which some numbers are InternTable::unknown.
+std::optional<Outbox::Put> Outbox::encode_looking_up(const Tell& tell, std::uint32_t target,
+                                                     std::uint32_t manifest, std::uint32_t sender) {
+    const wire::CompactTell frame{name(Role::Target, tell.target_path, target, tell),
+                                  name(Role::Manifest, tell.manifest, manifest, tell),
+                                  tell.sender_path ? name(Role::Sender, *tell.sender_path, sender, tell)
+                                                   : wire::CompactText{},
                                   tell.trace_context, tell.payload};
-    const std::size_t bytes = wire::compact_frame_bytes(frame);
-    if (!has_room && !takes(bytes)) [[unlikely]]
-        return refusal(bytes);
-    copy_small(wire::write_compact_head(room_for(bytes), frame, bytes), tell.payload);
-    wrote(bytes, 1);
-    compact_until_ = accepted_bytes();
-    texts.use(compact_until_);
-    return accepted();
+    bool is_missing = false;
+    bool is_valid = true;
+    bool has_free_number = false;
+    const auto check = [&](Role role, const wire::CompactText& text) {
+        if (text.form != wire::CompactText::Form::Inline) return;
+        const std::string_view spelled{text.bytes, text.value};
+        is_valid = is_valid && wire::is_utf8(spelled);
+        if (spelled.size() > wire::interned_text_bytes_max) return;
+        is_missing = true;
+        has_free_number = has_free_number || texts_.has_free_number(role, spelled);
+    };
+    check(Role::Target, frame.target);
+    check(Role::Manifest, frame.manifest);
+    check(Role::Sender, frame.sender);
+    if (!is_valid) return std::nullopt;
+    const bool replaces = is_missing && ++misses_ % misses_per_attempt == 0;
+    if (has_free_number || replaces) return encode_defining(tell, replaces);
+    return put_compact(frame, false);
 }
 
-/// Nothing when the tell has to be put another way.
-std::optional<Outbox::Put> Outbox::encode(const Tell& tell, NumberHint* target) {
-    if (!interning_.load(std::memory_order_relaxed) || !is_small(tell)) [[unlikely]]
-        return std::nullopt;
+/// Any small tell, for any peer that interns. `replaces`: its texts may take the numbers of others.
+std::optional<Outbox::Put> Outbox::encode_defining(const Tell& tell, bool replaces) {
     Texts texts{tell};
-    texts.find(texts_, target);
+    texts.find(texts_);
     const bool is_spelled_out = !compact_ && !takes_questions_ && texts.any_question();
     bool has_room = false;
     if (texts.any_missing()) {
         if (!texts.are_utf8()) return std::nullopt;
-        has_room = !is_spelled_out && define(texts);
+        has_room = !is_spelled_out && define(texts, replaces);
     }
-    if (compact_) [[likely]]
-        return put_compact(tell, texts, has_room);
+    if (compact_) {
+        const Put put = put_compact({texts.target.compact(), texts.manifest.compact(), texts.sender.compact(),
+                                     tell.trace_context, tell.payload},
+                                    has_room);
+        if (put == Put::Queued || put == Put::Wake) texts.use(compact_until_);
+        return put;
+    }
     if (is_spelled_out || texts.any_missing()) return put_plain(tell, has_room);
     return put_numbered(tell, texts, has_room);
 }
@@ -200,21 +260,16 @@ Outbox::Put Outbox::put_plain(const Tell& tell, bool has_room) {
     return accepted();
 }
 
-bool Outbox::may_add(const Text& text) noexcept {
-    return !compact_ || texts_.has_free_number(text.role, text.interned) ||
-           ++misses_ % misses_per_attempt == 0;
-}
-
 /// Gives numbers to the texts that have none, as far as there are any, and writes what they mean. True if the
 /// tell is sure to have room behind that.
-bool Outbox::define(Texts& texts) {
+bool Outbox::define(Texts& texts, bool replaces) {
     if (!takes(defines_bytes_max + whole_bytes_max)) return false;
     bool added = false;
     for (Text* const text : texts.all()) {
         // Two texts of one tell may be the same.
         if (added && text->is_missing()) text->entry = texts_.find(text->role, text->interned);
-        if (!text->is_missing() || text->interned.size() > wire::interned_text_bytes_max || !may_add(*text))
-            continue;
+        if (!text->is_missing() || text->interned.size() > wire::interned_text_bytes_max) continue;
+        if (!replaces && !texts_.has_free_number(text->role, text->interned)) continue;
         // A number whose definition finds no memory would mean nothing to the peer.
         std::byte* const out = room_for(wire::define_frame_bytes(wire::compact_texts_max, text->interned));
         texts.use(accepted_bytes() + 1); // no number of this tell goes to another of its texts

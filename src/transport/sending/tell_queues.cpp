@@ -41,10 +41,17 @@ LaneQueue& TellQueues::make(wire::Lane lane) {
     return *queue.release();
 }
 
+/// Consecutive tells of one lane share a lock.
 TellBatchResult TellQueues::tell_batch(std::span<const Tell> tells) {
-    const auto is_ordinary = [this](const Tell& tell) { return lane_for(tell) == wire::Lane::Ordinary; };
-    return std::ranges::all_of(tells, is_ordinary) ? get(wire::Lane::Ordinary).tell_batch(tells)
-                                                   : Target::tell_batch(tells);
+    TellBatchResult done{0, TellResult::Queued};
+    while (done.last == TellResult::Queued && done.queued < tells.size()) {
+        const wire::Lane lane = lane_for(tells[done.queued]);
+        std::size_t end = done.queued + 1;
+        while (end < tells.size() && lane_for(tells[end]) == lane) ++end;
+        const TellBatchResult run = get(lane).tell_batch(tells.subspan(done.queued, end - done.queued));
+        done = {done.queued + run.queued, run.last};
+    }
+    return done;
 }
 
 TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::string_view> targets) {

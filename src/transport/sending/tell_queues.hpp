@@ -16,8 +16,6 @@ public:
     ~TellQueues() override;
 
     TellResult tell(const Tell& tell) override { return queue_for(tell).tell(tell); }
-    /// See LaneQueue::tell().
-    TellResult tell(const Tell& tell, NumberHint* target) { return queue_for(tell).tell(tell, target); }
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) override;
     std::unique_ptr<Teller> teller() override;
@@ -27,7 +25,7 @@ public:
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
             return wire::Lane::Priority;
-        if (!wire::is_ask_path(tell.target_path)) [[likely]]
+        if (!is_reply(tell)) [[likely]]
             return wire::Lane::Ordinary;
         return shares_stream_.load(std::memory_order_relaxed) ? wire::Lane::Ordinary : wire::Lane::Reply;
     }
@@ -78,6 +76,11 @@ public:
     }
 
 private:
+    /// The path of an ask is never in a slab, so the text of an ActorAddress is not read.
+    static bool is_reply(const Tell& tell) noexcept {
+        if (muster::detail::ActorSlab::of(tell.target_path.data())) return false;
+        return wire::ends_with_number(tell.target_path, tell.ask) || wire::is_ask_path(tell.target_path);
+    }
     LaneQueue& queue_for(const Tell& tell) { return get(lane_for(tell)); }
     LaneTerms terms_of(wire::Lane lane) const;
     LaneQueue& make(wire::Lane lane);

@@ -52,12 +52,12 @@ TEST(FrameReader, ShowsWhatLiesAheadOnlyFromTheStartOfAFrame) {
     reader.feed(Slice::copy_of(frame_of("one") + rest.substr(0, 5)));
     FrameReader::Frame frame;
     ASSERT_EQ(reader.next(frame), Next::Frame);
-    EXPECT_EQ(Slice{reader.ahead()}.text(), rest.substr(0, 5));
+    EXPECT_EQ(Slice{reader.ahead().body}.text(), rest.substr(0, 5));
     ASSERT_EQ(reader.next(frame), Next::NeedMore);
     reader.feed(Slice::copy_of(rest.substr(5)));
-    EXPECT_TRUE(reader.ahead().empty()) << "these bytes begin inside a frame";
+    EXPECT_TRUE(reader.ahead().body.empty()) << "these bytes begin inside a frame";
     ASSERT_EQ(reader.next(frame), Next::Frame);
-    EXPECT_EQ(Slice{reader.ahead()}.text(), frame_of("three"));
+    EXPECT_EQ(Slice{reader.ahead().body}.text(), frame_of("three"));
 }
 
 TEST(FrameReader, FindsTheSameFramesHoweverTheStreamIsCut) {

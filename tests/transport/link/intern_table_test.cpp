@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
+#include <muster/actor_address.hpp>
 #include <set>
 #include <string>
 
@@ -162,6 +163,69 @@ TEST_F(InternTableTest, GivesWideNumbersToRecipientsWithinTheCredit) {
     });
     EXPECT_LE(used, 100 * cost);
     EXPECT_GT(used, 99 * cost);
+}
+
+class InternedAddresses : public InternTableTest {
+protected:
+    static ActorAddress actor(std::size_t i) {
+        return ActorAddress::of(Address::remote("akka.tcp", "c", "interned", 1), text(i)).value();
+    }
+    /// Uses `view` in the next frame, if the table knows it at once.
+    std::uint32_t use_known(std::string_view view) {
+        table.begin_frame(std::exchange(end, end + 100));
+        return table.use_known(Role::Target, view);
+    }
+};
+
+TEST_F(InternedAddresses, AreKnownByEachOfTheirViews) {
+    const ActorAddress a = actor(1);
+    const std::string_view front = a.text().substr(0, a.text().size() - 1);
+    const std::uint32_t path = table.add(Role::Target, a.path(), taken)->number;
+    EXPECT_EQ(use_known(a.text()), InternTable::unknown);
+    const std::uint32_t whole = table.add(Role::Sender, a.text(), taken)->number;
+    EXPECT_EQ(use_known(a.path()), path);
+    EXPECT_EQ(use_known(a.text()), whole);
+    EXPECT_EQ(use_known(front), InternTable::unknown) << "it begins where the text does";
+    EXPECT_EQ(table.find(Role::Sender, front), nullptr);
+}
+
+TEST_F(InternedAddresses, KeepTheNumbersThatUnsentFramesUse) {
+    const ActorAddress a = actor(1);
+    const ActorAddress b = actor(2);
+    for (const InternTable::Position start : {0ULL, (1ULL << 32U) - 150, 5ULL << 32U}) {
+        taken = end = start;
+        table.add(Role::Target, a.path(), taken);
+        const std::uint32_t number = table.add(Role::Target, b.path(), taken)->number;
+        use_known(a.path());
+        taken = end;
+        use_known(b.path());
+        use_known("/user/other");
+        table.forget_before(taken);
+        EXPECT_EQ(use_known(a.path()), InternTable::unknown) << start;
+        EXPECT_EQ(use_known(b.path()), number) << start;
+        table.forget_before(end);
+        ASSERT_EQ(table.size(), 0U);
+    }
+}
+
+TEST_F(InternedAddresses, GetWideNumbersAsSendersButLeaveSomeToRecipients) {
+    fill();
+    const std::size_t cost = actor(10'000).text().size() + wire::text_overhead_bytes;
+    table.set_credit(100 * cost);
+    for (std::size_t i = 0; i < 100; ++i)
+        EXPECT_EQ(table.add(Role::Sender, actor(10'000 + i).text(), taken) != nullptr, i < 75) << i;
+    EXPECT_NE(add("/user/recipient"), nullptr);
+}
+
+TEST_F(InternedAddresses, TakeLimitedMemoryHoweverScatteredTheyAreAndMakeWayForBusyOnes) {
+    std::vector<ActorAddress> actors;
+    for (std::size_t i = 0; i < 40'000; ++i) actors.push_back(actor(i));
+    for (std::size_t i = 0; i < actors.size(); i += 200) table.add(Role::Target, actors[i].path(), taken);
+    EXPECT_LE(table.shortcut_bytes(), 64 * 1024 + 128 * table.size());
+    const std::string_view busy = actors[actors.size() - 200].path();
+    ASSERT_EQ(use_known(busy), InternTable::unknown) << "its page is beyond the limit";
+    for (int i = 0; i < 20'000; ++i) ASSERT_NE(table.find(Role::Target, busy), nullptr);
+    EXPECT_EQ(use_known(busy), table.find(Role::Target, busy)->number);
 }
 
 } // namespace

@@ -226,7 +226,7 @@ TEST(InternedTexts, ThatFindNoRoomLeaveTheFormerOne) {
     EXPECT_EQ(texts.define({0, std::string(500, 'x')}, false), DefinedTexts::Outcome::NoRoom)
         << "strangers get half";
     EXPECT_EQ(budget.bytes(), before);
-    EXPECT_EQ(texts.find(0)->text.view(), "former");
+    EXPECT_EQ(texts.find(0)->view(), "former");
     EXPECT_EQ(texts.define({0, std::string(500, 'x')}, true), DefinedTexts::Outcome::Taken);
 }
 

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "actor_registry.hpp"
+
+#include <boost/unordered/unordered_flat_set.hpp>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <unordered_map>
+
+namespace muster::detail {
+namespace {
+
+struct ActorPathHash {
+    using is_transparent = void;
+    std::size_t operator()(std::string_view path) const noexcept {
+        return std::hash<std::string_view>{}(path);
+    }
+    std::size_t operator()(ActorCell* cell) const noexcept { return (*this)(cell->path()); }
+};
+struct SameActorPath {
+    using is_transparent = void;
+    bool operator()(const ActorCell* a, const ActorCell* b) const noexcept { return a == b; }
+    bool operator()(std::string_view path, ActorCell* cell) const noexcept { return path == cell->path(); }
+    bool operator()(ActorCell* cell, std::string_view path) const noexcept { return path == cell->path(); }
+};
+
+/// False if its last reference is gone, so that another thread is about to free it.
+bool try_retain(ActorCell& cell) noexcept {
+    std::uint32_t count = cell.references.load(std::memory_order_relaxed);
+    while (count != 0)
+        if (cell.references.compare_exchange_weak(count, count + 1, std::memory_order_relaxed)) return true;
+    return false;
+}
+
+/// The addresses of one node. Its functions are called under `mutex()`.
+class NodeActors final : public ActorNode {
+public:
+    NodeActors(const Address& node, std::mutex& mutex)
+        : ActorNode{next_serial(), node, node.to_string()}, mutex_(mutex) {}
+
+    ActorCell& add(std::string_view path) {
+        if (const auto found = by_path_.find(path); found != by_path_.end()) {
+            if (try_retain(**found)) return **found;
+            by_path_.erase(found);
+        }
+        ActorCell& cell = cells_.allocate(*this, path);
+        try {
+            by_path_.insert(&cell);
+        } catch (...) {
+            cells_.deallocate(cell);
+            throw;
+        }
+        ++count_;
+        return cell;
+    }
+    void remove(ActorCell& cell) noexcept {
+        by_path_.erase(&cell);
+        cells_.deallocate(cell);
+        if (--count_ == 0 && by_path_.bucket_count() > buckets_kept) by_path_ = Paths{};
+    }
+    bool is_idle() const noexcept { return count_ == 0; }
+    std::mutex& mutex() const noexcept { return mutex_; }
+
+private:
+    using Paths = boost::unordered_flat_set<ActorCell*, ActorPathHash, SameActorPath>;
+    static constexpr std::size_t buckets_kept = 256;
+
+    static std::uint32_t next_serial() noexcept {
+        static std::atomic<std::uint32_t> nodes{0};
+        return nodes.fetch_add(1, std::memory_order_relaxed);
+    }
+
+    std::mutex& mutex_;
+    ActorCells cells_;
+    Paths by_path_;
+    std::size_t count_ = 0; ///< also of those that by_path_ has lost to a successor
+};
+
+/// Some of the nodes, under one lock. Those without addresses are dropped whenever the number has doubled.
+class alignas(64) ActorShard {
+public:
+    ActorCell& add(const Address& node, std::string_view path) {
+        const std::scoped_lock lock{mutex_};
+        if (!last_ || last_->address != node) last_ = &find_or_add(node);
+        return last_->add(path);
+    }
+
+private:
+    static constexpr std::size_t idle_nodes_min = 8;
+
+    NodeActors& find_or_add(const Address& node) {
+        if (const auto found = nodes_.find(node); found != nodes_.end()) return *found->second;
+        if (nodes_.size() >= sweep_at_) {
+            last_ = nullptr;
+            std::erase_if(nodes_, [](const auto& entry) { return entry.second->is_idle(); });
+            sweep_at_ = 2 * nodes_.size() + idle_nodes_min;
+        }
+        return *nodes_.emplace(node, std::make_unique<NodeActors>(node, mutex_)).first->second;
+    }
+
+    std::mutex mutex_;
+    std::unordered_map<Address, std::unique_ptr<NodeActors>> nodes_;
+    NodeActors* last_ = nullptr;
+    std::size_t sweep_at_ = idle_nodes_min;
+};
+
+} // namespace
+
+ActorCell& register_actor(const Address& node, std::string_view path) {
+    // Never destroyed: an ActorAddress may live in a static object that dies later.
+    static auto& shards = *new std::array<ActorShard, 64>{};
+    return shards[hash_value(node) % shards.size()].add(node, path);
+}
+
+void unregister_actor(ActorCell& cell) noexcept {
+    auto& node = static_cast<NodeActors&>(*cell.node);
+    const std::scoped_lock lock{node.mutex()};
+    node.remove(cell);
+}
+
+} // namespace muster::detail

@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The live ActorAddresses of the process. Equal ones share a cell, so a lane knows each text at one place.
+#include "actor_arena.hpp"
+
+namespace muster::detail {
+
+/// The cell of `path` on `node`, with a reference for the caller. Any thread.
+ActorCell& register_actor(const Address& node, std::string_view path);
+/// Frees a cell whose last reference is gone. Any thread.
+void unregister_actor(ActorCell& cell) noexcept;
+
+} // namespace muster::detail
