@@ -48,6 +48,12 @@ bool NodeServices::runs_older_release(const UniqueAddress& member) const {
 
 DaemonSnapshot NodeServices::snapshot() const { return daemon_->snapshot(); }
 
+TellResult NodeServices::tell(const Address& to, const Tell& message) const {
+    auto told = TellResult::NoRoute;
+    daemon_->with_transport([&](ClusterTransport& transport) { told = transport.tell(to, message); });
+    return told;
+}
+
 TellRoute NodeServices::route(const Address& to) const {
     TellRoute route;
     daemon_->with_transport([&](ClusterTransport& transport) { route = transport.route(to); });

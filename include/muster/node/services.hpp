@@ -44,6 +44,7 @@ public:
     // As the functions of ClusterDaemonHandle. On a worker they send at once, and keep no order with the
     // tells that it has gathered.
     DaemonSnapshot snapshot() const;
+    TellResult tell(const Address& to, const Tell& message) const;
     TellRoute route(const Address& to) const;
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds timeout,
              Asker asker) const;

@@ -87,11 +87,10 @@ private:
 };
 
 bool ShardGroup::Impl::send(const UniqueAddress& to, const std::string& segment) {
-    return node_.route(to.address())
-               .tell({.target_path = control_path_,
-                      .manifest = sharding::segment_manifest,
-                      .payload = payload_of(segment),
-                      .priority = true}) != TellResult::Full;
+    return node_.tell(to.address(), {.target_path = control_path_,
+                                     .manifest = sharding::segment_manifest,
+                                     .payload = payload_of(segment),
+                                     .priority = true}) != TellResult::Full;
 }
 
 void ShardGroup::Impl::greet(const UniqueAddress& to, const sharding::Profile& own) {

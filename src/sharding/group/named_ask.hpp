@@ -13,6 +13,7 @@ public:
     void complete(result<Answer> answer) override;
     void complete_at_once(result<Answer> answer) override;
     bool is_over() const noexcept override { return asker_->is_over(); }
+    const void* context() const noexcept override { return asker_->context(); }
 
 private:
     void note_failure(result<Answer>& answer) const;
