@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "base/setting_limits.hpp"
 #include "base/split_mix64.hpp"
 #include "daemon_impl.hpp"
 #include "downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
-#include <array>
 #include <exception>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
 #include <muster/ensure.hpp>
+#include <muster/node/discovery.hpp>
 
 namespace muster {
 
@@ -35,121 +34,7 @@ ClusterEventBus::Options bus_options(const std::shared_ptr<RuntimeGate>& gate) {
 /// The most join commands that wait for the lease; more than one is a caller's repetition.
 constexpr std::size_t held_back_max = 16;
 
-/// Phases with work of the membership's own, without which the node would not leave, or not end.
-constexpr std::array membership_phases = {ShutdownPhase::ClusterLeave, ShutdownPhase::ClusterExiting,
-                                          ShutdownPhase::ClusterExitingDone, ShutdownPhase::ClusterShutdown,
-                                          ShutdownPhase::ActorSystemTerminate};
-
-result<void> validate_phases(const DaemonConfig& config) {
-    const auto defaults = default_shutdown_phases();
-    for (std::size_t i = 0; i < shutdown_phase_count; ++i) {
-        const auto phase = static_cast<ShutdownPhase>(i);
-        const ShutdownPhaseSettings& settings = config.shutdown_phases[i];
-        const auto bad = [&](std::string_view what, std::string advice) {
-            return Error{Errc::invalid_argument,
-                         "setting coordinated-shutdown.phases." + std::string(to_string(phase)) + '.' +
-                             std::string(what),
-                         std::move(advice),
-                         {}};
-        };
-        if (settings.timeout.count() <= 0) return bad("timeout", "use more than 0 ms");
-        if (settings.timeout > setting_duration_max) return bad("timeout", "use at most 8760 hours");
-        if (!settings.enabled && std::ranges::find(membership_phases, phase) != membership_phases.end())
-            return bad("enabled", "leave it enabled: the node ends its membership in this phase");
-        const bool leaves = phase == ShutdownPhase::ClusterLeave || phase == ShutdownPhase::ClusterExiting;
-        if (leaves && config.cluster.patient_leave && settings.timeout != defaults[i].timeout)
-            return bad("timeout", "set leave-timeout instead: it determines this phase's timeout");
-        if (phase == ShutdownPhase::ActorSystemTerminate &&
-            settings.timeout < config.transport_shutdown_timeout)
-            return bad("timeout", "use at least transport-shutdown-timeout (" +
-                                      std::to_string(config.transport_shutdown_timeout.count()) + " ms)");
-    }
-    return {};
-}
-
 } // namespace
-
-result<void> DaemonConfig::validate() const {
-    ClusterSettings fitted = cluster;
-    fit_mutual_monitoring(fitted.failure_detector);
-    if (auto ok = fitted.validate(); !ok) return ok;
-    if (transport_shutdown_timeout.count() <= 0)
-        return Error{Errc::invalid_argument, "setting transport-shutdown-timeout", "use more than 0 ms", {}};
-    if (transport_shutdown_timeout > setting_duration_max)
-        return Error{
-            Errc::invalid_argument, "setting transport-shutdown-timeout", "use at most 8760 hours", {}};
-    if (reply_timeout.count() <= 0 || reply_timeout > setting_duration_max)
-        return Error{Errc::invalid_argument, "setting reply-timeout", "use 1 ms to 8760 hours", {}};
-    if (workers > net::Runtime::workers_max)
-        return Error{Errc::invalid_argument, "setting workers",
-                     "use at most " + std::to_string(net::Runtime::workers_max)};
-    if (worker_timeout < WorkerMonitor::stuck_after || worker_timeout > setting_duration_max)
-        return Error{Errc::invalid_argument, "setting worker-timeout", "use 1 s to 8760 hours"};
-    if (auto ok = validate_phases(*this); !ok) return ok;
-    if (auto ok = validate_downing(*this); !ok) return ok;
-    if (auto ok = validate_discovery(*this); !ok) return ok;
-    if (expect_app_version && cluster.app_version != AppVersion())
-        return Error{Errc::invalid_argument,
-                     "setting app-version",
-                     "set either this or DaemonConfig::expect_app_version, not both",
-                     {}};
-    if (leave_timeout && *leave_timeout > setting_duration_max)
-        return Error{Errc::invalid_argument, "setting leave-timeout", "use at most 8760 hours", {}};
-    if (leave_timeout && cluster.patient_leave && *leave_timeout < leave_timeout_min())
-        return Error{
-            Errc::invalid_argument,
-            "setting leave-timeout",
-            "use at least " + std::to_string(leave_timeout_min().count()) +
-                " ms, the time that failure-detector and split-brain-resolver.stable-after (plus the lease, "
-                "with lease-majority) may need to remove a crashed member, or leave it out",
-            {}};
-    return {};
-}
-
-std::chrono::milliseconds DaemonConfig::leave_timeout_min() const {
-    using std::chrono::milliseconds;
-    const milliseconds detection = detection_max(cluster);
-    const auto resolver = resolver_settings(*this);
-    if (!resolver) return detection + milliseconds(10'000);
-    const milliseconds stable = resolver->stable_after;
-    const milliseconds unstable = resolver->down_all_when_unstable.limit(stable).value_or(milliseconds(0));
-    // A check, the minority's delay, an acquisition. Watching an old grant for up to a time to live is left
-    // out: it is rare, and a node that leaves meanwhile marks itself Down, which costs others nothing.
-    const milliseconds asking =
-        asks_lease(*this) ? resolver->acquire_lease_delay_for_minority + 2 * resolver->lease_operation_timeout
-                          : milliseconds(0);
-    return detection + std::max(2 * stable, stable + unstable) + 2 * SbrSettings::tick_interval + asking;
-}
-
-namespace {
-
-/// Leave and exit are bounded by their own deadline (leave_then); these longer timeouts only catch a stuck
-/// phase.
-CoordinatedShutdown::Phases phases_of(const DaemonConfig& config) {
-    CoordinatedShutdown::Phases phases = config.shutdown_phases;
-    if (!config.cluster.patient_leave) return phases;
-    const auto timeout = config.leave_timeout.value_or(config.leave_timeout_min());
-    const auto at = [&](ShutdownPhase phase) -> auto& {
-        return phases[static_cast<std::size_t>(phase)].timeout;
-    };
-    at(ShutdownPhase::ClusterLeave) = timeout + leave_phase_slack;
-    at(ShutdownPhase::ClusterExiting) = timeout + exiting_time_min + leave_phase_slack;
-    return phases;
-}
-
-} // namespace
-
-std::chrono::milliseconds DaemonConfig::shutdown_time_max() const {
-    CoordinatedShutdown::Phases phases = phases_of(*this);
-    // Beyond this, cluster-exiting gets only the time that cluster-leave has left (exiting_deadline).
-    if (cluster.patient_leave)
-        phases[static_cast<std::size_t>(ShutdownPhase::ClusterExiting)].timeout =
-            exiting_time_min + leave_phase_slack;
-    std::chrono::milliseconds total{0};
-    for (const ShutdownPhaseSettings& phase : phases)
-        if (phase.enabled) total += phase.timeout;
-    return total;
-}
 
 Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
                std::shared_ptr<RemoteMessageSink> sink, std::vector<net::Runtime*> workers)
@@ -161,7 +46,8 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
       finished_(runtime), tasks_(runtime), main_(runtime),
       messaging_(runtime, std::move(workers), gate_, *transport_, config_, std::move(sink),
                  RandomSource(random_)()),
-      removal_margin_(removal_margin(config_)), shutdown_(phases_of(config_)) {
+      removal_margin_(removal_margin(config_)), lease_(make_lease_keeper()), leave_(make_leave()),
+      shutdown_(make_shutdown()) {
     if (transport_->proves_addresses()) {
         core_.expect_proofs();
         core_.expect_links(transport_->is_encrypted() ? LinkCost::Encrypted : LinkCost::Plain,
@@ -231,6 +117,16 @@ std::vector<PeerHealth> Daemon::peers() const {
     std::vector<PeerHealth> peers = core_.heartbeats().peers(runtime_.monotonic_now());
     for (PeerHealth& peer : peers) peer.traffic = transport_->traffic(peer.node.address());
     return peers;
+}
+
+ConvergenceReport Daemon::report() const {
+    if (ended_) return {};
+    ConvergenceReport report = core_.not_converged_report();
+    if (resolver_) report.resolver_waits_for = resolver_->decision_wait(runtime_.now());
+    for (BootstrapHold& hold : report.bootstrap_holds)
+        if (hold.is_terminating)
+            hold.advice = config_.discovery->advice_on_terminating(hold.node) + "; " + hold.advice;
+    return report;
 }
 
 // --- inputs
@@ -393,7 +289,7 @@ void Daemon::carry_out(effect::Publish& e) {
     publications_.push_back({std::move(e.state), std::move(e.events)});
     published_.notify();
     if (config_.cluster.publish_stats_interval == std::chrono::milliseconds::zero()) publish_stats();
-    check_status_waiters();
+    leave_->on_published(*publications_.back().state);
 }
 
 result<void> Daemon::forget_data_center(std::string_view name) {
@@ -416,7 +312,6 @@ void Daemon::expect_newcomers(const std::vector<ClusterEvent>& events) {
 void Daemon::update_snapshot(const effect::Publish& published) {
     const bool joined = core_.is_joined();
     ever_joined_ = ever_joined_ || joined;
-    was_downed_ = was_downed_ || published.state->self_status() == MemberStatus::Down;
     const std::lock_guard lock(snapshot_mutex_);
     snapshot_.state = published.state;
     snapshot_.joined = joined;

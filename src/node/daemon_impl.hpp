@@ -4,8 +4,10 @@
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
 #include "common/callbacks.hpp"
+#include "lease/lease_keeper.hpp"
 #include "messaging/messaging.hpp"
 #include "service_state.hpp"
+#include "shutdown/graceful_leave.hpp"
 #include <deque>
 #include <exception>
 #include <list>
@@ -32,11 +34,6 @@ class Service;
 
 /// The part of DaemonConfig::validate() that concerns discovery.
 result<void> validate_discovery(const DaemonConfig& config);
-
-/// The least time of a leave between being Leaving and giving up.
-inline constexpr std::chrono::seconds exiting_time_min{10};
-/// The timeouts of cluster-leave and cluster-exiting exceed the deadlines of the leave by this much.
-inline constexpr std::chrono::seconds leave_phase_slack{1};
 
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public std::enable_shared_from_this<Daemon> {
@@ -99,7 +96,9 @@ public:
     void execute(DaemonCmd::Any command);
     void begin_shutdown(ShutdownReason reason);
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
-    void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task);
+    void add_shutdown_task(ShutdownPhase phase, std::string name, ShutdownTask task) {
+        shutdown_->add_task(phase, std::move(name), std::move(task));
+    }
     void remove_shutdown_task(ShutdownPhase phase, const std::string& name);
     using UpWaiter = detail::Completer<result<void>>;
     void when_up(UpWaiter waiter);
@@ -215,48 +214,20 @@ private:
     /// False if `message` is not the resolver's.
     bool pass_to_resolver(const ClusterMessage& message);
     void update_departed();
-    void deny_lease(std::uint64_t generation);
     void note_removals(std::vector<ClusterEvent>& events);
     void check_removals_settled();
 
-    // --- daemon_lease.cpp: the lease, beside what the resolver asks of it (protocol.md §15.3)
-    enum class LeaseQuestion : std::uint8_t { Probe, Check, Renew };
-    bool uses_lease() const;
-    /// What `Held` says of the grant.
-    enum class Grant : std::uint8_t { New, AsBefore };
-    Lease::Done lease_answer(std::uint64_t generation, Grant grant);
-    void tend_lease();
-    void ask_lease(LeaseQuestion question);
-    void on_lease_told(const LeaseAnswer& answer);
-    void on_lease_renewed(const LeaseAnswer& answer);
-    void note_lease_works(const LeaseAnswer& answer);
+    // --- daemon_life.cpp: the start and the end
+    std::shared_ptr<LeaseKeeper> make_lease_keeper();
     void begin();
     void cannot_start(Error why);
     bool is_held_back(const DaemonCmd::Any& command) const;
-
-    // --- daemon_shutdown.cpp: coordinated shutdown (protocol.md §17)
-    void add_membership_tasks();
+    std::shared_ptr<GracefulLeave> make_leave();
+    std::shared_ptr<ShutdownRunner> make_shutdown();
+    void add_own_shutdown_tasks();
     void close_transport(UniqueFunction<void()> done);
-    void carry_out(ShutdownSteps steps);
-    void carry_out(shutdown_step::RunTask& step);
-    void carry_out(shutdown_step::SetTimeout& step);
-    void carry_out(shutdown_step::CancelTimeout& step);
-    void carry_out(shutdown_step::PhaseTimedOut& step);
-    void carry_out(shutdown_step::TaskFailed& step);
-    void carry_out(shutdown_step::Finished& step);
-    void leave_then(UniqueFunction<void()> done);
-    void exit_then(UniqueFunction<void()> done);
-    /// When cluster-exiting, if it begins now, gives up. Empty if only the phase's timeout applies.
-    std::optional<Instant> exiting_deadline() const;
-    /// A leaver that was downed can hand nothing over, so cluster-exiting does not wait for the leave's time.
-    void end_leave_time();
-    /// Calls `action` at `when`, unless the daemon has ended.
-    void at_leave_deadline(Instant deadline, void (*action)(Daemon&));
+    void end_early();
     ShutdownReason end_reason() const;
-    /// Calls `done` as soon as self has one of `statuses`, or is no member (any more), or, with `until_late`,
-    /// the leave is late.
-    void wait_for_status(StatusSet statuses, UniqueFunction<void()> done, bool until_late = false);
-    void check_status_waiters();
 
     net::Runtime& runtime_;
     const std::shared_ptr<RuntimeGate> gate_; ///< shared with callbacks, which may live longer
@@ -291,7 +262,6 @@ private:
     GossipPtr measured_;                 ///< the state that the tombstone gauges describe
     std::optional<Instant> diverged_at_; ///< until all have seen the state again
     bool ever_joined_ = false;           ///< has been a member; Runtime's thread
-    bool was_downed_ = false;            ///< has seen itself Down; Runtime's thread
 
     mutable std::mutex snapshot_mutex_;
     DaemonSnapshot snapshot_;
@@ -305,35 +275,16 @@ private:
     std::optional<Error> start_error_;      ///< why it never will join
     std::vector<DaemonCmd::Any> held_back_; ///< until it has begun
     std::vector<UniqueFunction<void(result<void>)>> start_waiters_;
-    bool lease_held_ = false;
-    bool lease_works_ = true; ///< as far as the last answer tells
-    Instant lease_renewal_due_{};
-    Instant lease_look_due_{};
-    struct AskedLease {
-        LeaseQuestion question{};
-        std::uint64_t number{};
-        Instant deadline{};
-    };
-    std::optional<AskedLease> lease_asked_; ///< one at a time
-    std::uint64_t lease_questions_ = 0;
 
     std::chrono::milliseconds removal_margin_;
     std::vector<UniqueFunction<void()>> settle_waiters_;
     net::TimerId settle_timer_ = net::TimerId::None;
-    std::vector<UniqueAddress> departed_;   ///< as told to the resolver
-    std::optional<Instant> leave_deadline_; ///< of a leave that was asked for
-    net::TimerId leave_timer_ = net::TimerId::None;
-    bool leave_is_late_ = false;
+    std::vector<UniqueAddress> departed_; ///< as told to the resolver
+
+    const std::shared_ptr<LeaseKeeper> lease_;
+    const std::shared_ptr<GracefulLeave> leave_;
+    const std::shared_ptr<ShutdownRunner> shutdown_;
     bool transport_closes_ = false;
-    CoordinatedShutdown shutdown_;
-    std::map<std::pair<ShutdownPhase, std::string>, ShutdownTask> shutdown_tasks_;
-    std::map<ShutdownPhase, net::TimerId> phase_timeouts_;
-    struct StatusWaiter {
-        StatusSet statuses;
-        UniqueFunction<void()> done;
-        bool until_late = false; ///< also over when leave_is_late_
-    };
-    std::vector<StatusWaiter> status_waiters_;
     bool ended_ = false; ///< everything has ended, and nothing changes any more: post_or_run() relies on it
     std::vector<UniqueFunction<void(ShutdownReason)>> stopped_callbacks_;
 };

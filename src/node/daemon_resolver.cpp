@@ -123,29 +123,11 @@ void Daemon::carry_out(effect::Evidence& e) {
     if (resolver_) feed([&](const Now& now, Effects& out) { resolver_->on_evidence(e.against, now, out); });
 }
 
-void Daemon::carry_out(effect::LeaseCheck& e) {
-    if (!config_.lease) return deny_lease(e.generation);
-    config_.lease->check(lease_answer(e.generation, Grant::AsBefore));
-}
+void Daemon::carry_out(effect::LeaseCheck& e) { lease_->check(e.generation); }
 
-void Daemon::carry_out(effect::LeaseAcquire& e) {
-    if (!config_.lease) return deny_lease(e.generation);
-    config_.lease->acquire(lease_answer(e.generation, Grant::New));
-}
+void Daemon::carry_out(effect::LeaseAcquire& e) { lease_->acquire(e.generation); }
 
-void Daemon::carry_out(effect::LeaseRelease& e) {
-    if (config_.lease) config_.lease->release(lease_answer(e.generation, Grant::AsBefore));
-}
-
-/// An application's own strategy or provider may ask for a lease that the node was not given.
-void Daemon::deny_lease(std::uint64_t generation) {
-    const auto denied =
-        LeaseAnswer::failed(Error{Errc::not_found,
-                                  "the lease",
-                                  "the decision requires a lease, but DaemonConfig::lease is not set",
-                                  {}});
-    feed([&](const Now& now, Effects& out) { resolver_->on_lease(generation, denied, now, out); });
-}
+void Daemon::carry_out(effect::LeaseRelease& e) { lease_->release(e.generation); }
 
 void Daemon::carry_out(effect::Record& e) {
     const std::lock_guard lock(snapshot_mutex_);

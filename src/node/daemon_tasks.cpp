@@ -17,7 +17,7 @@ constexpr auto joined_check_interval = std::chrono::seconds(1);
 using Daemon = ClusterDaemonHandle::Daemon;
 
 void Daemon::start(std::unique_ptr<Stake> stake) {
-    add_membership_tasks();
+    add_own_shutdown_tasks();
     main_.spawn(run(std::move(stake)));
 }
 
@@ -40,12 +40,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     if (const auto interval = settings.publish_stats_interval; interval && *interval > interval->zero())
         tasks_.spawn(stats_ticks(*interval));
     if (!settings.seed_nodes.empty()) execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
-    // A node does not join with a lease that cannot work: a split would reveal it, and everybody would be
-    // downed.
-    if (uses_lease())
-        ask_lease(LeaseQuestion::Probe);
-    else
-        begin();
+    lease_->start();
     co_await finished_.wait();
 
     deliver_publications();
@@ -55,9 +50,9 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     tasks_.cancel();
     co_await tasks_.join();
     for (auto& [key, timer] : std::exchange(timers_, {})) runtime_.cancel(timer);
-    for (const net::TimerId timer : {leave_timer_, settle_timer_})
-        if (timer != net::TimerId::None) runtime_.cancel(timer);
-    lease_asked_.reset(); // a late answer begins nothing
+    if (settle_timer_ != net::TimerId::None) runtime_.cancel(settle_timer_);
+    leave_->stop();
+    lease_->stop();
     settle_waiters_.clear();
     ended_ = true;
     messaging_.stop();
@@ -123,7 +118,7 @@ net::Task<void> Daemon::downing_ticks() {
         auto slept = co_await runtime_.sleep_until(due);
         if (!slept) co_return;
         note_tick(due);
-        tend_lease();
+        lease_->tend();
         tick_resolver();
     }
 }

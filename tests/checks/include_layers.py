@@ -37,6 +37,15 @@ TRANSPORT_PARTS = {
     'transport/association': {'transport/common', 'transport/sending', 'transport/receiving', 'transport/connecting'},
 }
 BELOW_TRANSPORT_PARTS = BELOW_TRANSPORT | TRANSPORT_VALUES | {'tls', 'transport'}
+# The folders of the node, and the folders that each may include (node.md, Folders).
+NODE_PARTS = {
+    'node/common': set(),
+    'node/mailbox': {'node/common'},
+    'node/messaging': {'node/common', 'node/mailbox'},
+    'node/lease': {'node/common'},
+    'node/ownership': {'node/common'},
+    'node/shutdown': {'node/common'},
+}
 SHARDING = {'sharding', 'sharding/values'}
 # What each layer may include of muster, itself aside.
 ALLOWED = {
@@ -58,12 +67,16 @@ ALLOWED = {
     'transport': BELOW_TRANSPORT | {'tls'},
     'transport/wiring': BELOW_TRANSPORT_PARTS | set(TRANSPORT_PARTS),
     'node': BELOW_TRANSPORT | {'transport'},
+    **{part: below | BELOW_TRANSPORT | {'transport', 'node'} for part, below in NODE_PARTS.items()},
+    # The daemon, which connects the parts behind the installed headers.
+    'node/daemon': BELOW_TRANSPORT | {'transport', 'node'} | set(NODE_PARTS),
     # The protocol of a shard group as values.
     'sharding/protocol': CLUSTER | {'base', 'wire', 'sharding/values'},
     'sharding/values': {'base'},
-    'sharding': BELOW_TRANSPORT | {'transport', 'node', 'sharding/protocol', 'sharding/values'},
+    'sharding': BELOW_TRANSPORT | {'transport', 'node', 'sharding/protocol', 'sharding/values',
+                                   'node/common', 'node/mailbox', 'node/messaging', 'node/daemon'},
     'management': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node'},
-    'platform': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'net/asio'},
+    'platform': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'node/lease', 'net/asio'},
     'config': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'transport/common', 'node', 'management', 'platform', 'runtime'},
     'sim/world': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'sim/runtime'},
     'testing': {'base'},
@@ -122,6 +135,8 @@ def layer_of(path):
                 'shard_types.hpp': 'sharding/values'}.get(rest[1], 'sharding')
     if parts[:2] == ('src', 'transport'):
         return 'transport/wiring' if len(rest) == 2 else f'transport/{rest[1]}'
+    if parts[:2] == ('src', 'node'):
+        return 'node/daemon' if len(rest) == 2 else f'node/{rest[1]}'
     return rest[0] if rest[0] in ALLOWED else None
 
 
@@ -224,6 +239,8 @@ SELF_TEST = [
     ('src/transport/link/link.cpp', '#include <boost/asio/post.hpp>', 'asio'),
     ('src/transport/link/link.cpp', 'auto t = std::chrono::steady_clock::now();', 'pure'),
     ('src/node/daemon.cpp', '#include <muster/runtime.hpp>', 'layers'),
+    ('src/node/daemon.cpp', '#include "messaging/asks.hpp"', None),
+    ('src/node/mailbox/inbox.cpp', '#include "node/messaging/asks.hpp"', 'layers'),
     ('src/sim/world.cpp', '#include <muster/runtime.hpp>', 'layers'),
     ('src/management/server.cpp', '#include <muster/net/runtime.hpp>', None),
     ('src/management/server.cpp', '#include <muster/runtime.hpp>', 'layers'),
@@ -254,7 +271,7 @@ SELF_TEST = [
     ('src/cluster/core/join.cpp', '#include <muster/cluster/old.hpp>', 'moved'),
 ]
 SELF_TEST_TREE = ['include/muster/time.hpp', 'include/muster/management/server.hpp', 'include/muster/cluster/core/core.hpp', 'include/muster/cluster/old.hpp', 'include/muster/runtime.hpp', 'include/muster/wire/frame.hpp',
-                  'include/muster/net/runtime.hpp', 'src/uring/ring.hpp', 'src/net/secret.hpp']
+                  'include/muster/net/runtime.hpp', 'src/uring/ring.hpp', 'src/net/secret.hpp', 'src/node/messaging/asks.hpp']
 
 
 def self_test():

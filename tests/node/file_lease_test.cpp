@@ -3,7 +3,7 @@
 // the thread behind it.
 #include "lease_support.hpp"
 
-#include "node/lease_worker.hpp"
+#include "node/lease/lease_worker.hpp"
 
 #include <atomic>
 #include <cerrno>

@@ -7,7 +7,7 @@
 #include <muster/platform/lease.hpp>
 
 #include "../node/lease_support.hpp"
-#include "node/local_locks.hpp"
+#include "node/lease/local_locks.hpp"
 
 #include <atomic>
 #include <cerrno>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The rules of a lease in a Store. The store never expires a grant: every contender times it itself.
-#include "node/grant_watch.hpp"
+#include "node/lease/grant_watch.hpp"
 #include "store.hpp"
 #include "tries.hpp"
 #include <cstdint>

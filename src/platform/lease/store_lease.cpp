@@ -2,7 +2,7 @@
 #include "store_lease.hpp"
 
 #include "base/setting_limits.hpp"
-#include "node/lease_worker.hpp"
+#include "node/lease/lease_worker.hpp"
 #include "platform/http/tls_client.hpp"
 #include "platform/support/text.hpp"
 #include "protocol.hpp"

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The start and the end of a daemon: it connects the lease and the shutdown to the core and the transport.
+#include "daemon_impl.hpp"
+#include "downing.hpp"
+#include "ownership/service.hpp"
+#include <algorithm>
+
+namespace muster {
+namespace {
+
+/// A node that never was a member may still have tells in flight over established links.
+constexpr std::chrono::milliseconds stranger_shutdown_timeout{250};
+
+} // namespace
+
+using Daemon = ClusterDaemonHandle::Daemon;
+
+// --- the start
+
+std::shared_ptr<LeaseKeeper> Daemon::make_lease_keeper() {
+    const auto on_probed = [this](result<void> works) {
+        works ? begin() : cannot_start(std::move(works).error());
+    };
+    const auto on_answer = [this](std::uint64_t generation, const LeaseAnswer& answer) {
+        feed([&](const Now& now, Effects& out) { resolver_->on_lease(generation, answer, now, out); });
+    };
+    std::optional<std::chrono::milliseconds> timeout;
+    if (config_.sbr && asks_lease(config_) && !config_.sbr->dry_run)
+        timeout = config_.sbr->lease_operation_timeout;
+    return std::make_shared<LeaseKeeper>(runtime_, gate_, config_.lease, timeout,
+                                         LeaseKeeper::Listener{on_probed, on_answer});
+}
+
+bool Daemon::is_held_back(const DaemonCmd::Any& command) const {
+    return !begun_ && (std::holds_alternative<DaemonCmd::Join>(command) ||
+                       std::holds_alternative<DaemonCmd::JoinSeedNodes>(command));
+}
+
+void Daemon::begin() {
+    begun_ = true;
+    // First, so that a join command has the same effect before and after the start.
+    if (config_.discovery && !shutdown_->reason()) start_discovery();
+    auto commands = std::exchange(held_back_, {});
+    if (!shutdown_->reason())
+        for (auto& command : commands) execute(std::move(command));
+    for (auto& done : std::exchange(start_waiters_, {})) done({});
+}
+
+void Daemon::cannot_start(Error why) {
+    runtime_.log().error("node.lease.unusable", {}, {{"reason", why.message()}});
+    held_back_.clear();
+    start_error_ = std::move(why);
+    for (auto& done : std::exchange(start_waiters_, {})) done(*start_error_);
+    begin_shutdown(ShutdownReason::CannotStart);
+}
+
+void Daemon::on_started(UniqueFunction<void(result<void>)> done) {
+    if (start_error_) return done(*start_error_);
+    if (begun_) return done({});
+    if (ended_ || shutdown_->reason())
+        return done(Error{Errc::closed, core_.self().to_string(), "the node stopped before it started", {}});
+    start_waiters_.push_back(std::move(done));
+}
+
+// --- the end
+
+std::shared_ptr<GracefulLeave> Daemon::make_leave() {
+    return std::make_shared<GracefulLeave>(runtime_, config_, core_,
+                                           [this](const GracefulLeave::Input& input) { feed(input); });
+}
+
+std::shared_ptr<ShutdownRunner> Daemon::make_shutdown() {
+    const auto latest_end = [this](ShutdownPhase phase) { return leave_->latest_end(phase); };
+    const auto on_finished = [this](bool is_complete) { is_complete ? finished_.notify() : end_early(); };
+    return std::make_shared<ShutdownRunner>(runtime_, gate_, phases_of(config_),
+                                            ShutdownRunner::Listener{latest_end, on_finished});
+}
+
+void Daemon::add_own_shutdown_tasks() {
+    using TaskDone = UniqueFunction<void()>;
+    leave_->add_tasks(*shutdown_, [this] { ownership_->release(); });
+    if (config_.workers != 0)
+        shutdown_->add_task(ShutdownPhase::BeforeActorSystemTerminate, "workers",
+                            [this](TaskDone done) { messaging_.drain_workers(std::move(done)); });
+    shutdown_->add_task(ShutdownPhase::ActorSystemTerminate, "transport",
+                        [this](TaskDone done) { close_transport(std::move(done)); });
+}
+
+void Daemon::remove_shutdown_task(ShutdownPhase phase, const std::string& name) {
+    if (name != membership_task) shutdown_->remove_task(phase, name);
+}
+
+void Daemon::begin_shutdown(ShutdownReason reason) {
+    if (ended_) return;
+    if (shutdown_->reason()) {
+        if (reason == ShutdownReason::Downed) leave_->on_downed(*shutdown_);
+        return;
+    }
+    {
+        const std::lock_guard lock(snapshot_mutex_);
+        snapshot_.shutdown_reason = reason;
+    }
+    runtime_.log().info("node.shutdown.begins", {}, {{"reason", std::string(to_string(reason))}});
+    shutdown_->start(reason);
+}
+
+void Daemon::abandon() {
+    // Without a handle nobody waits for a leave: peers see the connections end with Goodbye.
+    if (!ended_ && !shutdown_->reason())
+        shutdown_->start(ShutdownReason::Requested, ShutdownPhase::ClusterShutdown);
+}
+
+void Daemon::close_transport(UniqueFunction<void()> done) {
+    transport_closes_ = true;
+    // A node that never was a member sends no farewell, and does not wait for silent seeds.
+    const Duration patience = ever_joined_
+                                  ? config_.transport_shutdown_timeout
+                                  : std::min(config_.transport_shutdown_timeout, stranger_shutdown_timeout);
+    const Instant deadline = runtime_.monotonic_now() + patience;
+    // Waiting replies were answered Queued. The last third of the time is left for their confirmation.
+    replies()->flush(patience - patience / 3, [this, deadline, done = std::move(done)]() mutable {
+        transport_->shutdown(deadline, std::move(done));
+    });
+}
+
+/// The remaining phases are skipped, but the daemon must still end.
+void Daemon::end_early() {
+    if (!core_.is_stopped()) feed([&](const Now& now, Effects& out) { core_.stop(now, out); });
+    if (transport_closes_) return finished_.notify();
+    close_transport([weak = weak_from_this()] {
+        if (const auto self = weak.lock()) self->finished_.notify();
+    });
+}
+
+ShutdownReason Daemon::end_reason() const {
+    return leave_->end_reason(shutdown_->reason().value_or(ShutdownReason::Requested));
+}
+
+} // namespace muster

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ShutdownRunner: runs the tasks and timers of a CoordinatedShutdown (protocol.md §17).
+#include "node/common/runtime_gate.hpp"
+#include <functional>
+#include <map>
+#include <memory>
+#include <muster/node/daemon.hpp>
+#include <optional>
+#include <string>
+
+namespace muster {
+
+/// The Runtime's thread. A task may finish on any thread.
+class ShutdownRunner : public std::enable_shared_from_this<ShutdownRunner> {
+public:
+    struct Listener {
+        /// The latest end of a phase that begins now, if more than its timeout limits it.
+        std::function<std::optional<Instant>(ShutdownPhase)> latest_end;
+        /// False if a phase without `recover` has failed, and the rest were skipped.
+        std::function<void(bool is_complete)> on_finished;
+    };
+
+    ShutdownRunner(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate,
+                   const CoordinatedShutdown::Phases& phases, Listener listener);
+
+    void add_task(ShutdownPhase phase, std::string name, ShutdownTask task);
+    /// Unless its phase has begun.
+    void remove_task(ShutdownPhase phase, const std::string& name);
+    /// Skips the phases before `first`.
+    void start(ShutdownReason reason, ShutdownPhase first = {});
+    /// Empty until start().
+    std::optional<ShutdownReason> reason() const noexcept { return shutdown_.reason(); }
+    /// If `phase` is under way, its timeout starts again, and Listener::latest_end is asked again.
+    void restart_timeout(ShutdownPhase phase);
+
+private:
+    void carry_out(ShutdownSteps steps);
+    void carry_out(shutdown_step::RunTask& step);
+    void carry_out(shutdown_step::SetTimeout& step);
+    void carry_out(shutdown_step::CancelTimeout& step);
+    void carry_out(shutdown_step::PhaseTimedOut& step);
+    void carry_out(shutdown_step::TaskFailed& step);
+    void carry_out(shutdown_step::Finished& step);
+
+    net::Runtime& runtime_;
+    const std::shared_ptr<RuntimeGate> gate_;
+    const Listener listener_;
+    CoordinatedShutdown shutdown_;
+    std::map<std::pair<ShutdownPhase, std::string>, ShutdownTask> shutdown_tasks_;
+    std::map<ShutdownPhase, net::TimerId> phase_timeouts_;
+};
+
+} // namespace muster
