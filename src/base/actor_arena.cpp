@@ -52,7 +52,7 @@ public:
 
 private:
     /// The memory of further free slabs returns to the system.
-    static constexpr std::size_t resident_max = 128;
+    static constexpr std::size_t resident_max = 64;
 
     /// Maps twice the size, and keeps the part that is aligned.
     static std::byte* map_region() {
@@ -110,13 +110,14 @@ void restamp(ActorSlab& slab) noexcept {
     slab.retired_count = 0;
 }
 
-ActorSlab& new_slab(ActorNode& node, std::size_t cell_bytes) {
+ActorSlab& new_slab(ActorNode& node, std::size_t cell_bytes, std::uint16_t kind) {
     ActorSlab& slab = SlabPool::instance().take();
     restamp(slab);
     slab.node = &node;
     slab.cell_inverse = static_cast<std::uint32_t>(0xffff'ffff / cell_bytes + 1);
     slab.cell_bytes = static_cast<std::uint16_t>(cell_bytes);
     slab.path_at = static_cast<std::uint16_t>(node.text.size());
+    slab.kind = kind;
     slab.touched = 0;
     slab.free = ActorSlab::no_cell;
     return slab;
@@ -131,7 +132,10 @@ ActorCell& ActorCells::allocate(ActorNode& node, std::string_view path) {
     const std::size_t bytes = sizeof(ActorCell) + node.text.size() + path.size() + 1;
     const std::size_t cell_bytes = std::max(ActorSlab::cell_bytes_min, (bytes + step - 1) / step * step);
     const bool has_place = cell_bytes <= ActorSlab::cell_bytes_max && !has_ask_number(path);
-    void* const memory = has_place ? take_cell(node, cell_bytes) : ::operator new(bytes);
+    const auto kind =
+        static_cast<std::uint16_t>(size_ < many ? cell_bytes : ActorSlab::cell_bytes_max + bytes);
+    void* const memory = has_place ? take_cell(node, cell_bytes, kind) : ::operator new(bytes);
+    ++size_;
     ASAN_UNPOISON_MEMORY_REGION(memory, bytes);
     auto* const cell =
         new (memory) ActorCell{.path_bytes = static_cast<std::uint16_t>(path.size()), .node = &node};
@@ -139,9 +143,10 @@ ActorCell& ActorCells::allocate(ActorNode& node, std::string_view path) {
     return *cell;
 }
 
-void* ActorCells::take_cell(ActorNode& node, std::size_t cell_bytes) {
-    if (!first_open(cell_bytes)) set_open(new_slab(node, cell_bytes), true);
-    ActorSlab& slab = *first_open(cell_bytes);
+void* ActorCells::take_cell(ActorNode& node, std::size_t cell_bytes, std::uint16_t kind) {
+    ActorSlab*& first = open_[kind];
+    if (!first) set_open(new_slab(node, cell_bytes, kind), true);
+    ActorSlab& slab = *first;
     if (slab.free == ActorSlab::no_cell && slab.touched == cells_of(slab)) restamp(slab);
     const bool is_new = slab.free == ActorSlab::no_cell;
     void* const memory = slab.block + (is_new ? slab.touched++ : slab.free) * cell_bytes;
@@ -153,6 +158,7 @@ void* ActorCells::take_cell(ActorNode& node, std::size_t cell_bytes) {
 }
 
 void ActorCells::deallocate(ActorCell& cell) noexcept {
+    --size_;
     ActorSlab* const slab = ActorSlab::of(&cell);
     if (!slab) return ::operator delete(&cell);
     ASAN_POISON_MEMORY_REGION(cell.text(), slab->cell_bytes - sizeof(ActorCell));
@@ -165,13 +171,9 @@ void ActorCells::deallocate(ActorCell& cell) noexcept {
     spare_ = slab;
 }
 
-ActorSlab*& ActorCells::first_open(std::size_t cell_bytes) noexcept {
-    return open_[(cell_bytes - ActorSlab::cell_bytes_min) / ActorSlab::cell_bytes_step];
-}
-
 void ActorCells::set_open(ActorSlab& slab, bool is_open) noexcept {
     if (std::exchange(slab.is_open, is_open) == is_open) return;
-    ActorSlab*& first = first_open(slab.cell_bytes);
+    ActorSlab*& first = open_.find(slab.kind)->second;
     if (is_open) {
         slab.previous = nullptr;
         slab.next = std::exchange(first, &slab);

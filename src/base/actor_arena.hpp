@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <muster/address.hpp>
 #include <string>
 #include <string_view>
@@ -34,7 +35,7 @@ struct ActorCell {
 
 /// Describes a block of equal cells, which belong to one node. Never destroyed.
 struct alignas(64) ActorSlab {
-    static constexpr std::size_t bytes = 8 * 1024;
+    static constexpr std::size_t bytes = 16 * 1024;
     static constexpr std::size_t cell_bytes_min = 64;
     static constexpr std::size_t cell_bytes_max = 544;
     static constexpr std::size_t cell_bytes_step = 16;
@@ -56,6 +57,7 @@ struct alignas(64) ActorSlab {
     std::byte* block = nullptr;
     ActorSlab* previous = nullptr;
     ActorSlab* next = nullptr;
+    std::uint16_t kind = 0; ///< which texts it takes
     std::uint16_t used = 0;
     std::uint16_t touched = 0;       ///< cells from here on had no text under this stamp
     std::uint16_t free = no_cell;    ///< a list of cells that were freed under an earlier stamp
@@ -72,7 +74,7 @@ struct ActorRegion {
     ActorRegion* next = nullptr; ///< in its bucket
     std::array<ActorSlab, bytes / ActorSlab::bytes - 1> slabs;
 };
-static_assert(sizeof(ActorRegion) == ActorSlab::bytes);
+static_assert(sizeof(ActorRegion) <= ActorSlab::bytes);
 
 /// A hash table of all regions, by address. It only grows, so readers need no lock.
 [[gnu::visibility("hidden")]] extern std::array<std::atomic<ActorRegion*>, ActorRegion::buckets>
@@ -113,6 +115,8 @@ struct ActorPlace {
 ///
 /// Freed cells of a slab are used again once they are a quarter of it. A new stamp makes lanes look up the
 /// other cells again, which so costs at most three look-ups per lane for each new address.
+///
+/// A node with many addresses has slabs for each length of text, so that a lane keeps one length per slab.
 class ActorCells {
 public:
     ActorCells() = default;
@@ -124,17 +128,18 @@ public:
     /// A cell with one reference, and with the text of `path` on `node`.
     ActorCell& allocate(ActorNode& node, std::string_view path);
     void deallocate(ActorCell& cell) noexcept;
+    std::size_t size() const noexcept { return size_; }
 
 private:
-    ActorSlab*& first_open(std::size_t cell_bytes) noexcept;
-    void* take_cell(ActorNode& node, std::size_t cell_bytes);
+    static constexpr std::size_t many = 1024;
+
+    void* take_cell(ActorNode& node, std::size_t cell_bytes, std::uint16_t kind);
     void set_open(ActorSlab& slab, bool is_open) noexcept;
     void give_up_spare() noexcept;
 
-    static constexpr std::size_t sizes =
-        (ActorSlab::cell_bytes_max - ActorSlab::cell_bytes_min) / ActorSlab::cell_bytes_step + 1;
-    std::array<ActorSlab*, sizes> open_{}; ///< lists of the slabs with room, by the size of their cells
-    ActorSlab* spare_ = nullptr;           ///< the one slab that may be empty
+    std::map<std::uint16_t, ActorSlab*> open_; ///< lists of the slabs with room, by kind
+    ActorSlab* spare_ = nullptr;               ///< the one slab that may be empty
+    std::size_t size_ = 0;
 };
 
 /// The bytes of all slabs that belong to a node, for tests.

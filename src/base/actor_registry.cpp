@@ -50,15 +50,14 @@ public:
             cells_.deallocate(cell);
             throw;
         }
-        ++count_;
         return cell;
     }
     void remove(ActorCell& cell) noexcept {
         by_path_.erase(&cell);
         cells_.deallocate(cell);
-        if (--count_ == 0 && by_path_.bucket_count() > buckets_kept) by_path_ = Paths{};
+        if (is_idle() && by_path_.bucket_count() > buckets_kept) by_path_ = Paths{};
     }
-    bool is_idle() const noexcept { return count_ == 0; }
+    bool is_idle() const noexcept { return cells_.size() == 0; }
     std::mutex& mutex() const noexcept { return mutex_; }
 
 private:
@@ -72,8 +71,7 @@ private:
 
     std::mutex& mutex_;
     ActorCells cells_;
-    Paths by_path_;
-    std::size_t count_ = 0; ///< also of those that by_path_ has lost to a successor
+    Paths by_path_; ///< lacks a cell that is about to be freed, if it has a successor
 };
 
 /// Some of the nodes, under one lock. Those without addresses are dropped whenever the number has doubled.

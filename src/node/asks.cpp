@@ -54,8 +54,15 @@ Asks::Asks(Metrics& metrics, std::uint64_t first, std::size_t max)
       sequence_(first >> (64 - random_bits)) {}
 
 /// Whether the one who was asked says it.
-bool Asks::Question::is_for(const ReceivedTell& tell) const noexcept {
-    return !tell.from || (tell.from->address() == to.node() && (!uid || *uid == tell.from->uid()));
+bool Asks::is_for(const Question& question, const ReceivedTell& tell) noexcept {
+    if (!tell.from) return true;
+    if (question.uid && *question.uid != tell.from->uid()) return false;
+    const detail::ActorNode* const asked = detail::ActorAccess::node(question.to);
+    if (asked && asked == detail::ActorAccess::node(at_replier_) && replier_ == *tell.from) return true;
+    if (tell.from->address() != question.to.node()) return false;
+    replier_ = *tell.from;
+    at_replier_ = question.to;
+    return true;
 }
 
 Asks::Slot* Asks::find(std::uint64_t number) noexcept {
@@ -136,7 +143,7 @@ void Asks::answer(std::uint64_t number, const ReceivedTell& tell, From from) {
     {
         const std::scoped_lock lock{mutex_};
         Slot* const slot = find(number);
-        if (slot && (from == From::AnyNode || slot->question->is_for(tell))) ended = release(*slot);
+        if (slot && (from == From::AnyNode || is_for(*slot->question, tell))) ended = release(*slot);
     }
     if (!ended || ended->asker->is_over()) return unexpected_.add();
     ended->asker->complete_at_once(read(ended->to, tell));

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The questions of one node that wait for an answer (wire.md, Questions).
+#include "base/brief_mutex.hpp"
+#include "member_uids.hpp"
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -51,6 +53,10 @@ public:
         std::uint64_t number = 0;
         bool is_next = false; ///< no earlier deadline is known: call expire() at this one
     };
+    /// The incarnation that an ask to `to` is for, if that is a member in `state`.
+    std::optional<Uid> uid_of(const std::shared_ptr<const MembershipState>& state, const ActorAddress& to) {
+        return uids_.find(state, to);
+    }
     /// `uid`: the incarnation that is asked, if known. Nothing, and `asker` is left, when too many wait.
     std::optional<Added> add(const ActorAddress& to, std::optional<Uid> uid, Instant deadline, Asker& asker);
     /// Ends a question that was never told.
@@ -74,7 +80,6 @@ private:
         ActorAddress to;
         std::optional<Uid> uid;
         Asker asker;
-        bool is_for(const ReceivedTell& tell) const noexcept;
     };
     struct Slot {
         std::uint64_t number = 0;
@@ -87,6 +92,7 @@ private:
         friend bool operator<(const Due& a, const Due& b) noexcept { return a.when > b.when; }
     };
     // Under mutex_:
+    bool is_for(const Question& question, const ReceivedTell& tell) noexcept;
     Slot* find(std::uint64_t number) noexcept;
     Slot* free_slot();
     Question release(Slot& slot) noexcept;
@@ -96,12 +102,16 @@ private:
     Counter& timed_out_;
     Counter& refused_;
     Counter& unexpected_;
-    mutable std::mutex mutex_;
+    MemberUids uids_;
+    mutable BriefMutex mutex_;
     const std::size_t max_;
     std::uint64_t sequence_; ///< the upper part of the next number
     std::vector<Slot> slots_;
     std::vector<std::uint32_t> free_;
     std::vector<Due> due_; ///< a heap; those answered meanwhile are passed over
+    /// The last replier, and an address on its node: replies come in batches.
+    UniqueAddress replier_;
+    ActorAddress at_replier_;
     std::size_t looked_at_ = 0;
     Instant armed_ = Instant::max();
     bool closed_ = false;

@@ -7,7 +7,6 @@
 #include "wire/ask_path.hpp"
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <muster/net/runtime.hpp>
 #include <muster/wire/frame.hpp>
 
@@ -47,14 +46,14 @@ public:
     AskPath(std::string_view front, std::uint64_t number) noexcept {
         char* const out = std::copy_n(front.data(), front.size(), text_.data());
         number_ = {out, number};
-        end_ = std::to_chars(out, text_.data() + text_.size(), number).ptr;
+        end_ = wire::put_ask_digits(out, number);
     }
     std::string_view text() const noexcept { return {text_.data(), end_}; }
     const detail::AskNumber& number() const noexcept { return number_; }
 
 private:
     static constexpr std::size_t address_bytes_max = 3 * wire::name_bytes_max + 16;
-    std::array<char, address_bytes_max + wire::ask_path_front.size() + 20> text_;
+    std::array<char, address_bytes_max + wire::ask_path_front.size() + wire::ask_digits_max> text_;
     char* end_ = nullptr;
     detail::AskNumber number_;
 };
@@ -71,8 +70,7 @@ void Daemon::ask(const ActorAddress& to, const Tell& question, std::chrono::mill
         std::optional<Uid> uid;
         {
             const std::lock_guard lock(snapshot_mutex_);
-            if (const auto member = member_at(*snapshot_.state, to.node()))
-                uid = member->unique_address().uid();
+            uid = asks_.uid_of(snapshot_.state, to);
         }
         const auto added = asks_.add(to, uid, runtime_.monotonic_now() + timeout, asker);
         if (!added) {

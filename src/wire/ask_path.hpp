@@ -83,6 +83,29 @@ inline bool is_ask_path(std::string_view text) noexcept {
 /// Of the number of an ask, as text.
 inline constexpr std::size_t ask_digits_max = 20;
 
+/// Writes `number` as std::to_chars does, and returns the end. May write to all ask_digits_max bytes.
+inline char* put_ask_digits(char* out, std::uint64_t number) noexcept {
+    constexpr std::uint64_t block = 100'000'000;
+    if (number < block || number >= block * block)
+        return std::to_chars(out, out + ask_digits_max, number).ptr;
+    // Eight digits, one in each byte: the halves, their halves and theirs are divided side by side.
+    const auto spread = [](std::uint64_t value) {
+        std::uint64_t parts = value / 10'000 | value % 10'000 << 32U;
+        std::uint64_t high = parts * 10'486 >> 20U & 0x7f'0000'007f; // each / 100
+        parts = high | (parts - 100 * high) << 16U;
+        high = parts * 103 >> 10U & 0xf'000f'000f'000f; // each / 10
+        return high | (parts - 10 * high) << 8U;
+    };
+    constexpr std::uint64_t zeros = 0x3030'3030'3030'3030;
+    const std::uint64_t upper = spread(number / block);
+    const int leading = std::countr_zero(upper) / 8;
+    const std::uint64_t first = (upper | zeros) >> (8 * leading);
+    const std::uint64_t second = spread(number % block) | zeros;
+    std::memcpy(out, &first, sizeof first);
+    std::memcpy(out + 8 - leading, &second, sizeof second);
+    return out + 16 - leading;
+}
+
 /// The number as it stands before the payload of an interned question or answer: 8 bytes, the lowest first.
 inline std::byte* put_question(std::byte* out, std::uint64_t number) noexcept {
     static_assert(std::endian::native == std::endian::little);

@@ -35,9 +35,9 @@ struct CompactText {
 };
 
 struct CompactTell {
-    CompactText target;
-    CompactText manifest;
-    CompactText sender;
+    CompactText target{};
+    CompactText manifest{};
+    CompactText sender{};
     std::span<const std::byte> trace_context;
     std::span<const std::byte> payload;
 };
@@ -54,6 +54,16 @@ inline CompactText compact_word(const std::byte* body, std::size_t index) noexce
     std::uint32_t word = 0;
     std::memcpy(&word, body + 1 + 3 * index, sizeof word);
     return {static_cast<CompactText::Form>(word & 3U), (word & 0xff'ffffU) >> 2U};
+}
+
+/// Where word `index` lies in a frame, length prefix included.
+inline std::byte* compact_word_at(std::byte* frame, std::size_t index) noexcept {
+    return frame + frame_header_bytes + 1 + 3 * index;
+}
+/// Makes that word the number of an interned text.
+inline void set_compact_number(std::byte* word, std::uint32_t number) noexcept {
+    const std::uint32_t value = number << 2U | static_cast<std::uint32_t>(CompactText::Form::Number);
+    std::memcpy(word, &value, 3);
 }
 
 /// Checks the layout only, not the numbers or the encoding of inline texts.

@@ -84,6 +84,20 @@ TEST_F(AsksTest, OnlyTheIncarnationThatWasAskedMayAnswer) {
     EXPECT_TRUE(asked.asker->first->has_value());
 }
 
+TEST_F(AsksTest, APeerThatHasRepliedMayNotReplyForAnotherNode) {
+    asks.answer(ask().added->number, answer_of(peer));
+    const auto elsewhere = std::make_shared<Asker>();
+    Asks::Asker asker = elsewhere;
+    const auto added =
+        asks.add(ActorAddress::parse("akka.tcp://a@other:1/user/x").value(), {}, now + 1s, asker);
+    asks.answer(added->number, answer_of(peer));
+    EXPECT_EQ(elsewhere->answers, 0);
+    const Asked anybody_there = ask(asks, 1s, std::nullopt);
+    asks.answer(anybody_there.added->number,
+                answer_of({Address::remote("akka.tcp", "a", "other", 1), Uid{7}}));
+    EXPECT_EQ(anybody_there.asker->answers, 0);
+}
+
 TEST_F(AsksTest, ANumberNeverAskedFindsNobody) {
     for (const std::uint64_t number : {std::uint64_t{0}, std::uint64_t{1}, ~std::uint64_t{0}})
         asks.answer(number, answer_of(peer));

@@ -274,5 +274,47 @@ TEST_F(WaitingReplies, NeedAPositiveTimeout) {
     EXPECT_EQ(config.validate().error().subject, "setting reply-timeout");
 }
 
+class CachedAskRoutes : public NodePair {
+public:
+    Registration echo(std::size_t i) {
+        return node(i).receive(path, [](const Delivery& ask) { ask.reply(text("!")); }).value();
+    }
+    void restart(std::size_t i) {
+        world[i].node->daemon().leave();
+        ASSERT_TRUE(world.run_until([&] { return world.agree(world.all_but(world[i])); }));
+        world[i].kill();
+        world.start(i);
+        ASSERT_TRUE(world.run_until([&] { return world.agree({&world[0], world.nodes.back().get()}); }));
+    }
+};
+
+TEST_F(CachedAskRoutes, LeadToAndFromTheNextIncarnationOfAPeer) {
+    start();
+    const ActorAddress kept = worker(1);
+    std::array handlers{echo(0), echo(1)};
+    ask(0, 1);
+    ask(1, 0);
+    ASSERT_TRUE(wait_for(asks, 2));
+    restart(1);
+    const std::size_t next = world.nodes.size() - 1;
+    handlers[1] = echo(next);
+    node(0).async_ask(kept, text("?"), 5s, asks.token());
+    ask(next, 0);
+    ASSERT_TRUE(wait_for(asks, 4));
+    EXPECT_EQ(asks.succeeded, 4U) << asks.last_error;
+}
+
+TEST_F(CachedAskRoutes, DoNotKeepTheAssociationOfAPeerThatHasLeft) {
+    start([](RemoteAdapterConfig& config) { config.transport.associations_max = 1; });
+    const Registration handler = echo(0);
+    ask(1, 0);
+    ASSERT_TRUE(wait_for(asks, 1));
+    ASSERT_EQ(asks.succeeded, 1U);
+    node(1).leave();
+    world.network.run_for(60s);
+    const Address other = Address::remote("akka.tcp", node(0).address().system, "10.9.9.9", 1);
+    EXPECT_TRUE(world.run_until([&] { return node(0).tell(other, text("?")) == TellResult::Queued; }, 10s));
+}
+
 } // namespace
 } // namespace muster::test

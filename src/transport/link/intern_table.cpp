@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstring>
 #include <new>
+#include <span>
 #include <utility>
 
 namespace muster::transport {
@@ -49,7 +50,7 @@ InternTable::Entry* InternTable::look_up(std::string_view text) const noexcept {
 
 InternTable::Entry* InternTable::find(Role role, std::string_view text) noexcept {
     if (const Place place = place_of(role, text)) {
-        if (const auto* const shortcut = shortcuts_.find(place, text.size()))
+        if (const auto* const shortcut = shortcuts_.find(place, text.size()).shortcut)
             return &entry_of(shortcut->number);
     } else if (Entry* const entry = recent(role, text); entry && same_text(entry->text.view(), text)) {
         return entry;
@@ -66,30 +67,38 @@ void InternTable::remember(Role role, std::string_view text, Entry& entry) noexc
         recent(role, text) = &entry;
         return;
     }
+    write_numbers();
     drop_shortcut(entry);
     try {
-        entry.shortcut = shortcuts_.make(place, size(), [this](const AddressShortcuts::Shortcut& former) {
-            drop_shortcut(entry_of(former.number));
-        });
+        if (!unwritten_ && shortcuts_.are_nearly_many())
+            unwritten_ = std::make_unique<std::array<Unwritten, unwritten_max>>();
+        entry.shortcut = shortcuts_.add(place, text.size(), entry.number, size(),
+                                        [this](std::uint32_t number) { drop_shortcut(entry_of(number)); });
     } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch): the text is found by its hash
     }
-    if (!entry.shortcut) return;
-    entry.shortcut->number = entry.number % wire::compact_texts_max;
-    entry.shortcut->size = text.size() % (2 * wire::interned_text_bytes_max);
+}
+
+void InternTable::write_numbers() noexcept {
+    if (unwritten_count_ == 0) return;
+    for (const Unwritten& late : std::span{*unwritten_}.first(std::exchange(unwritten_count_, 0))) {
+        late.shortcut->used_at = late.used_at;
+        wire::set_compact_number(late.word, late.shortcut->number);
+    }
 }
 
 /// Takes over the use that only the shortcut knows of. One that is more than 4 GiB ago may seem later than it
 /// was, which only keeps the number for longer.
 void InternTable::collect_use(Entry& entry) const noexcept {
-    const std::uint32_t used_at = entry.shortcut ? std::exchange(entry.shortcut->used_at, 0) : 0;
+    const std::uint32_t used_at =
+        entry.shortcut != 0 ? std::exchange(shortcuts_.at(entry.shortcut).used_at, 0) : 0;
     if (used_at == 0) return;
     const std::uint32_t ago = static_cast<std::uint32_t>(in_frame_) - used_at;
     use(entry, std::max(entry.used_until, in_frame_ - ago));
 }
 
-void InternTable::drop_shortcut(Entry& entry) const noexcept {
+void InternTable::drop_shortcut(Entry& entry) noexcept {
     collect_use(entry);
-    if (entry.shortcut) *std::exchange(entry.shortcut, nullptr) = {};
+    if (entry.shortcut != 0) shortcuts_.remove(std::exchange(entry.shortcut, 0));
 }
 
 InternTable::Entry* InternTable::add(Role role, std::string_view text, Position taken) {
@@ -133,6 +142,7 @@ InternTable::Entry& InternTable::Range::next_free() {
 }
 
 InternTable::Entry* InternTable::next_unused(Range& range, Position taken) noexcept {
+    write_numbers();
     for (std::size_t looks = 0; looks < looks_max && range.size != 0; ++looks) {
         Entry& entry = range.at(range.hand);
         range.hand = (range.hand + 1) % range.size;
@@ -160,6 +170,7 @@ bool InternTable::seen_lately(std::size_t hash) {
 }
 
 void InternTable::forget_before(Position taken) {
+    write_numbers();
     for (Range* range : {&narrow_, &wide_})
         for (std::uint32_t i = 0; i < range->size; ++i) {
             Entry& entry = range->at(i);
@@ -169,6 +180,9 @@ void InternTable::forget_before(Position taken) {
     if (index_.empty()) clear();
 }
 
-void InternTable::clear() { *this = InternTable{}; }
+void InternTable::clear() {
+    write_numbers();
+    *this = InternTable{};
+}
 
 } // namespace muster::transport

@@ -2,6 +2,7 @@
 #pragma once
 /// The texts that the sender's side of a lane has given numbers (wire.md, Interned tells).
 #include "address_shortcuts.hpp"
+#include "base/prefetch.hpp"
 #include "small_memory.hpp"
 #include "small_text.hpp"
 #include "wire/compact_tell.hpp"
@@ -37,8 +38,8 @@ public:
 
     /// Keeps its address until clear().
     struct alignas(64) Entry {
-        Position used_until = 0;                        ///< the end of the last frame with its number
-        AddressShortcuts::Shortcut* shortcut = nullptr; ///< may know of a later use
+        Position used_until = 0;           ///< the end of the last frame with its number
+        AddressShortcuts::Id shortcut = 0; ///< if it has one, which may know of a later use
         std::uint32_t number = 0;
         bool defined = false;
         bool used_again = false; ///< since the search for a place last passed
@@ -56,20 +57,39 @@ public:
     Entry* find(Role role, std::string_view text) noexcept;
 
     static constexpr std::uint32_t unknown = ~std::uint32_t{0};
+    struct Known {
+        std::uint32_t number = 0;
+        /// If set, reading the number would wait for memory: pass this to write_later() or number_now().
+        AddressShortcuts::Shortcut* unread = nullptr;
+    };
     /// The next frame begins at `begin`.
     void begin_frame(Position begin) noexcept { in_frame_ = (begin + 1) | 1U; }
     /// The number of `text`, which that frame uses; `unknown` if only find() can tell. Does not read the view
     /// of an ActorAddress.
-    [[gnu::always_inline]] std::uint32_t use_known(Role role, std::string_view text) noexcept {
+    [[gnu::always_inline]] Known use_known(Role role, std::string_view text) noexcept {
         if (const Place place = place_of(role, text)) {
-            AddressShortcuts::Shortcut* const shortcut = shortcuts_.find(place, text.size());
-            if (!shortcut) return unknown;
-            shortcut->used_at = static_cast<std::uint32_t>(in_frame_);
-            return shortcut->number;
+            const auto [shortcut, is_unread] = shortcuts_.find(place, text.size());
+            if (is_unread) return {0, shortcut};
+            return {shortcut ? use_in_frame(*shortcut) : unknown};
         }
         Entry* const entry = recent(role, text);
-        return entry && same_text(entry->text.view(), text) ? use_in_frame(*entry) : unknown;
+        return {entry && same_text(entry->text.view(), text) ? use_in_frame(*entry) : unknown};
     }
+    std::uint32_t number_now(const Known& known) noexcept {
+        if (!known.unread) return known.number;
+        write_numbers(); // or an earlier use would be noted after this one
+        return use_in_frame(*known.unread);
+    }
+    /// Starts to load an unread number, which is later written to `word` of a CompactTell. So the cache
+    /// misses of many tells overlap.
+    [[gnu::always_inline]] void write_later(AddressShortcuts::Shortcut& unread, std::byte* word) noexcept {
+        if (unwritten_count_ == unwritten_max) [[unlikely]]
+            write_numbers();
+        prefetch_line(&unread);
+        (*unwritten_)[unwritten_count_++] = {&unread, word, static_cast<std::uint32_t>(in_frame_)};
+    }
+    /// Completes those frames. To be called before they are read, or their memory is freed.
+    void write_numbers() noexcept;
     std::uint32_t use_in_frame(Entry& entry) const noexcept {
         use(entry, in_frame_);
         return entry.number;
@@ -110,6 +130,14 @@ private:
     static constexpr std::size_t looks_max = 64;
     static constexpr std::size_t doors = 4096;
     static constexpr std::uint32_t page_entries = 16;
+
+    static constexpr std::size_t unwritten_max = 64;
+
+    struct Unwritten {
+        AddressShortcuts::Shortcut* shortcut = nullptr;
+        std::byte* word = nullptr;
+        std::uint32_t used_at = 0;
+    };
 
     /// Consecutive numbers and their entries.
     struct Range {
@@ -174,9 +202,13 @@ private:
         const std::uint64_t mixed = reinterpret_cast<std::uintptr_t>(text.data()) * 0x9e37'79b9'7f4a'7c15;
         return recent_[static_cast<std::size_t>(role)][mixed >> 62U];
     }
+    std::uint32_t use_in_frame(AddressShortcuts::Shortcut& shortcut) const noexcept {
+        shortcut.used_at = static_cast<std::uint32_t>(in_frame_);
+        return shortcut.number;
+    }
     void remember(Role role, std::string_view text, Entry& entry) noexcept;
     void collect_use(Entry& entry) const noexcept;
-    void drop_shortcut(Entry& entry) const noexcept;
+    void drop_shortcut(Entry& entry) noexcept;
     Entry* next_unused(Range& range, Position taken) noexcept;
     Entry* look_up(std::string_view text) const noexcept;
     bool seen_lately(std::size_t hash);
@@ -185,6 +217,9 @@ private:
 
     Position in_frame_ = 1; // an odd position inside the latest frame
     AddressShortcuts shortcuts_;
+    // Written before any shortcut changes. The array exists whenever the shortcuts are many.
+    std::unique_ptr<std::array<Unwritten, unwritten_max>> unwritten_;
+    std::size_t unwritten_count_ = 0;
     std::array<std::array<Entry*, 4>, 3> recent_{}; // by role; defined or null
     Range narrow_{0, wire::interned_texts_max};
     Range wide_{wire::interned_texts_max, wire::compact_texts_max};

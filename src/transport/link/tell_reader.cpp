@@ -4,8 +4,6 @@
 #include "small_memory.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <muster/wire/frame.hpp>
 
 namespace muster::transport {
@@ -208,7 +206,7 @@ std::string_view TellReader::numbered(std::string_view front, std::uint64_t numb
     if (room.size() < front.size() + wire::ask_digits_max) room.resize(front.size() + wire::ask_digits_max);
     const auto out = std::as_writable_bytes(std::span{room});
     copy_small(out.data(), std::as_bytes(std::span{front}));
-    return {room.data(), std::to_chars(room.data() + front.size(), room.data() + room.size(), number).ptr};
+    return {room.data(), wire::put_ask_digits(room.data() + front.size(), number)};
 }
 
 bool TellReader::show(const wire::InternedTellView& view, std::span<const std::byte> payload,

@@ -149,6 +149,7 @@ void Outbox::begin_tail(Buffer& chunk) noexcept {
 void Outbox::seal_tail() {
     const std::size_t size = tail_bytes();
     if (size == 0) return;
+    texts_.write_numbers();
     const std::span<const std::byte> bytes{tail_->data() + tail_begin_, size};
     pieces_.push_back({Slice{bytes, tail_}, tail_lead_, tail_frames_});
     bytes_ += size;

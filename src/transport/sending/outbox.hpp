@@ -205,6 +205,7 @@ private:
     wire::CompactText name(InternTable::Role role, std::string_view text, std::uint32_t known,
                            const Tell& tell);
     bool define(Texts& texts, bool replaces);
+    std::byte* write_compact(const wire::CompactTell& frame, std::size_t bytes);
     Put put_compact(const wire::CompactTell& frame, bool has_room);
     Put put_numbered(const Tell& tell, const Texts& texts, bool has_room);
     Put put_plain(const Tell& tell, bool has_room);

@@ -105,13 +105,21 @@ constexpr std::uint32_t misses_per_attempt = 31;
            tell.trace_context.size() <= (compact_ ? trace_context_bytes_max : 0);
 }
 
+/// Returns where the frame begins.
+[[gnu::always_inline]] inline std::byte* Outbox::write_compact(const wire::CompactTell& frame,
+                                                               std::size_t bytes) {
+    std::byte* const out = room_for(bytes);
+    copy_small(wire::write_compact_head(out, frame, bytes), frame.payload);
+    wrote(bytes, 1);
+    compact_until_ = accepted_bytes();
+    return out;
+}
+
 [[gnu::always_inline]] inline Outbox::Put Outbox::put_compact(const wire::CompactTell& frame, bool has_room) {
     const std::size_t bytes = wire::compact_frame_bytes(frame);
     if (!has_room && !takes(bytes)) [[unlikely]]
         return refusal(bytes);
-    copy_small(wire::write_compact_head(room_for(bytes), frame, bytes), frame.payload);
-    wrote(bytes, 1);
-    compact_until_ = accepted_bytes();
+    write_compact(frame, bytes);
     return accepted();
 }
 
@@ -122,18 +130,27 @@ constexpr std::uint32_t misses_per_attempt = 31;
         return std::nullopt;
     if (!compact_) [[unlikely]]
         return encode_defining(tell, true);
+    // Before any text is marked as used: a refused tell leaves no trace, however its texts are found.
+    const std::size_t bytes =
+        wire::compact_frame_bytes({.trace_context = tell.trace_context, .payload = tell.payload});
+    if (!takes(bytes)) [[unlikely]]
+        return refusal(bytes);
     texts_.begin_frame(accepted_bytes());
-    const std::uint32_t target = texts_.use_known(Role::Target, tell.target_path);
-    const std::uint32_t sender = tell.sender_path ? texts_.use_known(Role::Sender, *tell.sender_path) : 0;
-    const std::uint32_t manifest = texts_.use_known(Role::Manifest, tell.manifest);
-    if ((target | manifest | sender) == InternTable::unknown) [[unlikely]]
-        return encode_looking_up(tell, target, manifest, sender);
-    return put_compact({{Form::Number, target},
-                        {Form::Number, manifest},
-                        {tell.sender_path ? Form::Number : Form::Absent, sender},
-                        tell.trace_context,
-                        tell.payload},
-                       false);
+    const InternTable::Known target = texts_.use_known(Role::Target, tell.target_path);
+    const InternTable::Known sender =
+        tell.sender_path ? texts_.use_known(Role::Sender, *tell.sender_path) : InternTable::Known{};
+    const std::uint32_t manifest = texts_.use_known(Role::Manifest, tell.manifest).number;
+    if ((target.number | manifest | sender.number) == InternTable::unknown) [[unlikely]]
+        return encode_looking_up(tell, texts_.number_now(target), manifest, texts_.number_now(sender));
+    std::byte* const frame = write_compact({{Form::Number, target.number},
+                                            {Form::Number, manifest},
+                                            {tell.sender_path ? Form::Number : Form::Absent, sender.number},
+                                            tell.trace_context,
+                                            tell.payload},
+                                           bytes);
+    if (target.unread) texts_.write_later(*target.unread, wire::compact_word_at(frame, 0));
+    if (sender.unread) texts_.write_later(*sender.unread, wire::compact_word_at(frame, 2));
+    return accepted();
 }
 
 Outbox::Puts Outbox::put_interned(std::span<const Tell> tells) {
@@ -176,6 +193,9 @@ Outbox::Put Outbox::put(const Tell& tell, std::size_t plain_bytes) {
     if (known != InternTable::unknown) return {Form::Number, known};
     if (role != Role::Manifest && (wire::ends_with_number(text, tell.ask) || wire::is_ask_path(text))) {
         const wire::AskPathParts parts = *wire::split_ask_path(text, tell.ask);
+        if (const std::uint32_t front = texts_.number_now(texts_.use_known(role, parts.front));
+            front != InternTable::unknown)
+            return {Form::Question, front, parts.number};
         if (InternTable::Entry* const front = texts_.find(role, parts.front))
             return {Form::Question, texts_.use_in_frame(*front), parts.number};
     } else if (InternTable::Entry* const entry = texts_.find(role, text)) {

@@ -173,7 +173,7 @@ protected:
     /// Uses `view` in the next frame, if the table knows it at once.
     std::uint32_t use_known(std::string_view view) {
         table.begin_frame(std::exchange(end, end + 100));
-        return table.use_known(Role::Target, view);
+        return table.number_now(table.use_known(Role::Target, view));
     }
 };
 
@@ -220,9 +220,9 @@ TEST_F(InternedAddresses, GetWideNumbersAsSendersButLeaveSomeToRecipients) {
 TEST_F(InternedAddresses, TakeLimitedMemoryHoweverScatteredTheyAreAndMakeWayForBusyOnes) {
     std::vector<ActorAddress> actors;
     for (std::size_t i = 0; i < 40'000; ++i) actors.push_back(actor(i));
-    for (std::size_t i = 0; i < actors.size(); i += 200) table.add(Role::Target, actors[i].path(), taken);
+    for (std::size_t i = 0; i < actors.size(); i += 400) table.add(Role::Target, actors[i].path(), taken);
     EXPECT_LE(table.shortcut_bytes(), 64 * 1024 + 128 * table.size());
-    const std::string_view busy = actors[actors.size() - 200].path();
+    const std::string_view busy = actors[actors.size() - 400].path();
     ASSERT_EQ(use_known(busy), InternTable::unknown) << "its page is beyond the limit";
     for (int i = 0; i < 20'000; ++i) ASSERT_NE(table.find(Role::Target, busy), nullptr);
     EXPECT_EQ(use_known(busy), table.find(Role::Target, busy)->number);
