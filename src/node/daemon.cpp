@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/split_mix64.hpp"
 #include "daemon_impl.hpp"
-#include "downing.hpp"
+#include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 #include <exception>

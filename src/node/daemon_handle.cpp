@@ -2,7 +2,7 @@
 /// The handle: from any thread to the Runtime's.
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
-#include "downing.hpp"
+#include "node/common/downing.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/net/runtime.hpp>

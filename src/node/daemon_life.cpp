@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The start and the end of a daemon: it connects the lease and the shutdown to the core and the transport.
 #include "daemon_impl.hpp"
-#include "downing.hpp"
+#include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 

@@ -2,7 +2,7 @@
 /// The resolver of a daemon: its construction, its inputs, and the execution of its decisions (protocol.md
 /// §15).
 #include "daemon_impl.hpp"
-#include "downing.hpp"
+#include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 #include <muster/wire/handshake.hpp>

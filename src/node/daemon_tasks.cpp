@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The daemon's coroutines, which sleep and feed the core and resolver.
 #include "daemon_impl.hpp"
-#include "downing.hpp"
+#include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
 

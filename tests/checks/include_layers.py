@@ -78,7 +78,7 @@ ALLOWED = {
     'management': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node'},
     'platform': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'node/lease', 'net/asio'},
     'config': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'transport/common', 'node', 'management', 'platform', 'runtime'},
-    'sim/world': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'sim/runtime'},
+    'sim/world': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'node/common', 'sim/runtime'},
     'testing': {'base'},
     'runtime': {'base', 'net', 'uring', 'net/asio'},
     'umbrella': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'runtime'},

@@ -2,7 +2,7 @@
 /// What an application brings itself for downing: strategies, providers and quorum observers; and what
 /// follows from a removal (protocol.md §15).
 #include "../cluster/sample.hpp"
-#include "node/downing.hpp"
+#include "node/common/downing.hpp"
 #include "world.hpp"
 
 #include <gmock/gmock.h>

@@ -28,7 +28,7 @@ public:
     /// Unless its phase has begun.
     void remove_task(ShutdownPhase phase, const std::string& name);
     /// Skips the phases before `first`.
-    void start(ShutdownReason reason, ShutdownPhase first = {});
+    void start(ShutdownReason reason, ShutdownPhase first = ShutdownPhase::BeforeServiceUnbind);
     /// Empty until start().
     std::optional<ShutdownReason> reason() const noexcept { return shutdown_.reason(); }
     /// If `phase` is under way, its timeout starts again, and Listener::latest_end is asked again.
