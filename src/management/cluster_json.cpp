@@ -190,6 +190,18 @@ json::object why_json(const ConvergenceReport& report) {
     return why;
 }
 
+json::object workers_json(std::span<const WorkerStatus> workers) {
+    json::array list;
+    for (const WorkerStatus& worker : workers)
+        list.push_back({{"load", worker.load},
+                        {"handled", worker.handled},
+                        {"waitingBytes", worker.waiting_bytes},
+                        {"stuckForMs", worker.stuck_for.count()},
+                        {"stuckIn", worker.stuck_in},
+                        {"failed", worker.has_failed}});
+    return {{"workers", std::move(list)}};
+}
+
 json::object peers_json(std::span<const PeerHealth> peers) {
     json::array list;
     for (const PeerHealth& peer : peers) {

@@ -8,6 +8,7 @@
 #include <muster/cluster/failure/peer_health.hpp>
 #include <muster/cluster/state/events.hpp>
 #include <muster/cluster/state/membership.hpp>
+#include <muster/node/daemon.hpp>
 #include <span>
 
 namespace muster::management {
@@ -28,6 +29,7 @@ const Member* find_member(const MembershipState& state, std::string_view address
 boost::json::object reachability_json(const MembershipState& state);
 boost::json::object why_json(const ConvergenceReport& report);
 boost::json::object peers_json(std::span<const PeerHealth> peers);
+boost::json::object workers_json(std::span<const WorkerStatus> workers);
 
 /// The event as data of a server-sent event, with its name as "type".
 boost::json::object event_json(const ClusterEvent& event);

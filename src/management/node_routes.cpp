@@ -113,6 +113,10 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
                 answer(json_response(peers_json(peers)));
             });
         });
+    get("/cluster/workers", "The load of this node's workers", "Workers",
+        [&daemon](const Request&, const std::string&, Responder answer) {
+            answer(json_response(workers_json(daemon.worker_statuses())));
+        });
     get("/metrics", "Metrics for Prometheus, or as OpenMetrics if Accept asks for it", "text/plain",
         [prometheus = std::make_shared<MetricsPage>(runtime, MetricsFormat::Prometheus),
          open_metrics = std::make_shared<MetricsPage>(runtime, MetricsFormat::OpenMetrics), &daemon,

@@ -97,6 +97,16 @@ TEST(Load, PrefersFlagToEnvironmentToFileToProgram) {
     EXPECT_THAT(config.warnings, IsEmpty());
 }
 
+TEST(Load, TakesANumberOfWorkersOrAuto) {
+    const auto workers_of = [](const char* text) {
+        return loaded({"--listen", "127.0.0.1:2551", "--workers", text}).node.daemon.workers;
+    };
+    EXPECT_EQ(workers_of("256"), 256U);
+    EXPECT_EQ(workers_of("auto"), available_workers());
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--listen", "127.0.0.1:2551", "--workers", "257"}),
+                HasSubstr("0 to 256"));
+}
+
 TEST(Load, LetsASettingOverrideItsPreset) {
     const auto detector = loaded({"--acceptable-pause", "1.5s", "--failure-detection", "wan"})
                               .node.daemon.cluster.failure_detector;

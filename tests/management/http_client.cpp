@@ -104,8 +104,13 @@ management::ManagementOptions ManagedWorld::with_writes() {
     return options;
 }
 
-ManagedWorld::ManagedWorld(std::size_t count, management::ManagementOptions options) {
-    start_all(count);
+ManagedWorld::ManagedWorld(std::size_t count, management::ManagementOptions options, std::size_t workers) {
+    for (std::size_t i = 0; i < count; ++i) add_host();
+    for (std::size_t i = 0; i < count; ++i) {
+        RemoteAdapterConfig settings = config(i);
+        settings.daemon.workers = workers;
+        start(i, std::move(settings));
+    }
     MUSTER_ENSURE(run_until([&] { return agree(all()); }), "a cluster at rest");
     auto& node = *nodes.front();
     server.emplace(

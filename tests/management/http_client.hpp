@@ -45,7 +45,8 @@ public:
     static constexpr std::string_view write_token = "write-write-write-write";
 
     /// `count` nodes that have become a cluster.
-    explicit ManagedWorld(std::size_t count, management::ManagementOptions options = with_writes());
+    explicit ManagedWorld(std::size_t count, management::ManagementOptions options = with_writes(),
+                          std::size_t workers = 0);
     ~ManagedWorld();
     ManagedWorld(const ManagedWorld&) = delete;
     ManagedWorld& operator=(const ManagedWorld&) = delete;

@@ -207,6 +207,21 @@ TEST(Probes, FollowTheNodesOwnState) {
     EXPECT_EQ(world.ask(get("/startup")).first, 200);
 }
 
+TEST(Probes, AWorkerThatIsStuckForItsTimeoutFailsAlive) {
+    ManagedWorld world(1, ManagedWorld::with_writes(), 2);
+    auto& worker = dynamic_cast<sim::Runtime&>(*world[0].daemon().workers()[1]);
+    worker.pause();
+    world.network.run_for(29s);
+    EXPECT_EQ(world.ask(get("/alive")).first, 200);
+    world.network.run_for(2s);
+    EXPECT_EQ(world.ask(get("/alive", ManagedWorld::write_token)),
+              std::pair(500, std::string{"Not Healthy\nworker 1 is stuck\n"}));
+    EXPECT_THAT(world.ask(get("/cluster/workers")).second, HasSubstr(R"("failed":true}])"));
+    worker.resume();
+    world.network.run_for(1s);
+    EXPECT_EQ(world.ask(get("/alive")).first, 200);
+}
+
 TEST(Probes, ACutOffMinorityIsAliveAndNotReady) {
     ManagedWorld world(3);
     world.links->cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});

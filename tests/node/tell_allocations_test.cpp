@@ -84,6 +84,26 @@ TEST_P(ActorTellAllocations, AreNoneForTheCaller) {
     EXPECT_EQ(least, 0U);
 }
 
+TEST_P(ActorTellAllocations, AreFewBehindMailboxes) {
+    for (const MailboxOptions& mailbox : {on_worker(), MailboxOptions{.executor = runtime->executor()}}) {
+        handlers.clear();
+        for (const ActorAddress& recipient : recipients)
+            handlers.push_back(
+                there
+                    ->receive(
+                        std::string{recipient.path()}, [this](const Delivery&) { ++received; }, mailbox)
+                    .value());
+        std::uint64_t before = 0;
+        for (std::size_t i = 0; i < 2 * actors / burst; ++i) {
+            if (i == actors / burst) before = bench::allocations(); // each mailbox has had a tell
+            tell(burst);
+            arrive();
+        }
+        EXPECT_LT(bench::allocations() - before, actors / 5)
+            << (mailbox.worker ? "on a loop" : "on an executor");
+    }
+}
+
 TEST_P(ActorTellAllocations, AreFewOnBothNodesAndEveryRecipientHasATag) {
     tagged = 0;
     const std::uint64_t before = bench::allocations();

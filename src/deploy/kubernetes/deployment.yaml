@@ -19,7 +19,7 @@ spec:
       serviceAccountName: muster
       enableServiceLinks: false
       # Above exit-deadline: a graceful leave may have to wait for the split-brain resolver.
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: 150
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532

@@ -13,6 +13,7 @@
  * @typedef {{name: string, dataCenter: string, count: number, running: number, nodes: ShardNode[]}} ShardType
  * @typedef {{types: ShardType[], unanswered: string[]}} Shards
  * @typedef {{node: string, nodeUid: string, appVersion: string, musterVersion?: string}} Versions
+ * @typedef {{load: number, handled: number, waitingBytes: number, stuckForMs: number, stuckIn: string}} WorkerLoad
  * @typedef {{type: string, shard: number, owner?: string, reachable?: boolean}} Owner
  * @typedef {{sent: number, delivered: number, dropped: number, refused: number, timedOut: number, failed: number}} Traffic
  * @typedef {'bad' | 'moving' | 'good'} Tone

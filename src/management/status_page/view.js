@@ -109,6 +109,16 @@ function showMembers(rows, filter) {
   }));
 }
 
+/** @param {WorkerLoad[]} workers */
+function showWorkers(workers) {
+  byId('workers-section').hidden = workers.length === 0;
+  fillTable('workers', ['Worker', 'Load, %', 'Tells handled', 'Waiting bytes', 'State'], workers.map((worker, index) => {
+    const stuck = `stuck for ${worker.stuckForMs / 1000} s in ${worker.stuckIn || 'a timer or a coroutine'}`;
+    return [String(index), Math.round(100 * worker.load), worker.handled, worker.waitingBytes,
+      worker.stuckForMs > 0 ? {text: stuck, classes: 'bad-text'} : 'running'];
+  }));
+}
+
 /** @param {Shards} shards */
 function showShards({types, unanswered}) {
   byId('shards-section').hidden = types.length === 0;
