@@ -426,6 +426,7 @@ TEST_F(Workers, ASinkPlacesItsRecipientsOnThem) {
     const auto framework = std::make_shared<Framework>();
     const auto runtime = world.network.make_runtime(world.add_host());
     RemoteAdapterConfig config = world.config(1);
+    config.daemon.sbr.reset();
     config.daemon.workers = 1;
     auto hosted = ClusterRemoteAdapter::start(*runtime, std::move(config), framework).value();
     const auto handler = [&](const Delivery& delivery) {

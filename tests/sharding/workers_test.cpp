@@ -13,6 +13,8 @@ class ShardsOnWorkers : public testing::Test {
 protected:
     static constexpr std::size_t workers = 8;
 
+    void TearDown() override { is_over = true; }
+
     /// Its state is the number of its messages, each of which says how many came before.
     class Tally final : public Entity {
     public:
@@ -27,7 +29,7 @@ protected:
             if (message.is_question()) message.reply({});
         }
         std::optional<std::string> save() override {
-            EXPECT_TRUE(worker_.in_runtime_thread());
+            EXPECT_TRUE(worker_.in_runtime_thread() || test_.is_over);
             return std::to_string(count_);
         }
         bool on_idle() override { return worker_.in_runtime_thread(); }
@@ -70,6 +72,7 @@ protected:
         return dynamic_cast<sim::Runtime&>(*world[node].daemon().workers()[index]);
     }
 
+    bool is_over = false; ///< the destructor of Entities ends the shards on its own thread
     Duration work{};
     std::optional<std::chrono::milliseconds> idle_timeout;
     std::size_t rounds = 0;

@@ -96,7 +96,9 @@ void ExecutorRunner::post_if_needed() noexcept {
 void ExecutorRunner::run(const boost::asio::any_io_executor& executor) {
     const Caller caller{executor};
     int left = tells_per_job;
-    const std::function<bool()> may_go_on = [&left, &caller] { return (left = caller.yields ? 0 : left - 1) > 0; };
+    const std::function<bool()> may_go_on = [&left, &caller] {
+        return (left = caller.yields ? 0 : left - 1) > 0;
+    };
     std::unique_lock lock{mutex_};
     is_posted_ = false;
     while (left > 0 && !ready_.empty()) {

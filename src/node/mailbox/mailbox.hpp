@@ -90,7 +90,6 @@ public:
     bool is_empty() const noexcept { return load() == 0; }
     bool pauses_lanes() const noexcept { return (attention_.load() & holds_lanes) != 0; }
     bool is_stalled() const noexcept { return (attention_.load() & has_stalled) != 0; }
-    bool is_in_call() const noexcept { return caller_.load() != nullptr; }
     /// Changes whenever a tell is handled.
     std::uint64_t progress() const noexcept { return taken_.load(std::memory_order_relaxed); }
     /// Whether tells are ready, and nobody has begun to handle them.

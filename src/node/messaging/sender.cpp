@@ -77,7 +77,8 @@ Error tell_error(TellResult answer, const std::string& to) {
                 to,
                 "the node is unreachable, and the queue of tells to its address is full",
                 {}};
-    case TellResult::TooLarge: return {Errc::too_large, to, "send less, or raise tell-bytes-max on both nodes", {}};
+    case TellResult::TooLarge:
+        return {Errc::too_large, to, "send less, or raise tell-bytes-max on both nodes", {}};
     }
     return {};
 }

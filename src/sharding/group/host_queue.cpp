@@ -144,7 +144,8 @@ bool HostQueue::try_deliver(const ReceivedTell& tell, const Envelope& envelope) 
     return is_on_node_loop_ && is_empty() && deliver(tell, envelope);
 }
 
-bool HostQueue::handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller& caller) noexcept {
+bool HostQueue::handle(const ReceivedTell& tell, const mail::Origin& origin,
+                       const mail::Caller& caller) noexcept {
     if (has_actions_.load(std::memory_order_relaxed)) [[unlikely]]
         for (std::size_t count = 0; count < actions_per_job && run_action() == Next::Action;) ++count;
     const Envelope envelope = Envelope::read(tell.payload).value_or(Envelope{}); // Hosting has checked it
