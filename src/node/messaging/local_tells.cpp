@@ -107,6 +107,7 @@ LocalTells::Route& LocalTells::route_to(std::string_view path) {
     auto found = routes_.find(path);
     if (found == routes_.end()) [[unlikely]] {
         if (route_bytes_ > local_route_bytes_max) {
+            flush(); // the next tell to a path may go by the node's loop, and must not overtake
             routes_.clear();
             route_bytes_ = 0;
             forgotten_via_loop_ = sent_via_loop_;
