@@ -42,6 +42,8 @@ sim_world_sources = files(
   'world/split_brain_scenario.cpp',
   'world/strangers.cpp',
   'world/timeline.cpp',
+  'world/worker_scenario.cpp',
+  'world/worker_sink.cpp',
   'world/world.cpp',
   'world/world_record.cpp',
 )

@@ -28,6 +28,7 @@ sim_world_test_sources = files(
   'timeline_test.cpp',
   'tls_test.cpp',
   '../tls/pki.cpp',
+  'workers_test.cpp',
   'world_test.cpp',
 )
 is_optimised = get_option('optimization') != '0'

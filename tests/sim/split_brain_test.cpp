@@ -121,7 +121,7 @@ TEST(SplitBrainScenario, RejectsValuesThatCannotWork) {
 bool draws_split_brain(std::uint64_t seed) {
     const Scenario scenario = Scenario::draw(seed);
     return scenario.supervisor > 0s || std::ranges::any_of(scenario.faults, [](const Fault& fault) {
-               return fault.lead || fault.kind > Fault::Kind::Busy;
+               return fault.lead || (fault.kind > Fault::Kind::Busy && fault.kind <= Fault::Kind::Heal);
            });
 }
 

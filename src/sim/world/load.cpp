@@ -2,6 +2,7 @@
 #include "load.hpp"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <muster/sim/world/checker.hpp>
 #include <utility>
 
@@ -12,6 +13,7 @@ constexpr Duration refill_interval = std::chrono::milliseconds(20);
 /// These bound the CPU time of a run in which neither the link nor the handlers are a bottleneck.
 constexpr std::size_t refill_tells_max = 512;
 constexpr std::size_t refill_bytes_max = std::size_t{1} << 20U;
+constexpr Duration backlog_time_max = std::chrono::seconds(10);
 
 class CostlySink final : public RemoteMessageSink {
 public:
@@ -31,17 +33,28 @@ private:
 
 } // namespace
 
-Load::Load(World& world, Duration fault_time)
-    : world_(world), end_(world.began() + fault_time), handler_costs_(world.size()) {}
+Load::Load(World& world, const Scenario& scenario)
+    : world_(world), end_(world.began() + scenario.fault_time), has_workers_(scenario.workers != 0),
+      handler_costs_(world.size()) {}
 
 std::shared_ptr<RemoteMessageSink> Load::make_sink(std::size_t node) {
-    return std::make_shared<CostlySink>(world_[node], handler_costs_.at(node),
-                                        world_.checker().make_sink(node));
+    auto arrivals = world_.checker().make_sink(node);
+    if (!has_workers_) return std::make_shared<CostlySink>(world_[node], handler_costs_.at(node), arrivals);
+    auto sink = std::make_shared<WorkerSink>(world_, node, handler_costs_.at(node), arrivals);
+    worker_sinks_[node] = sink;
+    return sink;
 }
 
 void Load::begin(const Fault& fault) {
     const Instant until = std::min(world_.now() + fault.length, end_);
     for (const std::size_t node : fault.nodes) {
+        if (fault.kind == Fault::Kind::WorkerStall) {
+            if (!world_[node].running()) continue;
+            net::Runtime* const worker =
+                world_[node].daemon().workers()[static_cast<std::size_t>(fault.amount)];
+            dynamic_cast<Runtime&>(*worker).spend(until - world_.now());
+            continue;
+        }
         if (fault.kind == Fault::Kind::Busy) {
             const Duration cost(fault.amount);
             handler_costs_[node] += cost;
@@ -53,14 +66,34 @@ void Load::begin(const Fault& fault) {
     }
 }
 
+/// One worker sends all tells to a node, because only those of one sender keep their order.
+void Load::tell(std::size_t from, std::size_t to, std::size_t bytes, std::size_t count) {
+    run_on_worker(world_[from], to, [&checker = world_.checker(), from, to, bytes, count] {
+        for (std::size_t i = 0; i < count; ++i)
+            if (checker.tell(from, to, bytes) != TellResult::Queued) break;
+    });
+}
+
+void Load::finish() {
+    for (const auto& [node, weak] : worker_sinks_) {
+        const auto waiting = [&sink = weak] {
+            const auto alive = sink.lock();
+            return alive ? alive->waiting() : 0;
+        };
+        if (world_[node].running() && !world_.run_until([&] { return waiting() == 0; }, backlog_time_max))
+            throw Violation("worker-tell",
+                            fmt::format("{} tells reached node {} but not their handlers", waiting(), node),
+                            world_.now());
+    }
+}
+
 /// Runs outside the node's loop, like an application thread, so busy handlers do not slow it down.
 void Load::refill(const Sender& sender) {
     if (world_.now() >= sender.until) return;
     const World::Node& node = world_[sender.from];
     if (node.running() && !node.runtime->paused() && node.snapshot().joined) {
         const auto count = std::clamp<std::size_t>(refill_bytes_max / sender.tell_bytes, 1, refill_tells_max);
-        for (std::size_t i = 0; i < count; ++i)
-            if (world_.checker().tell(sender.from, sender.to, sender.tell_bytes) != TellResult::Queued) break;
+        tell(sender.from, sender.to, sender.tell_bytes, count);
     }
     world_.after(refill_interval, [this, sender] { refill(sender); });
 }

@@ -120,7 +120,8 @@ bool Scenario::has_only_load() const {
     if (saturated_from == Duration::max() || !detection_suits_distance(*this)) return false;
     return std::ranges::all_of(faults, [&](const Fault& fault) {
         switch (fault.kind) {
-        case Kind::Saturate: return true;
+        case Kind::Saturate:
+        case Kind::WorkerStall: return true;
         case Kind::Busy: return handler_cost <= tolerated_handler_cost;
         // A link that narrows under load is a network fault: bytes in flight cannot be recalled.
         case Kind::Narrow: return fault.amount >= tolerated_bytes_per_second && fault.at < saturated_from;

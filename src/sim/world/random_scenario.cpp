@@ -4,6 +4,7 @@
 #include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
 #include "split_brain_scenario.hpp"
+#include "worker_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <muster/sim/random.hpp>
@@ -749,8 +750,8 @@ private:
 } // namespace
 
 Scenario Scenario::draw(std::uint64_t seed) {
-    return with_drawn_hiccup(
-        with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw()))));
+    return with_drawn_workers(with_drawn_hiccup(
+        with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw())))));
 }
 
 } // namespace muster::sim

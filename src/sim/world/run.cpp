@@ -119,7 +119,7 @@ public:
         strangers_.emplace(*world_);
         hosts_.emplace(*world_);
         if (s_.discovery) discovery_ = simulated_discovery(*world_, s_);
-        load_.emplace(*world_, s_.fault_time);
+        load_.emplace(*world_, s_);
         if (s_.shards != 0) shards_.emplace(*world_, s_);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
@@ -154,6 +154,7 @@ public:
         telling_ = false;
         operating_ = false;
         world_->run_for(2s);
+        load_->finish();
         world_->checker().at_rest();
         world_->checker().expect_reachable(false);
         lasted_ = world_->elapsed();
@@ -199,6 +200,7 @@ private:
             if (s_.seed % 2 == 0) cluster.gossip_open_link_probability = classic.gossip_open_link_probability;
         }
         cluster.failure_detector = FailureDetectorSettings::preset(s_.detection).value();
+        config.daemon.workers = s_.workers;
         cluster.bootstrap_expect = s_.bootstrap_expect;
         if (s_.data_centers > 1)
             cluster.multi_dc.self_data_center = fmt::format("dc{}", node % s_.data_centers);
@@ -386,6 +388,7 @@ private:
             break;
         case Kind::Flood: flood(m.nodes[0], m.nodes[1], m.amount, world_->now() + m.length); break;
         case Kind::Saturate:
+        case Kind::WorkerStall:
         case Kind::Busy: load_->begin(m); break;
         case Kind::RollingRestart: roll(m); break;
         case Kind::Reset: reset(m.nodes); break;
@@ -458,8 +461,7 @@ private:
     void flood(std::size_t from, std::size_t to, std::int64_t per_second, Instant until) {
         if (world_->now() >= until || is_calm_) return;
         if (has_joined(from) && !(*world_)[from].runtime->paused())
-            for (std::int64_t i = 0; i < per_second / 4 + 1; ++i)
-                world_->checker().tell(from, to, flood_bytes);
+            for (std::int64_t i = 0; i < per_second / 4 + 1; ++i) load_->tell(from, to, flood_bytes);
         world_->after(250ms, [this, from, to, per_second, until] { flood(from, to, per_second, until); });
     }
 
@@ -931,7 +933,7 @@ private:
             for (std::uint32_t i = 0; i < s_.tells_per_second; ++i) {
                 const auto to = static_cast<std::size_t>(random_.below(s_.nodes));
                 const bool large = s_.large_tells && random_.chance(1, large_every);
-                if (to != from) world_->checker().tell(from, to, large ? large_bytes : 64);
+                if (to != from) load_->tell(from, to, large ? large_bytes : 64);
             }
         }
     }

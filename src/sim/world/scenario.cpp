@@ -57,6 +57,7 @@ constexpr std::array kind_names = {
     std::pair{Kind::Freeze, std::string_view("freeze")},
     std::pair{Kind::StaleDns, std::string_view("stale-dns")},
     std::pair{Kind::Heal, std::string_view("heal")},
+    std::pair{Kind::WorkerStall, std::string_view("worker-stall")},
 };
 
 /// No silence shorter than this leads to a decision. The classic detectors accept three seconds. The others
@@ -96,6 +97,7 @@ bool is_harmless(const Scenario& s, const Fault& m) {
     case Kind::Reset:
     case Kind::Flood:
     case Kind::Saturate:
+    case Kind::WorkerStall:
     case Kind::Claimant:
     case Kind::WrongAddress:
     case Kind::Expiry:
@@ -293,6 +295,7 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
         if (m.kind == Kind::Flood || m.kind == Kind::Reset || m.kind == Kind::Stuck ||
             m.kind == Kind::Claimant || m.kind == Kind::WrongAddress || m.kind == Kind::Expiry ||
             m.kind == Kind::ClockOff || m.kind == Kind::ForgedReset || m.kind == Kind::Saturate ||
+            m.kind == Kind::WorkerStall ||
             ((m.kind == Kind::Overload || m.kind == Kind::Busy) && is_harmless(*this, m)))
             continue;
         const bool first_is_actor = m.kind == Kind::Down;
@@ -339,6 +342,7 @@ bool Scenario::has_regular_heartbeats() const {
         case Kind::Leave:
         case Kind::RollingRestart:
         case Kind::Down:
+        case Kind::WorkerStall:
         case Kind::Claimant:
         case Kind::WrongAddress:
         case Kind::Expiry:
@@ -370,6 +374,7 @@ result<void> Scenario::validate() const {
         return wrong("detection", "use local, lan, wan or classic");
     if (socket_buffer_bytes != 0 && socket_buffer_bytes < 4096)
         return wrong("socket_buffer_bytes", "use at least 4096, or 0 for the default");
+    if (workers > 16) return wrong("workers", "use 0 to 16");
     if (bootstrap_expect > nodes) return wrong("bootstrap_expect", "use 0 to the number of nodes");
     if (supervisor > Duration::zero() && seed_nodes < 2)
         return wrong("supervisor", "use at least two seed_nodes: a lone seed bootstraps at every start");
@@ -417,6 +422,8 @@ result<void> Scenario::validate() const {
             return wrong(subject, "use an amount of a microsecond to 100 ms (in ns)");
         if (m.kind == Kind::ClockOff && std::abs(m.amount) > clock_off_max)
             return wrong(subject, fmt::format("use {} hours at most", clock_off_max));
+        if (m.kind == Kind::WorkerStall && std::cmp_greater_equal(m.amount, workers))
+            return wrong(subject, "use an amount below the scenario's number of workers");
         if (m.kind == Kind::StaleDns && m.amount > 2) return wrong(subject, "use an amount of 0, 1 or 2");
         if (m.kind == Kind::Freeze && Duration(m.amount) > m.length / std::ssize(m.nodes))
             return wrong(subject, "use an amount (in ns) that lets all nodes pause within the length");

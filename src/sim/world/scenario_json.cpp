@@ -60,6 +60,7 @@ json::object to_object(const Scenario& s) {
     if (s.certificates) o["certificates"] = true;
     if (s.association_bytes_max != 0) o["association_bytes_max"] = s.association_bytes_max;
     if (s.socket_buffer_bytes != 0) o["socket_buffer_bytes"] = s.socket_buffer_bytes;
+    if (s.workers != 0) o["workers"] = s.workers;
     if (s.shards != 0) o["shards"] = s.shards;
     if (s.shard_proxies != 0) o["shard_proxies"] = s.shard_proxies;
     if (s.sticky_shards) o["sticky_shards"] = true;
@@ -243,6 +244,7 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("tells_per_second", s.tells_per_second);
     fields.integer("association_bytes_max", s.association_bytes_max);
     fields.integer("socket_buffer_bytes", s.socket_buffer_bytes);
+    fields.integer("workers", s.workers);
     fields.integer("shards", s.shards);
     fields.integer("shard_proxies", s.shard_proxies);
     fields.boolean("sticky_shards", s.sticky_shards);

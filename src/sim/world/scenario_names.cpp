@@ -6,6 +6,7 @@
 #include "shards/drawing.hpp"
 #include "split_brain_scenario.hpp"
 #include "text.hpp"
+#include "worker_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
@@ -130,6 +131,12 @@ constexpr std::array named_scenarios = {
     Named{"stale-dns", make_stale_dns},
     Named{"broken-link", make_broken_link},
     Named{"paused-leave", make_paused_leave},
+    Named{"stalled-worker", make_stalled_worker},
+    Named{"shards-on-workers",
+          [](Scenario& s) {
+              draw_shards(s);
+              add_workers(s);
+          }},
 };
 
 // --- faults in words
@@ -202,6 +209,7 @@ std::string describe(const Fault& m) {
     case Kind::Blackout: return fmt::format("blackout: {}", who);
     case Kind::Freeze: return fmt::format("freeze: {}; {} apart", who, short_time(amount));
     case Kind::StaleDns: return fmt::format("stale DNS after the next start: {}", who);
+    case Kind::WorkerStall: return fmt::format("stalled worker: {}; worker {}", who, m.amount);
     case Kind::Heal: return fmt::format("heal: link faults of {}", who);
     case Kind::ProxyRestart: return fmt::format("proxy restarts: {}", who);
     case Kind::Overload: return fmt::format("overload: {}; {} per message", who, short_time(amount));

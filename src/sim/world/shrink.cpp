@@ -121,6 +121,8 @@ private:
             any = try_out(std::move(candidate)) || any;
         };
         with([](Scenario& s) { s.tells_per_second = 0; });
+        if (std::ranges::count(best_.faults, Fault::Kind::WorkerStall, &Fault::kind) == 0)
+            with([](Scenario& s) { s.workers = 0; });
         with([](Scenario& s) { s.large_tells = false; });
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });

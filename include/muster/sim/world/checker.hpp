@@ -48,6 +48,7 @@ namespace muster::sim {
 /// - tell-wrong-recipient: a tell reached another path than it was for
 /// - tell-wrong-incarnation: a tell accepted for one incarnation reached another [6]
 /// - tell-changed: a tell's bytes are not what was sent
+/// - worker-tell: a handler on a worker misses a tell that has arrived, or gets it out of order or elsewhere
 /// - shard-two-owners: a shard begins beside a healthy owner, or runs after its end or another node's begin
 /// - shard-token: a fencing token is not above the shard's previous one, or not above the node's floor
 /// - shard-state: an entity's state is stale or damaged, or was lost without a failure or without notice

@@ -65,6 +65,7 @@ struct Fault {
         StaleDns, ///< nodes get a new IP address at their next start. For `length` from then, their names
                   ///< resolve to an address that refuses (`amount` 0) or is silent (1), or do not resolve (2)
         Heal,     ///< ends the link faults in force whose `nodes` include one of nodes
+        WorkerStall, ///< the worker number `amount` of nodes is stuck in one call for `length`
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};
@@ -149,6 +150,8 @@ struct Scenario {
     bool sticky_shards = false;         ///< ShardPlacement::Sticky, as of a singleton
     std::size_t entity_state_bytes = 0; ///< padding in the state of each entity; at most 1 MiB
     Duration shard_hooks{};             ///< the begin and end of a shard take up to that long; at most 1 s
+    /// DaemonConfig::workers of every node, up to 16. They send and handle the tells, and run the shards.
+    std::size_t workers = 0;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

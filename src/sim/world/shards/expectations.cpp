@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "expectations.hpp"
 
+#include "../worker_scenario.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/cluster/sbr/settings.hpp>
@@ -14,7 +15,8 @@ ShardExpectations ShardExpectations::of(const Scenario& s) {
     const bool has_defaults = s.strategy == "keep-majority" && s.stable_after == SbrSettings{}.stable_after;
     const auto is_graceful = [has_defaults](const Fault& fault) {
         return fault.kind == Start || fault.kind == Leave || fault.kind == RollingRestart ||
-               fault.kind == Reset || (has_defaults && fault.kind == Pause && fault.length <= 2s);
+               fault.kind == Reset || (fault.kind == WorkerStall && fault.length <= tolerated_worker_stall) ||
+               (has_defaults && fault.kind == Pause && fault.length <= 2s);
     };
     const auto is_tolerated = [](const Fault& fault) {
         return fault.nodes.size() == 1 &&

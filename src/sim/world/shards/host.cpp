@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "host.hpp"
 
+#include "../worker_sink.hpp"
 #include <cstring>
 #include <fmt/format.h>
 #include <muster/ensure.hpp>
@@ -32,6 +33,9 @@ public:
         ShardHistory::Message message;
         MUSTER_ENSURE(delivery.payload().size() == sizeof message, "a message keeps its size");
         std::memcpy(&message, delivery.payload().data(), sizeof message);
+        if (!host_.loop_of(shard_).in_runtime_thread())
+            host_.world_.checker().report("worker-tell",
+                                          fmt::format("shard {} runs outside its loop", shard_));
         history().delivered(host_.process_, shard_, message, handled_++);
         if (delivery.is_question()) delivery.reply(text("ok"));
         host_.apply_backpressure(delivery);
@@ -64,6 +68,7 @@ SimulatedHost::SimulatedHost(Observer& observer, World& world, std::size_t node,
     host.create = [this](const EntityStart& start) { return std::make_unique<Counter>(*this, start); };
     host.before_begin = [this](std::size_t shard, FencingToken token) { return begin(shard, token); };
     host.before_end = [this](std::size_t shard) { return end(shard); };
+    host.on_workers = scenario.workers != 0;
     ShardGroupOptions options{.name = "counters", .count = scenario.shards, .token_floor = floor};
     if (scenario.sticky_shards) options.placement = ShardPlacement::Sticky;
     ClusterDaemonHandle& daemon = world[node].daemon();
@@ -73,6 +78,11 @@ SimulatedHost::SimulatedHost(Observer& observer, World& world, std::size_t node,
 }
 
 SimulatedHost::~SimulatedHost() { observer_.stops(*this); }
+
+net::Runtime& SimulatedHost::loop_of(std::size_t shard) const {
+    const auto workers = node().daemon().workers();
+    return workers.empty() ? *node().runtime : *workers[shard % workers.size()];
+}
 
 Duration SimulatedHost::hook_time() { return Duration{random_.between(0, scenario_.shard_hooks.count())}; }
 
@@ -98,24 +108,29 @@ net::Task<> SimulatedHost::begin(std::size_t shard, FencingToken token) {
             fmt::format("node {} begins shard {} with a fencing token at or below its token floor",
                         process_.node, shard));
     observer_.begins(*this, shard, token);
-    if (const Duration time = hook_time(); time > Duration::zero()) co_await node().runtime->sleep_for(time);
+    if (const Duration time = hook_time(); time > Duration::zero()) co_await loop_of(shard).sleep_for(time);
 }
 
 net::Task<> SimulatedHost::end(std::size_t shard) {
     observer_.ends(*this, shard);
-    if (const Duration time = hook_time(); time > Duration::zero()) co_await node().runtime->sleep_for(time);
+    if (const Duration time = hook_time(); time > Duration::zero()) co_await loop_of(shard).sleep_for(time);
 }
 
+// One worker sends all messages to a key, which keeps their order.
 void SimulatedHost::tell(std::size_t key) {
-    const ShardHistory::Message message = next_message(key);
-    if (entities_->tell(std::to_string(key), tell_of(message)) == TellResult::Queued)
-        observer_.history_of(*this).accepted(message);
+    run_on_worker(node(), key, [this, key] {
+        const ShardHistory::Message message = next_message(key);
+        if (entities_->tell(std::to_string(key), tell_of(message)) == TellResult::Queued)
+            observer_.history_of(*this).accepted(message);
+    });
 }
 
 void SimulatedHost::ask(std::size_t key, std::chrono::milliseconds timeout,
                         std::function<void(const result<Answer>&)> done) {
-    const ShardHistory::Message message = next_message(key);
-    entities_->async_ask(std::to_string(key), tell_of(message), timeout, std::move(done));
+    run_on_worker(node(), key, [this, key, timeout, done = std::move(done)]() mutable {
+        const ShardHistory::Message message = next_message(key);
+        entities_->async_ask(std::to_string(key), tell_of(message), timeout, std::move(done));
+    });
 }
 
 } // namespace muster::sim

@@ -42,6 +42,7 @@ private:
 
     net::Task<> begin(std::size_t shard, FencingToken token);
     net::Task<> end(std::size_t shard);
+    net::Runtime& loop_of(std::size_t shard) const;
     Duration hook_time();
     void apply_backpressure(const Delivery& delivery);
     ShardHistory::Message next_message(std::size_t key) { return {process_, key, sent_[key]++}; }
