@@ -15,10 +15,11 @@ UNCONFIRMED = "transport.tells.dropped.unconfirmed"
 
 
 class Cluster:
-    def __init__(self, options, log_dir, tls):
+    def __init__(self, options, log_dir, tls, workers=0):
         self.options = options
         self.log_dir = log_dir
         self.tls = tls
+        self.workers = workers
         self.same_host = False  # True lets the nodes use Unix sockets, which faults of TCP do not reach
         self.network = None
         self.pki = None
@@ -47,7 +48,8 @@ class Cluster:
         """Starts a node. By default it joins the live nodes, and bootstraps if there are none."""
         address = self.addresses[host]
         settings = {"backend": self.options.backend, "listen": address, "same_host": self.same_host, "pki": self.pki,
-                    "seeds": seeds or [node.address for node in self.live()] or [address], **overrides}
+                    "seeds": seeds or [node.address for node in self.live()] or [address], "workers": self.workers,
+                    **overrides}
         prefix = self.network.prefix(host) if self.network else ()
         name = f"node{len(self.nodes)}"
         node = LoadNode([*prefix, program or self.options.load, json.dumps(settings)], name,

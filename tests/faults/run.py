@@ -31,6 +31,7 @@ from scenarios import bootstrap, credentials, departures, links, outages, overlo
 from scenarios import bank, entities, resets, upgrade  # noqa: E402, F401
 
 SIDE_BY_SIDE_MAX = 12
+WORKERS = 4  # of the variant "workers"
 
 
 def parse_options():
@@ -39,12 +40,16 @@ def parse_options():
     parser.add_argument("--backend", default="epoll", choices=("epoll", "uring"))
     parser.add_argument("--long", action="store_true", help="all scenarios at full length, with and without TLS")
     parser.add_argument("--tls", action="store_true", help="run every selected scenario with TLS only")
+    parser.add_argument("--workers", type=int, metavar="N",
+                        help="only the scenarios that support workers, with N of them in each node")
     parser.add_argument("--only", default="", metavar="TEXT[,TEXT..]", help="only cases whose name contains a TEXT")
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run each case N times")
     parser.add_argument("--list", action="store_true", help="print the selected cases and exit")
     options = parser.parse_args()
     if options.repeat < 1:
         parser.error("--repeat must be at least 1")
+    if options.workers is not None and not 1 <= options.workers <= 256:
+        parser.error("--workers must be 1 to 256")
     cases, texts = all_cases(options), options.only.split(",")
     for text in texts:
         if not any(text in name for name in cases):
@@ -63,22 +68,27 @@ def parse_options():
 
 
 def all_cases(options):
-    """Maps the name of each case to its scenario and whether it uses TLS."""
+    """Maps the name of each case to its scenario, whether it uses TLS, and its number of workers."""
     cases = {}
     for scenario in SCENARIOS:
-        variants = ("plain", "tls") if options.long else scenario.short
-        for variant in ("tls",) if variants and options.tls else variants:
-            cases[f"faults/{options.backend}/{variant}/{scenario.name}"] = scenario, variant == "tls"
+        if options.workers and not scenario.workers:
+            continue
+        long_variants = ("plain", "tls", "workers") if scenario.workers else ("plain", "tls")
+        for variant in long_variants if options.long else scenario.short:
+            tls = options.tls or variant == "tls"
+            workers = options.workers or (WORKERS if variant == "workers" else 0)
+            label = ("tls-workers" if tls else "workers") if workers else ("tls" if tls else "plain")
+            cases[f"faults/{options.backend}/{label}/{scenario.name}"] = scenario, tls, workers
     return cases
 
 
-def run_case(options, name, scenario, tls):
+def run_case(options, name, scenario, tls, workers):
     """Prints the result, and returns "passed", "failed" or "not run"."""
     logs = options.load.parent / "logs"
     logs.mkdir(exist_ok=True)
     log_dir = pathlib.Path(tempfile.mkdtemp(prefix=f"{scenario.name}-", dir=logs))
     began = time.monotonic()
-    with contextlib.closing(Cluster(options, log_dir, tls)) as cluster:
+    with contextlib.closing(Cluster(options, log_dir, tls, workers)) as cluster:
         try:
             scenario.run(cluster)
         except NotRun as cause:
@@ -129,7 +139,7 @@ def main():
     if options.backend == "uring" and (cause := uring_unavailable(options.node)):
         print(f"not run: faults/uring (uring: {' '.join(cause.split())})")
     else:
-        idle = [name for name, (scenario, _) in options.cases.items() if scenario.idle]
+        idle = [name for name, (scenario, *_) in options.cases.items() if scenario.idle]
         for name, case in options.cases.items():
             if name not in idle:
                 outcomes.update(run_case(options, name, *case) for _ in range(options.repeat))

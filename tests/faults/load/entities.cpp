@@ -2,6 +2,8 @@
 #include "entities.hpp"
 
 #if __has_include(<muster/sharding/entities.hpp>)
+#include "workers.hpp"
+
 #include <atomic>
 #include <csignal>
 #include <cstring>
@@ -26,6 +28,7 @@ struct Numbered {
 
 /// What one process saw of a shard, from one begin on.
 struct Tenure {
+    mutable std::mutex mutex; ///< between the shard's worker and report()
     std::size_t shard = 0;
     muster::FencingToken token;
     std::int64_t began_ns = 0;
@@ -50,6 +53,7 @@ class Recorder final : public muster::Entity {
 public:
     Recorder(Tenure& tenure, const muster::EntityStart& start, std::size_t padding)
         : tenure_(tenure), padding_(padding) {
+        const std::lock_guard lock{tenure.mutex};
         tenure.origin = start.origin;
         if (start.origin != muster::StateOrigin::HandedOver) return;
         if (start.state.size() >= sizeof tenure.remembered)
@@ -58,6 +62,7 @@ public:
     }
 
     void receive(const muster::Delivery& message) override {
+        const std::lock_guard lock{tenure_.mutex};
         // A freeze may fall between the check of the lease and this call, but not before the previous call.
         tenure_.active_ns = std::exchange(tenure_.delivery_ns, now_ns());
         ++tenure_.handled;
@@ -145,8 +150,10 @@ public:
 
     json::object report() const {
         const std::lock_guard lock{mutex_};
+        const std::lock_guard tenures_lock{tenures_mutex_};
         json::array tenures;
         for (const Tenure& t : tenures_) {
+            const std::lock_guard tenure_lock{t.mutex};
             const auto seen = seen_running_ns_.find({t.shard, t.token});
             tenures.push_back(json::object{
                 {"shard", t.shard},
@@ -171,13 +178,18 @@ private:
         host.before_begin = [this](std::size_t shard, muster::FencingToken token) {
             return begin(shard, token);
         };
+        set_on_workers(host, !workers_of(node).empty());
         return muster::Entities::start(node, {.name = "recorders", .count = keys_.size()}, std::move(host))
             .value();
     }
 
     boost::asio::awaitable<void> begin(std::size_t shard, muster::FencingToken token) {
-        current_[shard] =
-            &tenures_.emplace_back(Tenure{.shard = shard, .token = token, .began_ns = now_ns()});
+        const std::lock_guard lock{tenures_mutex_};
+        Tenure& tenure = tenures_.emplace_back();
+        tenure.shard = shard;
+        tenure.token = token;
+        tenure.began_ns = now_ns();
+        current_[shard] = &tenure;
         co_return;
     }
 
@@ -238,6 +250,7 @@ private:
     mutable std::mutex mutex_;      ///< guards the next two
     std::vector<std::uint64_t> queued_;
     std::map<std::pair<std::size_t, muster::FencingToken>, std::int64_t> seen_running_ns_;
+    mutable std::mutex tenures_mutex_;
     std::deque<Tenure> tenures_;
     std::vector<Tenure*> current_; ///< by shard
     muster::Entities entities_;

@@ -7,6 +7,7 @@
 //                 "same_host": false, "pki": null}'
 //
 // With "presents": "certificate" or "secret", the node also loads the secret in "pki" and accepts both.
+// With "workers": N, streams, recipients and entities run on that many workers. A release ignores it.
 //
 // Each input line is "COMMAND [JSON object]", and is answered by a JSON line whose "event" is COMMAND.
 // Cluster events, "status" and "metrics" use the field names of muster-node.
@@ -14,6 +15,7 @@
 #include "recipients.hpp"
 #include "reset.hpp"
 #include "stream.hpp"
+#include "workers.hpp"
 
 #include <csignal>
 #include <cstdlib>
@@ -50,6 +52,8 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
     config.transport.listen_host = *self.host;
     config.transport.listen_port = *self.port;
     config.daemon.sbr.emplace();
+    if (const auto* workers = options.as_object().if_contains("workers"))
+        set_workers(config.daemon, json::value_to<std::size_t>(*workers));
     for (const auto& seed : options.at("seeds").as_array())
         config.daemon.cluster.seed_nodes.push_back(address_of(seed));
     if (!field<bool>(options, "same_host")) config.transport.same_host = muster::SameHost::Off;
@@ -150,7 +154,8 @@ private:
         }
     }
 
-    /// No handler runs between the report and the signal, so the report has every delivered tell.
+    /// The loop runs no handler between the report and the signal, so without workers the report has every
+    /// delivered tell.
     void kill() {
         print_final_report("killed");
         std::raise(SIGKILL);

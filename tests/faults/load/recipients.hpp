@@ -12,17 +12,19 @@ namespace load {
 /// | path        | for each tell                                                           |
 /// |-------------|-------------------------------------------------------------------------|
 /// | /user/sink  | records it                                                              |
-/// | /user/busy  | records it, and computes on the loop for the set cost                   |
-/// | /user/slow  | records it, and retains it for a worker that sleeps for the set cost    |
+/// | /user/busy  | records it, and computes on its loop for the set cost                   |
+/// | /user/slow  | records it, and retains it for a thread that sleeps for the set cost    |
 /// | /user/reply | replies with the request's manifest, and as many bytes as its text says |
+///
+/// /user/slow runs on the node's loop. The others each have a worker, if the node has workers.
 class Recipients {
 public:
     explicit Recipients(muster::ClusterDaemonHandle& node) {
         using muster::Delivery;
-        node.receive("/user/sink", [this](const Delivery& tell) { arrivals_.record(tell); }).value().detach();
-        node.receive("/user/busy", [this](const Delivery& tell) { compute(tell); }).value().detach();
+        receive_on_a_worker(node, "/user/sink", [this](const Delivery& tell) { arrivals_.record(tell); });
+        receive_on_a_worker(node, "/user/busy", [this](const Delivery& tell) { compute(tell); });
         node.receive("/user/slow", [this](const Delivery& tell) { pass_to_worker(tell); }).value().detach();
-        node.receive("/user/reply", reply).value().detach();
+        receive_on_a_worker(node, "/user/reply", &reply);
     }
 
     void set_cost(std::chrono::microseconds cost) { cost_ = cost; }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Streams of numbered tells: the sender, and the receiver's record of what arrived.
+#include "workers.hpp"
+
 #include <algorithm>
 #include <atomic>
 #include <boost/json.hpp>
@@ -8,6 +10,7 @@
 #include <map>
 #include <muster/ensure.hpp>
 #include <muster/muster.hpp>
+#include <mutex>
 #include <random>
 #include <thread>
 
@@ -35,8 +38,8 @@ struct StreamOptions {
     std::uint64_t per_second = 0;   ///< 0: as fast as tell() accepts
 };
 
-/// Sends from its own thread until it is stopped. A refused tell is repeated after a millisecond, so the
-/// accepted ones are numbered without gaps.
+/// Sends from its own thread, or through a worker, until it is stopped. A refused tell is repeated after a
+/// millisecond, so the accepted ones are numbered without gaps.
 class StreamSender {
 public:
     StreamSender(const muster::ClusterDaemonHandle& node, StreamOptions options)
@@ -70,8 +73,13 @@ private:
             const std::uint64_t elapsed_ms = (std::chrono::steady_clock::now() - began) / 1ms;
             return queued_ * 1000 <= elapsed_ms * options_.per_second;
         };
+        const auto send_some = [&] {
+            for (int count = 0; count < 256; ++count)
+                if (stopping_ || !is_due() || !send_next(node, bytes)) return false;
+            return true;
+        };
         while (!stopping_)
-            if (!is_due() || !send_next(node, bytes)) std::this_thread::sleep_for(1ms);
+            if (!call_on_worker(node, options_.id, send_some)) std::this_thread::sleep_for(1ms);
     }
 
     bool send_next(const muster::ClusterDaemonHandle& node, std::string& bytes) {
@@ -98,12 +106,13 @@ private:
     std::thread thread_; // last: it uses the other members
 };
 
-/// The numbers of each stream in order of arrival, as half-open ranges. Loop thread only.
+/// The numbers of each stream in order of arrival, as half-open ranges. Any thread.
 class Arrivals {
 public:
     void record(const muster::Delivery& tell) {
         Header header;
         if (tell.text().size() >= sizeof header) std::memcpy(&header, tell.text().data(), sizeof header);
+        const std::lock_guard lock{mutex_};
         Stream& stream = streams_[header.stream];
         ++stream.count;
         stream.digest += digest_of(tell.path(), tell.manifest(), tell.text());
@@ -114,6 +123,7 @@ public:
     }
 
     json::object report() const {
+        const std::lock_guard lock{mutex_};
         json::object all;
         for (const auto& [id, stream] : streams_)
             all[std::to_string(id)] = json::object{{"count", stream.count},
@@ -130,6 +140,7 @@ private:
         std::uint64_t digest = 0;
         std::vector<std::pair<std::uint64_t, std::uint64_t>> ranges;
     };
+    mutable std::mutex mutex_;
     std::map<std::uint64_t, Stream> streams_;
 };
 

@@ -78,17 +78,17 @@ def leave_with_state(c, shards, state_bytes):
     entities.check()
 
 
-@scenario("plain")
+@scenario("plain", workers=True)
 def entities_keep_their_state_when_a_node_leaves(c):
     leave_with_state(c, shards=100, state_bytes=100_000)
 
 
-@scenario("tls")
+@scenario("tls", workers=True)
 def entities_keep_large_states_when_a_node_leaves(c):
     leave_with_state(c, shards=40, state_bytes=1_000_000)
 
 
-@scenario("plain")
+@scenario("plain", workers=True)
 def entities_lose_nothing_when_two_nodes_leave_together(c):
     entities = Entities(c, 4, state_bytes=10_000)
     for node in c.nodes[:2]:
@@ -98,7 +98,7 @@ def entities_lose_nothing_when_two_nodes_leave_together(c):
     entities.check()
 
 
-@scenario("plain")
+@scenario("plain", "workers")
 def entities_lose_nothing_in_a_rolling_restart(c):
     entities = Entities(c, 3, per_second=c.pick(20_000, 200_000))
     for node in c.live():
@@ -123,7 +123,7 @@ def outlive(c, entities, victim, resume):
     entities.check(may_lose=True)
 
 
-@scenario("plain")
+@scenario("plain", workers=True)
 def entities_of_a_frozen_node_never_run_twice(c):
     entities = Entities(c, 3)
     victim = c.nodes[0]
@@ -131,7 +131,7 @@ def entities_of_a_frozen_node_never_run_twice(c):
     outlive(c, entities, victim, resume=lambda: victim.signal(signal.SIGCONT))
 
 
-@scenario()
+@scenario(workers=True)
 def entities_of_a_blocked_loop_never_run_twice(c):
     """The node's other threads go on, and one of them keeps calling runs()."""
     entities = Entities(c, 3)
@@ -140,7 +140,7 @@ def entities_of_a_blocked_loop_never_run_twice(c):
     outlive(c, entities, victim, resume=lambda: victim.signal(signal.SIGUSR1))
 
 
-@scenario()
+@scenario(workers=True)
 def entities_of_a_killed_node_start_elsewhere(c):
     entities = Entities(c, 3)
     victim = c.nodes[0]

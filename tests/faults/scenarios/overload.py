@@ -17,7 +17,7 @@ def flood_busy_handlers(c, nodes):
     return floods
 
 
-@scenario("plain")
+@scenario("plain", workers=True)
 def busy_handlers_cause_no_alarm(c):
     floods = flood_busy_handlers(c, c.form(3))
     c.stay_healthy(c.pick(5, 45))
@@ -26,13 +26,13 @@ def busy_handlers_cause_no_alarm(c):
     c.check_unharmed()
 
 
-@scenario()
+@scenario(workers=True)
 def busy_handlers_cause_no_alarm_on_unix_sockets(c):
     c.same_host = True
     busy_handlers_cause_no_alarm(c)
 
 
-@scenario("plain")
+@scenario("plain", workers=True)
 def nodes_join_under_load(c):
     joiners = c.pick(2, 3)
     flood_busy_handlers(c, c.form(3, spare_hosts=joiners))
@@ -44,7 +44,7 @@ def nodes_join_under_load(c):
     c.check_unharmed()
 
 
-@scenario("plain")
+@scenario("plain", workers=True)
 def a_slow_recipient_does_not_delay_a_bystander(c):
     receiver, flooder, bystander = c.form(3)
     receiver.call("cost", us=4000)
@@ -67,7 +67,7 @@ def a_slow_recipient_does_not_delay_a_bystander(c):
     c.check_unharmed()
 
 
-@scenario("plain", "tls")
+@scenario("plain", "tls", "workers")
 def asks_with_large_replies_succeed_in_both_directions(c):
     a, b = c.form(2)
     # The replies to 4 000 asks exceed the memory limit, so buffering them all does not pass.

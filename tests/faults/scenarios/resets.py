@@ -6,7 +6,7 @@ import random
 from catalog import FLOOD_MIB, KIB, MIXED_SIZES, scenario
 
 
-@scenario("plain", "tls")
+@scenario("plain", "tls", "workers")
 def resets_lose_no_tell_of_any_size(c):
     nodes = c.form(2)
     for sender, receiver in nodes, reversed(nodes):
@@ -32,13 +32,13 @@ def reset_with_a_backlog(c, sender, receiver, resets):
     return flood
 
 
-@scenario("plain")
+@scenario("plain", workers=True)
 def resets_under_a_flood_keep_the_order(c):
     reset_with_a_backlog(c, *c.form(2), resets=c.pick(6, 30))
     c.check_unharmed()
 
 
-@scenario("plain", "tls")
+@scenario("plain", "tls", workers=True)
 def many_resets_lose_nothing_within_bounded_memory(c):
     a, b = c.form(2)
     c.stream(a, b, sizes=[KIB])

@@ -97,7 +97,7 @@ def replace_under_load(c, entities, node, program):
     load_everything(c)
 
 
-@scenario()
+@scenario(workers=True)
 def release_0_3_upgrades_and_rolls_back_with_entities(c):
     old, new = released.load_program(c.options.build, "0.3.0"), c.options.load
     entities = Entities(c, 3, state_bytes=10_000, program=old)
