@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // There is one cluster: one side survives a decision, losers stop in time, and a second cluster yields.
-#include "node/downing.hpp"
+#include "node/common/downing.hpp"
 #include "state.hpp"
 #include <algorithm>
 #include <fmt/format.h>
