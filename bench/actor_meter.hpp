@@ -4,15 +4,35 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <fstream>
+#include <optional>
 #include <sys/prctl.h>
 #include <thread>
+#include <type_traits>
 
 #include "actor_traffic.hpp"
 
 namespace muster::bench {
 
+/// Only one thread adds to it, so that needs no locked instruction.
+struct alignas(64) Tally {
+    void add(std::uint64_t messages = 1) {
+        value.store(value.load(std::memory_order_relaxed) + messages, std::memory_order_relaxed);
+    }
+    std::atomic<std::uint64_t> value;
+};
+
 /// Memory that the three processes share.
 struct Meter {
+    static constexpr std::size_t threads_max = 64;
+    static constexpr std::size_t nodes_max = 64;
+
+    /// Tells in their handler, or replies at the asker.
+    std::uint64_t handled() const {
+        std::uint64_t sum = 0;
+        for (const Tally& tally : tallies) sum += tally.value.load(std::memory_order_relaxed);
+        return sum;
+    }
     /// Any thread. Samples beyond the capacity are dropped, and measure() then fails.
     void sample_latency(std::span<const std::byte> payload) {
         const double due = due_time_of(payload);
@@ -21,24 +41,21 @@ struct Meter {
         if (index < latencies.size()) latencies[index] = static_cast<float>(seconds_now() - due);
     }
 
-    alignas(64) std::atomic<std::uint64_t> handled; ///< tells in their handler, or replies at the asker
-    alignas(64) std::atomic<std::uint16_t> port;    ///< the receiver sets it when its actors are ready
-    std::atomic<double> receive_seconds_max;        ///< the slowest registration of a handler; 0: not timed
+    std::array<Tally, threads_max> tallies;      ///< one for each thread that counts
+    alignas(64) std::atomic<std::uint16_t> port; ///< the receiver sets it when its actors are ready
+    std::array<std::atomic<std::uint16_t>, nodes_max> ports; ///< of a receiver with several nodes
+    std::atomic<pid_t> loop_thread;                          ///< the receiver's I/O loop; 0: not timed
+    std::atomic<double> receive_seconds_max; ///< the slowest registration of a handler; 0: not timed
     std::atomic<pid_t> sender_pid, receiver_pid;
     std::atomic<std::size_t> samples;
     std::array<std::atomic<float>, 1 << 21> latencies; ///< seconds
 };
 
-/// Only one loop thread counts, so this needs no locked instruction.
-inline void count(Meter& meter, std::uint64_t messages = 1) {
-    meter.handled.store(meter.handled.load(std::memory_order_relaxed) + messages, std::memory_order_relaxed);
-}
-
 struct Reading {
     Reading(std::string_view program, const Meter& meter)
-        : handled(meter.handled), samples(meter.samples), seconds(seconds_now()),
-          sender_cpu(cpu_seconds_of(program, meter.sender_pid)),
-          receiver_cpu(cpu_seconds_of(program, meter.receiver_pid)) {}
+        : handled(meter.handled()), samples(meter.samples), seconds(seconds_now()),
+          sender_cpu(meter.sender_pid == 0 ? 0 : cpu_seconds_of(program, meter.sender_pid)),
+          receiver_cpu(cpu_seconds_of(program, meter.receiver_pid)), loop_cpu(loop_cpu_seconds(meter)) {}
 
     /// User and system time of all threads.
     static double cpu_seconds_of(std::string_view program, pid_t process) {
@@ -49,9 +66,19 @@ struct Reading {
         return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec) * 1e-9;
     }
 
+    /// Absent if there is no loop, or the kernel has no schedstat.
+    static std::optional<double> loop_cpu_seconds(const Meter& meter) {
+        std::ifstream file{
+            fmt::format("/proc/{}/task/{}/schedstat", meter.receiver_pid.load(), meter.loop_thread.load())};
+        double nanoseconds = 0;
+        if (!(file >> nanoseconds)) return std::nullopt;
+        return nanoseconds * 1e-9;
+    }
+
     std::uint64_t handled;
     std::size_t samples;
     double seconds, sender_cpu, receiver_cpu;
+    std::optional<double> loop_cpu;
 };
 
 inline void print_window(const Meter& meter, const Reading& from, const Reading& to) {
@@ -61,6 +88,8 @@ inline void print_window(const Meter& meter, const Reading& from, const Reading&
     fmt::print(R"({{"n":{:.0f},"msgs_per_s":{:.1f},"cpu_ns_per_msg":{:.1f},"sender_cpu_ns":{:.1f},)"
                R"("receiver_cpu_ns":{:.1f})",
                count, count / (to.seconds - from.seconds), sender_ns + receiver_ns, sender_ns, receiver_ns);
+    if (from.loop_cpu && to.loop_cpu)
+        fmt::print(R"(,"loop_cpu_ns":{:.1f})", (*to.loop_cpu - *from.loop_cpu) * 1e9 / count);
     if (to.samples != from.samples) {
         std::vector<double> sorted(meter.latencies.begin() + from.samples,
                                    meter.latencies.begin() + to.samples);
@@ -74,6 +103,7 @@ inline void print_window(const Meter& meter, const Reading& from, const Reading&
 }
 
 /// Prints one line of JSON. `receive` and `send` take the Meter and run until their process is killed.
+/// `send` is nullptr if the receiver sends to itself.
 template <class Receive, class Send>
 void measure(std::string_view program, const Workload& workload, Receive receive, Send send) {
     auto& meter = shared_by_all<Meter>(program);
@@ -88,14 +118,14 @@ void measure(std::string_view program, const Workload& workload, Receive receive
     };
     start(meter.receiver_pid, receive);
     processes.wait_for([&] { return meter.port != 0; });
-    start(meter.sender_pid, send);
-    processes.wait_for([&] { return meter.handled >= workload.actors * workload.threads; });
+    if constexpr (!std::is_null_pointer_v<Send>) start(meter.sender_pid, send);
+    processes.wait_for([&] { return meter.handled() >= workload.actors * workload.threads; });
     std::this_thread::sleep_for(std::chrono::milliseconds(workload.warmup_ms));
 
     const Reading from{program, meter};
     std::this_thread::sleep_for(std::chrono::milliseconds(workload.window_ms));
     processes.wait_for([&] {
-        return meter.handled != from.handled && (workload.rate == 0 || meter.samples != from.samples);
+        return meter.handled() != from.handled && (workload.rate == 0 || meter.samples != from.samples);
     });
     const Reading to{program, meter};
     if (waitpid(-1, nullptr, WNOHANG) != 0) fail(program, "one of the processes failed");

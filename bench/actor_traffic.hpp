@@ -16,14 +16,21 @@
 
 namespace muster::bench {
 
+/// Reads an option, and ends the program if it is out of range.
+struct BoundedNumber {
+    std::size_t operator()(const char* key, long otherwise, long least, long most) const {
+        const long value = options.number(key, otherwise);
+        if (value < least || value > most)
+            fail(program, fmt::format("{}={} is out of range ({} to {})", key, value, least, most));
+        return static_cast<std::size_t>(value);
+    }
+    std::string_view program;
+    const Options& options;
+};
+
 struct Workload {
     Workload(std::string_view program, const Options& options) {
-        const auto number = [&](const char* key, long otherwise, long least, long most) {
-            const long value = options.number(key, otherwise);
-            if (value < least || value > most)
-                fail(program, fmt::format("{}={} is out of range ({} to {})", key, value, least, most));
-            return static_cast<std::size_t>(value);
-        };
+        const BoundedNumber number{program, options};
         actors = number("actors", 1, 1, 1'000'000);
         zipf = number("zipf", 0, 0, 1) != 0;
         mixed = number("mixed", 0, 0, 1) != 0;
@@ -70,8 +77,10 @@ struct Message {
 /// An endless sequence of messages. It addresses every actor once, and then random ones.
 class Traffic {
 public:
+    static constexpr std::size_t payload_bytes_max = 8'016;
+
     Traffic(const Workload& workload, std::uint64_t seed)
-        : workload_(workload), state_(seed), memory_(8'016) {}
+        : workload_(workload), state_(seed), memory_(payload_bytes_max) {}
 
     /// The payload is valid until the next call. Inlined, because its time counts as the library's.
     [[gnu::always_inline]] Message next() {

@@ -4,51 +4,51 @@
 //     actor_workloads api=actor actors=1000 backend=uring
 //
 // api=actor: node.tell(ActorAddress) into handlers. api=typed: the same through a TypedNode.
-// api=route: a TellRoute into a sink. trace=1 adds a trace context. Workload has the other options.
-#include "actor_meter.hpp"
+// api=route: a TellRoute into a sink. trace=1 adds a trace context. workers=N gives each handler a mailbox on
+// one of N workers, and executor=1 on an io_context with one thread. nodes=N spreads the actors over N
+// members on the receiver's loop. Workload and NodeSetup have the other options.
+#include "actor_node.hpp"
 
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
 #include <boost/asio/use_future.hpp>
 #include <boost/serialization/string.hpp>
 #include <boost/serialization/vector.hpp>
-#include <muster/muster.hpp>
 #include <muster/node/typed.hpp>
 
 namespace {
 
 using namespace muster;
 using namespace std::chrono_literals;
+using bench::account_prefix;
+using bench::client_prefix;
 using bench::Message;
 using bench::Meter;
 using bench::NumberedPath;
 
-constexpr std::string_view program = "actor_workloads";
-constexpr std::string_view account_prefix = "/user/account/";
-constexpr std::string_view client_prefix = "/user/client/";
 constexpr std::string_view traceparent = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01";
 
-struct Setup {
-    explicit Setup(const bench::Options& options)
-        : workload(program, options), api(options.text("api", "actor")),
-          backend(parse_backend(options.text("backend", "auto"))), traced(options.number("trace", 0) != 0) {
-        if (!backend) bench::fail(program, "backend: use auto, uring or epoll");
+struct Setup : bench::NodeSetup {
+    Setup(std::string_view name, const bench::Options& options)
+        : NodeSetup(name, options), api(options.text("api", "actor")),
+          traced(options.number("trace", 0) != 0), on_executor(options.number("executor", 0) != 0),
+          nodes(bench::BoundedNumber{name, options}("nodes", 1, 1, Meter::nodes_max)) {
         if (api != "actor" && api != "typed" && api != "route")
             bench::fail(program, "api: use actor, typed or route");
         if (api != "actor" && (workload.asks != 0 || workload.rate != 0))
             bench::fail(program, "asks and rate need api=actor");
+        if (api != "actor" && (workers != 0 || on_executor || work_seconds > 0 || nodes != 1))
+            bench::fail(program, "workers, executor, work_ns and nodes need api=actor");
         if (api == "typed" && (traced || workload.mixed))
             bench::fail(program, "trace and mixed need api=actor or api=route");
+        if (workers != 0 && on_executor) bench::fail(program, "use either workers or executor");
+        if (workload.actors < nodes) bench::fail(program, "use at least as many actors as nodes");
     }
-    bench::Workload workload;
     std::string api;
-    std::optional<Backend> backend;
     bool traced;
+    bool on_executor;
+    std::size_t nodes; ///< actor i is on node i % nodes
 };
-
-template <class T>
-T checked(result<T> outcome) {
-    if (!outcome) bench::fail(program, outcome.error().message());
-    return std::move(*outcome);
-}
 
 /// About 64 bytes when encoded.
 struct Transfer {
@@ -71,70 +71,101 @@ std::shared_ptr<wire::Codec> make_codec() {
 
 class CountingSink final : public RemoteMessageSink {
 public:
-    explicit CountingSink(Meter& meter) : meter_(meter) {}
+    explicit CountingSink(bench::Tally& tally) : tally_(tally) {}
     void deliver(std::string_view, std::string_view, const Slice&, std::optional<std::string_view>) override {
-        count(meter_);
+        tally_.add();
     }
-    void deliver_batch(std::span<const ReceivedTell> tells) override { count(meter_, tells.size()); }
+    void deliver_batch(std::span<const ReceivedTell> tells) override { tally_.add(tells.size()); }
 
 private:
-    Meter& meter_;
+    bench::Tally& tally_;
 };
 
-ClusterRemoteAdapter start(net::Runtime& runtime, std::vector<Address> seeds,
-                           std::shared_ptr<RemoteMessageSink> sink) {
-    RemoteAdapterConfig config;
-    config.transport.cluster_name = "bank";
-    config.transport.same_host = SameHost::Off;
-    config.daemon.cluster.seed_nodes = std::move(seeds);
-    return checked(ClusterRemoteAdapter::start(runtime, std::move(config), std::move(sink)));
-}
-
-void register_handlers(const Setup& setup, ClusterRemoteAdapter& node, Meter& meter) {
-    TypedNode typed{node, make_codec()};
-    const auto receive = [&](const std::string& path) {
-        if (setup.api == "typed")
-            return typed.receive<Transfer>(path, [&meter](const Transfer&) { count(meter); });
-        if (setup.workload.asks != 0)
-            return node.receive(path, [](const Delivery& ask) { ask.reply("ok", ask.payload()); });
-        if (setup.workload.rate == 0) return node.receive(path, [&meter](const Delivery&) { count(meter); });
-        return node.receive(path, [&meter](const Delivery& tell) {
-            meter.sample_latency(tell.payload());
-            count(meter);
-        });
-    };
-    NumberedPath account{account_prefix};
-    double slowest = 0;
-    for (std::size_t i = 0; i < setup.workload.actors; ++i) {
-        const std::string path{account.of(i)};
-        const double begin = bench::seconds_now();
-        checked(receive(path)).detach();
-        slowest = std::max(slowest, bench::seconds_now() - begin);
+/// The receiving members, which share one loop.
+class Receiver {
+public:
+    Receiver(const Setup& setup, Meter& meter)
+        : setup_(setup), meter_(meter), runtime_(setup.checked(make_runtime(setup.backend))) {
+        const auto sink = setup.api == "route" ? std::make_shared<CountingSink>(meter.tallies[0]) : nullptr;
+        for (std::size_t i = 0; i < setup.nodes; ++i) {
+            auto config = i == 0 ? Setup::config() : Setup::config(nodes_.front().address());
+            config.daemon.workers = setup.workers;
+            nodes_.push_back(setup.checked(ClusterRemoteAdapter::start(*runtime_, std::move(config), sink)));
+            meter.ports[i] = *nodes_.back().address().port;
+        }
+        if (!sink) register_handlers();
     }
-    meter.receive_seconds_max = slowest;
-}
 
-void run_receiver(const Setup& setup, Meter& meter) {
-    const auto runtime = checked(make_runtime(*setup.backend));
-    const bool has_sink = setup.api == "route";
-    auto node = start(*runtime, {}, has_sink ? std::make_shared<CountingSink>(meter) : nullptr);
-    if (!has_sink) register_handlers(setup, node, meter);
-    node.join(node.address()); // bootstraps the cluster
-    node.on_member_up([&] { meter.port = *node.address().port; });
-    runtime->run();
-}
+    void run() {
+        nodes_.front().join(nodes_.front().address()); // bootstraps the cluster
+        for (auto& node : nodes_) {
+            node.on_member_up([this] {
+                if (++nodes_up_ == nodes_.size()) meter_.port = meter_.ports[0].load();
+            });
+        }
+        const auto guard = boost::asio::make_work_guard(executor_);
+        if (setup_.on_executor) std::thread{[this] { executor_.run(); }}.detach();
+        run_timed(*runtime_, meter_);
+    }
+
+private:
+    Dispatcher::Handler handler(bench::Tally& tally) const {
+        if (setup_.workload.asks != 0) return [](const Delivery& ask) { ask.reply("ok", ask.payload()); };
+        if (setup_.workload.rate == 0 && setup_.work_seconds == 0)
+            return [&tally](const Delivery&) { tally.add(); };
+        return [this, &tally](const Delivery& tell) {
+            if (setup_.workload.rate != 0) meter_.sample_latency(tell.payload());
+            if (setup_.work_seconds > 0) bench::spin_for(setup_.work_seconds);
+            tally.add();
+        };
+    }
+
+    void register_handlers() {
+        TypedNode typed{nodes_.front(), make_codec()};
+        const auto receive = [&](std::size_t actor, const std::string& path) {
+            auto& node = nodes_[actor % nodes_.size()];
+            bench::Tally& tally = meter_.tallies[setup_.thread_of(actor)];
+            if (setup_.api == "typed")
+                return typed.receive<Transfer>(path, [&tally](const Transfer&) { tally.add(); });
+            if (setup_.workers != 0)
+                return node.receive(path, handler(tally), on_worker(setup_.thread_of(actor)));
+            if (setup_.on_executor)
+                return node.receive(path, handler(tally), {.executor = executor_.get_executor()});
+            return node.receive(path, handler(tally));
+        };
+        NumberedPath account{account_prefix};
+        double slowest = 0;
+        for (std::size_t i = 0; i < setup_.workload.actors; ++i) {
+            const std::string path{account.of(i)};
+            const double begin = bench::seconds_now();
+            setup_.checked(receive(i, path)).detach();
+            slowest = std::max(slowest, bench::seconds_now() - begin);
+        }
+        meter_.receive_seconds_max = slowest;
+    }
+
+    const Setup& setup_;
+    Meter& meter_;
+    boost::asio::io_context executor_{1};
+    const std::unique_ptr<net::Runtime> runtime_;
+    std::vector<ClusterRemoteAdapter> nodes_;
+    std::size_t nodes_up_ = 0;
+};
 
 /// The sending member.
 class Sender {
 public:
     Sender(const Setup& setup, Meter& meter)
-        : setup_(setup), meter_(meter), peer_(Address::remote("akka.tcp", "bank", "127.0.0.1", meter.port)),
-          runtime_(checked(make_runtime(*setup.backend))), node_(start(*runtime_, {peer_}, nullptr)),
+        : setup_(setup), meter_(meter), peer_(bench::loopback_node(meter.port)),
+          runtime_(setup.checked(make_runtime(setup.backend))),
+          node_(setup.checked(ClusterRemoteAdapter::start(*runtime_, Setup::config(peer_)))),
           asks_(setup.workload, 0) {
         if (setup.traced) model_.trace_context = payload_of(traceparent);
         if (setup.api == "route") return;
-        accounts_ = addresses(peer_, account_prefix);
-        clients_ = addresses(node_.address(), client_prefix);
+        std::vector<Address> peers;
+        for (std::size_t i = 0; i < setup.nodes; ++i) peers.push_back(bench::loopback_node(meter.ports[i]));
+        accounts_ = setup.addresses(peers, account_prefix);
+        clients_ = setup.addresses(std::array{node_.address()}, client_prefix);
     }
 
     [[noreturn]] void run() {
@@ -142,7 +173,7 @@ public:
         node_.async_up(boost::asio::use_future).get().value();
         if (setup_.workload.asks != 0) {
             runtime_->post([this] {
-                for (std::size_t i = 0; i < setup_.workload.asks; ++i) ask();
+                for (std::size_t i = 0; i < setup_.workload.asks; ++i) ask(i % setup_.nodes);
             });
         }
         std::vector<std::thread> threads;
@@ -152,35 +183,24 @@ public:
     }
 
 private:
-    std::vector<ActorAddress> addresses(const Address& node, std::string_view prefix) const {
-        NumberedPath path{prefix};
-        std::vector<ActorAddress> all;
-        all.reserve(setup_.workload.actors);
-        for (std::size_t i = 0; i < setup_.workload.actors; ++i)
-            all.push_back(checked(ActorAddress::of(node, path.of(i))));
-        return all;
-    }
-
-    /// Each reply starts the next ask.
-    void ask() {
+    /// Each reply starts the next ask to the same peer.
+    void ask(std::size_t peer) {
         const Message message = asks_.next();
         Tell tell = model_;
         tell.payload = message.payload;
-        node_.async_ask(accounts_[message.recipient], tell, 20s, [this](const result<Answer>& reply) {
-            if (!reply) bench::fail(program, reply.error().message());
-            count(meter_);
-            ask();
+        const ActorAddress& to = accounts_[actor_near(message.recipient, peer)];
+        node_.async_ask(to, tell, 20s, [this, peer](const result<Answer>& reply) {
+            if (!reply) bench::fail(setup_.program, reply.error().message());
+            meter_.tallies[0].add();
+            ask(peer);
         });
     }
 
-    template <class TryTell>
-    [[noreturn]] void repeat(std::uint64_t seed, TryTell try_tell) const {
-        bench::send_forever(setup_.workload, seed, [&](const Message& message) {
-            for (TellResult told; (told = try_tell(message)) != TellResult::Queued;) {
-                if (told != TellResult::Full) bench::fail(program, to_string(told));
-                std::this_thread::sleep_for(200us);
-            }
-        });
+    /// The neighbour of `actor` that is on `peer`.
+    std::size_t actor_near(std::size_t actor, std::size_t peer) const {
+        if (setup_.nodes == 1) return actor;
+        const std::size_t neighbour = actor - actor % setup_.nodes + peer;
+        return neighbour < accounts_.size() ? neighbour : peer;
     }
 
     void tell_forever(std::uint64_t seed) {
@@ -189,7 +209,7 @@ private:
             const TellRoute route = node_.route(peer_);
             NumberedPath account{account_prefix};
             NumberedPath client{node_.address().to_string() + std::string{client_prefix}};
-            repeat(seed, [&](const Message& message) {
+            bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
                 tell.target_path = account.of(message.recipient);
                 tell.sender_path = client.of(message.sender);
                 tell.payload = message.payload;
@@ -199,11 +219,12 @@ private:
         if (setup_.api == "typed") {
             const TypedNode typed{node_, make_codec()};
             const Transfer transfer;
-            repeat(seed, [&](const Message& message) {
-                return checked(typed.tell(accounts_[message.recipient], transfer, clients_[message.sender]));
+            bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
+                return setup_.checked(
+                    typed.tell(accounts_[message.recipient], transfer, clients_[message.sender]));
             });
         }
-        repeat(seed, [&](const Message& message) {
+        bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
             tell.sender_path = clients_[message.sender].text();
             tell.payload = message.payload;
             return node_.tell(accounts_[message.recipient], tell);
@@ -224,10 +245,9 @@ private:
 } // namespace
 
 int main(int argc, char** argv) {
-    const Setup setup{bench::Options{program, argc, argv}};
+    constexpr std::string_view program = "actor_workloads";
+    const Setup setup{program, bench::Options{program, argc, argv}};
     bench::measure(
-        program, setup.workload, [&](Meter& meter) { run_receiver(setup, meter); },
-        [&](Meter& meter) {
-            Sender{setup, meter}.run();
-        });
+        program, setup.workload, [&](Meter& meter) { Receiver(setup, meter).run(); },
+        [&](Meter& meter) { Sender(setup, meter).run(); });
 }

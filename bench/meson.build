@@ -20,6 +20,8 @@ executable('tell_throughput', files('tell_throughput.cpp', 'allocations.cpp'),
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_transport, muster_uring, fmt, threads])
 # Actor traffic between two processes. It sees only the installed headers, as a user's program does.
 executable('actor_workloads', files('actor_workloads.cpp'), dependencies: [muster_dep, fmt])
+# The same traffic between the workers of one node.
+executable('local_tells', files('local_tells.cpp'), dependencies: [muster_dep, fmt])
 # Sharded entities, also through the installed headers: the cost of a tell, and of moves and failovers.
 executable('entity_tells', files('entity_tells.cpp'), dependencies: [muster_dep, fmt])
 executable('entity_moves', files('entity_moves.cpp'), dependencies: [muster_dep, fmt])

@@ -4,6 +4,7 @@
 
     bench/publish.py bench-results/*.json
 
+Other blocks stay as they are. Each block of performance.md ends with the version that it was measured on.
 Nothing is written if a result is incomplete or comes from a --quick run."""
 
 import argparse
@@ -15,15 +16,17 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, entities, markdown, published  # noqa: E402
+from suite import actor_report, actors, builds, entities, markdown, published, workers  # noqa: E402
 
+PERFORMANCE = "src/doc/performance.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
 BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
-    actors.NAME: [("src/doc/performance.md", "actors", actor_report.details),
+    actors.NAME: [(PERFORMANCE, "actors", actor_report.details),
                   ("README.md", "actors", actor_report.headline)],
-    entities.NAME: [("src/doc/performance.md", "entities", entities.details)],
-    **{name: [("src/doc/performance.md", name, published.ratio_table)] for name in published.RATIOS},
-    **{name: [("src/doc/performance.md", name, one.render)] for name, one in published.TABLES.items()},
+    workers.NAME: [(PERFORMANCE, "workers", workers.details)],
+    entities.NAME: [(PERFORMANCE, "entities", entities.details)],
+    **{name: [(PERFORMANCE, name, published.ratio_table)] for name in published.RATIOS},
+    **{name: [(PERFORMANCE, name, one.render)] for name, one in published.TABLES.items()},
 }
 BLOCKS["silence"].append(("README.md", "silence", published.TABLES["silence"].render))
 
@@ -38,7 +41,8 @@ def render(result: dict[str, Any], root: Path, pages: dict[Path, str]) -> None:
         raise ValueError(f"a program failed: {actors.failures(result)[0]}")
     for page, name, content_of in BLOCKS[result["question"]]:
         text = pages.get(root / page) or (root / page).read_text(encoding="utf-8")
-        pages[root / page] = markdown.replace_block(text, name, content_of(result))
+        origin = f"\n\n{builds.provenance(result)}" if page == PERFORMANCE else ""
+        pages[root / page] = markdown.replace_block(text, name, content_of(result) + origin)
 
 
 def main() -> int:

@@ -39,7 +39,7 @@ caf::behavior account(caf::event_based_actor*, const Workload* workload, Meter* 
     if (workload->asks != 0) return {[](std::string& text) { return std::move(text); }};
     return {[workload, meter](const std::string& text) {
         if (workload->rate != 0) meter->sample_latency(std::as_bytes(std::span{text}));
-        meter->handled.fetch_add(1, std::memory_order_relaxed);
+        meter->tallies[0].value.fetch_add(1, std::memory_order_relaxed);
     }};
 }
 
@@ -78,7 +78,7 @@ void ask(caf::event_based_actor* self, const Actors& accounts, Traffic& traffic,
     self->request(accounts[message.recipient], std::chrono::seconds(20), text_of(message))
         .then(
             [self, &accounts, &traffic, &meter](const std::string&) {
-                meter.handled.fetch_add(1, std::memory_order_relaxed);
+                meter.tallies[0].value.fetch_add(1, std::memory_order_relaxed);
                 ask(self, accounts, traffic, meter);
             },
             [self](const caf::error& error) { fail(program, self->system().render(error)); });
@@ -103,7 +103,7 @@ void run_sender(const Options& options, const Workload& workload, Meter& meter) 
     std::atomic<std::uint64_t> sent{0};
     const auto tell = [&](const Message& message) {
         const std::uint64_t number = sent.fetch_add(1, std::memory_order_relaxed);
-        while (number >= meter.handled.load(std::memory_order_relaxed) + in_flight_max) usleep(1000);
+        while (number >= meter.tallies[0].value.load(std::memory_order_relaxed) + in_flight_max) usleep(1000);
         caf::send_as(clients[message.sender], accounts[message.recipient], text_of(message));
     };
     std::vector<std::thread> threads;

@@ -2,6 +2,7 @@
 # The machine's limit and other libraries under the same workload, for bench/run. A library that is not
 # installed has no peer: bench/run says so.
 executable('peer_limit', files('limit.cpp'), dependencies: [fmt, threads])
+executable('peer_ideal', files('ideal.cpp'), dependencies: [fmt, threads])
 executable('peer_asio_batched', files('asio_batched.cpp'), dependencies: [boost, fmt, threads])
 executable('peer_tls_limit', files('tls_limit.cpp'), dependencies: [openssl, fmt, threads])
 zeromq = dependency('libzmq', required: false)

@@ -3,18 +3,19 @@
 
 from typing import Any, Callable
 
-from .actors import ACTOR_PEERS, BASELINE, MUSTER, ZEROMQ, failures
+from .actors import ACTOR_PEERS, BASELINE, MAILBOXES, MUSTER, ZEROMQ, failures
 from .markdown import figure, table
 
 Result = dict[str, Any]
 
 HEADLINE = {"actor-1k": "1 000 actors", "actor-100k": "100 000 actors"}
 BACK_ENDS = [library.name for library in MUSTER]
+OWN = [*BACK_ENDS, MAILBOXES.name]
 PEERS = [library.name for library in ACTOR_PEERS]
 FORMATS: dict[str, Callable[[float], str]] = {
     "msgs_per_s": lambda value: f"{figure(value / 1e6)} M/s",
     "share": lambda value: figure(value, 2),
-    "cpu_ns_per_msg": lambda value: f"{figure(value)} ns",
+    **dict.fromkeys(("cpu_ns_per_msg", "receiver_cpu_ns", "loop_cpu_ns"), lambda value: f"{figure(value)} ns"),
     "p50_us": lambda value: f"{figure(value / 1e3, 2)} ms",
     "p99_us": lambda value: f"{figure(value / 1e3, 2)} ms",
     "receive_ms_max": lambda value: f"{figure(value, 2)} ms",
@@ -29,7 +30,7 @@ def _cell(workload: Result, library: str, key: str) -> str:
 
 
 def _has(workload: Result, key: str) -> bool:
-    return any(key in figures for name, figures in workload["libraries"].items() if name in (*BACK_ENDS, *PEERS))
+    return any(key in figures for name, figures in workload["libraries"].items() if name in (*OWN, *PEERS))
 
 
 def _table(workloads: Result, columns: list[tuple[str, str, str]]) -> str:
@@ -39,17 +40,15 @@ def _table(workloads: Result, columns: list[tuple[str, str, str]]) -> str:
                   for name, workload in workloads.items()))
 
 
-def _method(result: Result) -> str:
-    method, build, machine = result["method"], result["build"], result["machine"]
-    return (f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, after {method['warmup_ms']} ms of "
-            f"warm-up. Commit {build['commit']}, {build['compiler']}, -O{build['optimization']}.\n"
-            f"{machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}.")
+def method_sentence(result: Result) -> str:
+    method = result["method"]
+    return f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, after {method['warmup_ms']} ms of warm-up."
 
 
 def _latency(workload: Result) -> str:
     return table(["At half load", "Rate", "Median", "p99"],
                  ([name, *(_cell(workload, name, key) for key in ("msgs_per_s", "p50_us", "p99_us"))]
-                  for name in (*BACK_ENDS, *PEERS) if name in workload["libraries"]))
+                  for name in (*OWN, *PEERS) if name in workload["libraries"]))
 
 
 def _slowest_registration(workloads: Result) -> list[str]:
@@ -65,26 +64,27 @@ def _slowest_registration(workloads: Result) -> list[str]:
 def details(result: Result) -> str:
     paced = {name: workload for name, workload in result["workloads"].items() if _has(workload, "p99_us")}
     saturated = {name: workload for name, workload in result["workloads"].items() if name not in paced}
-    rates = [(name, name, "msgs_per_s") for name in (*BACK_ENDS, *PEERS, ZEROMQ.name, BASELINE.name)]
-    costs = [*((f"Share, {name}", name, "share") for name in BACK_ENDS),
-             *((f"CPU, {name}", name, "cpu_ns_per_msg") for name in (*BACK_ENDS, *PEERS))]
+    rates = [(name, name, "msgs_per_s") for name in (*OWN, *PEERS, ZEROMQ.name, BASELINE.name)]
+    shares = [*((f"Of ideal, {name}", name, "share") for name in OWN),
+              *((f"I/O loop, {name}", name, "loop_cpu_ns") for name in OWN)]
+    costs = [(f"CPU, {name}", name, "cpu_ns_per_msg") for name in (*OWN, *PEERS, BASELINE.name)]
     return "\n\n".join([
-        _method(result), _table(saturated, rates), _table(saturated, costs), *map(_latency, paced.values()),
-        *_slowest_registration(result["workloads"]),
+        method_sentence(result), *(_table(saturated, columns) for columns in (rates, shares, costs)),
+        *map(_latency, paced.values()), *_slowest_registration(result["workloads"]),
         *(f"Not run: {name} is not installed." for name in result["not_installed"]),
         *(f"Failed: {line}" for line in failures(result))])
 
 
 def headline(result: Result) -> str:
-    """Raises ValueError if the run lacks a headline workload or an actor peer."""
+    """Compares only muster's mailboxes with the peers. Raises ValueError if the run lacks one of the figures."""
     rows = []
     for name, description in HEADLINE.items():
         libraries = result["workloads"].get(name, {}).get("libraries", {})
-        missing = [library for library in (BACK_ENDS[0], *PEERS) if library not in libraries]
+        shown = (MAILBOXES.name, *PEERS, BACK_ENDS[0])
+        missing = [library for library in shown if library not in libraries]
         if missing:
             raise ValueError(f"the headline needs {name} with {' and '.join(missing)}")
-        rate = libraries[BACK_ENDS[0]]["msgs_per_s"]
-        peer_rate, peer = max((libraries[peer]["msgs_per_s"], peer) for peer in PEERS)
-        rows.append([f"`{name}`: {description}", FORMATS["msgs_per_s"](rate), peer, FORMATS["msgs_per_s"](peer_rate),
-                     figure(rate / peer_rate, 2)])
-    return table(["Workload", f"muster, {BACK_ENDS[0]}", "Fastest actor peer", "Its rate", "Ratio"], rows)
+        mailboxes, *peers, on_loop = (libraries[library]["msgs_per_s"] for library in shown)
+        rows.append([f"`{name}`: {description}", *map(FORMATS["msgs_per_s"], (mailboxes, *peers)),
+                     figure(mailboxes / max(peers), 2), FORMATS["msgs_per_s"](on_loop)])
+    return table(["Workload", "muster with mailboxes", *PEERS, "Ratio to the faster", "muster without mailboxes"], rows)

@@ -2,11 +2,9 @@
 """The benchmark `actors`: the traffic of an actor system through muster's public API, and through other libraries."""
 
 import functools
-import json
 import operator
 import os
 import statistics
-import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Callable, Optional, Sequence
@@ -15,7 +13,7 @@ from . import erlang, rounds
 from .programs import RUN_SECONDS_MAX, machine, told_by
 
 NAME = "actors"
-TITLE = "Actor traffic through the public API, beside raw sockets, ZeroMQ, CAF and Erlang"
+TITLE = "Actor traffic through the public API, beside a program without a library, ZeroMQ, CAF and Erlang"
 WINDOW_MS = 1000
 QUICK_ACTORS_MAX = 1000
 
@@ -37,7 +35,7 @@ _HALF_THE_CORES = max(1, len(os.sched_getaffinity(0)) // 2)
 _NO_SPINNING = "+sbwt none +sbwtdcpu none +sbwtdio none"
 _NAGLE = "-kernel dist_nodelay false"
 
-BASELINE = Library("raw sockets", "bench/peers/peer_limit", messages_per_ms=20_000)
+BASELINE = Library("ideal", "bench/peers/peer_ideal")
 ZEROMQ = Library("ZeroMQ", "bench/peers/peer_zeromq", messages_per_ms=2_000)
 CAF = Library("CAF", "bench/peers/peer_caf_actors", tunings=(
     "", f"schedulers={_HALF_THE_CORES} workers=0", f"schedulers={_HALF_THE_CORES} workers=0 sharing=1",
@@ -46,8 +44,10 @@ ERLANG = Library("Erlang", "bench/peers/erlang_actors.beam", tunings=(
     "", f"+S {_HALF_THE_CORES}", f"+S {_HALF_THE_CORES} {_NAGLE}", f"{_NO_SPINNING} {_NAGLE}"))
 MUSTER = (Library("io_uring", "bench/actor_workloads", ("backend=uring",)),
           Library("epoll", "bench/actor_workloads", ("backend=epoll",)))
+# The like of the actor peers: each handler has a mailbox, and runs on another thread than the sockets.
+MAILBOXES = Library("mailboxes", "bench/actor_workloads", ("backend=uring", "workers=1"))
 ACTOR_PEERS = (CAF, ERLANG)
-LIBRARIES = (BASELINE, *MUSTER, *ACTOR_PEERS, ZEROMQ)
+LIBRARIES = (BASELINE, *MUSTER, MAILBOXES, *ACTOR_PEERS, ZEROMQ)
 
 
 @dataclass(frozen=True)
@@ -56,6 +56,8 @@ class Workload:
     actors: int
     words: tuple[str, ...] = ()  # see actor_traffic.hpp and actor_workloads.cpp
     peers: tuple[Library, ...] = ACTOR_PEERS
+    traffic: tuple[str, ...] = ()  # words that shape the messages, and so apply to the baseline too
+    file: str = ""  # muster's program, if it is not the library's own
     payload_bytes: int = 64  # the mean, for the libraries without actors
     half_load_of: str = ""  # each library is paced at half of its own rate in that workload
     pilot: str = "actor-1k"  # the workload on which the peers are tuned for this one
@@ -68,14 +70,18 @@ WORKLOADS = (
     Workload("actor-1k", 1000),
     Workload("actor-100k", 100_000),
     Workload("actor-1m", 1_000_000, (), ()),
-    Workload("zipf-100k", 100_000, ("zipf=1",)),
+    Workload("zipf-100k", 100_000, traffic=("zipf=1",)),
     Workload("threads-1k", 1000, ("threads=4",)),
-    Workload("mixed-1k", 1000, ("mixed=1",), payload_bytes=174),
+    Workload("mixed-1k", 1000, traffic=("mixed=1",), payload_bytes=174),
     Workload("typed-1k", 1000, ("api=typed",), ()),
     Workload("traced-1k", 1000, ("trace=1",), ()),
+    Workload("entity-100k", 100_000, (), (), file="bench/entity_tells"),
+    Workload("peers-1k", 1024, ("nodes=32",), ()),
+    Workload("peers-ask-1k", 1024, ("nodes=32", "asks=32"), ()),
     Workload("ask-1k", 1000, ("asks=1000",), pilot="ask-1k"),
     Workload("latency-1k", 1000, half_load_of="actor-1k"),
 )
+TARGETS = (*(library.file for library in LIBRARIES), *(workload.file for workload in WORKLOADS if workload.file))
 
 
 @dataclass(frozen=True)
@@ -88,38 +94,15 @@ class Method:
     def warmup_ms(self) -> int:
         return self.window_ms // 3
 
+    @property
+    def window_words(self) -> list[str]:
+        return [f"warmup_ms={self.warmup_ms}", f"window_ms={self.window_ms}"]
+
 
 def selected(names: Sequence[str]) -> list[Workload]:
     """The named workloads and those whose rate they need; all if no name is given."""
     needed = {*names, *(workload.half_load_of for workload in WORKLOADS if workload.name in names)}
     return [workload for workload in WORKLOADS if not names or workload.name in needed]
-
-
-def targets(build: Path) -> list[str]:
-    """The files that this benchmark needs, of those that a configured build directory can make."""
-    known = json.loads((build / "meson-info/intro-targets.json").read_text(encoding="utf-8"))
-    files = {Path(file).resolve() for target in known for file in target["filename"]}
-    return sorted({library.file for library in LIBRARIES if (build / library.file).resolve() in files})
-
-
-def describe_build(build: Path) -> dict[str, str]:
-    """The compiler, optimisation level and commit of a build directory; "unknown" where that cannot be read."""
-    described = dict.fromkeys(("compiler", "optimization", "commit"), "unknown")
-
-    def read(name: str) -> Any:
-        return json.loads((build / "meson-info" / f"{name}.json").read_text(encoding="utf-8"))
-
-    try:
-        program = next(target for target in read("intro-targets") if target["name"] == "actor_workloads")
-        compiler = program["target_sources"][0]["compiler"]
-        described["compiler"] = subprocess.check_output([*compiler, "--version"], text=True).splitlines()[0]
-        described["optimization"] = {one["name"]: one["value"] for one in read("intro-buildoptions")}["optimization"]
-        described["commit"] = subprocess.check_output(
-            ["git", "describe", "--always", "--dirty", "--exclude=*"], cwd=read("meson-info")["directories"]["source"],
-            text=True, stderr=subprocess.DEVNULL).strip()
-    except (OSError, StopIteration, subprocess.CalledProcessError):
-        pass
-    return described
 
 
 class Benchmark:
@@ -137,7 +120,7 @@ class Benchmark:
         for workload in workloads:
             say(workload.name)
             self._results[workload.name] = self._measure(workload)
-        return {"question": NAME, "title": TITLE, "machine": hardware, "build": describe_build(self._build),
+        return {"question": NAME, "title": TITLE, "machine": hardware,
                 "method": {**vars(self._method), "warmup_ms": self._method.warmup_ms},
                 "not_installed": [library.name for library in LIBRARIES if not self._is_built(library)],
                 "pilots": self._pilots, "workloads": self._results}
@@ -156,8 +139,9 @@ class Benchmark:
                 failed[library.name] = str(error)
             return {"msgs_per_s": 0}
 
+        own = (*MUSTER, MAILBOXES) if set(ACTOR_PEERS) & set(workload.peers) else MUSTER
         sides = [rounds.Side(library.name, functools.partial(attempt, library))
-                 for library in (*MUSTER, *workload.peers) if library in MUSTER or self._is_built(library)]
+                 for library in (*own, *filter(self._is_built, workload.peers))]
         baseline = rounds.Side(BASELINE.name, lambda: self._run(BASELINE, workload))
         measured, repeated = rounds.measure(baseline, sides, operator.itemgetter("msgs_per_s"), self._method.rounds)
         return {"libraries": {side.name: _summary(side) for side in measured if side.name not in failed},
@@ -173,7 +157,7 @@ class Benchmark:
         return max(library.tunings, key=rates[pilot].__getitem__)
 
     def _run(self, library: Library, workload: Workload, tuning: str = "") -> Run:
-        path = self._build / library.file
+        path = self._build / (workload.file if workload.file and library in MUSTER else library.file)
         words = [*library.words, *self._words(library, workload)]
         if library is ERLANG:
             return erlang.run(path.parent, tuning.split(), words)
@@ -184,7 +168,10 @@ class Benchmark:
         if library.messages_per_ms:
             return [f"payload={workload.payload_bytes}", f"n={library.messages_per_ms * method.window_ms}"]
         actors = min(workload.actors, QUICK_ACTORS_MAX) if method.quick else workload.actors
-        words = [f"actors={actors}", *workload.words, f"warmup_ms={method.warmup_ms}", f"window_ms={method.window_ms}"]
+        traffic = [f"actors={actors}", *workload.traffic]
+        if library is BASELINE:
+            return [*traffic, *method.window_words]
+        words = [*traffic, *workload.words, *method.window_words]
         if workload.half_load_of:
             full_load: Optional[Run] = self._results[workload.half_load_of]["libraries"].get(library.name)
             if full_load is None:
@@ -195,7 +182,8 @@ class Benchmark:
 
 def _summary(side: rounds.Measured) -> dict[str, Any]:
     """The median of every figure, the share of the baseline, and the rounds themselves."""
-    figures = ("msgs_per_s", "cpu_ns_per_msg", "sender_cpu_ns", "receiver_cpu_ns", "p50_us", "p99_us", "receive_ms_max")
+    figures = ("msgs_per_s", "cpu_ns_per_msg", "sender_cpu_ns", "receiver_cpu_ns", "loop_cpu_ns", "p50_us", "p99_us",
+               "receive_ms_max")
     medians = {key: statistics.median(run[key] for run in side.runs) for key in figures if key in side.runs[0]}
     return {**medians, "share": side.ratio, "share_min": side.ratio_min, "share_max": side.ratio_max, "runs": side.runs}
 

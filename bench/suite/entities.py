@@ -5,20 +5,22 @@ import statistics
 from pathlib import Path
 from typing import Any, Callable
 
-from .actors import Method, Run, describe_build
+from .actors import Method, Run
 from .markdown import figure, table
 from .programs import RUN_SECONDS_MAX, machine, told_by
 
 NAME = "entities"
 TITLE = "Sharded entities: tells, a rolling restart, failover, and the number of shards"
 TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves")
+# These cases only wait for a timeout, so one trial is enough.
+ONCE = ("silent",)
 
 Result = dict[str, Any]
 
 
 def _commands(method: Method) -> dict[str, list[str]]:
     """The program and arguments of each case. A quick run is small, and waits less for the resolver."""
-    window = [f"warmup_ms={method.warmup_ms}", f"window_ms={method.window_ms}"]
+    window = method.window_words
     actors, tells, moves = TARGETS
     return {
         "actor-100k": [actors, f"actors={1000 if method.quick else 100_000}", *window],
@@ -32,16 +34,16 @@ def _commands(method: Method) -> dict[str, list[str]]:
 
 
 def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
-    """Returns the content of entities.json. Each round runs every case once. Raises rounds.Failed."""
+    """Returns the content of entities.json. Each round runs every case, except ONCE. Raises rounds.Failed."""
     hardware = machine()
     commands = _commands(method)
     runs: dict[str, list[Run]] = {name: [] for name in commands}
     for number in range(method.rounds):
         for name, (program, *words) in commands.items():
-            runs[name].append(told_by([str(build / program), *words], RUN_SECONDS_MAX))
+            if number == 0 or name not in ONCE:
+                runs[name].append(told_by([str(build / program), *words], RUN_SECONDS_MAX))
         say(f"round {number + 1} of {method.rounds}")
-    return {"question": NAME, "title": TITLE, "machine": hardware, "build": describe_build(build),
-            "method": vars(method), "runs": runs}
+    return {"question": NAME, "title": TITLE, "machine": hardware, "method": vars(method), "runs": runs}
 
 
 def details(result: Result) -> str:
@@ -65,12 +67,9 @@ def details(result: Result) -> str:
         row("The same before the restart begins", values("rolling", "calm_delay_ms_max"), "ms"),
         row("Rolling restart: messages lost", values("rolling", "lost")),
         row("SIGKILL with fast failover, until all shards answer", values("killed", "failover_s"), "s"),
-        row(f"SIGSTOP with `stable-after` {stable_after:.0f} s, until all shards answer",
+        row(f"SIGSTOP with `stable-after` {stable_after:.0f} s, until all shards answer (one trial)",
             values("silent", "failover_s"), "s"),
         row("CPU to start, spread and move 10 000 shards", values("shards-10k", "cpu_ms"), "ms"),
         row("The same, relative to 1 000 shards", ratios("shards-10k", "shards-1k", "cpu_ms")),
     ]
-    build, hardware = result["build"], result["machine"]
-    return (f"{result['method']['rounds']} rounds. Commit {build['commit']}, {build['compiler']}, "
-            f"-O{build['optimization']}, {hardware['cores']} cores ({hardware['cpu']}).\n\n"
-            + table(["Figure", "Median", "Worst"], rows))
+    return f"{result['method']['rounds']} rounds.\n\n" + table(["Figure", "Median", "Worst"], rows)

@@ -4,9 +4,9 @@
 from dataclasses import dataclass, replace
 from typing import Any, Union
 
-from . import actors, entities
+from . import actors, entities, workers
 from .markdown import figure, table
-from .questions import QUESTIONS, Question
+from .questions import EPOLL, QUESTIONS, URING, URING_BATCH, Question
 from .scaling import SCALINGS, Scaling
 
 Result = dict[str, Any]
@@ -69,10 +69,22 @@ TABLES = {
         "whole gossips": ("full gossip", " B")}),
 }
 # These compare with raw sockets in the same round.
-RATIOS = ("ping-pong", "tells-tls")
+RATIOS = ("tells", "ping-pong", "tells-tls")
 
-NAMES = [actors.NAME, entities.NAME, *RATIOS, *TABLES]
-ASKED: dict[str, Union[Question, Scaling]] = {one.name: one for one in QUESTIONS if one.name in RATIOS}
+# What `bench/run --messages` measures.
+MESSAGES = [actors.NAME, workers.NAME, entities.NAME, *RATIOS]
+NAMES = [*MESSAGES, *TABLES]
+
+
+def _narrowed(question: Question) -> Question:
+    """`tells` has too many sizes and libraries for the page."""
+    if question.name != "tells":
+        return question
+    points = tuple(point for point in question.points if point.label in ("64 B", "1 KiB", "64 KiB"))
+    return replace(question, sides=(URING, EPOLL, URING_BATCH), points=points)
+
+
+ASKED: dict[str, Union[Question, Scaling]] = {one.name: _narrowed(one) for one in QUESTIONS if one.name in RATIOS}
 ASKED.update({one.name: TABLES[one.name].narrowed(one) for one in SCALINGS if one.name in TABLES})
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests `bench/run --only actors` and bench/publish.py, with scripts in place of the measured programs."""
+"""Tests the message benchmarks of bench/run, and bench/publish.py, with scripts in place of the measured programs."""
 import json
 import pathlib
 import shutil
@@ -13,9 +13,12 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import actors, markdown  # noqa: E402
+from suite import actors, markdown, published, workers  # noqa: E402
 
 PAGES = ('README.md', 'src/doc/performance.md')
+# Prints a program's line, with the rate in $rate.
+REPORT = ('printf \'{"msgs_per_s":%s,"cpu_ns_per_msg":250,"receiver_cpu_ns":%s,"loop_cpu_ns":40,"words":"%s"}\' '
+          '"$rate" "${cpu:-100}" "$*"')
 
 
 class Suite(unittest.TestCase):
@@ -26,25 +29,26 @@ class Suite(unittest.TestCase):
             (self.root / page).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / page, self.root / page)
         self.json = self.root / 'actors.json'
-        self.reports(actors.BASELINE, 20e6)
-        self.reports(actors.MUSTER[0], 6e6)
-        self.reports(actors.CAF, 3e5)
+        self.reports(actors.BASELINE.file, 20e6)
+        self.program(actors.MUSTER[0].file, 'case "$*" in *workers=*) rate=3e6;; *) rate=6e6;; esac\n' + REPORT)
+        self.reports(actors.CAF.file, 3e5)
 
-    def program(self, library, script):
-        path = self.root / library.file
+    def program(self, file, script):
+        path = self.root / file
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f'#!/bin/sh\n{script}\n')
         path.chmod(0o755)
 
-    def reports(self, library, rate):
-        self.program(library, f'printf \'{{"msgs_per_s":{rate},"cpu_ns_per_msg":250,"words":"%s"}}\' "$*"')
+    def reports(self, file, rate):
+        self.program(file, f'rate={rate}; {REPORT}')
 
     def tool(self, name, *arguments):
         # Without site packages it finds no matplotlib, which is slow to load.
         return subprocess.run([sys.executable, '-S', ROOT / 'bench' / name, *arguments], capture_output=True, text=True)
 
-    def measure(self, *arguments, status=0):
-        done = self.tool('run', '--only', 'actors', '--rounds=1', '--build', self.root, '--out', self.root, *arguments)
+    def measure(self, *arguments, status=0, only='actors'):
+        self.json = self.root / f'{only}.json'
+        done = self.tool('run', '--only', only, '--rounds=1', '--build', self.root, '--out', self.root, *arguments)
         self.assertEqual(done.returncode, status, done.stderr)
         return json.loads(self.json.read_text()), done.stdout
 
@@ -78,8 +82,8 @@ class Suite(unittest.TestCase):
         self.assertEqual(libraries['epoll']['share'], 0.3)
 
     def test_a_peer_runs_with_the_tuning_that_was_fastest_in_the_pilot(self):
-        self.program(actors.CAF, 'case "$*" in *"workers=0 sharing=1"*) rate=9;; *) rate=2;; esac\n'
-                                 'echo "{\\"msgs_per_s\\":$rate}"')
+        self.program(actors.CAF.file, 'case "$*" in *"workers=0 sharing=1"*) rate=9;; *) rate=2;; esac\n'
+                                      'echo "{\\"msgs_per_s\\":$rate}"')
         result, _ = self.measure('--workload=actor-100k')
         self.assertEqual(list(result['pilots']['CAF']['actor-1k'].values()), [2, 2, 9, 2])
         self.assertEqual(result['workloads']['actor-100k']['libraries']['CAF']['msgs_per_s'], 9)
@@ -87,6 +91,7 @@ class Suite(unittest.TestCase):
     def test_half_load_is_half_of_each_librarys_own_rate(self):
         libraries = self.measure('--workload=latency-1k')[0]['workloads']['latency-1k']['libraries']
         self.assertTrue(libraries['io_uring']['runs'][0]['words'].endswith(' rate=3000000'))
+        self.assertTrue(libraries['mailboxes']['runs'][0]['words'].endswith(' rate=1500000'))
         self.assertTrue(libraries['CAF']['runs'][0]['words'].endswith(' rate=150000'))
 
     def test_a_missing_peer_is_reported_as_not_run(self):
@@ -95,19 +100,56 @@ class Suite(unittest.TestCase):
         self.assertIn('Not run: Erlang is not installed.', output)
 
     def test_a_failing_program_fails_the_run_but_keeps_the_other_figures(self):
-        self.program(actors.CAF, 'echo no route >&2; exit 3')
+        self.program(actors.CAF.file, 'echo no route >&2; exit 3')
         result, output = self.measure('--workload=latency-1k', status=1)
-        self.assertEqual(list(result['workloads']['latency-1k']['libraries']), ['raw sockets', 'io_uring', 'epoll'])
+        self.assertEqual(list(result['workloads']['latency-1k']['libraries']),
+                         ['ideal', 'io_uring', 'epoll', 'mailboxes'])
         self.assertRegex(output, 'Failed: actor-1k, CAF: .*status 3: no route')
         self.assert_refused('no route')
 
-    def test_the_headline_names_the_fastest_actor_peer_of_each_workload(self):
+    def test_the_baseline_gets_the_traffic_but_not_the_way_of_sending(self):
+        result, _ = self.measure('--workload=mixed-1k', '--workload=peers-ask-1k', '--window-ms=300')
+        mixed, peers = (workload['libraries'] for workload in result['workloads'].values())
+        window = 'warmup_ms=100 window_ms=300'
+        self.assertEqual(mixed['ideal']['runs'][0]['words'], f'actors=1000 mixed=1 {window}')
+        self.assertEqual(peers['ideal']['runs'][0]['words'], f'actors=1024 {window}')
+        self.assertEqual(peers['epoll']['runs'][0]['words'], f'backend=epoll actors=1024 nodes=32 asks=32 {window}')
+
+    def test_entities_run_their_own_program_beside_the_same_baseline(self):
+        self.reports('bench/entity_tells', 4e6)
+        _, output = self.measure('--workload=entity-100k')
+        self.assertIn('| `entity-100k` | 0.20 | 0.20 | | 40.0 ns | 40.0 ns | |', output)
+
+    def test_the_headline_compares_mailboxes_with_the_faster_actor_peer(self):
         self.with_erlang()
         self.assertEqual(self.publish().returncode, 0)
-        readme, performance = self.pages(self.root)
-        self.assertIn('| `actor-1k`: 1 000 actors | 6.00 M/s | Erlang | 1.20 M/s | 5.0 |', readme)
-        self.assertIn('| `actor-100k`: 100 000 actors | 6.00 M/s | CAF | 0.300 M/s | 20 |', readme)
-        self.assertIn('| `actor-1k` | 6.00 M/s | 6.00 M/s | 0.300 M/s | 1.20 M/s | | 20.0 M/s |', performance)
+        readme, page = self.pages(self.root)
+        self.assertIn('| `actor-1k`: 1 000 actors | 3.00 M/s | 0.300 M/s | 1.20 M/s | 2.5 | 6.00 M/s |', readme)
+        self.assertIn('| `actor-100k`: 100 000 actors | 3.00 M/s | 0.300 M/s | 0.100 M/s | 10 | 6.00 M/s |', readme)
+        self.assertIn('| `actor-1k` | 6.00 M/s | 6.00 M/s | 3.00 M/s | 0.300 M/s | 1.20 M/s | | 20.0 M/s |', page)
+        self.assertIn('| `actor-1k` | 0.30 | 0.30 | 0.15 | 40.0 ns | 40.0 ns | 40.0 ns |', page)
+
+    def measure_workers(self, *arguments):
+        for file in workers.TARGETS[1:]:
+            self.program(file, 'rate=8e6; case "$*" in *"workers=1 work_ns=1000 "*) rate=9e5;; '
+                               '*"workers=2 work_ns=1000 "*) rate=15e5;; *workers=1*) rate=6e6;; '
+                               '*workers=8*) cpu=130;; esac\n' + REPORT)
+        return self.measure(*arguments, only='workers')
+
+    def test_workers_are_compared_with_the_loop_and_with_each_other(self):
+        self.measure_workers()
+        self.assertEqual(self.publish().returncode, 0)
+        for row in ('| mailboxes, 8 workers | 8.00 M/s | 130 ns | 40.0 ns |',
+                    'on a worker to handlers on the loop | 0.750 |', '2 workers to 1, 1 µs handlers | 1.67 |',
+                    "| Receiver's CPU per tell: 8 workers to 1 | 1.30 |"):
+            self.assertIn(row, self.pages(self.root)[1])
+
+    def test_a_ratio_of_workers_pairs_the_runs_of_one_round(self):
+        result, _ = self.measure_workers('--rounds=3')
+        for case, rates in (('10us-1', (10, 20, 40)), ('10us-2', (19, 50, 44))):
+            for run, rate in zip(result['runs'][case], rates):
+                run['msgs_per_s'] = rate
+        self.assertIn('10 µs handlers | 1.90 | 1.10 | 2.50 |', workers.details(result))
 
     def test_the_slowest_receive_call_is_the_worst_of_all_rounds(self):
         result = self.with_erlang('--rounds=3')
@@ -127,7 +169,26 @@ class Suite(unittest.TestCase):
 
     def write_joins(self, *lines):
         points = [{'nodes': 10, 'lines': [{'name': name, 'p50': median} for name, median in lines]}]
-        self.json.write_text(json.dumps({'question': 'joins', 'points': points}))
+        build = {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'}
+        machine = {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}
+        self.json.write_text(json.dumps({'question': 'joins', 'points': points, 'build': build, 'machine': machine}))
+
+    def test_a_block_names_its_version_and_the_other_blocks_keep_theirs(self):
+        self.write_joins(('muster', 1), ('memberlist', 2))
+        self.assertEqual(self.publish().returncode, 0)
+        before, after = (self.pages(root)[1].split('<!-- bench: ') for root in (ROOT, self.root))
+        changed = [new for old, new in zip(before, after) if old != new]
+        self.assertEqual([block.split()[0] for block in changed], ['joins'])
+        self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
+
+    def test_the_page_has_a_block_for_each_published_benchmark(self):
+        for name in published.NAMES:
+            self.assertEqual(self.pages(ROOT)[1].count(f'<!-- bench: {name} -->'), 1, name)
+
+    def test_messages_leaves_out_the_membership_benchmarks(self):
+        done = self.tool('run', '--messages', '--only=joins', '--build', self.root)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn('there are actors, workers, entities, tells, ping-pong, tells-tls\n', done.stderr)
 
     def test_a_table_by_node_count_has_units_and_empty_cells(self):
         self.write_joins(('muster', 12.34), ('memberlist', 2345.6))

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a build directory can make, and what it was made from."""
+
+import json
+import subprocess
+from pathlib import Path
+from typing import Any, Iterable
+
+
+def _introspect(build: Path, name: str) -> Any:
+    return json.loads((build / "meson-info" / f"{name}.json").read_text(encoding="utf-8"))
+
+
+def buildable(build: Path, files: Iterable[str]) -> list[str]:
+    """Those of `files` that a configured build directory can make. It cannot make peers that are not installed."""
+    known = {Path(file).resolve() for target in _introspect(build, "intro-targets") for file in target["filename"]}
+    return sorted({file for file in files if (build / file).resolve() in known})
+
+
+def describe_build(build: Path) -> dict[str, str]:
+    """The version, compiler, optimisation level and commit of a build; "unknown" where that cannot be read."""
+    described = dict.fromkeys(("version", "compiler", "optimization", "commit"), "unknown")
+    try:
+        described["version"] = _introspect(build, "intro-projectinfo")["version"]
+        program = next(target for target in _introspect(build, "intro-targets") if target["name"] == "actor_workloads")
+        compiler = program["target_sources"][0]["compiler"]
+        described["compiler"] = subprocess.check_output([*compiler, "--version"], text=True).splitlines()[0]
+        options = {one["name"]: one["value"] for one in _introspect(build, "intro-buildoptions")}
+        described["optimization"] = options["optimization"]
+        described["commit"] = subprocess.check_output(
+            ["git", "describe", "--always", "--dirty", "--exclude=*"], text=True, stderr=subprocess.DEVNULL,
+            cwd=_introspect(build, "meson-info")["directories"]["source"]).strip()
+    except (OSError, StopIteration, subprocess.CalledProcessError):
+        pass
+    return described
+
+
+def provenance(result: dict[str, Any]) -> str:
+    """A sentence that says what a result of bench/run was measured on."""
+    build, machine = result["build"], result["machine"]
+    return (f"Measured on {build['version']} (commit {build['commit']}): {build['compiler']}, "
+            f"-O{build['optimization']}, {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}.")
