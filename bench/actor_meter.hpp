@@ -131,6 +131,9 @@ void measure(std::string_view program, const Workload& workload, Receive receive
     if (waitpid(-1, nullptr, WNOHANG) != 0) fail(program, "one of the processes failed");
     if (to.samples > meter.latencies.size()) fail(program, "too many latency samples; lower window_ms");
     print_window(meter, from, to);
+    // Otherwise the process that is killed last may report that its peer has gone.
+    for (const pid_t pid : {meter.sender_pid.load(), meter.receiver_pid.load()})
+        if (pid != 0) kill(pid, SIGSTOP);
 }
 
 } // namespace muster::bench

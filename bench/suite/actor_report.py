@@ -42,7 +42,8 @@ def _table(workloads: Result, columns: list[tuple[str, str, str]]) -> str:
 
 def method_sentence(result: Result) -> str:
     method = result["method"]
-    return f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, after {method['warmup_ms']} ms of warm-up."
+    return (f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, "
+            f"after {method['warmup_ms']} ms of warm-up.")
 
 
 def _latency(workload: Result) -> str:
