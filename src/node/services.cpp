@@ -48,6 +48,12 @@ bool NodeServices::runs_older_release(const UniqueAddress& member) const {
 
 DaemonSnapshot NodeServices::snapshot() const { return daemon_->snapshot(); }
 
+TellResult NodeServices::tell(const Address& to, const Tell& message) const {
+    auto told = TellResult::NoRoute;
+    daemon_->with_transport([&](ClusterTransport& transport) { told = transport.tell(to, message); });
+    return told;
+}
+
 TellRoute NodeServices::route(const Address& to) const {
     TellRoute route;
     daemon_->with_transport([&](ClusterTransport& transport) { route = transport.route(to); });
@@ -80,6 +86,17 @@ bool NodeServices::has_leave_failed() const {
     const std::scoped_lock lock{state.mutex};
     return state.leave_error.has_value();
 }
+
+void NodeServices::on_exit(const std::string& name, UniqueFunction<void()> report) const {
+    ServiceState& state = daemon_->services();
+    const std::scoped_lock lock{state.mutex};
+    if (report)
+        state.exit_reports.insert_or_assign(name, std::move(report));
+    else
+        state.exit_reports.erase(name);
+}
+
+void NodeServices::announce_exit() const { daemon_->services().announce_exit(); }
 
 std::uint64_t NodeServices::next_number() const {
     ServiceState& state = daemon_->services();

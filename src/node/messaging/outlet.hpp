@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Outlet: gathers what one worker sends, and passes it on when the worker's running handlers have returned.
+#include "base/actor_access.hpp"
 #include "local_tells.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <deque>
@@ -38,7 +39,7 @@ private:
         bool was_used = true;
     };
     struct KnownNode {
-        ActorAddress actor; ///< keeps the key's address in use
+        ActorAddress actor; ///< keeps its node
         Peer* peer = nullptr;
     };
     struct Waiting {
@@ -49,8 +50,7 @@ private:
     };
 
     Peer& peer_at(const Address& address);
-    template <class Send>
-    TellResult send(Peer& peer, const Tell& tell, const Send& through_teller);
+    TellResult send(Peer& peer, const Tell& tell);
     void post_flush();
     void retry_waiting();
 
@@ -59,8 +59,7 @@ private:
     LoopMessaging& loop_; ///< kept by port_
     LocalTells local_;
     std::map<Address, Peer> peers_;
-    /// By the address of ActorAddress::node(), which the actors of one node share.
-    boost::unordered_flat_map<const Address*, KnownNode> known_nodes_;
+    boost::unordered_flat_map<const detail::ActorNode*, KnownNode> known_nodes_;
     std::vector<Peer*> gathering_;
     bool is_flush_posted_ = false;
     std::deque<Waiting> waiting_; ///< for room in a mailbox of this node

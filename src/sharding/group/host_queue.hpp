@@ -118,6 +118,7 @@ private:
     const bool is_on_node_loop_;
     std::atomic<bool> waits_for_lease_{false};
     std::atomic<bool> has_actions_{false};
+    std::atomic<bool> has_calls_{false}; ///< their coroutines resume only between two jobs
 
     /// Held during every call of the application. Recursive, because a call may destroy the group. Only
     /// stop() contends for it.
