@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The questions of one node that wait for an answer (wire.md, Questions).
+#include "base/brief_mutex.hpp"
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -77,7 +78,6 @@ private:
         ActorAddress to;
         std::optional<Uid> uid;
         Asker asker;
-        bool is_for(const ReceivedTell& tell) const noexcept;
     };
     struct Slot {
         std::uint64_t number = 0;
@@ -90,6 +90,7 @@ private:
         friend bool operator<(const Due& a, const Due& b) noexcept { return a.when > b.when; }
     };
     // Under mutex_:
+    bool is_for(const Question& question, const ReceivedTell& tell) noexcept;
     Slot* find(std::uint64_t number) noexcept;
     Slot* free_slot();
     Question release(Slot& slot) noexcept;
@@ -99,12 +100,15 @@ private:
     Counter& timed_out_;
     Counter& refused_;
     Counter& unexpected_;
-    mutable std::mutex mutex_;
+    mutable BriefMutex mutex_;
     const std::size_t max_;
     std::uint64_t sequence_; ///< the upper part of the next number
     std::vector<Slot> slots_;
     std::vector<std::uint32_t> free_;
     std::vector<Due> due_; ///< a heap; those answered meanwhile are passed over
+    /// The last replier, and an address on its node: replies come in batches.
+    UniqueAddress replier_;
+    ActorAddress at_replier_;
     std::size_t looked_at_ = 0;
     Instant armed_ = Instant::max();
     bool closed_ = false;

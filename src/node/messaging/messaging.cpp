@@ -7,7 +7,6 @@
 #include "wire/ask_path.hpp"
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <muster/wire/frame.hpp>
 
 namespace muster {
@@ -43,14 +42,14 @@ public:
     AskPath(std::string_view front, std::uint64_t number) noexcept {
         char* const out = std::copy_n(front.data(), front.size(), text_.data());
         number_ = {out, number};
-        end_ = std::to_chars(out, text_.data() + text_.size(), number).ptr;
+        end_ = wire::put_ask_digits(out, number);
     }
     std::string_view text() const noexcept { return {text_.data(), end_}; }
     const detail::AskNumber& number() const noexcept { return number_; }
 
 private:
     static constexpr std::size_t address_bytes_max = 3 * wire::name_bytes_max + 16;
-    std::array<char, address_bytes_max + wire::ask_path_front.size() + 20> text_;
+    std::array<char, address_bytes_max + wire::ask_path_front.size() + wire::ask_digits_max> text_;
     char* end_ = nullptr;
     detail::AskNumber number_;
 };
@@ -139,11 +138,8 @@ void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::m
     Outlet* const outlet = sender_->outlet();
     LoopMessaging& loop = loop_of(asker, outlet);
     const bool runs = port_->node.gate->pass([&](net::Runtime& runtime) {
-        std::optional<Uid> uid;
-        if (const auto member = member_at(*port_->published.state(), to.node()))
-            uid = member->unique_address().uid();
         const auto number =
-            loop.add_ask(to, uid, runtime.monotonic_now() + within_setting_range(limit), asker);
+            loop.add_ask(to, port_->published, runtime.monotonic_now() + within_setting_range(limit), asker);
         if (!number) {
             if (loop.is_stopped()) return asker->complete(this_node_stopped(to));
             return asker->complete(
