@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// GET /cluster/versions: each member's muster version and application version.
 #include "base/utf8.hpp"
-#include "node/service_path.hpp"
+#include "node/common/service_path.hpp"
 #include "routes.hpp"
 #include <boost/json/array.hpp>
 #include <map>

@@ -75,7 +75,7 @@ ALLOWED = {
     'sharding/values': {'base'},
     'sharding': BELOW_TRANSPORT | {'transport', 'node', 'sharding/protocol', 'sharding/values',
                                    'node/common', 'node/mailbox', 'node/messaging', 'node/daemon'},
-    'management': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node'},
+    'management': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'node/common'},
     'platform': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'node/lease', 'net/asio'},
     'config': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'transport/common', 'node', 'management', 'platform', 'runtime'},
     'sim/world': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'node/common', 'sim/runtime'},
