@@ -119,7 +119,7 @@ void measure(std::string_view program, const Workload& workload, Receive receive
     start(meter.receiver_pid, receive);
     processes.wait_for([&] { return meter.port != 0; });
     if constexpr (!std::is_null_pointer_v<Send>) start(meter.sender_pid, send);
-    processes.wait_for([&] { return meter.handled() >= workload.actors * workload.threads; });
+    processes.wait_for([&] { return meter.handled() >= workload.warmup_messages; });
     std::this_thread::sleep_for(std::chrono::milliseconds(workload.warmup_ms));
 
     const Reading from{program, meter};

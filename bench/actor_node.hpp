@@ -32,6 +32,9 @@ struct NodeSetup {
         if (workload.asks != 0 && (work_seconds > 0 || in_flight_max != 0))
             fail(program, "work_ns and in_flight apply to tells only; remove them or asks");
         if (workload.threads != 1 && in_flight_max != 0) fail(program, "in_flight needs threads=1");
+        // Paths get their numbers as the receiver's text credit grows, which takes several tells per actor.
+        const std::size_t until_numbered = std::min<std::size_t>(8 * workload.actors, 1'000'000);
+        if (work_seconds == 0) workload.warmup_messages = std::max(workload.warmup_messages, until_numbered);
     }
 
     template <class T>

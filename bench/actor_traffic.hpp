@@ -37,6 +37,7 @@ struct Workload {
         threads = number("threads", 1, 1, 64);
         asks = number("asks", 0, 0, 60'000);
         rate = number("rate", 0, 0, 1'000'000'000);
+        warmup_messages = actors * threads;
         warmup_ms = number("warmup_ms", 100, 0, 30'000);
         window_ms = number("window_ms", 500, 1, 30'000);
         if (asks != 0 && rate != 0) fail(program, "rate applies to tells only; remove it or asks");
@@ -48,8 +49,9 @@ struct Workload {
     std::size_t threads;   ///< that send tells
     std::size_t asks;      ///< in flight; 0 sends tells instead
     std::size_t rate;      ///< tells a second; 0 sends as fast as possible and measures no latency
-    std::size_t warmup_ms; ///< starts once as many messages as there are actors have arrived per thread
+    std::size_t warmup_ms; ///< starts once warmup_messages have arrived
     std::size_t window_ms; ///< the measured time
+    std::size_t warmup_messages;
 };
 
 /// A prefix and six digits, rewritten in place.
