@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "http_client.hpp"
 
-#include "node/asks.hpp"
-#include "node/service_path.hpp"
+#include "node/common/service_path.hpp"
+#include "node/messaging/asks.hpp"
 #include "sharding/report.hpp"
 #include <boost/json/parse.hpp>
 #include <muster/sharding/entities.hpp>
