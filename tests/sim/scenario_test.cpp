@@ -124,7 +124,8 @@ TEST(DrawnScenario, BringsProxiesStrangersAndLeavesBesideDeaths) {
         };
         for (std::size_t i = 0; i < kinds.size(); ++i) count[i] += has(kinds[i]) ? 1 : 0;
         const bool only_these = std::ranges::all_of(s.faults, [](const Fault& m) {
-            return m.kind == Kind::Leave || m.kind == Kind::Crash || m.kind == Kind::PowerOff;
+            return m.kind == Kind::Leave || m.kind == Kind::Crash || m.kind == Kind::PowerOff ||
+                   m.kind == Kind::WorkerStall;
         });
         leaves_beside_deaths +=
             only_these && has(Kind::Leave) && (has(Kind::Crash) || has(Kind::PowerOff)) ? 1 : 0;
