@@ -11,6 +11,7 @@
 #include <muster/net/waiter.hpp>
 #include <muster/uring/runtime.hpp>
 #include <sys/types.h>
+#include <utility>
 
 namespace muster::uring {
 
@@ -77,6 +78,16 @@ public:
     Counters& counters() noexcept { return counters_; }
     /// Counts the turns, for limits per turn.
     std::uint64_t turn() const noexcept { return turn_; }
+    /// Notes that `sender` has output. True unless another has, too: in this turn so far, or in the last turn
+    /// that had any.
+    bool sends_alone(const void* sender) noexcept {
+        if (std::exchange(send_turn_, turn_) != turn_) {
+            had_several_senders_ = std::exchange(has_several_senders_, false);
+            first_sender_ = sender;
+        }
+        has_several_senders_ = has_several_senders_ || sender != first_sender_;
+        return !has_several_senders_ && !had_several_senders_;
+    }
     bool multishot_receive() const noexcept { return multishot_receive_; }
     std::size_t receive_queue_bytes_max() const noexcept { return receive_queue_bytes_max_; }
 
@@ -145,6 +156,10 @@ private:
     Wakeup wakeup_{*this};
 
     std::uint64_t turn_ = 0;
+    std::uint64_t send_turn_ = ~std::uint64_t{0}; ///< the last with output
+    const void* first_sender_ = nullptr;          ///< in that turn; only compared
+    bool has_several_senders_ = false;
+    bool had_several_senders_ = false;
     bool attached_ = false; ///< operations go to the kernel now
     boost::intrusive::list<Operation> in_flight_;
     boost::intrusive::list<Operation> waiting_;

@@ -242,8 +242,10 @@ void Stream::next_message() noexcept {
     message_.msg_iovlen = std::min<std::size_t>(unsent_.size() - first_unsent_, IOV_MAX);
 }
 
-/// True when everything was sent. The rest, and every error, is left to the ring.
+/// True when everything was sent. The rest, and every error, is left to the ring. So are the sends of several
+/// connections, which then share one system call; a single one would need two there.
 bool Stream::send_at_once() {
+    if (!context_->sends_alone(this)) return false;
     if (std::exchange(direct_turn_, context_->turn()) != context_->turn()) direct_bytes_ = 0;
     if (direct_bytes_ >= direct_bytes_max) return false;
     next_message();

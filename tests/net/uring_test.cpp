@@ -105,6 +105,33 @@ TEST_F(Uring, TheProbeNamesTheKernelAndWhatItLacks) {
     EXPECT_EQ(oldest.missing().size(), 3U);
 }
 
+TEST_F(Uring, SendsOfSeveralConnectionsShareTheRingAndOneAloneBypassesIt) {
+    if (!make()) return;
+    const std::string text = "x";
+    std::vector<Pair> pairs;
+    const auto connect = [&]() -> Task<void> {
+        while (pairs.size() < 8) {
+            Pair pair = co_await connect_pair();
+            pairs.push_back(std::move(pair));
+        }
+    };
+    run(connect());
+    const auto sent_at_once = [&](std::size_t connections) {
+        const std::int64_t before = metric("runtime.uring.sends.at_once");
+        const std::int64_t bytes = metric("net.send.bytes");
+        TaskGroup group(runtime());
+        for (std::size_t i = 0; i < connections; ++i) group.spawn(send_all(*pairs[i].client, text));
+        while (!group.empty()) runtime().run_until(runtime().monotonic_now() + 1ms);
+        EXPECT_EQ(metric("net.send.bytes") - bytes, static_cast<std::int64_t>(connections));
+        return metric("runtime.uring.sends.at_once") - before;
+    };
+    EXPECT_EQ(sent_at_once(1), 1);
+    EXPECT_EQ(sent_at_once(8), 1) << "the first cannot know of the others";
+    EXPECT_EQ(sent_at_once(8), 0);
+    EXPECT_EQ(sent_at_once(1), 0);
+    EXPECT_EQ(sent_at_once(1), 1);
+}
+
 TEST_F(Uring, RetainedSlicesStallNobodyAndLoseNothing) {
     for (const bool incremental : {true, false}) {
         if (!make(small_buffers(incremental))) return;

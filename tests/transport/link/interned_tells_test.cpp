@@ -204,7 +204,7 @@ TEST_F(InternedTells, LeaveTheLinkWhenAllMemoryForTextsIsInUse) {
 }
 
 TEST(InternedTexts, GiveTheirMemoryBackWithTheLink) {
-    MemoryBudget budget{10'000};
+    MemoryBudget budget{20'000};
     {
         DefinedTexts texts{budget};
         EXPECT_EQ(texts.define({0, "a"}, true), DefinedTexts::Outcome::Taken);
@@ -213,7 +213,7 @@ TEST(InternedTexts, GiveTheirMemoryBackWithTheLink) {
         EXPECT_EQ(texts.define({0, std::string(101, 'a')}, true), DefinedTexts::Outcome::Taken);
         EXPECT_EQ(budget.bytes(), one + 100) << "the former text's is free";
         EXPECT_EQ(texts.define({500, "far"}, true), DefinedTexts::Outcome::Taken);
-        EXPECT_GE(budget.bytes(), one + 100 + 500 * sizeof(void*)) << "empty places count";
+        EXPECT_GE(budget.bytes(), one + 100 + 500 * sizeof(DefinedText)) << "empty places count";
     }
     EXPECT_EQ(budget.bytes(), 0U);
 }
