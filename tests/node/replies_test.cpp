@@ -283,7 +283,9 @@ public:
         world[i].node->daemon().leave();
         ASSERT_TRUE(world.run_until([&] { return world.agree(world.all_but(world[i])); }));
         world[i].kill();
-        world.start(i);
+        RemoteAdapterConfig config = world.config(i);
+        config.daemon.sbr.reset();
+        world.start(i, std::move(config));
         ASSERT_TRUE(world.run_until([&] { return world.agree({&world[0], world.nodes.back().get()}); }));
     }
 };
@@ -305,15 +307,17 @@ TEST_F(CachedAskRoutes, LeadToAndFromTheNextIncarnationOfAPeer) {
 }
 
 TEST_F(CachedAskRoutes, DoNotKeepTheAssociationOfAPeerThatHasLeft) {
-    start([](RemoteAdapterConfig& config) { config.transport.associations_max = 1; });
+    start([](RemoteAdapterConfig& config) { config.transport.associations_max = 2; }, 3);
     const Registration handler = echo(0);
-    ask(1, 0);
+    ask(2, 0); // not a seed, which would be dialled again
     ASSERT_TRUE(wait_for(asks, 1));
     ASSERT_EQ(asks.succeeded, 1U);
-    node(1).leave();
+    node(2).leave();
     world.network.run_for(60s);
     const Address other = Address::remote("akka.tcp", node(0).address().system, "10.9.9.9", 1);
-    EXPECT_TRUE(world.run_until([&] { return node(0).tell(other, text("?")) == TellResult::Queued; }, 10s));
+    static_cast<void>(node(0).tell(other, text("?"))); // makes the full table look for unused associations
+    world.network.run_for(1s);
+    EXPECT_EQ(node(0).tell(other, text("?")), TellResult::Queued);
 }
 
 } // namespace
