@@ -168,9 +168,10 @@ TEST_F(CompactTells, CarryAsksRepliesAndTextsThatAreTooLongToIntern) {
     tell({"/temp/ask/0", "", "akka.tcp://c@h:1/temp/ask/7", "trace", ""});
     tell({"/" + too_long, too_long, too_long + "/temp/ask/1"});
     tell({"/user/a", too_long});
+    tell({"/user/a", "m", "akka.tcp://c@h:1/user/temp/ask/1"}); // its sender only ends like an ask
     send();
     EXPECT_TRUE(expected.empty());
-    EXPECT_EQ(tagged, 2U) << "only /user/a";
+    EXPECT_EQ(tagged, 3U) << "only /user/a";
     EXPECT_EQ(binary_numbers, 2U);
 }
 

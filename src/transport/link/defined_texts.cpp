@@ -26,7 +26,7 @@ void DefinedText::assign(std::string_view text) {
     size_ = static_cast<std::uint16_t>(text.size());
     *target_tag() = *manifest_tag() = *sender_tag() = 0;
     may_send_ = Verdict::Unknown;
-    is_ask_front_ = text.ends_with(wire::ask_path_front);
+    is_ask_front_ = wire::path_of(text) == wire::ask_path_front;
 }
 
 DefinedTexts::~DefinedTexts() {
