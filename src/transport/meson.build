@@ -7,7 +7,7 @@ muster_transport_sources = files(
   'session/flight_window.cpp', 'session/inbox.cpp', 'session/session_sender.cpp',
   'common/claim_bounds.cpp', 'common/context.cpp', 'common/counters.cpp', 'common/guard.cpp',
   'common/loop_interner.cpp', 'common/reporter.cpp',
-  'sending/association_teller.cpp', 'sending/gathering.cpp', 'sending/lane_queue.cpp', 'sending/large_queue.cpp',
+  'sending/addressed_tells.cpp', 'sending/association_teller.cpp', 'sending/gathering.cpp', 'sending/lane_queue.cpp', 'sending/large_queue.cpp',
   'sending/large_tells.cpp', 'sending/message_output.cpp', 'sending/outbound_session.cpp', 'sending/outbox.cpp',
   'sending/outbox_interning.cpp', 'sending/sessionless_output.cpp', 'sending/tell_queues.cpp',
   'receiving/delivery_scheduler.cpp', 'receiving/inbound_session.cpp', 'receiving/inbound_sessions.cpp',

@@ -302,6 +302,35 @@ TEST_F(Workers, EveryWayToTellKeepsTheOrder) {
     }
 }
 
+TEST_F(Workers, GatheredTellsOutliveTheirAddressesAndAFullQueueLosesNone) {
+    start([](RemoteAdapterConfig& config) {
+        config.daemon.workers = 1;
+        small_queues(config);
+    });
+    const auto check = [this](const Delivery& delivery) {
+        EXPECT_EQ(delivery.path(), "/user/" + std::string{delivery.text()});
+        EXPECT_EQ(delivery.sender().path(), "/client/" + std::string{delivery.text()});
+        EXPECT_EQ(delivery.manifest(), delivery.text().substr(0, 1));
+        seen[path].emplace_back(delivery.text());
+    };
+    handlers[path] = node(0).receive_prefix("/user/", check).value();
+    std::size_t told = 0;
+    const auto fill = [&] {
+        for (;; ++told) {
+            const std::string number = std::to_string(told);
+            const ActorAddress from = actor(1, "/client/" + number);
+            const Tell message{.manifest = std::string_view{number}.substr(0, 1),
+                               .payload = payload_of(number),
+                               .sender_path = from.text()};
+            if (node(1).tell(actor(0, "/user/" + number), message) != TellResult::Queued) return;
+        }
+    };
+    for (int round = 0; round < 3; ++round) run_on(1, 0, fill);
+    world.network.run_for(1s);
+    EXPECT_GT(told, 3000U);
+    EXPECT_EQ(seen[path], numbers_below(told));
+}
+
 TEST_F(Workers, AsksTimersAndCoroutinesCompleteWhereTheyBegan) {
     start_workers();
     record(path, std::nullopt, 0);

@@ -273,7 +273,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     }
     /// False if the node refuses the tell.
     bool give_to_node(std::string_view path, const ReceivedTell& tell) const {
-        if (const auto number = wire::ask_number(path)) {
+        if (const auto number = wire::ask_number(path, tell.ask)) {
             port->on_answer(*number, tell);
             return true;
         }

@@ -76,9 +76,10 @@ TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait,
         // A reply must not overtake those that wait: the first one to an ask counts.
         if (has_queue(to, reply))
             told = TellResult::Full;
-        else // a worker has routes of its own
-            told = peer && !transport.outlet() ? tell(*node_.transport, *peer, reply)
-                                               : transport.tell(to, reply);
+        else if (peer && !transport.outlet() && !reply.manifest.starts_with("muster."))
+            told = tell(*node_.transport, *peer, reply);
+        else // a worker has routes of its own, and a route does not count muster's own tells as such
+            told = transport.tell(to, reply);
         if (told == TellResult::Queued) {
             if (wait.caller) wait.caller->complete({});
             return;

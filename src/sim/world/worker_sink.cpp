@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t mailbox_tells_max = 64;
 
 Hash128 digest_of(const Delivery& tell) {
-    return Hasher{"sim.tell"}.add(tell.manifest()).add(tell.payload()).finish();
+    return Hasher{"tell"}.add(tell.manifest()).add(tell.payload()).finish();
 }
 
 } // namespace

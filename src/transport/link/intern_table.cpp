@@ -159,7 +159,7 @@ void InternTable::remove(Range& range, Entry& entry) noexcept {
     if (is_wide(entry.number)) wide_bytes_ -= cost_of(entry.text.view());
     entry.defined = false;
     drop_shortcut(entry);
-    for (auto& of_role : recent_) std::ranges::replace(of_role, &entry, nullptr);
+    std::ranges::replace(recent_, &entry, nullptr);
     range.free.push_back(entry.number - range.first);
 }
 

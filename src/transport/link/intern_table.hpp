@@ -200,7 +200,8 @@ private:
     /// Callers tend to keep a text where it is, so its address chooses the place.
     Entry*& recent(Role role, std::string_view text) noexcept {
         const std::uint64_t mixed = reinterpret_cast<std::uintptr_t>(text.data()) * 0x9e37'79b9'7f4a'7c15;
-        return recent_[static_cast<std::size_t>(role)][mixed >> 62U];
+        if (role == Role::Manifest) return recent_[mixed >> 62U];
+        return recent_[(role == Role::Target ? 4 : 6) + (mixed >> 63U)];
     }
     std::uint32_t use_in_frame(AddressShortcuts::Shortcut& shortcut) const noexcept {
         shortcut.used_at = static_cast<std::uint32_t>(in_frame_);
@@ -220,7 +221,7 @@ private:
     // Written before any shortcut changes. The array exists whenever the shortcuts are many.
     std::unique_ptr<std::array<Unwritten, unwritten_max>> unwritten_;
     std::size_t unwritten_count_ = 0;
-    std::array<std::array<Entry*, 4>, 3> recent_{}; // by role; defined or null
+    std::array<Entry*, 8> recent_{}; // 4 manifests, 2 targets and 2 senders; defined or null
     Range narrow_{0, wire::interned_texts_max};
     Range wide_{wire::interned_texts_max, wire::compact_texts_max};
     boost::unordered_flat_set<Slot, Hash, Equal> index_;

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "association_teller.hpp"
 
+#include "base/actor_access.hpp"
 #include "tell_queues.hpp"
 #include "written_tell.hpp"
+#include <muster/wire/frame.hpp>
 #include <new>
 #include <utility>
 
 namespace muster::transport {
 
 AssociationTeller::AssociationTeller(std::shared_ptr<TellQueues> queues)
-    : queues_(std::move(queues)), lane_(queues_->get(wire::Lane::Ordinary)), gathering_(lane_.outbox_) {}
+    : queues_(std::move(queues)), lane_(queues_->get(wire::Lane::Ordinary)), addressed_(lane_.outbox_),
+      gathering_(lane_.outbox_) {}
 
 AssociationTeller::~AssociationTeller() {
     try {
@@ -25,11 +28,36 @@ inline bool AssociationTeller::goes_alone(const Tell& tell) const noexcept {
            queues_->lane_for(tell) != wire::Lane::Ordinary;
 }
 
+/// Nothing if the tell has to go another way. Then no addressed tell is left.
+std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
+    const std::size_t bytes = wire::tell_frame_bytes(tell);
+    if (bytes > AddressedTells::frame_bytes_max || !lane_.takes_small_at_once() ||
+        bytes > lane_.outbox_.limits().body_bytes_max) {
+        hand_over_addressed();
+        return std::nullopt;
+    }
+    if (addressed_.is_empty() || addressed_.is_full()) {
+        if (muster::detail::ActorAccess::owner_of(tell.target_path).is_nobody()) {
+            plain_target_ = tell.target_path.data();
+            hand_over_addressed();
+            return std::nullopt;
+        }
+        hand_over();
+        if (const Outbox::Put room = lane_.outbox_.probe(bytes); room != Outbox::Put::Queued)
+            return lane_.answer(room);
+    }
+    if (addressed_.add(tell)) return TellResult::Queued;
+    hand_over_addressed();
+    return std::nullopt;
+}
+
 TellResult AssociationTeller::tell(const Tell& tell) {
     if (goes_alone(tell)) [[unlikely]] {
         hand_over();
         return queues_->tell(tell);
     }
+    if (tell.target_path.data() != plain_target_ || !addressed_.is_empty())
+        if (const auto told = tell_addressed(tell)) return *told;
     if (!gathering_.has_room(tell.payload.size())) [[unlikely]] {
         if (const TellResult room = make_room(tell.payload.size()); room != TellResult::Queued) return room;
     }
@@ -54,6 +82,7 @@ TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payloa
 
 void AssociationTeller::flush() {
     hand_over();
+    addressed_.release();
     gathering_.release();
 }
 
@@ -67,7 +96,15 @@ TellResult AssociationTeller::make_room(std::size_t payload_bytes) {
     return TellResult::Queued;
 }
 
+void AssociationTeller::hand_over_addressed() {
+    const auto [wakes, lost] = addressed_.hand_over();
+    if (wakes) lane_.wake_runner();
+    if (lost != 0)
+        lane_.lifeline_.use([&, count = lost](net::Runtime&, Counters& c) { c.tells_shutdown.add(count); });
+}
+
 void AssociationTeller::hand_over() {
+    hand_over_addressed();
     const auto [tells, put] = gathering_.hand_over();
     if (put == Outbox::Put::Wake) lane_.wake_runner();
     if (put == Outbox::Put::Closed)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// One thread's way into an association.
+#include "addressed_tells.hpp"
 #include "gathering.hpp"
 #include <memory>
 #include <muster/transport/transport.hpp>
@@ -21,12 +22,17 @@ public:
 
 private:
     bool goes_alone(const Tell& tell) const noexcept;
+    std::optional<TellResult> tell_addressed(const Tell& tell);
     TellResult make_room(std::size_t payload_bytes);
     void hand_over();
+    void hand_over_addressed();
 
     const std::shared_ptr<TellQueues> queues_;
     LaneQueue& lane_; ///< the ordinary one
+    // At most one of these has tells.
+    AddressedTells addressed_;
     Gathering gathering_;
+    const char* plain_target_ = nullptr; ///< the last one that was not the view of an address
 };
 
 } // namespace muster::transport
