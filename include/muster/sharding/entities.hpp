@@ -77,7 +77,9 @@ struct EntityHost {
     /// Failures are treated as those of ShardHost::async_begin.
     std::function<boost::asio::awaitable<void>(std::size_t shard, FencingToken token)> before_begin{};
     /// Optional. Runs after the shard's last message and before save(): the place to finish writes and
-    /// replies. If it fails, the shard's states are lost. The destructor of Entities does not call it.
+    /// replies. If it throws, the shard's states are lost. At call_timeout it is cancelled, and the entities
+    /// are saved and destroyed without waiting for it. Its asks to keys of its own shard fail at once, since
+    /// they would wait for the move. The destructor of Entities does not call it.
     std::function<boost::asio::awaitable<void>(std::size_t shard)> before_end{};
     boost::asio::any_io_executor executor{}; ///< as ShardHost::executor
     /// As ShardHost::on_workers. The functions above must then be safe to call for several shards at once.

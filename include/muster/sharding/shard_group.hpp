@@ -22,6 +22,7 @@ namespace muster {
 /// Give one form of begin and one form of end.
 struct ShardHost {
     /// If it throws or times out, the group keeps the state and tries again after a pause, with a new token.
+    /// After three failures the shard tries another host.
     std::function<void(ShardStart)> begin{};
     /// Returns the state for the next owner. If it throws or times out, that one gets StateOrigin::Lost.
     /// It is also called when the node or the group stops; then the state may go nowhere.
@@ -39,6 +40,9 @@ struct ShardHost {
     /// In place of `executor`: shard s runs on the node's worker s % workers, or on its loop if it has none.
     /// The functions then run one at a time per worker, and at the same time for shards of different workers.
     bool on_workers = false;
+    /// Optional. If async_end reaches call_timeout, it is cancelled, and this returns the state in its place.
+    /// The coroutine may resume later, even after the shard's next begin. Its result is ignored.
+    std::function<std::string(std::size_t shard)> end_at_timeout{};
 };
 
 struct ShardGroupOptions {
@@ -60,6 +64,9 @@ struct ShardGroupOptions {
     /// How long a move waits for the messages that were sent before it. Then it is postponed. A leaving host
     /// hands over anyway, drops those messages, and its leave fails.
     std::chrono::milliseconds drain_timeout{15'000};
+    /// This host's share with ShardPlacement::Balanced, relative to the other hosts' weights: 1 to
+    /// ShardGroup::weight_max. Other placements require 1.
+    std::size_t weight = 1;
 };
 
 /// One node's part of a group. Every data center has its own shards. Only members that have started the group
@@ -72,6 +79,7 @@ class ShardGroup {
 public:
     static constexpr std::size_t count_max = 65'536;
     static constexpr std::size_t key_bytes_max = 1024;
+    static constexpr std::size_t weight_max = 10'000;
 
     /// Errors: invalid_argument for an option outside its range, a host without begin or end, and a name that
     /// is in use on this node; closed if the node has ended. A mismatch with other nodes shows later, in

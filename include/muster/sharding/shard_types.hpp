@@ -28,9 +28,13 @@ struct ShardStart {
     FencingToken token;
 };
 
+/// With every placement, a shard whose begin keeps failing tries another host.
 enum class ShardPlacement : std::uint8_t {
     Spread, ///< owner_of("/shards/NAME/SHARD") among the hosts; a join moves the newcomer's share
     Sticky, ///< a shard stays until its host leaves, and then goes to the oldest host
+    /// Hosts run equal numbers of shards, or in proportion to ShardGroupOptions::weight. While their
+    /// app_version differs, shards prefer the newest hosts, up to twice a host's share.
+    Balanced,
 };
 
 /// One node's part of a group.
@@ -47,6 +51,7 @@ struct ShardGroupStatus {
     std::size_t entities = 0;          ///< ShardHost::entities
     std::optional<Error> refusal;      ///< why this node takes no part: its count or placement differs
     std::optional<Error> last_failure; ///< of a begin(), an end() or a hand-over on this node
+    bool is_failing = false;           ///< every begin fails here, so this host gets no shards for a while
 };
 
 } // namespace muster

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Placement: owner_of() for all shards, computed anew only where a change of the hosts can matter.
+/// Placement: where shards should run (internals/sharding.md, Placement).
 #include "messages.hpp"
 #include <muster/cluster/state/member.hpp>
 
@@ -8,9 +8,45 @@ namespace muster::sharding {
 
 class Placement {
 public:
+    /// In the order in which hosts are preferred as targets.
+    enum class Health : std::uint8_t {
+        Healthy,
+        Failing, ///< FailedBegins::is_failing(): gets shards only if they have no healthy host to go to
+        Accused, ///< keeps its shards, and gets only those of a leaver that has no other target
+        Leaving, ///< gives all its shards away
+    };
+    struct Host {
+        Member member; ///< for the id, the age and the app_version
+        std::uint32_t weight = 1;
+        Health health = Health::Healthy;
+        std::vector<Shard> shunned{}; ///< FailedBegins::shunned(), ascending
+    };
+    /// What is known of one shard.
+    struct Position {
+        /// None: it needs a home. A shard whose owner is not among the hosts is left alone and not counted.
+        NodeId owner = NodeId::None;
+        NodeId target = NodeId::None; ///< of a move that is under way; it counts there
+        bool is_pinned = false;       ///< it moves only if its owner leaves or shuns it
+    };
+    struct Advice {
+        std::vector<ShardAt> homes; ///< for shards without an owner, unless all hosts are accused or leaving
+        std::vector<ShardAt> moves; ///< to start now
+    };
+
     Placement(const std::string& group, std::uint32_t count);
 
-    /// `hosts` is not empty.
+    /// `shards` has one element per shard. The result depends only on the arguments, and not on the order of
+    /// `hosts`; this object only caches hashes. It takes time in proportion to shards plus hosts, and more
+    /// for each move. Call it again when a move has ended or a host has changed, until it is empty.
+    ///
+    /// It lists all shards that must move because their owner leaves or shuns them. Of the others it lists
+    /// so many that no host takes part in more than moves_per_host() moves at once.
+    Advice advise(ShardPlacement policy, std::span<const Host> hosts, std::span<const Position> shards);
+    static std::size_t moves_per_host(std::size_t count) noexcept {
+        return std::max<std::size_t>(4, count / 64);
+    }
+
+    /// Computes owner_of() for all shards, anew only where the change can matter. `hosts` is not empty.
     void update(std::vector<Member> hosts);
     NodeId owner(Shard shard) const noexcept { return id_of(owners_[shard]->unique_address()); }
 
