@@ -1,15 +1,77 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "placement.hpp"
 
+#include "balance.hpp"
+#include "move_plan.hpp"
 #include <algorithm>
 #include <iterator>
 #include <muster/cluster/state/questions.hpp>
+#include <muster/hash.hpp>
 #include <utility>
 
 namespace muster::sharding {
+namespace {
+
+std::vector<Shard> shuffled_shards(std::string_view salt, std::size_t count) {
+    std::vector<std::pair<std::uint64_t, Shard>> keyed;
+    keyed.reserve(count);
+    for (Shard shard = 0; shard < count; ++shard)
+        keyed.emplace_back(Hasher{"muster.order"}.add(salt).add(std::uint64_t{shard}).finish().low, shard);
+    std::ranges::sort(keyed);
+    std::vector<Shard> order;
+    order.reserve(count);
+    for (const auto& [key, shard] : keyed) order.push_back(shard);
+    return order;
+}
+
+void plan_sticky(MovePlan& plan, std::size_t count) {
+    for (Shard shard = 0; shard < count; ++shard) {
+        const auto targets = plan.forced_targets(shard);
+        if (targets.empty()) continue;
+        plan.assign(shard, **std::ranges::min_element(targets, [](const auto* a, const auto* b) {
+                        return a->host->member.is_older_than(b->host->member);
+                    }));
+    }
+}
+
+void plan_spread(MovePlan& plan, Placement& owners, const std::string& key_front, std::size_t count) {
+    std::vector<Member> members;
+    for (const MovePlan::Seat& seat : plan.seats())
+        if (seat.host->health != Placement::Health::Leaving) members.push_back(seat.host->member);
+    if (members.empty()) return;
+    owners.update(members);
+    for (Shard shard = 0; shard < count; ++shard) {
+        MovePlan::Seat* wanted = plan.find(owners.owner(shard));
+        if (wanted->welcomes(shard)) {
+            if (plan.must_move(shard) || (plan.may_move(shard) && plan.owner(shard) != wanted))
+                plan.assign(shard, *wanted);
+            continue;
+        }
+        members.clear();
+        for (const auto* const seat : plan.forced_targets(shard)) members.push_back(seat->host->member);
+        if (const Member* const next = owner_of(key_front + std::to_string(shard), members))
+            plan.assign(shard, *plan.find(id_of(next->unique_address())));
+    }
+}
+
+} // namespace
 
 Placement::Placement(const std::string& group, std::uint32_t count)
     : key_front_("/shards/" + group + '/'), owners_(count) {}
+
+Placement::Advice Placement::advise(ShardPlacement policy, std::span<const Host> hosts,
+                                    std::span<const Position> shards) {
+    MovePlan plan{hosts, shards};
+    switch (policy) {
+    case ShardPlacement::Spread: plan_spread(plan, *this, key_front_, shards.size()); break;
+    case ShardPlacement::Sticky: plan_sticky(plan, shards.size()); break;
+    case ShardPlacement::Balanced:
+        if (order_.empty()) order_ = shuffled_shards(key_front_, owners_.size());
+        plan_balanced(plan, key_front_, order_);
+        break;
+    }
+    return std::move(plan).advice();
+}
 
 void Placement::update(std::vector<Member> hosts) {
     std::sort(hosts.begin(), hosts.end());

@@ -54,6 +54,7 @@ private:
     std::string key_front_;
     std::vector<Member> hosts_; ///< sorted
     std::vector<std::optional<Member>> owners_;
+    std::vector<Shard> order_; ///< a fixed shuffle, so that a host's shards spread over its workers
 };
 
 } // namespace muster::sharding

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// MovePlan: the rules of health and pace that all placements share, during one Placement::advise().
+#include "placement.hpp"
+
+namespace muster::sharding {
+
+class MovePlan {
+public:
+    struct Seat {
+        /// Whether the host is healthy and does not shun the shard.
+        bool welcomes(Shard shard) const noexcept;
+
+        NodeId id{};
+        const Placement::Host* host = nullptr;
+        std::size_t load = 0;  ///< its shards, once all planned moves are done
+        std::size_t moves = 0; ///< from or to it: under way, or advised now
+    };
+
+    MovePlan(std::span<const Placement::Host> hosts, std::span<const Placement::Position> shards);
+
+    std::span<Seat> seats() noexcept { return seats_; }
+    Seat* find(NodeId id) noexcept;
+    Seat* owner(Shard shard) const noexcept { return owners_[shard]; }
+    /// Whether it has no owner, or one that leaves or shuns it.
+    bool must_move(Shard shard) const noexcept;
+    /// Whether it could move just for a better placement.
+    bool may_move(Shard shard) const noexcept;
+    /// The healthiest hosts that can take a shard that must move; none for other shards.
+    /// Valid until the next call.
+    std::span<Seat* const> forced_targets(Shard shard);
+    /// Plans the move. It is advised now if it is forced or both hosts have room for it.
+    void assign(Shard shard, Seat& target);
+    Placement::Advice advice() && { return std::move(advice_); }
+
+private:
+    std::span<const Placement::Position> shards_;
+    std::vector<Seat> seats_;    ///< by id
+    std::vector<Seat*> owners_;  ///< by shard
+    std::vector<bool> is_fixed_; ///< by shard: it is moving or planned, or its owner is unknown or accused
+    std::vector<Seat*> targets_;
+    Placement::Advice advice_;
+};
+
+} // namespace muster::sharding
