@@ -20,6 +20,9 @@ public:
     void put(std::string_view message);
     /// Whether less than a window is unacknowledged.
     bool has_room() const noexcept { return unacknowledged_.size() < window_bytes; }
+    /// Offsets in the stream: of its end, and up to which the peer has received it.
+    std::uint64_t written() const noexcept { return acknowledged_ + unacknowledged_.size(); }
+    std::uint64_t acknowledged() const noexcept { return acknowledged_; }
     bool is_idle() const noexcept { return unacknowledged_.empty(); }
 
     /// Returns the messages that the segment completes. A stream that announces a message above the limit

@@ -8,20 +8,31 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::seconds ping_interval{5};
-/// The last host waits this long for a member that may be about to start the group.
+/// The last host waits this long for a member that may be about to start the group, or to leave as well.
 constexpr std::chrono::seconds successor_wait{3};
 
 template <class T, class... Types>
 constexpr bool is_any_of = (std::is_same_v<T, Types> || ...);
 
+template <class T>
+constexpr bool is_round_order = is_any_of<T, Plan, Release, Begin, Routes>;
+template <class T>
+constexpr bool is_round_reply = is_any_of<T, Reject, Report, Paused, Progress, Leaving>;
+
 } // namespace
 
 GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddress& self, Port& port)
     : settings_(std::move(settings)), role_(std::move(role)), port_(port), roster_(settings_, self, port),
-      coordinator_(settings_, roster_, port), host_(settings_, roster_, port) {}
+      placement_(settings_.placed_as.value_or(settings_.name), settings_.count), holdings_(settings_, port),
+      standings_(settings_, roster_, holdings_), outages_(settings_, roster_, port),
+      directory_(settings_, roster_, port),
+      host_(settings_, roster_, standings_, holdings_, directory_, placement_, port),
+      advisor_(settings_, roster_, standings_, directory_, placement_), takeover_(port),
+      recovery_(settings_, roster_, standings_, takeover_, port), coordinator_(settings_, roster_, takeover_, placement_),
+      follower_(settings_, roster_, holdings_, port) {}
 
 void GroupCore::on_members(std::span<const Member> members, Instant now) {
-    if (roster_.on_members(members, now)) coordinator_.on_removal();
+    if (roster_.on_members(members, now)) takeover_.on_removal();
     const auto own = roster_.entries().find(roster_.self());
     const MemberStatus status =
         own == roster_.entries().end() ? MemberStatus::Removed : own->second.member.status();
@@ -30,100 +41,213 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
     was_member_ = was_member_ || status != MemberStatus::Removed;
 }
 
+void GroupCore::on_takeover(Epoch lease_epoch) {
+    takeover_.on_completed(lease_epoch);
+    coordinator_.on_takeover();
+    recovery_.restart();
+}
+
 void GroupCore::leave() {
-    if (std::exchange(is_leaving_, true)) return;
-    host_.leave();
-    if (may_get_shards_) roster_.send(followed_, Leaving{});
+    if (holdings_.is_leaving()) return;
+    holdings_.leave();
+    follower_.leave();
+    outages_.silence();
 }
 
 void GroupCore::halt() {
     if (std::exchange(is_halted_, true)) return;
-    was_cut_short_ = remaining_ != Remaining::Nobody || has_bystander(false);
-    coordinator_.resign();
+    had_successor_ = remaining() == Remaining::Hosts;
+    was_cut_short_ = !holdings_.is_leaving() || remaining() != Remaining::Nobody || has_bystander(false);
+    is_coordinator_ = false;
     host_.halt();
+    follower_.stop();
+    holdings_.halt();
+    outages_.silence();
 }
 
 Instant GroupCore::tend(Instant now) {
     if (has_ended()) return Instant::max();
+    for (auto& [sender, receipts] : std::exchange(receipts_, {})) roster_.send(sender, std::move(receipts));
     do { // messages to this node itself are handled at once
-        while (auto next = roster_.take_message())
-            if (!is_halted_) dispatch(next->from, next->message, now);
-        if (!is_halted_) coordinator_.tend(now);
-        host_.tend(now);
-    } while (roster_.has_messages());
+        while (auto event = roster_.take_event())
+            if (!is_halted_) handle(*event, now);
+        if (!is_halted_) advance(now);
+    } while (roster_.has_events());
     ping(now);
+    const bool is_done = is_halted_ && holdings_.all().empty();
+    if (is_done) host_.end_tenures();
     roster_.flush(now);
-    if (is_halted_ && host_.is_empty()) roster_.say_goodbye();
+    if (is_done) roster_.say_goodbye();
     if (has_ended()) return Instant::max();
 
-    Instant due = std::min({roster_.next_due(), host_.next_due(), ping_at_});
-    if (!is_halted_) due = std::min(due, coordinator_.next_due());
-    if (successor_deadline_ > now) due = std::min(due, *successor_deadline_);
-    return due;
+    const Instant due = std::min(roster_.next_due(), ping_at_);
+    if (is_halted_) return due;
+    return std::min({due, holdings_.next_due(), host_.next_due(), advisor_.next_due(), recovery_.next_due(),
+                     coordinator_.next_due(), follower_.next_due(),
+                     successor_deadline_ > now ? *successor_deadline_ : Instant::max()});
+}
+
+void GroupCore::advance(Instant now) {
+    standings_.publish();
+    if (follower_.is_active()) {
+        if (!host_.holds_offers()) follower_.report();
+        follower_.tend(now);
+    }
+    if (survey_) answer_survey(now);
+    coordinate(now);
+    host_.tend(now);
+    holdings_.tend(now);
+    standings_.publish();
+    if (!holdings_.is_leaving()) return;
+    if (remaining() == Remaining::Hosts)
+        successor_deadline_.reset();
+    else if (!successor_deadline_)
+        successor_deadline_ = now + successor_wait;
+}
+
+void GroupCore::coordinate(Instant now) {
+    is_coordinator_ = roster_.is_ready() && roster_.oldest_host() == roster_.self();
+    if (is_coordinator_ && (roster_.needs_rounds() || recovery_.needs_round())) {
+        recovery_.restart();
+        if (const auto settled = coordinator_.tend(now)) recovery_.on_settled(*settled);
+    }
+    if (!is_coordinator_ || !(roster_.needs_rounds() || recovery_.needs_round())) coordinator_.resign();
+
+    if (!is_coordinator_ || roster_.needs_rounds() || recovery_.needs_round()) {
+        recovery_.restart();
+    } else if (const auto missing = recovery_.tend(now)) {
+        const bool are_lost = roster_.has_existed();
+        if (are_lost) outages_.on_lost(missing->shards, now);
+        host_.create(missing->shards, missing->tenure, are_lost ? StateOrigin::Lost : StateOrigin::First);
+    }
+
+    if (roster_.needs_rounds() || follower_.is_active())
+        advisor_.resign();
+    else
+        advisor_.tend(now);
 }
 
 void GroupCore::ping(Instant now) {
     if (now < ping_at_) return;
     ping_at_ = now + ping_interval;
-    if (!coordinator_.is_active()) return roster_.ping(roster_.oldest_host());
+    outages_.inspect(standings_.accused(), now);
+    // The coordinator may not know of a round that another node has started and given up.
+    if (follower_.is_active() && !roster_.needs_rounds() && !survey_ && !is_coordinator_)
+        roster_.send(roster_.oldest_host(), SurveyRefusal{roster_.promised(), follower_.epoch()});
+    if (!is_coordinator_) return roster_.ping(roster_.oldest_host());
     for (const auto& [id, entry] : roster_.entries()) roster_.ping(id);
 }
 
+void GroupCore::handle(Roster::Event& event, Instant now) {
+    if (auto* const message = std::get_if<Message>(&event.what)) return dispatch(event.node, *message, now);
+    const auto* const dismissed = std::get_if<Roster::Dismissed>(&event.what);
+    if (!dismissed) {
+        directory_.on_admitted(event.node);
+        host_.on_admitted(event.node);
+        return standings_.on_admitted(event.node);
+    }
+    standings_.on_dismissed(event.node);
+    host_.on_dismissed(event.node);
+    follower_.on_dismissed(event.node);
+    if (survey_ && survey_->from == event.node && !follower_.is_active()) survey_.reset();
+    if (!dismissed->was_host) return;
+    directory_.on_dismissed(event.node);
+    outages_.on_dismissed(dismissed->address, now);
+    takeover_.on_host_gone();
+    recovery_.restart();
+}
+
+template <class T>
+void GroupCore::dispatch_round(NodeId from, T& message, Instant now) {
+    if constexpr (is_round_order<T>) {
+        if (!follower_.obeys(from, message.epoch)) return;
+    }
+    if constexpr (std::is_same_v<T, Claim>) {
+        if (!follower_.on(from, message)) return;
+        epoch_ = message.epoch;
+        drop_survey();
+        host_.suspend();
+    } else if constexpr (std::is_same_v<T, Plan>) {
+        host_.end_tenures();
+        follower_.on(message, now);
+        outages_.on_plan(message, now);
+    } else if constexpr (std::is_same_v<T, Routes>) {
+        follower_.on(message);
+        outages_.on_routes(message.running, now);
+    } else if constexpr (std::is_same_v<T, Release>) {
+        follower_.on(message, now);
+    } else if constexpr (std::is_same_v<T, Begin>) {
+        follower_.on(message);
+    } else if constexpr (std::is_same_v<T, Chunk>) {
+        follower_.on(from, std::move(message));
+    } else if constexpr (std::is_same_v<T, Accepted>) {
+        follower_.on(from, message, now);
+    } else if constexpr (std::is_same_v<T, Nudge>) {
+        port_.send_marker(from);
+    } else if constexpr (is_round_reply<T>) {
+        coordinator_.on(from, message);
+    }
+}
+
 void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
-    const auto handle = [&]<class T>(T& m) {
-        if constexpr (is_any_of<T, Plan, Release, Begin, Routes>) {
-            if (from != followed_ || m.epoch != epoch_) return;
-        }
-        if constexpr (std::is_same_v<T, Claim>)
-            on_claim(from, m);
-        else if constexpr (std::is_same_v<T, Plan>)
-            on_plan(m, now);
-        else if constexpr (std::is_same_v<T, Release>)
-            host_.on(m, now);
-        else if constexpr (std::is_same_v<T, Begin>)
-            host_.on(m);
-        else if constexpr (std::is_same_v<T, Routes>)
-            for (const ShardAt& running : m.running) port_.route(running.shard, running.node);
-        else if constexpr (std::is_same_v<T, Chunk>)
+    const auto handle_one = [&]<class T>(T& m) {
+        if constexpr (is_any_of<T, Hail, Standing>)
+            standings_.on(from, std::move(m));
+        else if constexpr (is_any_of<T, Offer, OfferPart, Commit, Abort, Suggest>)
             host_.on(from, std::move(m));
-        else if constexpr (std::is_same_v<T, Accepted>)
+        else if constexpr (std::is_same_v<T, OfferReply>)
             host_.on(from, m, now);
-        else if constexpr (std::is_same_v<T, Nudge>)
-            port_.send_marker(from);
-        else if constexpr (is_any_of<T, Reject, Report, Paused, Progress, Leaving>)
-            coordinator_.on(from, m);
+        else if constexpr (std::is_same_v<T, Whereabouts>)
+            directory_.on(m, follower_.is_active() ? nullptr : &outages_, now);
+        else if constexpr (std::is_same_v<T, Receipts>)
+            directory_.on(from, m);
+        else if constexpr (std::is_same_v<T, Decline>)
+            advisor_.on(from, m, now);
+        else if constexpr (std::is_same_v<T, Survey>)
+            on_survey(from, std::move(m));
+        else if constexpr (std::is_same_v<T, SurveyReply>)
+            recovery_.on(from, m);
+        else if constexpr (std::is_same_v<T, SurveyRefusal>)
+            recovery_.on(m);
+        else
+            dispatch_round(from, m, now);
     };
-    std::visit(handle, message);
+    std::visit(handle_one, message);
 }
 
-void GroupCore::on_claim(NodeId from, const Claim& claim) {
-    if (claim.epoch <= roster_.promised()) return roster_.send(from, Reject{roster_.promised()});
-    // The new coordinator may fail before its claim has reached the previous one.
-    if (from != followed_) roster_.send(followed_, Reject{claim.epoch});
-    roster_.promise(claim.epoch);
-    followed_ = from;
-    epoch_ = claim.epoch;
-    remaining_.reset();
-    may_get_shards_ = settings_.is_host && !is_leaving_;
-    roster_.send(from, Report{epoch_, is_leaving_, roster_.has_existed(), host_.follow(from, epoch_)});
+void GroupCore::on_survey(NodeId from, Survey survey) {
+    const bool is_unsettled = follower_.is_active() && follower_.epoch() != survey.settled;
+    if (survey.epoch <= roster_.promised() || is_unsettled)
+        return roster_.send(from, SurveyRefusal{roster_.promised(), follower_.epoch()});
+    roster_.promise(epoch_ = survey.epoch);
+    if (survey_ && survey_->from != from) drop_survey();
+    survey_ = OpenSurvey{from, std::move(survey)};
+    // A goodbye may have been lost.
+    for (const Participant& host : roster_.hosts())
+        if (!std::ranges::binary_search(survey_->survey.hosts, host)) roster_.ping(host.node);
 }
 
-void GroupCore::on_plan(const Plan& plan, Instant now) {
-    if (plan.has_existed) roster_.note_existence();
-    if (plan.remaining == Remaining::Hosts)
-        successor_deadline_.reset();
-    else if (is_leaving_ && !successor_deadline_)
-        successor_deadline_ = now + successor_wait;
-    remaining_ = plan.remaining;
-    planned_ = plan.owners;
-    host_.on(plan);
-    for (Shard shard = 0; shard < settings_.count; ++shard)
-        port_.route(shard, plan.routes[shard] == 0 ? NodeId::None : plan.owners[plan.routes[shard] - 1]);
-    Paused paused{epoch_};
-    for (const NodeId source : plan.sources)
-        if (const std::uint64_t sequence = port_.last_sent(source))
-            paused.marks.push_back({source, sequence});
-    roster_.send(followed_, std::move(paused));
+void GroupCore::drop_survey() {
+    if (survey_) roster_.send(survey_->from, SurveyRefusal{roster_.promised()});
+    survey_.reset();
+}
+
+void GroupCore::answer_survey(Instant now) {
+    if (follower_.is_active()) {
+        if (follower_.is_draining()) return;
+        // The last round has given out no token.
+        const Epoch settled = follower_.epoch();
+        follower_.stop();
+        directory_.forget_before({settled, 0}, outages_, now);
+        port_.end_rounds();
+        host_.resume({settled, 1});
+    }
+    // A host that the coordinator believes gone must not be able to commit an offer here any more.
+    if (settings_.is_host) {
+        if (!std::ranges::includes(survey_->survey.hosts, roster_.hosts())) return;
+        roster_.send(survey_->from, SurveyReply{survey_->survey.epoch, roster_.has_existed(), host_.sightings()});
+    }
+    survey_.reset();
 }
 
 bool GroupCore::has_bystander(bool could_host) const {
@@ -131,39 +255,36 @@ bool GroupCore::has_bystander(bool could_host) const {
         status_set(MemberStatus::Joining, MemberStatus::WeaklyUp, MemberStatus::Up);
     return std::ranges::any_of(roster_.entries(), [&](const auto& one) {
         const Roster::Entry& entry = one.second;
-        return !entry.profile && entry.ended_instance == 0 && staying.contains(entry.member.status()) &&
+        return !entry.takes_part() && entry.ended_instance == 0 && staying.contains(entry.member.status()) &&
                (!could_host || role_.empty() || entry.member.has_role(role_));
     });
 }
 
-bool GroupCore::may_have_successor() const {
-    if (!remaining_ || remaining_ == Remaining::Hosts) return true;
-    // A host that the plan does not know starts another round.
-    return std::ranges::any_of(roster_.entries(), [&](const auto& one) {
-        const std::optional<Profile>& profile = one.second.profile;
-        return profile && profile->is_host && !std::ranges::binary_search(planned_, one.first);
-    });
+Remaining GroupCore::remaining() const {
+    return follower_.is_active() ? follower_.remaining() : standings_.remaining();
 }
 
 bool GroupCore::has_handed_over(Instant now) const {
-    if (!is_leaving_ || may_get_shards_) return false;
-    if (host_.is_empty()) return true;
-    if (may_have_successor()) return false;
-    return !has_bystander(true) || now >= successor_deadline_.value_or(now);
+    if (!holdings_.is_leaving() || follower_.expects_shards() || host_.holds_offers() || !host_.has_passed_on())
+        return false;
+    if (holdings_.all().empty()) return true;
+    if (remaining() == Remaining::Hosts) return false;
+    const bool may_change = remaining() == Remaining::Proxies || has_bystander(true);
+    return !may_change || now >= successor_deadline_.value_or(now);
 }
 
-bool GroupCore::has_remaining_host() const {
-    return may_have_successor() && roster_.oldest_host() != NodeId::None;
+bool GroupCore::expects_owners(Instant now) const {
+    if (remaining() == Remaining::Hosts && roster_.oldest_host() != NodeId::None) return true;
+    return (remaining() == Remaining::Proxies || has_bystander(false)) && now < successor_deadline_.value_or(now);
 }
 
 std::optional<Error> GroupCore::leave_failure() const {
-    if (!is_leaving_ || host_.loss()) return host_.loss();
+    if (!holdings_.is_leaving() || holdings_.loss()) return holdings_.loss();
     // A shard that is still here is in a call that has not returned.
-    if ((!host_.has_dropped_state() && host_.is_empty()) || !was_cut_short_) return std::nullopt;
-    const bool had_successor = !remaining_ || remaining_ == Remaining::Hosts;
-    return Error{had_successor ? Errc::timed_out : Errc::not_found, "shard group " + settings_.name,
-                 had_successor ? "the node stopped before the hand-over had finished, so states are lost"
-                               : "no remaining member hosts it, so the states are lost"};
+    if ((!holdings_.has_dropped_state() && holdings_.all().empty()) || !was_cut_short_) return std::nullopt;
+    return Error{had_successor_ ? Errc::timed_out : Errc::not_found, "shard group " + settings_.name,
+                 had_successor_ ? "the node stopped before the hand-over had finished, so states are lost"
+                                : "no remaining member hosts it, so the states are lost"};
 }
 
 } // namespace muster::sharding

@@ -2,8 +2,11 @@
 #pragma once
 /// GroupCore: one node's part in the protocol of a shard group (internals/sharding.md). It has no clock,
 /// socket or thread. Call tend() after any number of inputs, and again at the time that it returns.
-#include "coordinator.hpp"
+#include "advisor.hpp"
 #include "host.hpp"
+#include "recovery.hpp"
+#include "rounds/coordinator.hpp"
+#include "rounds/follower.hpp"
 
 namespace muster::sharding {
 
@@ -15,21 +18,27 @@ public:
 
     /// `members`: those of the own data center.
     void on_members(std::span<const Member> members, Instant now);
+    /// The members that a reachable member finds unreachable.
+    void on_accused(std::set<NodeId> accused) { standings_.set_accused(std::move(accused)); }
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs) {
         return roster_.on_greeting(from, theirs);
     }
     void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
-        if (roster_.on_greeted(by, outcome, now)) coordinator_.on_unconfirmed_exit();
+        roster_.on_greeted(by, outcome, now);
     }
     void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {
         roster_.on_segment(from, bytes, now);
     }
     /// The members must be up to date.
-    void on_takeover(Epoch lease_epoch) { coordinator_.on_takeover(lease_epoch); }
+    void on_takeover(Epoch lease_epoch);
     void on_returned(Shard shard, Returned returned, Instant now) {
-        host_.on_returned(shard, std::move(returned), now);
+        holdings_.on_returned(shard, std::move(returned), now);
     }
-    void on_overdue(Shard shard, Instant now) { host_.on_overdue(shard, now); }
+    void on_overdue(Shard shard, Instant now) { holdings_.on_overdue(shard, now); }
+    /// A routed message has asked for a receipt.
+    void on_handled(NodeId sender, const Receipt& receipt) { receipts_[sender].receipts.push_back(receipt); }
+    /// A routed message names a tenure without an open queue. This call may open it.
+    void on_stray(NodeId sender, Shard shard, Stamp stamp) { host_.on_stray(sender, shard, stamp); }
 
     /// Starts to give this node's shards away.
     void leave();
@@ -44,20 +53,37 @@ public:
     bool has_handed_over(Instant now) const;
     bool is_halted() const noexcept { return is_halted_; }
     bool has_ended() const noexcept { return roster_.has_ended(); }
-    /// Whether a host that is not leaving may still receive this node's messages.
-    bool has_remaining_host() const;
+    /// After leave(): whether messages without an owner are worth waiting for. That is so while a host stays,
+    /// and for a while if another member does, since that may be about to leave as well.
+    bool expects_owners(Instant now) const;
+    /// After halt(): whether every other member was leaving too.
+    bool has_stopped_with_cluster() const noexcept { return is_halted_ && !was_cut_short_; }
     /// After halt(), when the node waits no longer: what the leave has lost, if anything.
     std::optional<Error> leave_failure() const;
     const std::optional<Error>& refusal() const noexcept { return roster_.refusal(); }
-    bool is_coordinator() const noexcept { return coordinator_.is_active(); }
+    bool is_coordinator() const noexcept { return is_coordinator_; }
+    bool is_failing() const noexcept { return holdings_.failures().is_failing(); }
+    bool follows_rounds() const noexcept { return follower_.is_active(); }
+    std::optional<UniqueAddress> owner(Shard shard) const { return outages_.owner(shard); }
     Epoch epoch() const noexcept { return epoch_; }
 
 private:
+    struct OpenSurvey {
+        NodeId from{};
+        Survey survey;
+    };
+
+    void handle(Roster::Event& event, Instant now);
     void dispatch(NodeId from, Message& message, Instant now);
-    void on_claim(NodeId from, const Claim& claim);
-    void on_plan(const Plan& plan, Instant now);
+    template <class T>
+    void dispatch_round(NodeId from, T& message, Instant now);
+    void on_survey(NodeId from, Survey survey);
+    void drop_survey();
+    void answer_survey(Instant now);
+    void coordinate(Instant now);
+    void advance(Instant now);
     void ping(Instant now);
-    bool may_have_successor() const;
+    Remaining remaining() const;
     /// Whether a member is joining or Up that has never taken part; with `could_host`, one that has the role.
     bool has_bystander(bool could_host) const;
 
@@ -65,19 +91,27 @@ private:
     const std::string role_;
     Port& port_;
     Roster roster_;
-    Coordinator coordinator_;
+    Placement placement_;
+    Holdings holdings_;
+    Standings standings_;
+    Outages outages_;
+    ShardDirectory directory_;
     Host host_;
+    Advisor advisor_;
+    Takeover takeover_;
+    Recovery recovery_;
+    Coordinator coordinator_;
+    Follower follower_;
 
-    NodeId followed_{}; ///< the coordinator of epoch_
-    Epoch epoch_ = 0;
-    bool may_get_shards_ = false;        ///< it has reported as a staying host in epoch_
-    std::optional<Remaining> remaining_; ///< by the plan of epoch_
-    std::vector<NodeId> planned_;        ///< its participants, sorted
-    bool is_leaving_ = false;
+    std::map<NodeId, Receipts> receipts_; ///< until the next tend()
+    std::optional<OpenSurvey> survey_;    ///< accepted, and not yet answered
+    Epoch epoch_ = 0;                     ///< the last one that was accepted
+    bool is_coordinator_ = false;
     std::optional<Instant> successor_deadline_;
     bool was_member_ = false;
     bool is_halted_ = false;
     bool was_cut_short_ = false; ///< halted although the shards had somewhere to go
+    bool had_successor_ = false;
     Instant ping_at_{};
 };
 

@@ -1,103 +1,75 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Host: the shards that this node holds, from the arrival of a state to its acknowledged departure.
-#include "port.hpp"
-#include <deque>
-#include <map>
-#include <set>
-#include <utility>
+/// Host: decides for each shard on this node whether it begins or moves. It chooses the targets of the moves
+/// that cannot wait for an advisor: of a leave, of a shard that fails here, and of one that it has created.
+#include "arrivals.hpp"
+#include "departures.hpp"
+#include "directory.hpp"
 
 namespace muster::sharding {
 
-/// How a call of begin() or end() has ended.
-struct Returned {
-    enum class Kind : std::uint8_t {
-        Succeeded,
-        Threw,
-        NotCalled, ///< a begin() for which the lease had expired
-    };
-    Kind kind{};
-    std::string text{}; ///< the state from end(), or what was thrown
-};
-
 class Host {
 public:
-    Host(const GroupSettings& settings, Outbox& outbox, Port& port);
+    Host(const GroupSettings& settings, Roster& roster, Standings& standings, Holdings& holdings,
+         const ShardDirectory& directory, Placement& placement, Port& port);
 
-    /// Drops the orders and transfers of the previous epoch. Returns what this host holds.
-    std::vector<Holding> follow(NodeId coordinator, Epoch epoch);
-    // The caller has checked sender and epoch of these orders.
-    void on(const Plan& plan);
-    void on(const Release& release, Instant now);
-    void on(const Begin& begin);
-    void on(NodeId from, Chunk chunk);
-    void on(NodeId from, const Accepted& accepted, Instant now);
+    void on(NodeId from, Offer offer) { arrivals_.on(from, std::move(offer), !is_suspended_); }
+    void on(NodeId from, const OfferPart& part) { arrivals_.on(from, part); }
+    void on(NodeId from, const Commit& commit) { arrivals_.on(from, commit); }
+    void on(NodeId from, const Abort& abort) { arrivals_.on(from, abort); }
+    void on(NodeId from, const Suggest& suggest);
+    void on(NodeId from, const OfferReply& reply, Instant now) { departures_.on(from, reply, now); }
+    void on_admitted(NodeId node) { tenures_.on_admitted(node); }
+    void on_dismissed(NodeId node);
+    /// A routed message names a tenure that is not here. Its queue may be open afterwards.
+    void on_stray(NodeId sender, Shard shard, Stamp stamp);
 
-    void on_returned(Shard shard, Returned returned, Instant now);
-    /// The call counts as failed. The shard does not begin here again before the call has returned.
-    void on_overdue(Shard shard, Instant now);
-    /// From now on neither a slow drain nor a state above the limit keeps a shard here.
-    void leave() noexcept { is_leaving_ = true; }
-    /// Ends all shards and drops their states.
+    void create(std::span<const Shard> shards, FencingToken tenure, StateOrigin origin);
+    /// Aborts all moves, and starts no move and no begin until resume().
+    void suspend();
+    /// While suspended: no message to a tenure is handled any more, and the senders are told.
+    void end_tenures() { tenures_.end_all(); }
+    /// Starts a tenure for each shard that is here.
+    void resume(FencingToken tenure);
+    /// Also drops the offers that it holds.
     void halt();
 
     void tend(Instant now);
-    Instant next_due() const noexcept { return due_; }
-    bool is_empty() const noexcept { return shards_.empty(); }
-    /// Whether halt() has dropped a state that was not empty.
-    bool has_dropped_state() const noexcept { return has_dropped_state_; }
-    /// The first loss of a state or of messages since leave().
-    const std::optional<Error>& loss() const noexcept { return loss_; }
+    Instant next_due() const noexcept;
+
+    std::vector<Sighting> sightings() const { return tenures_.sightings(); }
+    bool holds_offers() const noexcept { return !arrivals_.is_empty(); }
+    /// For a leaver: whether the heirs have their shards, and the reachable senders know of them.
+    bool has_passed_on() const noexcept { return has_passed_on_; }
 
 private:
-    enum class Phase : std::uint8_t { Receiving, Parked, Beginning, Running, Ending, Sending };
-    struct Held {
-        Phase phase = Phase::Parked;
-        std::string state{};
-        StateOrigin origin{};
-        bool is_pinned = false;
-        NodeId peer{}; ///< the target of the move; while receiving, the source
-        std::size_t sent_bytes = 0;
-        std::optional<FencingToken> token{}; ///< of the begin that is ordered or under way
-        unsigned failed_begins = 0;
-        Instant begin_at{};
-    };
-    struct Drain {
-        std::vector<ShardAt> moves;
-        std::vector<Mark> marks; ///< not yet reached
-        Instant nudge_at;
+    struct Farewell {
+        std::uint64_t commits = 0;
+        std::map<NodeId, std::uint64_t> hails;
         Instant deadline;
     };
 
-    void tend_drain(Instant now);
-    void tend_begins(Instant now);
-    void tend_transfers();
-    void end(Shard shard, Held& held);
-    void on_begin_returned(Shard shard, Held& held, const Returned& returned, Instant now);
-    void on_end_returned(Shard shard, Held& held, Returned returned);
-    void on_late_return(Shard shard, const Returned& returned);
-    void park(Shard shard, Held& held);
-    void progress(Shard shard, Step step);
-    Error error_of(Shard shard, Errc code, std::string advice) const;
-    void report_loss(Incident incident, const Error& error);
+    bool must_move(Shard shard, const Standing& own) const;
+    void choose_targets();
+    void begin_or_move(Shard shard, Instant now);
+    void tend_farewell(Instant now);
 
     const GroupSettings& settings_;
-    Outbox& outbox_;
-    Port& port_;
-    NodeId coordinator_{};
-    Epoch epoch_ = 0;
-    std::map<Shard, Held> shards_;
-    std::map<Shard, Phase> overdue_; ///< calls that have timed out and not yet returned
-    std::set<std::pair<Instant, Shard>> begins_;
-    std::map<NodeId, std::deque<Shard>> transfers_;
-    std::optional<Drain> drain_;
-    Instant released_at_{};
-    Instant last_drain_deadline_ = Instant::max(); ///< of a leave
-    bool is_leaving_ = false;
-    bool is_halted_ = false;
-    bool has_dropped_state_ = false;
-    std::optional<Error> loss_;
-    Instant due_ = Instant::max();
+    Roster& roster_;
+    Standings& standings_;
+    Holdings& holdings_;
+    const ShardDirectory& directory_;
+    Placement& placement_;
+    Tenures tenures_;
+    Arrivals arrivals_;
+    Departures departures_;
+    std::set<Shard> homeless_;  ///< created here, and without a target yet
+    std::set<Shard> undecided_; ///< to be begun, unless they move
+    std::uint64_t chosen_at_version_ = 0; ///< of the standings
+    bool is_suspended_ = false;
+    std::optional<Farewell> farewell_;
+    bool has_passed_on_ = false;
+    Instant prune_at_{};
 };
 
 } // namespace muster::sharding

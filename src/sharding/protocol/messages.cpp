@@ -18,6 +18,42 @@ auto fields_of(Value& v) {
         return std::tie(v.instance, v.count, v.placement, v.is_host, v.promised, v.has_existed);
     else if constexpr (std::is_same_v<T, Segment>)
         return std::tie(v.from_instance, v.to_instance, v.is_goodbye, v.offset, v.acknowledged, v.bytes);
+    else if constexpr (std::is_same_v<T, FencingToken>)
+        return std::tie(v.epoch, v.counter);
+    else if constexpr (std::is_same_v<T, Participant>)
+        return std::tie(v.node, v.instance);
+    else if constexpr (std::is_same_v<T, Hail>)
+        return std::tie(v.number);
+    else if constexpr (std::is_same_v<T, Standing>)
+        return std::tie(v.hail, v.is_ready, v.is_leaving, v.is_failing, v.weight, v.shunned, v.pinned);
+    else if constexpr (std::is_same_v<T, Offer>)
+        return std::tie(v.shard, v.tenure, v.since, v.origin, v.marks, v.state_bytes, v.bytes);
+    else if constexpr (std::is_same_v<T, OfferPart>)
+        return std::tie(v.shard, v.tenure, v.bytes);
+    else if constexpr (std::is_same_v<T, OfferReply>)
+        return std::tie(v.shard, v.tenure, v.is_accepted);
+    else if constexpr (std::is_same_v<T, Commit> || std::is_same_v<T, Abort>)
+        return std::tie(v.shard, v.tenure);
+    else if constexpr (std::is_same_v<T, Route>)
+        return std::tie(v.shard, v.tenure, v.since, v.host, v.handled);
+    else if constexpr (std::is_same_v<T, Whereabouts>)
+        return std::tie(v.routes);
+    else if constexpr (std::is_same_v<T, Receipt>)
+        return std::tie(v.shard, v.handled, v.is_paused);
+    else if constexpr (std::is_same_v<T, Receipts>)
+        return std::tie(v.receipts);
+    else if constexpr (std::is_same_v<T, Suggest>)
+        return std::tie(v.moves);
+    else if constexpr (std::is_same_v<T, Decline>)
+        return std::tie(v.shard);
+    else if constexpr (std::is_same_v<T, Survey>)
+        return std::tie(v.epoch, v.settled, v.hosts);
+    else if constexpr (std::is_same_v<T, Sighting>)
+        return std::tie(v.shard, v.tenure, v.host);
+    else if constexpr (std::is_same_v<T, SurveyReply>)
+        return std::tie(v.epoch, v.has_existed, v.sightings);
+    else if constexpr (std::is_same_v<T, SurveyRefusal>)
+        return std::tie(v.promised, v.round);
     else if constexpr (std::is_same_v<T, Holding>)
         return std::tie(v.shard, v.copy, v.is_pinned);
     else if constexpr (std::is_same_v<T, ShardAt>)
@@ -56,7 +92,7 @@ auto fields_of(Value& v) {
 template <class T>
 constexpr std::uint64_t highest_of() {
     if constexpr (std::is_same_v<T, ShardPlacement>)
-        return static_cast<std::uint64_t>(T::Sticky);
+        return static_cast<std::uint64_t>(T::Balanced);
     else if constexpr (std::is_same_v<T, StateOrigin>)
         return static_cast<std::uint64_t>(T::Lost);
     else if constexpr (std::is_same_v<T, Copy>)
@@ -146,12 +182,21 @@ bool has_valid_shards(const T& message, std::uint32_t count) {
     if constexpr (std::is_same_v<T, Plan>)
         return message.routes.size() == count && std::ranges::max(message.routes) <= message.owners.size() &&
                std::ranges::all_of(message.discard, exists) && std::ranges::all_of(message.create, exists);
-    else if constexpr (std::is_same_v<T, Release>)
+    else if constexpr (std::is_same_v<T, Release> || std::is_same_v<T, Suggest>)
         return std::ranges::all_of(message.moves, exists, &ShardAt::shard);
     else if constexpr (std::is_same_v<T, Routes>)
         return std::ranges::all_of(message.running, exists, &ShardAt::shard);
     else if constexpr (std::is_same_v<T, Report>)
         return std::ranges::all_of(message.holdings, exists, &Holding::shard);
+    else if constexpr (std::is_same_v<T, Standing>)
+        return message.weight > 0 && std::ranges::all_of(message.shunned, exists) &&
+               std::ranges::is_sorted(message.shunned) && std::ranges::all_of(message.pinned, exists);
+    else if constexpr (std::is_same_v<T, Whereabouts>)
+        return std::ranges::all_of(message.routes, exists, &Route::shard);
+    else if constexpr (std::is_same_v<T, Receipts>)
+        return std::ranges::all_of(message.receipts, exists, &Receipt::shard);
+    else if constexpr (std::is_same_v<T, SurveyReply>)
+        return std::ranges::all_of(message.sightings, exists, &Sighting::shard);
     else if constexpr (requires { message.shard; })
         return exists(message.shard);
     else
@@ -172,7 +217,10 @@ std::optional<Message> read_message(std::size_t kind, std::string_view bytes, st
 
 } // namespace
 
-std::string encode(const Profile& profile) { return write_fields(profile); }
+std::string encode(const Profile& profile) {
+    return write_fields(profile) + (profile.moves_directly ? write_fields(profile.is_early) : std::string{});
+}
+
 std::string encode(const Segment& segment) { return write_fields(segment); }
 
 std::string encode(const Message& message) {
@@ -182,7 +230,15 @@ std::string encode(const Message& message) {
     return std::move(writer.out);
 }
 
-std::optional<Profile> decode_profile(std::string_view bytes) { return read_fields<Profile>(bytes); }
+std::optional<Profile> decode_profile(std::string_view bytes) {
+    FieldReader reader{bytes};
+    Profile profile;
+    if (!reader.get(profile)) return std::nullopt;
+    profile.moves_directly = !reader.in.empty();
+    if (profile.moves_directly && !reader.get(profile.is_early)) return std::nullopt;
+    return profile;
+}
+
 std::optional<Segment> decode_segment(std::string_view bytes) { return read_fields<Segment>(bytes); }
 
 std::optional<Message> decode_message(std::string_view bytes, std::uint32_t count) {

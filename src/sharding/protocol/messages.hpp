@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The messages of a shard group and their encoding (internals/sharding.md, Messages).
-#include <cstdint>
-#include <muster/address.hpp>
-#include <muster/sharding/shard_types.hpp>
+#include "ids.hpp"
+#include "rounds/messages.hpp"
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,13 +10,6 @@
 #include <vector>
 
 namespace muster::sharding {
-
-/// Names an incarnation in messages and tables.
-enum class NodeId : std::uint64_t { None = 0 };
-inline NodeId id_of(const UniqueAddress& node) noexcept { return NodeId{node.key().low | 1U}; }
-
-using Shard = std::uint32_t;
-using Epoch = std::uint64_t;
 
 /// The greeting and its reply.
 struct Profile {
@@ -27,109 +19,116 @@ struct Profile {
     bool is_host = false;
     Epoch promised = 0;
     bool has_existed = false; ///< the node knows that shards have been created
+    // 0.3.0 neither sends nor reads the rest.
+    bool moves_directly = false;
+    bool is_early = false; ///< it has not been Up yet, so it only sends
 };
 
-/// What a host has of a shard. Of two copies the higher one counts.
-enum class Copy : std::uint8_t {
-    Empty,  ///< created, and not yet begun
-    Parked, ///< a state from end()
-    Busy,   ///< begin() or end() is under way
-    Running,
-};
-struct Holding {
-    Shard shard = 0;
-    Copy copy{};
-    bool is_pinned = false; ///< its state is too large to move
-};
-struct ShardAt {
-    Shard shard = 0;
-    NodeId node{};
-};
-/// The sequence number of the last message between a sender and a host; `node` is the other one.
-struct Mark {
-    NodeId node{};
-    std::uint64_t sequence = 0;
-};
-
-// Coordinator to participant.
-struct Claim {
-    Epoch epoch = 0;
-};
-/// Who remains when the leaving participants are gone.
-enum class Remaining : std::uint8_t { Nobody, Proxies, Hosts };
-struct Plan {
-    Epoch epoch = 0;
-    std::vector<NodeId> owners{};
-    std::vector<std::uint32_t> routes{}; ///< per shard: 1 + its index in `owners`, or 0 to buffer
-    std::vector<NodeId> sources{};       ///< the hosts that give shards away
-    std::vector<Shard> discard{};        ///< the recipient's surplus copies
-    std::vector<Shard> create{};         ///< only for the coordinator itself
-    StateOrigin created_as{};
-    bool has_existed = false; ///< shards have been created, now or earlier
-    Remaining remaining{};
-};
-struct Release {
-    Epoch epoch = 0;
-    std::vector<ShardAt> moves{};
-    std::vector<Mark> marks{}; ///< to be handled first
-};
-struct Begin {
-    Epoch epoch = 0;
-    Shard shard = 0;
-    std::uint64_t counter = 0;
-};
-struct Routes {
-    Epoch epoch = 0;
-    std::vector<ShardAt> running{};
-};
-
-// Participant to coordinator.
-struct Reject {
-    Epoch promised = 0;
-};
-struct Report {
-    Epoch epoch = 0;
-    bool is_leaving = false;
-    bool has_existed = false;
-    std::vector<Holding> holdings{};
-};
-struct Paused {
-    Epoch epoch = 0;
-    std::vector<Mark> marks{};
-};
-enum class Step : std::uint8_t {
-    Running,
-    Parked,     ///< a begin() has failed, or an end() without a move has completed
-    HandedOver, ///< the target has the state, and the sender no longer
-    Pinned,     ///< the move is refused
-    Postponed,  ///< the drain has taken too long, and the shard still runs
-};
-struct Progress {
-    Epoch epoch = 0;
-    Shard shard = 0;
-    Step step{};
-};
-struct Leaving {};
-
-// Between any two participants.
-struct Chunk {
-    Epoch epoch = 0;
-    Shard shard = 0;
-    StateOrigin origin{};
-    bool is_last = false;
-    std::string bytes{};
-};
-struct Accepted {
-    Epoch epoch = 0;
-    Shard shard = 0;
-};
-/// Asks a sender for a marker, because its last message may be lost.
-struct Nudge {};
 struct Ping {};
 
-/// The index is the number on the wire: append only.
+/// Asks for a Standing, which shows that the recipient is responsive and has read all earlier messages.
+struct Hail {
+    std::uint64_t number = 0;
+};
+/// What others need to know to choose targets. It is sent to all whenever it changes.
+struct Standing {
+    std::uint64_t hail = 0; ///< the one that this answers, or 0
+    bool is_ready = false;
+    bool is_leaving = false;
+    bool is_failing = false;
+    std::uint32_t weight = 1;
+    std::vector<Shard> shunned{}; ///< their begin keeps failing on this host; ascending
+    std::vector<Shard> pinned{};  ///< their state is too large to move
+    bool operator==(const Standing&) const = default;
+};
+
+// A move. A tenure is one stay of a shard on a host, and is named by a token that no begin gets.
+struct Offer {
+    Shard shard = 0;
+    FencingToken tenure{};
+    FencingToken since{}; ///< the tenure from which `marks` are complete
+    StateOrigin origin{};
+    std::vector<Mark> marks{}; ///< the last handled message of each sender
+    std::uint64_t state_bytes = 0;
+    std::string bytes{}; ///< the first part of the state
+};
+struct OfferPart {
+    Shard shard = 0;
+    FencingToken tenure{};
+    std::string bytes{};
+};
+struct OfferReply {
+    Shard shard = 0;
+    FencingToken tenure{};
+    bool is_accepted = false;
+};
+struct Commit {
+    Shard shard = 0;
+    FencingToken tenure{};
+};
+struct Abort {
+    Shard shard = 0;
+    FencingToken tenure{};
+};
+
+// Host to sender.
+struct Route {
+    Shard shard = 0;
+    FencingToken tenure{};
+    FencingToken since{};
+    NodeId host{};             ///< None: the previous tenure has ended without a successor
+    std::uint64_t handled = 0; ///< the recipient's last message that was handled before this tenure
+};
+struct Whereabouts {
+    std::vector<Route> routes{};
+};
+struct Receipt {
+    Shard shard = 0;
+    std::uint64_t handled = 0;
+    bool is_paused = false; ///< messages wait for a begin or a move, and not for the handler
+};
+struct Receipts {
+    std::vector<Receipt> receipts{};
+};
+
+// Rebalancing.
+struct Suggest {
+    std::vector<ShardAt> moves{};
+};
+struct Decline {
+    Shard shard = 0;
+};
+
+// Recovery.
+struct Survey {
+    Epoch epoch = 0;
+    Epoch settled = 0;                ///< the last round, if this coordinator has ended the rounds
+    std::vector<Participant> hosts{}; ///< ascending
+};
+/// A host's own last tenure of a shard, or the one that it has committed.
+struct Sighting {
+    Shard shard = 0;
+    FencingToken tenure{};
+    Participant host{};
+};
+struct SurveyReply {
+    Epoch epoch = 0;
+    bool has_existed = false;
+    std::vector<Sighting> sightings{};
+};
+struct SurveyRefusal {
+    Epoch promised = 0;
+    Epoch round = 0; ///< not 0: the participant still follows this round
+};
+
+/// The index is the number on the wire: append only. 0.3.0 knows those up to Ping.
 using Message = std::variant<Claim, Plan, Release, Begin, Routes, Reject, Report, Paused, Progress, Leaving,
-                             Chunk, Accepted, Nudge, Ping>;
+                             Chunk, Accepted, Nudge, Ping, Hail, Standing, Offer, OfferPart, OfferReply,
+                             Commit, Abort, Whereabouts, Receipts, Suggest, Decline, Survey, SurveyReply,
+                             SurveyRefusal>;
+inline bool is_known_to_rounds(const Message& message) noexcept {
+    return message.index() <= Message{Ping{}}.index();
+}
 
 /// A piece of the byte stream between two instances.
 struct Segment {

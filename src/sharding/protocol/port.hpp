@@ -2,6 +2,7 @@
 #pragma once
 /// What the protocol of a shard group needs from its surroundings.
 #include "messages.hpp"
+#include "rounds/round_port.hpp"
 #include <muster/time.hpp>
 
 namespace muster::sharding {
@@ -16,6 +17,8 @@ struct GroupSettings {
     std::size_t state_bytes_max = 0;
     Duration drain_timeout{};
     std::optional<std::string> placed_as{}; ///< replaces the name in the keys of the placement
+    std::uint32_t weight = 1;
+    bool moves_directly = true; ///< false: behaves as 0.3.0, for tests of the upgrade
 };
 
 /// Failures that are logged and counted.
@@ -27,13 +30,48 @@ enum class Incident : std::uint8_t {
     DrainTimedOut,
     Malformed,
     Mismatch,
+    HostFailing,
+};
+
+/// Events that are only counted.
+enum class Tally : std::uint8_t {
+    OfferSent,
+    OfferAccepted,
+    OfferCommitted,
+    OfferAborted,
+    Survey,
+    Stale, ///< a message that came late, twice or from a former owner, and changed nothing
+};
+
+/// A change in the availability of shards, as one node sees it.
+struct Outage {
+    enum class Kind : std::uint8_t {
+        Lost,      ///< their host is gone without a hand-over
+        Stuck,     ///< they have had no reachable owner for a while
+        Restarted, ///< all lost shards run again
+        Resumed,   ///< all other stuck shards run again
+    };
+    Kind kind{};
+    std::vector<Shard> shards; ///< ascending
+    std::string cause{};       ///< of Lost and Stuck
+    Duration after{};          ///< of Restarted and Resumed: since the first report
+};
+
+/// Names a tenure in routed messages.
+enum class Stamp : std::uint64_t {};
+Stamp stamp_of(FencingToken tenure) noexcept;
+
+/// What a sender does when a shard has a new tenure.
+struct Redirection {
+    NodeId host{}; ///< None, or a node that is no peer: messages are buffered
+    Stamp stamp{};
+    std::uint64_t handled = 0; ///< unconfirmed messages above it are sent again
+    bool is_lost = false;      ///< nobody knows which were handled, so none is sent again
 };
 
 /// No function calls back into the protocol before it has returned.
-class Port {
+class Port : public RoundPort {
 public:
-    virtual ~Port() = default;
-
     /// False if the transport has no room. The bytes may be lost.
     virtual bool send(const UniqueAddress& to, const std::string& segment) = 0;
     /// Must lead to exactly one GroupCore::on_greeted().
@@ -42,13 +80,19 @@ public:
     /// Also pauses the shards that are routed to the peer.
     virtual void remove_peer(NodeId peer) = 0;
 
-    /// NodeId::None, or a node that is no peer, pauses the shard: its messages are buffered.
-    virtual void route(Shard shard, NodeId owner) = 0;
-    /// The sequence number of the last message to `host`; 0 if there was none.
-    virtual std::uint64_t last_sent(NodeId host) = 0;
-    virtual std::uint64_t last_handled(NodeId sender) = 0;
-    /// Sends an empty message with the next sequence number.
-    virtual void send_marker(NodeId host) = 0;
+    // This node as a sender.
+    virtual void redirect(Shard shard, const Redirection& to) = 0;
+    /// False if no such message was sent.
+    virtual bool confirm(const Receipt& receipt) = 0;
+
+    // This node as a host.
+    /// Messages with this stamp are queued from now on, and handled while the shard runs.
+    virtual void open_queue(Shard shard, Stamp stamp) = 0;
+    /// The last message of each sender that has been handled since open_queue().
+    virtual std::vector<Mark> handled(Shard shard) = 0;
+    /// Discards the waiting messages, and calls GroupCore::on_stray() for their senders later. Returns the
+    /// final handled().
+    virtual std::vector<Mark> close_queue(Shard shard) = 0;
 
     virtual bool has_lease() = 0;
     /// Leads to GroupCore::on_takeover() with an epoch above `floor`.
@@ -59,18 +103,11 @@ public:
     /// Nothing: the shard no longer runs.
     virtual void set_running(Shard shard, std::optional<FencingToken> token) = 0;
 
+    virtual void announce(const Outage& outage) = 0;
     virtual void report(Incident incident, const Error& error) = 0;
-    /// The target has accepted a state, this long after the coordinator ordered the move.
+    virtual void count(Tally tally) = 0;
+    /// The target has accepted a state, this long after the move started.
     virtual void count_move(Duration took) = 0;
-};
-
-/// Messages to the participants, this node among them.
-class Outbox {
-public:
-    virtual ~Outbox() = default;
-    /// Nothing happens if `to` is gone.
-    virtual void send(NodeId to, const Message& message) = 0;
-    virtual bool has_room(NodeId to) const = 0;
 };
 
 } // namespace muster::sharding

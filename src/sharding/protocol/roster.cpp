@@ -9,15 +9,17 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::milliseconds greet_again_after{100};
+constexpr std::chrono::milliseconds greet_early_again_after{250};
 
 std::string describe_layout(std::uint32_t count, ShardPlacement placement) {
+    if (placement == ShardPlacement::Balanced) return std::to_string(count) + " balanced shards";
     return std::to_string(count) + (placement == ShardPlacement::Sticky ? " sticky shards" : " shards");
 }
 
 } // namespace
 
 Roster::Roster(const GroupSettings& settings, UniqueAddress self, Port& port)
-    : settings_(settings), self_(std::move(self)), port_(port), promised_(settings.epoch_floor) {}
+    : settings_(settings), self_(std::move(self)), port_(port), promised_(settings.epoch_floor + 1) {}
 
 Roster::Entry* Roster::find(const UniqueAddress& node) {
     const auto found = entries_.find(id_of(node));
@@ -27,7 +29,7 @@ Roster::Entry* Roster::find(const UniqueAddress& node) {
 
 Profile Roster::own_profile() const {
     return {settings_.instance, settings_.count, settings_.placement,
-            settings_.is_host,  promised_,       has_existed_};
+            settings_.is_host,  promised_, has_existed_, settings_.moves_directly, phase_ == Phase::Early};
 }
 
 bool Roster::matches(const Profile& theirs) const noexcept {
@@ -39,7 +41,9 @@ bool Roster::on_members(std::span<const Member> members, Instant now) {
     for (const Member& member : members) {
         const NodeId id = id_of(member.unique_address());
         present.insert(id);
-        entries_.try_emplace(id, member).first->second.member = member;
+        const auto [at, is_new] = entries_.try_emplace(id, member);
+        at->second.member = member;
+        if (is_new && phase_ == Phase::Early) at->second.greet_at = now;
     }
     const bool has_removals = present.size() != entries_.size();
     for (auto at = entries_.begin(); at != entries_.end();) {
@@ -47,16 +51,19 @@ bool Roster::on_members(std::span<const Member> members, Instant now) {
         at = present.contains(at->first) ? std::next(at) : entries_.erase(at);
     }
     const Entry* const own = find(self_);
-    if (phase_ == Phase::Joining && own && own->member.up_number() != Member::never_up) start_greeting(now);
+    if (own && phase_ < Phase::Greeting) {
+        const bool was_up = own->member.up_number() != Member::never_up;
+        const Phase next = was_up ? Phase::Greeting : settings_.moves_directly ? Phase::Early : Phase::Outside;
+        if (std::exchange(phase_, next) != next) start_greeting(now);
+    }
     check_ready();
     return has_removals;
 }
 
 void Roster::start_greeting(Instant now) {
-    phase_ = Phase::Greeting;
     for (auto& [id, entry] : entries_) {
-        entry.must_reply = id != self();
-        if (entry.must_reply)
+        entry.must_reply = id != self() && phase_ == Phase::Greeting;
+        if (id != self())
             entry.greet_at = now;
         else
             admit(entry, own_profile());
@@ -69,26 +76,38 @@ void Roster::check_ready() {
 }
 
 void Roster::admit(Entry& entry, const Profile& profile) {
-    if (phase_ == Phase::Greeting) promised_ = std::max(promised_, profile.promised);
+    const bool is_new = profile.instance > (entry.profile ? entry.profile->instance : entry.ended_instance);
+    // A host's tokens exceed its own floor, and later epochs must exceed those.
+    if (is_new || phase_ == Phase::Greeting) promised_ = std::max(promised_, profile.promised);
     has_existed_ = has_existed_ || profile.has_existed;
-    if (profile.instance <= (entry.profile ? entry.profile->instance : entry.ended_instance)) return;
-    dismiss(entry);
-    entry.profile = profile;
-    ++version_;
-    port_.add_peer(entry.member.unique_address());
+    if (is_new) {
+        dismiss(entry);
+        entry.profile = profile;
+        round_participants_ += profile.moves_directly ? 0 : 1;
+        port_.add_peer(entry.member.unique_address());
+        events_.push_back({id_of(entry.member.unique_address()), Admitted{}});
+    } else if (!entry.profile || entry.takes_part() || entry.profile->instance != profile.instance) {
+        return;
+    }
+    entry.profile->is_early = profile.is_early;
+    if (entry.takes_part()) ++version_;
 }
 
 void Roster::dismiss(Entry& entry) {
     if (!entry.profile) return;
     const NodeId id = id_of(entry.member.unique_address());
+    events_.push_back({id, Dismissed{entry.member.unique_address(), entry.is_host()}});
+    if (entry.takes_part()) ++version_;
+    round_participants_ -= entry.profile->moves_directly ? 0 : 1;
     entry.ended_instance = entry.profile->instance;
     entry.profile.reset();
     entry.channel = {};
     // A state or its acknowledgement still counts, but the orders of a former coordinator do not.
-    std::erase_if(inbox_, [id](const Received& one) {
-        return one.from == id && std::holds_alternative<Claim>(one.message);
+    std::erase_if(deferred_, [id](const Event& event) {
+        const auto& message = std::get<Message>(event.what);
+        return event.node == id &&
+               (std::holds_alternative<Claim>(message) || std::holds_alternative<Survey>(message));
     });
-    ++version_;
     port_.remove_peer(id);
 }
 
@@ -103,41 +122,44 @@ void Roster::refuse(const UniqueAddress& other, const Profile& theirs) {
 
 Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
     // A joining node greets the others later.
-    if (phase_ == Phase::Joining || phase_ == Phase::Ended) return {.has_replied = true};
+    const bool is_hidden = phase_ == Phase::Outside || (phase_ == Phase::Early && !theirs.moves_directly);
+    if (is_hidden || has_ended()) return {.has_replied = true};
     Entry* const entry = find(from);
     if (!entry) return {};
     if (matches(theirs)) {
         admit(*entry, theirs);
-    } else if (phase_ == Phase::Greeting && from < self_) { // of two newcomers exactly one gives way
+    } else if (phase_ == Phase::Greeting && !theirs.is_early && from < self_) { // of two newcomers exactly one gives way
         refuse(from, theirs);
         return {.has_replied = true};
     }
     return {true, own_profile()};
 }
 
-bool Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
+void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now) {
     Entry* const entry = find(by);
-    if (!entry || has_ended()) return false;
+    if (!entry || has_ended()) return;
     const auto greeted_instance = std::exchange(entry->greeted_instance, std::nullopt);
     // While two incarnations are members, the reply may be the other one's.
     const auto has_address = [&](const auto& one) { return one.second.member.address() == by.address(); };
-    if (!outcome.has_replied || std::ranges::count_if(entries_, has_address) > 1) {
+    const bool counts = outcome.has_replied && std::ranges::count_if(entries_, has_address) == 1;
+    if (entry->is_greeted_early && phase_ != Phase::Early) {
+        entry->greet_at = now;
+        if (counts && outcome.profile && matches(*outcome.profile)) admit(*entry, *outcome.profile);
+        return;
+    }
+    if (!counts) {
         if (entry->must_reply) entry->greet_at = now + greet_again_after;
-        return false;
+        if (phase_ == Phase::Early && !entry->profile) entry->greet_at = now + greet_early_again_after;
+        return;
     }
-    bool is_gone = false;
-    if (outcome.profile && matches(*outcome.profile)) {
+    if (outcome.profile && matches(*outcome.profile))
         admit(*entry, *outcome.profile);
-    } else if (outcome.profile && phase_ == Phase::Greeting) {
-        refuse(by, *outcome.profile);
-        return false;
-    } else { // an instance that has appeared since the greeting stays
-        is_gone = entry->profile && greeted_instance == entry->profile->instance;
-    }
-    if (is_gone) dismiss(*entry);
+    else if (outcome.profile && !outcome.profile->is_early && phase_ == Phase::Greeting)
+        return refuse(by, *outcome.profile);
+    else if (entry->profile && greeted_instance == entry->profile->instance)
+        dismiss(*entry); // an instance that has appeared since the greeting stays
     entry->must_reply = false;
     check_ready();
-    return is_gone;
 }
 
 void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {
@@ -160,23 +182,32 @@ void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Insta
         std::optional<Message> message = decode_message(encoded, settings_.count);
         if (!message)
             malformed();
-        else if (!std::holds_alternative<Ping>(*message))
-            inbox_.push_back({id_of(from), *std::move(message)});
+        else
+            receive(id_of(from), *std::move(message));
     }
 }
 
-std::optional<Roster::Received> Roster::take_message() {
-    if (!has_messages()) return std::nullopt;
-    Received next = std::move(inbox_.front());
-    inbox_.pop_front();
+void Roster::receive(NodeId from, Message message) {
+    if (std::holds_alternative<Ping>(message)) return;
+    const bool needs_readiness = is_known_to_rounds(message) || std::holds_alternative<Survey>(message);
+    (needs_readiness ? deferred_ : events_).push_back({from, std::move(message)});
+}
+
+std::optional<Roster::Event> Roster::take_event() {
+    if (!has_events()) return std::nullopt;
+    std::deque<Event>& queue = events_.empty() ? deferred_ : events_;
+    Event next = std::move(queue.front());
+    queue.pop_front();
     return next;
 }
 
 void Roster::send(NodeId to, const Message& message) {
     const auto found = entries_.find(to);
     if (found == entries_.end() || !found->second.profile) return;
+    if (!is_known_to_rounds(message) && !(found->second.profile->moves_directly && settings_.moves_directly))
+        return;
     if (to == self())
-        inbox_.push_back({to, message});
+        receive(to, message);
     else
         found->second.channel.put(encode(message));
 }
@@ -205,6 +236,7 @@ void Roster::flush(Instant now) {
         entry.greet_at = Instant::max();
         if (entry.greeted_instance) continue;
         entry.greeted_instance = entry.profile ? entry.profile->instance : 0;
+        entry.is_greeted_early = phase_ == Phase::Early;
         port_.greet(node, own_profile());
     }
 }
@@ -221,17 +253,30 @@ void Roster::say_goodbye() {
     const std::string goodbye = encode(Segment{.from_instance = settings_.instance, .is_goodbye = true});
     for (auto& [id, entry] : entries_) {
         // A member whose reply is under way may have admitted this node already.
-        if (id != self() && (entry.profile || entry.must_reply))
+        if (id != self() && (entry.profile || entry.must_reply || entry.greeted_instance))
             port_.send(entry.member.unique_address(), goodbye);
         dismiss(entry);
     }
-    inbox_.clear();
+    events_.clear();
+    deferred_.clear();
+}
+
+const Roster::Entry* Roster::participant(NodeId node) const noexcept {
+    const auto found = entries_.find(node);
+    return found != entries_.end() && found->second.profile ? &found->second : nullptr;
+}
+
+std::vector<Participant> Roster::hosts() const {
+    std::vector<Participant> all;
+    for (const auto& [id, entry] : entries_)
+        if (entry.is_host()) all.push_back({id, entry.profile->instance});
+    return all;
 }
 
 NodeId Roster::oldest_host() const {
     const Member* oldest = nullptr;
     for (const auto& [id, entry] : entries_)
-        if (entry.profile && entry.profile->is_host && (!oldest || entry.member.is_older_than(*oldest)))
+        if (entry.is_host() && (!oldest || entry.member.is_older_than(*oldest)))
             oldest = &entry.member;
     return oldest ? id_of(oldest->unique_address()) : NodeId::None;
 }

@@ -4,6 +4,7 @@
 ///
 /// A node greets every member once it is Up, and is ready when all have replied. Of any two participants the
 /// later one has greeted the earlier one. So every participant knows every ready participant.
+/// Before it is Up a node greets *early*, only to learn routes. Those greetings count for nothing else.
 #include "channel.hpp"
 #include "port.hpp"
 #include <deque>
@@ -19,10 +20,14 @@ struct Greeted {
     std::optional<Profile> profile{}; ///< nothing: the member does not run the group
 };
 
-class Roster final : public Outbox {
+class Roster {
 public:
     struct Entry {
         explicit Entry(Member m) : member(std::move(m)) {}
+        /// Whether it is a participant that has been Up.
+        bool takes_part() const noexcept { return profile && !profile->is_early; }
+        bool is_host() const noexcept { return takes_part() && profile->is_host; }
+
         Member member;
         std::optional<Profile> profile; ///< set for a participant
         std::uint64_t ended_instance = 0;
@@ -31,10 +36,16 @@ public:
         Instant greet_at = Instant::max();
         /// While a greeting is under way: the participant's instance at its start, or 0.
         std::optional<std::uint64_t> greeted_instance;
+        bool is_greeted_early = false; ///< by that greeting
     };
-    struct Received {
-        NodeId from{};
-        Message message;
+    struct Admitted {};
+    struct Dismissed {
+        UniqueAddress address;
+        bool was_host = false;
+    };
+    struct Event {
+        NodeId node{};
+        std::variant<Message, Admitted, Dismissed> what;
     };
 
     Roster(const GroupSettings& settings, UniqueAddress self, Port& port);
@@ -43,32 +54,38 @@ public:
     bool on_members(std::span<const Member> members, Instant now);
     /// The reply to a greeting.
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
-    /// True if a participant was dismissed. The reply may have come from another process at its address.
-    bool on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
+    void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
     void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now);
-    /// Messages wait until this node is ready.
-    std::optional<Received> take_message();
+    /// In order, except that Survey and the messages of rounds wait until this node is ready.
+    std::optional<Event> take_event();
     void flush(Instant now);
     Instant next_due() const;
     /// Takes no further part.
     void say_goodbye();
 
-    void send(NodeId to, const Message& message) override;
-    bool has_room(NodeId to) const override;
+    /// Nothing happens if `to` is gone, or is too old for the message.
+    void send(NodeId to, const Message& message);
+    bool has_room(NodeId to) const;
     /// Finds out whether the participant still runs the group, even if its goodbye was lost.
     void ping(NodeId to);
 
     bool is_ready() const noexcept { return phase_ == Phase::Ready; }
     bool has_ended() const noexcept { return phase_ == Phase::Ended; }
-    bool has_messages() const noexcept { return is_ready() && !inbox_.empty(); }
+    bool has_events() const noexcept { return !events_.empty() || (is_ready() && !deferred_.empty()); }
     const std::optional<Error>& refusal() const noexcept { return refusal_; }
     /// Rises whenever a participant comes or goes.
     std::uint64_t version() const noexcept { return version_; }
     NodeId self() const noexcept { return id_of(self_); }
     const std::map<NodeId, Entry>& entries() const noexcept { return entries_; }
+    /// Null for a node that is no participant.
+    const Entry* participant(NodeId node) const noexcept;
+    /// Ascending.
+    std::vector<Participant> hosts() const;
     NodeId oldest_host() const;
+    /// Whether a participant runs 0.3.0.
+    bool needs_rounds() const noexcept { return round_participants_ > 0; }
 
-    /// The highest epoch that this node has accepted, or had heard of before it was ready.
+    /// The highest epoch that this node has accepted, or has heard of in a greeting.
     Epoch promised() const noexcept { return promised_; }
     void promise(Epoch epoch) noexcept { promised_ = epoch; }
     /// Whether this node has heard that shards were created. A missing one is lost then.
@@ -76,13 +93,14 @@ public:
     void note_existence() noexcept { has_existed_ = true; }
 
 private:
-    enum class Phase : std::uint8_t { Joining, Greeting, Ready, Ended };
+    enum class Phase : std::uint8_t { Outside, Early, Greeting, Ready, Ended };
 
     Entry* find(const UniqueAddress& node);
     Profile own_profile() const;
     bool matches(const Profile& theirs) const noexcept;
     void start_greeting(Instant now);
     void check_ready();
+    void receive(NodeId from, Message message);
     void admit(Entry& entry, const Profile& profile);
     void dismiss(Entry& entry);
     void refuse(const UniqueAddress& other, const Profile& theirs);
@@ -90,9 +108,11 @@ private:
     const GroupSettings& settings_;
     const UniqueAddress self_;
     Port& port_;
-    Phase phase_ = Phase::Joining;
+    Phase phase_ = Phase::Outside;
     std::map<NodeId, Entry> entries_; ///< all members
-    std::deque<Received> inbox_;
+    std::deque<Event> events_;
+    std::deque<Event> deferred_;
+    std::size_t round_participants_ = 0;
     std::uint64_t version_ = 0;
     Epoch promised_;
     bool has_existed_ = false;

@@ -15,11 +15,11 @@ constexpr std::chrono::milliseconds publish_after_max{320};
 
 } // namespace
 
-Round::Round(const GroupSettings& settings, Roster& roster, Epoch epoch)
-    : settings_(settings), roster_(roster), epoch_(epoch), shards_(settings.count),
+Round::Round(const GroupSettings& settings, Roster& roster, Epoch epoch, bool is_last)
+    : settings_(settings), roster_(roster), epoch_(epoch), is_last_(is_last), shards_(settings.count),
       publish_after_(publish_after_min) {
     for (const auto& [id, entry] : roster.entries())
-        if (entry.profile) participants_.push_back(id);
+        if (entry.takes_part()) participants_.push_back(id);
     awaited_ = {participants_.begin(), participants_.end()};
     for (const NodeId id : participants_) roster_.send(id, Claim{epoch_});
 }
@@ -80,10 +80,11 @@ void Round::assign_targets(Placement& placement) {
         Entry& entry = shards_[shard];
         if (entry.holder == NodeId::None) continue;
         const bool sticks = entry.is_pinned || (is_sticky && entry.copy != Copy::Empty);
-        if (hosts.empty() || (sticks && staying_hosts_.contains(entry.holder)))
+        if (is_last_ || hosts.empty() || (sticks && staying_hosts_.contains(entry.holder)))
             entry.target = entry.holder;
         else
             entry.target = is_sticky ? oldest_host : placement.owner(shard);
+        if (is_last_) releases_.try_emplace(entry.holder);
         if (entry.target != entry.holder) releases_[entry.holder].moves.push_back({shard, entry.target});
     }
 }
@@ -92,7 +93,7 @@ Plan Round::common_plan() {
     Plan plan{.epoch = epoch_, .owners = participants_};
     plan.routes.reserve(shards_.size());
     for (Entry& entry : shards_) {
-        entry.is_published = entry.copy == Copy::Running && entry.target == entry.holder;
+        entry.is_published = !is_last_ && entry.copy == Copy::Running && entry.target == entry.holder;
         if (entry.holder != NodeId::None && !entry.is_published) ++unsettled_;
         const auto index = std::ranges::lower_bound(participants_, entry.holder) - participants_.begin();
         plan.routes.push_back(entry.is_published ? static_cast<std::uint32_t>(index + 1) : 0);
@@ -129,7 +130,7 @@ void Round::order_moves() {
 
 void Round::order_begin(Shard shard) {
     Entry& entry = shards_[shard];
-    if (phase_ != Phase::Moving || entry.holder != entry.target) return;
+    if (is_last_ || phase_ != Phase::Moving || entry.holder != entry.target) return;
     entry.copy = Copy::Busy;
     roster_.send(entry.holder, Begin{epoch_, shard, ++counter_});
 }
@@ -143,7 +144,7 @@ void Round::on(NodeId from, const Progress& progress) {
     }
     if (progress.step == Step::Running || progress.step == Step::Postponed) {
         entry.copy = Copy::Running;
-        if (entry.target != entry.holder) return; // it moves, or the plan is yet to be made
+        if (is_last_ || entry.target != entry.holder) return; // it moves, or the plan is yet to be made
         entry.is_published = true;
         --unsettled_;
         unpublished_.push_back({progress.shard, from});

@@ -3,8 +3,8 @@
 /// Round: the coordinator's work in one epoch, with a fixed set of participants. It claims the epoch,
 /// collects what the hosts hold, pauses the shards that move, orders the moves, and publishes the new owners.
 /// Any disturbance ends the round, and the next one starts from the reports again.
-#include "placement.hpp"
-#include "roster.hpp"
+#include "../placement.hpp"
+#include "../roster.hpp"
 #include <map>
 #include <set>
 
@@ -12,8 +12,9 @@ namespace muster::sharding {
 
 class Round {
 public:
-    /// Sends the Claim.
-    Round(const GroupSettings& settings, Roster& roster, Epoch epoch);
+    /// Sends the Claim. The last round moves, creates and begins nothing. It only pauses all shards, discards
+    /// surplus copies and tells the hosts what to drain, so that direct moves can take over.
+    Round(const GroupSettings& settings, Roster& roster, Epoch epoch, bool is_last);
 
     // The caller has checked the epoch.
     void on(NodeId from, const Report& report);
@@ -29,6 +30,7 @@ public:
     Instant next_due() const noexcept;
 
     Epoch epoch() const noexcept { return epoch_; }
+    bool has_settled() const noexcept { return is_last_ && phase_ == Phase::Moving; }
     /// Shards were resumed instead of moved, and it is time for another round.
     bool has_failed() const noexcept { return phase_ == Phase::Failed; }
 
@@ -51,6 +53,7 @@ private:
     const GroupSettings& settings_;
     Roster& roster_;
     const Epoch epoch_;
+    const bool is_last_;
     Phase phase_ = Phase::Claiming;
     std::vector<NodeId> participants_;
     std::set<NodeId> awaited_; ///< their Report or Paused

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "advisor.hpp"
+
+#include <algorithm>
+
+namespace muster::sharding {
+namespace {
+
+/// A move that takes longer no longer holds the others back.
+constexpr std::chrono::seconds suggestion_timeout{30};
+constexpr std::chrono::seconds suggest_again_after{1};
+/// An advice takes time in proportion to the shards, so larger groups get it less often.
+constexpr std::chrono::nanoseconds advice_pause_per_shard{200};
+
+} // namespace
+
+Advisor::Advisor(const GroupSettings& settings, Roster& roster, const Standings& standings,
+                 const ShardDirectory& directory, Placement& placement)
+    : settings_(settings), roster_(roster), standings_(standings), directory_(directory), placement_(placement) {}
+
+void Advisor::on(NodeId from, const Decline& decline, Instant now) {
+    const auto at = suggested_.find(decline.shard);
+    if (at == suggested_.end() || at->second.owner != from) return;
+    at->second.expires_at = now + suggest_again_after;
+    expires_at_ = std::min(expires_at_, at->second.expires_at);
+}
+
+void Advisor::resign() noexcept {
+    suggested_.clear();
+    standings_version_ = advised_version_ = 0;
+    is_advisor_ = false;
+    due_ = expires_at_ = Instant::max();
+}
+
+void Advisor::tend(Instant now) {
+    if (standings_version_ != standings_.version()) {
+        if (standings_.advisor() != roster_.self()) resign();
+        standings_version_ = standings_.version();
+        is_advisor_ = standings_.advisor() == roster_.self();
+    }
+    const std::uint64_t version = standings_.version() + directory_.version();
+    if (!is_advisor_ || (version == advised_version_ && now < expires_at_)) return;
+    if (now < not_before_) {
+        advised_version_ = 0;
+        due_ = not_before_;
+        expires_at_ = Instant::max();
+        return;
+    }
+    due_ = Instant::max();
+    advised_version_ = version;
+    not_before_ = now + advice_pause_per_shard * settings_.count;
+    forget_finished(now);
+    if (standings_.is_complete()) advise(now);
+    expires_at_ = Instant::max();
+    for (const auto& [shard, move] : suggested_) expires_at_ = std::min(expires_at_, move.expires_at);
+}
+
+void Advisor::forget_finished(Instant now) {
+    std::erase_if(suggested_, [&](const auto& one) {
+        const auto& [shard, move] = one;
+        return now >= move.expires_at || directory_.tenure(shard) != move.tenure ||
+               directory_.host(shard) != move.owner || !roster_.participant(move.target) ||
+               standings_.accused().contains(move.owner);
+    });
+}
+
+void Advisor::advise(Instant now) {
+    const std::vector<Placement::Host> hosts = standings_.hosts();
+    std::vector<Placement::Position> positions(settings_.count);
+    for (Shard shard = 0; shard < settings_.count; ++shard) positions[shard].owner = directory_.host(shard);
+    for (const auto& [shard, move] : suggested_) positions[shard].target = move.target;
+    for (const Placement::Host& host : hosts) {
+        const NodeId id = id_of(host.member.unique_address());
+        for (const Shard shard : standings_.of(id)->pinned)
+            if (positions[shard].owner == id) positions[shard].is_pinned = true;
+    }
+    std::map<NodeId, Suggest> messages;
+    for (const ShardAt& move : placement_.advise(settings_.placement, hosts, positions).moves) {
+        const NodeId owner = positions[move.shard].owner;
+        const Standing& standing = *standings_.of(owner);
+        // The owner chooses these targets itself.
+        if (standing.is_leaving || std::ranges::binary_search(standing.shunned, move.shard)) continue;
+        suggested_[move.shard] = {directory_.tenure(move.shard), owner, move.node, now + suggestion_timeout};
+        messages[owner].moves.push_back(move);
+    }
+    for (auto& [owner, message] : messages) roster_.send(owner, std::move(message));
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "departures.hpp"
+
+#include <algorithm>
+
+namespace muster::sharding {
+namespace {
+
+/// A shard ends only if its target has answered this recently. So a dead host that nobody accuses yet pauses
+/// no shard.
+constexpr std::chrono::milliseconds answer_valid_for{100};
+constexpr std::chrono::milliseconds hail_timeout{500};
+/// Without an acknowledged byte.
+constexpr std::chrono::seconds offer_timeout{1};
+/// A stall of this node counts against a target for two of these at most.
+constexpr std::chrono::milliseconds watch_interval{100};
+/// Few shards pause at once, so that each pauses briefly. The number doubles while a move takes this long, so
+/// that slow hooks do not add up.
+constexpr std::size_t active_moves_min = 8;
+constexpr std::chrono::milliseconds slow_move{100};
+
+} // namespace
+
+Departures::Departures(Roster& roster, Standings& standings, Holdings& holdings, Tenures& tenures, Port& port)
+    : roster_(roster), standings_(standings), holdings_(holdings), tenures_(tenures), port_(port) {}
+
+NodeId Departures::target(Shard shard) const noexcept {
+    const auto at = moves_.find(shard);
+    return at == moves_.end() ? NodeId::None : at->second.target.node;
+}
+
+void Departures::start(Shard shard, NodeId target, NodeId advisor) {
+    moves_[shard] = {.target = {target, roster_.participant(target)->profile->instance}, .advisor = advisor};
+    Target& entry = targets_[target];
+    entry.waiting.push_back(shard);
+    ++entry.moves;
+}
+
+void Departures::on_parked(Shard shard) {
+    Move& move = moves_.at(shard);
+    if (move.phase != Phase::Ending) return;
+    if (!standings_.can_receive(move.target.node) || !holdings_.prepare_move(shard)) return abort(shard);
+    move.phase = Phase::Offered;
+    move.tenure = tenures_.next_token(shard);
+    Target& target = targets_.at(move.target.node);
+    target.sending.push_back(shard);
+    ++target.offers;
+}
+
+void Departures::on(NodeId from, const OfferReply& reply, Instant now) {
+    const auto at = moves_.find(reply.shard);
+    if (at == moves_.end() || at->second.target.node != from || !at->second.sent_bytes ||
+        at->second.tenure != reply.tenure)
+        return port_.count(Tally::Stale);
+    const Move move = at->second;
+    const Roster::Entry* const heir = roster_.participant(from);
+    if (!reply.is_accepted || !heir || heir->profile->instance != move.target.instance) {
+        standings_.note_silence(from); // so it is not chosen again before its standing is up to date
+        return abort(reply.shard);
+    }
+    if (holdings_.find(reply.shard)->origin == StateOrigin::HandedOver) port_.count_move(now - move.started_at);
+    Target& target = targets_.at(from);
+    target.answered_at = now;
+    target.silent_for = {};
+    finish(reply.shard);
+    holdings_.erase(reply.shard);
+    tenures_.pass_on(reply.shard, move.tenure, move.target);
+    roster_.send(from, Commit{reply.shard, move.tenure});
+    commit_offsets_[from] = heir->channel.written();
+    ++commits_;
+}
+
+void Departures::finish(Shard shard) {
+    const Move move = moves_.extract(shard).mapped();
+    active_.erase({move.started_at, shard});
+    Target& target = targets_.at(move.target.node);
+    --target.moves;
+    if (move.phase == Phase::Offered) --target.offers;
+}
+
+void Departures::abort(Shard shard) {
+    const Move& move = moves_.at(shard);
+    if (move.sent_bytes) {
+        port_.count(Tally::OfferAborted);
+        roster_.send(move.target.node, Abort{shard, move.tenure});
+    }
+    roster_.send(move.advisor, Decline{shard});
+    finish(shard);
+    aborted_.push_back(shard);
+}
+
+void Departures::abort_moves_to(NodeId target) {
+    for (auto at = moves_.begin(); at != moves_.end();) {
+        const auto& [shard, move] = *at++;
+        if (move.target.node == target) abort(Shard{shard});
+    }
+}
+
+void Departures::on_dismissed(NodeId target) {
+    abort_moves_to(target);
+    targets_.erase(target);
+    commit_offsets_.erase(target);
+}
+
+void Departures::abort_all() {
+    while (!moves_.empty()) abort(moves_.begin()->first);
+    targets_.clear();
+    due_ = Instant::max();
+}
+
+bool Departures::are_commits_delivered() const {
+    return std::ranges::all_of(commit_offsets_, [this](const auto& one) {
+        const Roster::Entry* const heir = roster_.participant(one.first);
+        return !heir || heir->channel.acknowledged() >= one.second;
+    });
+}
+
+void Departures::tend(Instant now) {
+    const Duration elapsed = std::min<Duration>(now - std::exchange(tended_at_, now), 2 * watch_interval);
+    for (auto& [node, target] : targets_) {
+        if (!watch(node, target, elapsed, now)) {
+            standings_.note_silence(node);
+            abort_moves_to(node);
+        }
+        end_some(node, target, now);
+        send_some(node, target);
+    }
+    std::erase_if(targets_, [](const auto& one) { return one.second.moves == 0; });
+    due_ = targets_.empty() ? Instant::max() : now + watch_interval;
+}
+
+bool Departures::watch(NodeId node, Target& target, Duration elapsed, Instant now) {
+    const Roster::Entry* const entry = roster_.participant(node);
+    if (!entry) return false;
+    if (target.hail != 0 && standings_.has_answered(node, target.hail)) {
+        target.hail = 0;
+        target.answered_at = now;
+    }
+    const std::uint64_t acknowledged = entry->channel.acknowledged();
+    const bool has_progress = std::exchange(target.acknowledged, acknowledged) != acknowledged;
+    // An offer that waits for its turn in this very call has not been sent yet.
+    const bool awaits_reply = target.hail != 0 || (target.offers > 0 && !entry->channel.is_idle()) ||
+                              target.offers > target.sending.size();
+    target.silent_for = awaits_reply && !has_progress ? target.silent_for + elapsed : Duration{};
+    return target.silent_for < (target.offers > 0 ? Duration{offer_timeout} : hail_timeout);
+}
+
+std::size_t Departures::active_max(Instant now) const {
+    const auto doublings = active_.empty() ? 0 : (now - active_.begin()->first) / slow_move;
+    return active_moves_min << std::min<std::int64_t>(doublings, 16);
+}
+
+void Departures::end_some(NodeId node, Target& target, Instant now) {
+    while (!target.waiting.empty()) {
+        const Shard shard = target.waiting.front();
+        const auto at = moves_.find(shard);
+        if (at == moves_.end() || at->second.phase != Phase::Waiting || at->second.target.node != node) {
+            target.waiting.pop_front();
+            continue;
+        }
+        // A shard that has not begun loses nothing by its move, but a lot by waiting.
+        const bool is_parked = holdings_.find(shard)->phase == Holdings::Phase::Parked;
+        if (!is_parked && active_.size() >= active_max(now)) return;
+        if (!target.answered_at || now - *target.answered_at > answer_valid_for) {
+            if (target.hail == 0) target.hail = standings_.hail(node);
+            return;
+        }
+        target.waiting.pop_front();
+        if (!standings_.can_receive(node)) {
+            abort(shard);
+            continue;
+        }
+        at->second.phase = Phase::Ending;
+        at->second.started_at = now;
+        active_.emplace(now, shard);
+        if (holdings_.park(shard)) on_parked(shard);
+    }
+}
+
+void Departures::send_some(NodeId node, Target& target) {
+    while (!target.sending.empty() && roster_.has_room(node)) {
+        const Shard shard = target.sending.front();
+        const auto at = moves_.find(shard);
+        const Holdings::Held* const held = holdings_.find(shard);
+        if (at == moves_.end() || at->second.phase != Phase::Offered || at->second.target.node != node ||
+            at->second.sent_bytes >= held->state.size()) {
+            target.sending.pop_front();
+            continue;
+        }
+        Move& move = at->second;
+        std::string part = held->state.substr(move.sent_bytes.value_or(0), Holdings::part_bytes_max);
+        const std::size_t sent = move.sent_bytes.value_or(0) + part.size();
+        if (move.sent_bytes) {
+            roster_.send(node, OfferPart{shard, move.tenure, std::move(part)});
+        } else {
+            const Tenures::Tenure& tenure = tenures_.update(shard);
+            port_.count(Tally::OfferSent);
+            roster_.send(node, Offer{shard, move.tenure, tenure.since, held->origin, tenure.marks,
+                                     held->state.size(), std::move(part)});
+        }
+        move.sent_bytes = sent;
+    }
+}
+
+} // namespace muster::sharding

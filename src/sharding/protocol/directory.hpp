@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ShardDirectory: this node's best knowledge of each shard's tenure, by which it sends. The highest wins.
+#include "outages.hpp"
+
+namespace muster::sharding {
+
+class ShardDirectory {
+public:
+    ShardDirectory(const GroupSettings& settings, Roster& roster, Port& port);
+
+    /// `outages` is null while rounds decide where messages go.
+    void on(const Whereabouts& whereabouts, Outages* outages, Instant now);
+    void on(NodeId from, const Receipts& receipts);
+    void on_admitted(NodeId node);
+    void on_dismissed(NodeId node);
+    /// Rounds have ended all tenures below `first`.
+    void forget_before(FencingToken first, Outages& outages, Instant now);
+
+    /// None if it is unknown or gone.
+    NodeId host(Shard shard) const noexcept { return routes_[shard].host; }
+    FencingToken tenure(Shard shard) const noexcept { return routes_[shard].tenure; }
+    /// Rises with every change.
+    std::uint64_t version() const noexcept { return version_; }
+
+private:
+    struct Known {
+        FencingToken tenure;
+        NodeId host{};
+    };
+
+    Roster& roster_;
+    Port& port_;
+    std::vector<Known> routes_;
+    std::set<NodeId> awaited_; ///< hosts in routes_ that were no participants when they were named
+    std::uint64_t version_ = 0;
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Holdings: the shards whose state is on this node, and the calls of their begin and end.
+#include "failed_begins.hpp"
+#include "port.hpp"
+#include <deque>
+#include <map>
+#include <set>
+#include <utility>
+
+namespace muster::sharding {
+
+/// How a call of begin() or end() has ended.
+struct Returned {
+    enum class Kind : std::uint8_t {
+        Succeeded,
+        Threw,
+        NotCalled, ///< a begin() for which the lease had expired
+    };
+    Kind kind{};
+    std::string text{}; ///< the state from end(), or what was thrown
+};
+
+class Holdings {
+public:
+    /// The highest limit that another host can have.
+    static constexpr std::size_t received_state_bytes_max = std::size_t{1} << 30;
+    /// Of a state in one message.
+    static constexpr std::size_t part_bytes_max = std::size_t{64} << 10;
+
+    enum class Phase : std::uint8_t { Parked, Beginning, Running, Ending };
+    struct Held {
+        Phase phase = Phase::Parked;
+        std::string state{};
+        StateOrigin origin{};
+        bool must_end = false;               ///< after the begin that is under way
+        std::optional<FencingToken> token{}; ///< of the begin that is ordered or under way
+        unsigned failed_begins = 0;
+        Instant begin_at{};
+    };
+
+    Holdings(const GroupSettings& settings, Port& port);
+
+    /// The shard is parked.
+    void add(Shard shard, std::string state, StateOrigin origin);
+    void erase(Shard shard);
+    /// Calls begin for a parked shard, as soon as the lease and the pause after a failure allow.
+    void begin(Shard shard, FencingToken token);
+    /// Ends the shard, or withdraws its begin. True if it is parked already.
+    bool park(Shard shard);
+    /// Withdraws the begins and ends that have not been called.
+    void withdraw_orders();
+    /// False, and the parked shard is pinned, if its state is too large. A leaving host drops that state.
+    bool prepare_move(Shard shard);
+    /// The next shard that has started to run or has been parked by a call.
+    std::optional<Shard> take_changed();
+
+    void on_returned(Shard shard, Returned returned, Instant now);
+    /// The call counts as failed. The shard does not begin here again before the call has returned.
+    void on_overdue(Shard shard, Instant now);
+    void leave() noexcept { is_leaving_ = true; }
+    /// Ends all shards and drops their states.
+    void halt();
+    void report_loss(Incident incident, const Error& error);
+    Error error_of(Shard shard, Errc code, std::string advice) const;
+
+    void tend(Instant now);
+    Instant next_due() const noexcept { return std::min(due_, failures_.next_due()); }
+
+    const std::map<Shard, Held>& all() const noexcept { return shards_; }
+    /// Null if the shard is not here.
+    const Held* find(Shard shard) const noexcept;
+    bool is_leaving() const noexcept { return is_leaving_; }
+    const std::set<Shard>& pinned() const noexcept { return pinned_; }
+    const FailedBegins& failures() const noexcept { return failures_; }
+    /// Rises when is_leaving(), pinned() or failures() changes.
+    std::uint64_t version() const noexcept { return version_ + (is_leaving_ ? 1 : 0); }
+    /// Whether halt() has dropped a state that was not empty.
+    bool has_dropped_state() const noexcept { return has_dropped_state_; }
+    /// The first loss of a state or of messages since leave().
+    const std::optional<Error>& loss() const noexcept { return loss_; }
+
+private:
+    void end(Shard shard, Held& held);
+    void on_begin_returned(Shard shard, Held& held, const Returned& returned, Instant now);
+    void on_begin_failed(Shard shard, Held& held, const std::string& why, Instant now);
+    void on_end_returned(Shard shard, Held& held, Returned returned);
+    void on_late_return(Shard shard, const Returned& returned);
+    void on_parked(Shard shard, Held& held);
+
+    const GroupSettings& settings_;
+    Port& port_;
+    std::map<Shard, Held> shards_;
+    std::map<Shard, Phase> overdue_; ///< calls that have timed out and not yet returned
+    std::set<std::pair<Instant, Shard>> begins_;
+    std::deque<Shard> changed_;
+    std::set<Shard> pinned_;
+    FailedBegins failures_;
+    std::uint64_t version_ = 0;
+    bool is_leaving_ = false;
+    bool is_halted_ = false;
+    bool has_dropped_state_ = false;
+    std::optional<Error> loss_;
+    Instant due_ = Instant::max();
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "recovery.hpp"
+
+#include <algorithm>
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::chrono::milliseconds survey_interval_min{5};
+
+} // namespace
+
+Recovery::Recovery(const GroupSettings& settings, Roster& roster, const Standings& standings, Takeover& takeover, Port& port)
+    : settings_(settings), roster_(roster), standings_(standings), takeover_(takeover), port_(port) {}
+
+void Recovery::restart() noexcept {
+    is_needed_ = true;
+    survey_.reset();
+    due_ = Instant::max();
+}
+
+void Recovery::on_settled(Epoch epoch) noexcept {
+    settled_ = epoch;
+    needs_round_ = false;
+    not_before_ = {}; // all shards are paused
+    restart();
+}
+
+void Recovery::on(NodeId from, const SurveyReply& reply) {
+    if (!survey_ || reply.epoch != survey_->epoch || awaited_.erase(from) == 0) return;
+    if (reply.has_existed) roster_.note_existence();
+    for (const Sighting& sighting : reply.sightings) {
+        if (sighting.tenure > highest_[sighting.shard].tenure) highest_[sighting.shard] = sighting;
+        takeover_.note_epoch(sighting.tenure.epoch);
+    }
+}
+
+void Recovery::on(const SurveyRefusal& refusal) {
+    takeover_.note_epoch(refusal.promised);
+    if (refusal.round != 0 && refusal.round != settled_) needs_round_ = true;
+    if (refusal.round != 0 || (survey_ && refusal.promised >= survey_->epoch)) restart();
+}
+
+std::optional<Recovery::Missing> Recovery::tend(Instant now) {
+    due_ = Instant::max();
+    if (!is_needed_) return std::nullopt;
+    if (survey_ && (version_ != roster_.version() || roster_.promised() > survey_->epoch)) survey_.reset();
+    if (survey_) return awaited_.empty() ? conclude() : std::nullopt;
+    if (now < not_before_) {
+        due_ = not_before_;
+    } else {
+        not_before_ = now + survey_interval_min;
+        start();
+    }
+    return std::nullopt;
+}
+
+void Recovery::start() {
+    port_.count(Tally::Survey);
+    survey_ = Survey{takeover_.next_epoch(roster_.promised()), settled_, roster_.hosts()};
+    version_ = roster_.version();
+    highest_.assign(settings_.count, {});
+    awaited_.clear();
+    for (const Participant& host : survey_->hosts) awaited_.insert(host.node);
+    // Proxies do not reply, but a survey ends their rounds.
+    const Message message = *survey_;
+    for (const auto& [id, entry] : roster_.entries())
+        if (entry.takes_part()) roster_.send(id, message);
+}
+
+/// A shard between its Commit and the arrival of that is with neither host, but its source names the heir.
+std::optional<Recovery::Missing> Recovery::conclude() {
+    Missing missing{.tenure = {survey_->epoch, 0}};
+    for (Shard shard = 0; shard < settings_.count; ++shard) {
+        if (std::ranges::binary_search(survey_->hosts, highest_[shard].host)) continue;
+        if (highest_[shard].tenure >= missing.tenure) { // a host's token_floor was unknown here
+            survey_.reset();
+            due_ = not_before_;
+            return std::nullopt;
+        }
+        missing.shards.push_back(shard);
+    }
+    if (!missing.shards.empty()) {
+        const Standing* const own = standings_.of(roster_.self());
+        const bool has_home = !own->is_leaving || standings_.remaining() == Remaining::Hosts;
+        if (!has_home || !standings_.is_complete() || !takeover_.clear()) return std::nullopt;
+    }
+    is_needed_ = false;
+    survey_.reset();
+    highest_ = {};
+    return missing;
+}
+
+} // namespace muster::sharding

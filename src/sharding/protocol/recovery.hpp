@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Recovery: finds the shards that no host has, while this node is the oldest host. Moves continue meanwhile.
+/// Of two nodes that believe to be the oldest, only the one whose epoch every host has accepted gets a result.
+#include "standings.hpp"
+#include "takeover.hpp"
+
+namespace muster::sharding {
+
+class Recovery {
+public:
+    /// Shards to be created on this node.
+    struct Missing {
+        std::vector<Shard> shards;
+        FencingToken tenure;
+    };
+
+    Recovery(const GroupSettings& settings, Roster& roster, const Standings& standings, Takeover& takeover, Port& port);
+
+    void on(NodeId from, const SurveyReply& reply);
+    void on(const SurveyRefusal& refusal);
+    /// A host is gone, or a takeover has completed.
+    void restart() noexcept;
+    /// The last round has settled in this epoch.
+    void on_settled(Epoch epoch) noexcept;
+
+    std::optional<Missing> tend(Instant now);
+    Instant next_due() const noexcept { return due_; }
+    /// Whether a participant follows a round that has not settled.
+    bool needs_round() const noexcept { return needs_round_; }
+
+private:
+    void start();
+    std::optional<Missing> conclude();
+
+    const GroupSettings& settings_;
+    Roster& roster_;
+    const Standings& standings_;
+    Takeover& takeover_;
+    Port& port_;
+    bool is_needed_ = true;
+    bool needs_round_ = false;
+    Epoch settled_ = 0;
+
+    // The survey that is under way, or whose result is not yet used.
+    std::optional<Survey> survey_;
+    std::uint64_t version_ = 0; ///< of the roster at its start
+    std::set<NodeId> awaited_;
+    std::vector<Sighting> highest_; ///< by shard
+    Instant not_before_{};
+    Instant due_ = Instant::max();
+};
+
+} // namespace muster::sharding

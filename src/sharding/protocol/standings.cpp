@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "standings.hpp"
+
+#include <algorithm>
+
+namespace muster::sharding {
+
+Standings::Standings(const GroupSettings& settings, Roster& roster, const Holdings& holdings)
+    : settings_(settings), roster_(roster), holdings_(holdings), own_{.weight = settings.weight} {}
+
+void Standings::on(NodeId from, const Hail& hail) {
+    publish();
+    Standing reply = own_;
+    reply.hail = hail.number;
+    roster_.send(from, std::move(reply));
+}
+
+void Standings::on(NodeId from, Standing standing) {
+    Peer& peer = peers_[from];
+    peer.answered = std::max(peer.answered, std::exchange(standing.hail, 0));
+    if (peer.is_silent || peer.standing != standing) ++version_;
+    peer.is_silent = false;
+    peer.standing = std::move(standing);
+}
+
+void Standings::on_admitted(NodeId node) { roster_.send(node, own_); }
+
+void Standings::on_dismissed(NodeId node) {
+    peers_.erase(node);
+    ++version_;
+}
+
+void Standings::set_accused(std::set<NodeId> accused) {
+    accused.erase(roster_.self());
+    if (accused != accused_) ++version_;
+    accused_ = std::move(accused);
+}
+
+void Standings::publish() {
+    if (own_.is_ready == roster_.is_ready() && holdings_version_ == holdings_.version()) return;
+    holdings_version_ = holdings_.version();
+    own_ = {.is_ready = roster_.is_ready(),
+            .is_leaving = holdings_.is_leaving(),
+            .is_failing = holdings_.failures().is_failing(),
+            .weight = settings_.weight,
+            .shunned = holdings_.failures().shunned(),
+            .pinned = {holdings_.pinned().begin(), holdings_.pinned().end()}};
+    on(roster_.self(), own_);
+    const Message message = own_;
+    for (const auto& [id, entry] : roster_.entries()) roster_.send(id, message);
+}
+
+std::uint64_t Standings::hail(NodeId node) {
+    roster_.send(node, Hail{++hails_});
+    return hails_;
+}
+
+bool Standings::has_answered(NodeId node, std::uint64_t hail) const {
+    const auto found = peers_.find(node);
+    return found != peers_.end() && found->second.answered >= hail;
+}
+
+void Standings::note_silence(NodeId node) {
+    if (!roster_.participant(node) || std::exchange(peers_[node].is_silent, true)) return;
+    ++version_;
+    hail(node);
+}
+
+const Standing* Standings::of(NodeId node) const {
+    const auto found = peers_.find(node);
+    return found != peers_.end() && found->second.standing ? &*found->second.standing : nullptr;
+}
+
+Placement::Health Standings::health_of(NodeId node, const Peer& peer) const {
+    using enum Placement::Health;
+    // A leaver would choose an accused host as its last resort, but must not wait for a silent one.
+    if (peer.standing->is_leaving || (peer.is_silent && holdings_.is_leaving())) return Leaving;
+    if (peer.is_silent || accused_.contains(node)) return Accused;
+    return peer.standing->is_failing ? Failing : Healthy;
+}
+
+bool Standings::can_receive(NodeId node) const {
+    const Roster::Entry* const entry = roster_.participant(node);
+    const Standing* const standing = of(node);
+    if (!entry || !entry->is_host() || !standing || !standing->is_ready) return false;
+    const auto worst = holdings_.is_leaving() ? Placement::Health::Accused : Placement::Health::Failing;
+    return health_of(node, peers_.at(node)) <= worst;
+}
+
+bool Standings::is_complete() const {
+    return std::ranges::all_of(roster_.entries(), [this](const auto& one) {
+        return !one.second.is_host() || of(one.first) != nullptr || accused_.contains(one.first);
+    });
+}
+
+std::vector<Placement::Host> Standings::hosts() const {
+    std::vector<Placement::Host> all;
+    for (const auto& [id, peer] : peers_) {
+        const Roster::Entry* const entry = roster_.participant(id);
+        if (entry && entry->is_host() && peer.standing && peer.standing->is_ready)
+            all.push_back({entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned});
+    }
+    return all;
+}
+
+NodeId Standings::advisor() const {
+    const Member* oldest = nullptr;
+    for (const auto& [id, peer] : peers_) {
+        const Roster::Entry* const entry = roster_.participant(id);
+        if (!entry || !entry->is_host() || !peer.standing || accused_.contains(id)) continue;
+        if (peer.standing->is_ready && !peer.standing->is_leaving &&
+            (!oldest || entry->member.is_older_than(*oldest)))
+            oldest = &entry->member;
+    }
+    return oldest ? id_of(oldest->unique_address()) : NodeId::None;
+}
+
+Remaining Standings::remaining() const {
+    Remaining remaining = Remaining::Nobody;
+    for (const auto& [id, entry] : roster_.entries()) {
+        const Standing* const standing = of(id);
+        if (id == roster_.self() || !entry.takes_part() || (standing && standing->is_leaving)) continue;
+        if (entry.is_host()) return Remaining::Hosts;
+        remaining = Remaining::Proxies;
+    }
+    return remaining;
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Standings: which participants are ready, leaving, failing, accused or silent.
+#include "holdings.hpp"
+#include "placement.hpp"
+#include "roster.hpp"
+
+namespace muster::sharding {
+
+class Standings {
+public:
+    Standings(const GroupSettings& settings, Roster& roster, const Holdings& holdings);
+
+    void on(NodeId from, const Hail& hail);
+    void on(NodeId from, Standing standing);
+    void on_admitted(NodeId node);
+    void on_dismissed(NodeId node);
+    /// The members that a reachable member finds unreachable.
+    void set_accused(std::set<NodeId> accused);
+    /// Tells all participants if this node's standing has changed.
+    void publish();
+
+    /// Returns the number for has_answered().
+    std::uint64_t hail(NodeId node);
+    bool has_answered(NodeId node, std::uint64_t hail) const;
+    /// The node is no target until it is heard again.
+    void note_silence(NodeId node);
+
+    /// Whether the host may be offered a shard now. Only a leaver offers to an accused one.
+    bool can_receive(NodeId node) const;
+    const std::set<NodeId>& accused() const noexcept { return accused_; }
+    /// Null until it is known.
+    const Standing* of(NodeId node) const;
+    /// Whether every host that is not accused has told its standing, and before that its shards.
+    bool is_complete() const;
+    /// The ready hosts.
+    std::vector<Placement::Host> hosts() const;
+    /// The oldest ready host that is neither accused nor leaving.
+    NodeId advisor() const;
+    /// Who stays, apart from this node.
+    Remaining remaining() const;
+    /// Rises with every change of the above.
+    std::uint64_t version() const noexcept { return version_ + roster_.version(); }
+
+private:
+    struct Peer {
+        std::optional<Standing> standing;
+        std::uint64_t answered = 0;
+        bool is_silent = false;
+    };
+
+    Placement::Health health_of(NodeId node, const Peer& peer) const;
+
+    const GroupSettings& settings_;
+    Roster& roster_;
+    const Holdings& holdings_;
+    std::map<NodeId, Peer> peers_;
+    std::set<NodeId> accused_;
+    Standing own_;
+    std::uint64_t holdings_version_ = 0; ///< of own_
+    std::uint64_t hails_ = 0;
+    std::uint64_t version_ = 0;
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tenures.hpp"
+
+#include "base/split_mix64.hpp"
+#include <algorithm>
+
+namespace muster::sharding {
+namespace {
+
+/// The wait for a batch grows fourfold, so that a series of moves costs few messages per participant. Active
+/// senders do not wait for it, because the previous owner redirects them.
+constexpr std::chrono::milliseconds batch_after_min{10};
+constexpr std::chrono::milliseconds batch_after_max{640};
+/// Keeps a message far below the channel's limit.
+constexpr std::size_t routes_per_message = 4096;
+/// Other hosts may learn of a removal later, and a missing mark would make the sender repeat messages.
+constexpr unsigned absences_max = 5;
+
+void merge_marks(std::vector<Mark>& marks, const std::vector<Mark>& newer) {
+    for (const Mark& mark : newer) {
+        const auto at = std::ranges::lower_bound(marks, mark.node, {}, &Mark::node);
+        if (at == marks.end() || at->node != mark.node)
+            marks.insert(at, mark);
+        else
+            at->sequence = std::max(at->sequence, mark.sequence);
+    }
+}
+
+} // namespace
+
+Stamp stamp_of(FencingToken tenure) noexcept { return Stamp{SplitMix64(tenure.epoch)() + tenure.counter}; }
+
+Tenures::Tenures(const GroupSettings& settings, Roster& roster, Port& port)
+    : settings_(settings), roster_(roster), port_(port) {}
+
+const Tenures::Tenure* Tenures::find(Shard shard) const noexcept {
+    const auto at = tenures_.find(shard);
+    return at == tenures_.end() ? nullptr : &at->second;
+}
+
+void Tenures::start(Shard shard, FencingToken name, FencingToken since, std::vector<Mark> marks) {
+    std::ranges::sort(marks, {}, &Mark::node);
+    const FencingToken floor{settings_.epoch_floor + 1, 0};
+    tenures_.insert_or_assign(
+        shard, Tenure{name, since, {roster_.self(), settings_.instance}, std::move(marks), std::max(name, floor)});
+    // Later epochs must exceed this shard's, also if this node has missed its survey.
+    roster_.promise(std::max(roster_.promised(), name.epoch));
+    roster_.note_existence();
+    port_.open_queue(shard, stamp_of(name));
+}
+
+FencingToken Tenures::next_token(Shard shard) {
+    FencingToken& token = tenures_.at(shard).last_token;
+    ++token.counter;
+    return token;
+}
+
+const Tenures::Tenure& Tenures::update(Shard shard) {
+    Tenure& tenure = tenures_.at(shard);
+    merge_marks(tenure.marks, port_.handled(shard));
+    return tenure;
+}
+
+void Tenures::pass_on(Shard shard, FencingToken name, Participant heir) {
+    Tenure& tenure = tenures_.at(shard);
+    merge_marks(tenure.marks, port_.close_queue(shard));
+    tenure.name = name;
+    tenure.host = heir;
+    tenure.told.clear();
+    tell(roster_.self(), shard);
+}
+
+void Tenures::end_all() {
+    for (auto& [shard, tenure] : tenures_) {
+        if (is_here(tenure)) pass_on(shard, next_token(shard), {});
+        if (std::exchange(tenure.counts, false))
+            for (const auto& [id, entry] : roster_.entries()) tell(id, shard);
+    }
+    flush();
+}
+
+void Tenures::tell(NodeId node, Shard shard) {
+    if (!roster_.participant(node)) return;
+    const Tenure& tenure = tenures_.at(shard);
+    const auto mark = std::ranges::lower_bound(tenure.marks, node, {}, &Mark::node);
+    const std::uint64_t handled = mark != tenure.marks.end() && mark->node == node ? mark->sequence : 0;
+    Whereabouts& message = outgoing_[node];
+    message.routes.push_back({shard, tenure.name, tenure.since, tenure.host.node, handled});
+    if (message.routes.size() == routes_per_message) roster_.send(node, std::exchange(message, {}));
+}
+
+void Tenures::flush() {
+    for (auto& [node, message] : std::exchange(outgoing_, {}))
+        if (!message.routes.empty()) roster_.send(node, std::move(message));
+}
+
+void Tenures::announce(Shard shard, NodeId advisor, Instant now) {
+    if (std::exchange(tenures_.at(shard).is_announced, true)) return;
+    tell(roster_.self(), shard);
+    if (advisor != roster_.self()) tell(advisor, shard);
+    batch_.insert(shard);
+    if (batch_at_ != Instant::max()) return;
+    const bool continues = now < last_batch_at_ + std::max<Duration>(batch_after_, 10 * batch_after_min);
+    batch_after_ = std::clamp<Duration>(continues ? 4 * batch_after_ : Duration{}, batch_after_min, batch_after_max);
+    batch_at_ = now + batch_after_;
+}
+
+void Tenures::on_admitted(NodeId node) {
+    for (auto& [shard, tenure] : tenures_) {
+        tenure.told.erase(node);
+        if (is_here(tenure) && tenure.is_announced) tell(node, shard);
+    }
+    flush(); // ahead of this node's Standing
+}
+
+void Tenures::on_stray(NodeId sender, Shard shard) {
+    const auto at = tenures_.find(shard);
+    if (at != tenures_.end() && roster_.participant(sender) && at->second.told.insert(sender).second)
+        tell(sender, shard);
+}
+
+void Tenures::tell_departures(NodeId node) {
+    for (const auto& [shard, tenure] : tenures_)
+        if (!is_here(tenure) && tenure.counts) tell(node, shard);
+    flush();
+}
+
+bool Tenures::has_departures() const {
+    return std::ranges::any_of(tenures_,
+                               [this](const auto& one) { return !is_here(one.second) && one.second.counts; });
+}
+
+void Tenures::tend(Instant now) {
+    if (now >= batch_at_) {
+        batch_at_ = Instant::max();
+        last_batch_at_ = now;
+        // One that has moved on is told as well, since its heir may be out of a sender's reach.
+        for (const auto& [id, entry] : roster_.entries())
+            for (const Shard shard : batch_) tell(id, shard);
+        batch_.clear();
+    }
+    flush();
+}
+
+void Tenures::prune() {
+    std::map<NodeId, unsigned> absences;
+    const auto is_long_gone = [&](const Mark& mark) {
+        if (roster_.entries().contains(mark.node)) return false;
+        const auto before = absences_.find(mark.node);
+        return (absences[mark.node] = (before == absences_.end() ? 0 : before->second) + 1) > absences_max;
+    };
+    for (auto& [shard, tenure] : tenures_) {
+        if (is_here(tenure)) update(shard);
+        std::erase_if(tenure.marks, is_long_gone);
+        std::erase_if(tenure.told, [this](NodeId node) { return !roster_.participant(node); });
+    }
+    absences_ = std::move(absences);
+}
+
+std::vector<Sighting> Tenures::sightings() const {
+    std::vector<Sighting> all;
+    for (const auto& [shard, tenure] : tenures_)
+        if (tenure.counts) all.push_back({shard, tenure.name, tenure.host});
+    return all;
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Tenures: this host's first-hand knowledge of where shards are, and who has been told.
+#include "roster.hpp"
+#include <set>
+
+namespace muster::sharding {
+
+class Tenures {
+public:
+    /// The tenure that is here, or the one that followed it.
+    struct Tenure {
+        FencingToken name;
+        FencingToken since;
+        Participant host;
+        std::vector<Mark> marks; ///< ascending by node
+        FencingToken last_token;
+        std::set<NodeId> told{};
+        bool is_announced = false;
+        bool counts = true; ///< false: rounds may have moved the shard since
+    };
+
+    Tenures(const GroupSettings& settings, Roster& roster, Port& port);
+
+    /// Opens the shard's queue.
+    void start(Shard shard, FencingToken name, FencingToken since, std::vector<Mark> marks);
+    /// Above every token that the shard has had.
+    FencingToken next_token(Shard shard);
+    /// With the marks of the messages that have been handled here.
+    const Tenure& update(Shard shard);
+    /// Closes the shard's queue. `heir` may be nobody.
+    void pass_on(Shard shard, FencingToken name, Participant heir);
+    /// Ends all tenures without an heir, and tells everybody. No earlier knowledge is reported any more.
+    void end_all();
+
+    /// Tells this node and `advisor` at once, and the others in a batch.
+    void announce(Shard shard, NodeId advisor, Instant now);
+    void on_admitted(NodeId node);
+    /// The sender has used a tenure that is not here.
+    void on_stray(NodeId sender, Shard shard);
+    /// Tells a participant where the shards have gone.
+    void tell_departures(NodeId node);
+
+    void tend(Instant now);
+    Instant next_due() const noexcept { return batch_at_; }
+    /// Call it at long intervals. Drops the marks of nodes that have been no members for several calls.
+    void prune();
+
+    std::vector<Sighting> sightings() const;
+    /// Null if the shard has never been here.
+    const Tenure* find(Shard shard) const noexcept;
+    bool has_departures() const;
+
+private:
+    bool is_here(const Tenure& tenure) const noexcept { return tenure.host.node == roster_.self(); }
+    void tell(NodeId node, Shard shard);
+    void flush();
+
+    const GroupSettings& settings_;
+    Roster& roster_;
+    Port& port_;
+    std::map<Shard, Tenure> tenures_;
+    std::map<NodeId, Whereabouts> outgoing_; ///< until the next tend()
+    std::set<Shard> batch_;
+    Instant batch_at_ = Instant::max();
+    Instant last_batch_at_{};
+    Duration batch_after_{};
+    std::map<NodeId, unsigned> absences_; ///< calls of prune() in a row
+};
+
+} // namespace muster::sharding
