@@ -15,9 +15,9 @@ namespace {
 namespace json = boost::json;
 using testing::HasSubstr;
 
-constexpr std::string_view read_routes[] = {"/cluster/members",      "/cluster/why",   "/cluster/decisions",
-                                            "/cluster/reachability", "/cluster/peers", "/log-level",
-                                            "/openapi.json",         "/cluster/shards"};
+constexpr std::string_view read_routes[] = {"/cluster/members",      "/cluster/why",    "/cluster/decisions",
+                                            "/cluster/reachability", "/cluster/peers",  "/log-level",
+                                            "/openapi.json",         "/cluster/shards", "/cluster/versions"};
 
 TEST(ManagementServer, ShowsMembersInPekkosForm) {
     ManagedWorld world(3);
@@ -207,6 +207,21 @@ TEST(Probes, FollowTheNodesOwnState) {
     EXPECT_EQ(world.ask(get("/startup")).first, 200);
 }
 
+TEST(Probes, AWorkerThatIsStuckForItsTimeoutFailsAlive) {
+    ManagedWorld world(1, ManagedWorld::with_writes(), 2);
+    auto& worker = dynamic_cast<sim::Runtime&>(*world[0].daemon().workers()[1]);
+    worker.pause();
+    world.network.run_for(29s);
+    EXPECT_EQ(world.ask(get("/alive")).first, 200);
+    world.network.run_for(2s);
+    EXPECT_EQ(world.ask(get("/alive", ManagedWorld::write_token)),
+              std::pair(500, std::string{"Not Healthy\nworker 1 is stuck\n"}));
+    EXPECT_THAT(world.ask(get("/cluster/workers")).second, HasSubstr(R"("failed":true}])"));
+    worker.resume();
+    world.network.run_for(1s);
+    EXPECT_EQ(world.ask(get("/alive")).first, 200);
+}
+
 TEST(Probes, ACutOffMinorityIsAliveAndNotReady) {
     ManagedWorld world(3);
     world.links->cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
@@ -284,7 +299,7 @@ TEST(OpenApi, DescribesEveryRouteThatAnswers) {
     ManagedWorld world(1);
     const json::object document = json::parse(world.ask(get("/openapi.json")).second).as_object();
     const auto& paths = document.at("paths").as_object();
-    EXPECT_EQ(paths.size(), 16U);
+    EXPECT_EQ(paths.size(), 18U);
     for (const auto& [path, operations] : paths) {
         for (const auto& [method, operation] : operations.as_object()) {
             std::string name = method;
@@ -294,7 +309,8 @@ TEST(OpenApi, DescribesEveryRouteThatAnswers) {
                 at.replace(brace, std::string::npos, "x:1");
             if (at == "/cluster/domain-events") continue; // never ends
             const int status = world.ask(get(at, {}, name)).first;
-            EXPECT_TRUE(status == 200 || status == 401 || (status == 404 && at.ends_with("x:1")))
+            EXPECT_TRUE(status == 200 || status == 401 || (status == 404 && at.ends_with("x:1")) ||
+                        (status == 400 && at == "/cluster/owner"))
                 << name << ' ' << at << ' ' << status;
         }
     }

@@ -44,6 +44,7 @@ public:
     // As the functions of ClusterDaemonHandle. On a worker they send at once, and keep no order with the
     // tells that it has gathered.
     DaemonSnapshot snapshot() const;
+    TellResult tell(const Address& to, const Tell& message) const;
     TellRoute route(const Address& to) const;
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds timeout,
              Asker asker) const;
@@ -55,6 +56,12 @@ public:
     /// Makes async_leave() complete with `why` although the node leaves. The first call counts.
     void fail_leave(Error why) const;
     bool has_leave_failed() const;
+    /// Sets the function with which the service `name` logs what it loses, if the node stops or the process
+    /// exits before the service has finished. It runs once, on the Runtime's thread. An empty one removes it.
+    void on_exit(const std::string& name, UniqueFunction<void()> report) const;
+    /// Runs those functions now, because the process exits without waiting for the node. On the Runtime's
+    /// thread only.
+    void announce_exit() const;
     /// 1, 2, 3 and so on, per node.
     std::uint64_t next_number() const;
 

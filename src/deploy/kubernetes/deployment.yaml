@@ -19,7 +19,7 @@ spec:
       serviceAccountName: muster
       enableServiceLinks: false
       # Above exit-deadline: a graceful leave may have to wait for the split-brain resolver.
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: 150
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532
@@ -39,8 +39,8 @@ spec:
             - --listen=$(POD_IP):2551
             - --management-probe-listen=$(POD_IP):8559
             - --discovery=kubernetes:app=muster
-            # More than half of the replicas.
-            - --bootstrap-expect=3
+            # More than half of replicas plus maxSurge: a rollout runs six pods.
+            - --bootstrap-expect=4
             - --tls-secret=/etc/muster/tls/secret
             - --log-format=json
             - --status-interval=0s

@@ -30,8 +30,7 @@ Outlet::Peer& Outlet::peer_at(const Address& address) {
     return peers_.emplace(address, Peer{route.teller(), is_self}).first->second;
 }
 
-template <class Send>
-TellResult Outlet::send(Peer& peer, const Tell& tell, const Send& through_teller) {
+inline TellResult Outlet::send(Peer& peer, const Tell& tell) {
     if (loop_.is_stopped()) [[unlikely]]
         return TellResult::NoRoute;
     if (!is_flush_posted_) [[unlikely]]
@@ -40,21 +39,20 @@ TellResult Outlet::send(Peer& peer, const Tell& tell, const Send& through_teller
     if (peer.is_self)
         if (const auto told = local_.tell(tell)) return *told;
     if (!std::exchange(peer.has_gathered, true)) gathering_.push_back(&peer);
-    return through_teller(*peer.teller);
+    return peer.teller->tell(tell);
 }
 
-TellResult Outlet::tell(const Address& to, const Tell& tell) {
-    return send(peer_at(to), tell, [&](Teller& teller) { return teller.tell(tell); });
-}
+TellResult Outlet::tell(const Address& to, const Tell& tell) { return send(peer_at(to), tell); }
 
 TellResult Outlet::tell_actor(const ActorAddress& to, const Tell& tell) {
-    auto known = known_nodes_.find(&to.node());
+    const detail::ActorNode* const node = detail::ActorAccess::node(to);
+    auto known = known_nodes_.find(node);
     if (known == known_nodes_.end()) [[unlikely]] {
         Peer& peer = peer_at(to.node());
         if (known_nodes_.size() >= outlet_peers_max) known_nodes_.clear();
-        known = known_nodes_.emplace(&to.node(), KnownNode{to, &peer}).first;
+        known = known_nodes_.emplace(node, KnownNode{to, &peer}).first;
     }
-    return send(*known->second.peer, tell, [&](Teller& teller) { return teller.tell(tell); });
+    return send(*known->second.peer, tell);
 }
 
 void Outlet::tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) {
