@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 muster_sharding_lib = static_library('muster_sharding',
   files(
+    'entities/ending_shards.cpp',
     'entities/entities.cpp',
     'entities/entity_table.cpp',
     'entities/hosted_entities.cpp',

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of sharding: its protocols as values, and whole nodes in the simulated world.
 test('entities', executable('muster-entity-tests',
-    files('entities_test.cpp', 'entity_table_test.cpp', 'placement_test.cpp', 'singleton_test.cpp', 'topics_test.cpp', 'typed_sharding_test.cpp'),
+    files('entities_test.cpp', 'entity_table_test.cpp', 'placement_test.cpp', 'slow_hooks_test.cpp', 'singleton_test.cpp', 'topics_test.cpp', 'typed_sharding_test.cpp'),
     cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
   protocol: 'gtest', timeout: 120)
 group_tests = executable('muster-group-tests',
@@ -11,3 +11,6 @@ test('shard-groups', group_tests, protocol: 'gtest', suite: 'sharding', timeout:
 test('shards', executable('muster-shards-tests', files('shards_test.cpp'), cpp_args: test_args,
     dependencies: [muster_sharding, muster_sim_world, gtest, threads]),
   protocol: 'gtest', suite: 'sharding', timeout: 120)
+test('shard-moves', executable('muster-move-tests', files('availability_test.cpp', 'placed_entities_test.cpp'),
+    cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim_world, gtest, threads]),
+  protocol: 'gtest', suite: 'sharding', timeout: 300)

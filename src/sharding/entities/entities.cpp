@@ -3,7 +3,9 @@
 
 #include "../group/group_impl.hpp"
 #include "base/setting_limits.hpp"
+#include "ending_shards.hpp"
 #include "hosted_entities.hpp"
+#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <mutex>
@@ -36,6 +38,7 @@ public:
     result<void> start(ShardGroupOptions options) {
         // No shard begins before the group is known.
         const std::scoped_lock lock{shards_mutex_};
+        name = options.name;
         if (host_.create) hosted_.emplace(services, view_, options, host_);
         auto started = hosted_ ? ShardGroup::start(node_, std::move(options), shard_host())
                                : ShardGroup::start_proxy(node_, std::move(options));
@@ -61,10 +64,12 @@ public:
     }
 
     const NodeServices services;
+    std::string name;
     /// Entities may send while stop() waits for them, and from their destructors after it. So they check
     /// `is_running`, and do not read the optional that stop() resets.
     std::atomic<bool> is_running{false};
     const ShardGroup* group_address = nullptr;
+    sharding::EndingShards ending;
 
 private:
     ShardHost shard_host() {
@@ -79,10 +84,12 @@ private:
             host.async_begin = [self](ShardStart start) { return async_begin(self, std::move(start)); };
         else
             host.begin = [self](ShardStart start) { self->begin(std::move(start)); };
-        if (host_.before_end)
+        if (host_.before_end) {
             host.async_end = [self](std::size_t shard) { return async_end(self, shard); };
-        else
+            host.end_at_timeout = [self](std::size_t shard) { return self->end_at_timeout(shard); };
+        } else {
             host.end = [self](std::size_t shard) { return self->end(shard); };
+        }
         return host;
     }
 
@@ -105,24 +112,42 @@ private:
         self->begin(std::move(start));
     }
 
+    static boost::asio::awaitable<void> before_end(std::shared_ptr<Impl> self, std::size_t shard) {
+        auto call = self->host_.before_end(shard);
+        co_await std::move(call);
+    }
+
     static boost::asio::awaitable<std::string> async_end(std::shared_ptr<Impl> self, std::size_t shard) {
-        const FencingToken token = self->hosted_->token(shard);
+        const auto hook = self->ending.start(shard);
+        const auto executor = co_await boost::asio::this_coro::executor;
         std::exception_ptr failure;
         try {
-            co_await self->host_.before_end(shard);
+            auto call = boost::asio::co_spawn(sharding::EndingShards::marked(executor, hook),
+                                              before_end(self, shard), boost::asio::use_awaitable);
+            co_await std::move(call);
         } catch (...) {
             failure = std::current_exception();
         }
-        co_return self->finish_end(shard, token, failure);
+        // After a cancellation the entities belong to end_at_timeout() or stop(), or even to a later begin.
+        const auto cancellation = co_await boost::asio::this_coro::cancellation_state;
+        if (cancellation.cancelled() != boost::asio::cancellation_type::none)
+            throw ErrorException{Error{Errc::cancelled, "before_end"}};
+        co_return self->finish_end(shard, failure);
     }
 
-    std::string finish_end(std::size_t shard, FencingToken token, const std::exception_ptr& failure) {
+    std::string finish_end(std::size_t shard, const std::exception_ptr& failure) {
+        ending.finish(shard);
         const std::shared_lock lock{shards_mutex_};
-        if (has_stopped_ || hosted_->token(shard) != token) // the group has given up on this call
+        if (has_stopped_ || !hosted_->has_begun(shard))
             throw ErrorException{Error{Errc::cancelled, "before_end"}};
         if (!failure) return hosted_->end(shard);
         hosted_->discard(shard);
         std::rethrow_exception(failure);
+    }
+
+    std::string end_at_timeout(std::size_t shard) {
+        hosted_->note_end_timed_out(shard);
+        return finish_end(shard, nullptr);
     }
 
     std::chrono::milliseconds sweep_period() const {
@@ -203,7 +228,15 @@ void Entities::StartAsk::start(std::string_view key, const Tell& question, std::
     if (!impl->is_running)
         return asker->complete(Error{Errc::closed, "entities", "they have been destroyed"});
     const ShardGroup& group = *impl->group_address;
-    group.asks().start(group.shard_of(key), key, question, timeout, std::move(asker));
+    const std::size_t shard = group.shard_of(key);
+    if (impl->ending.would_deadlock(shard, asker)) [[unlikely]] {
+        impl->services.count("sharding.asks.refused.own_move");
+        return asker->complete(Error{Errc::invalid_argument,
+                                     "shard " + std::to_string(shard) + " of " + impl->name,
+                                     "it handles no message until this before_end has returned, so the ask "
+                                     "would wait for its own move; send a tell instead"});
+    }
+    group.asks().start(shard, key, question, timeout, std::move(asker));
 }
 
 } // namespace muster

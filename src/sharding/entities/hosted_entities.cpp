@@ -35,6 +35,12 @@ std::string HostedEntities::end(std::size_t shard) {
         [this](std::string_view key, const std::string& why) { note_thrown("save", key, why); });
 }
 
+void HostedEntities::note_end_timed_out(std::size_t shard) const {
+    node_.count("sharding.entities.before_end_timeouts");
+    node_.log(LogLevel::Warning, "sharding.before_end.timed_out",
+              {{"name", name_}, {"shard", std::to_string(shard)}});
+}
+
 void HostedEntities::discard(std::size_t shard) noexcept {
     if (const auto table = std::move(shards_[shard].table))
         add_to_size(-static_cast<std::int64_t>(table->size()));

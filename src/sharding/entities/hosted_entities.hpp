@@ -20,8 +20,8 @@ public:
 
     /// Throws ErrorException for a malformed state.
     void begin(ShardStart start);
-    /// The token of the shard's last begin.
-    FencingToken token(std::size_t shard) const noexcept { return shards_[shard].token; }
+    bool has_begun(std::size_t shard) const noexcept { return shards_[shard].table != nullptr; }
+    void note_end_timed_out(std::size_t shard) const;
     std::string end(std::size_t shard);
     /// Destroys the shard's entities without saving them.
     void discard(std::size_t shard) noexcept;
