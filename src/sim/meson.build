@@ -22,6 +22,7 @@ sim_world_sources = files(
   'world/checker/tells.cpp',
   'world/checker/versions.cpp',
   'world/discovery_scenario.cpp',
+  'world/hiccup_scenario.cpp',
   'world/host_faults.cpp',
   'world/load.cpp',
   'world/load_scenario.cpp',
@@ -41,6 +42,8 @@ sim_world_sources = files(
   'world/split_brain_scenario.cpp',
   'world/strangers.cpp',
   'world/timeline.cpp',
+  'world/worker_scenario.cpp',
+  'world/worker_sink.cpp',
   'world/world.cpp',
   'world/world_record.cpp',
 )

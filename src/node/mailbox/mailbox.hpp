@@ -38,6 +38,8 @@ struct Caller {
     explicit Caller(const boost::asio::any_io_executor& on) noexcept;
     const boost::asio::any_io_executor& executor;
     const void* thread;
+    /// A recipient sets it to let other work of an application's executor run after this call.
+    mutable bool yields = false;
 };
 
 /// A subclass is the recipient. It gets one call at a time, in order per sender.

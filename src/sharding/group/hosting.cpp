@@ -30,6 +30,14 @@ std::size_t Hosting::entities() const {
     return context_->host.entities && !context_->is_stopped ? context_->host.entities() : 0;
 }
 
+bool Hosting::waits_for_lease() const noexcept {
+    return std::ranges::any_of(queues_, [](const auto& queue) { return queue->waits_for_lease(); });
+}
+
+bool Hosting::has_waiting_messages() const noexcept {
+    return !std::ranges::all_of(queues_, [](const auto& queue) { return queue->is_empty(); });
+}
+
 void Hosting::retry() const {
     for (const auto& queue : queues_) queue->retry();
 }

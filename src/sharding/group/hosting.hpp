@@ -21,6 +21,8 @@ public:
     const RunTable& table() const noexcept { return context_->table; }
     std::size_t entities() const;
     HostQueue& queue_of(std::size_t shard) const noexcept { return *queues_[index_of(shard)]; }
+    bool waits_for_lease() const noexcept;
+    bool has_waiting_messages() const noexcept;
     /// Tries the messages again that wait for the lease.
     void retry() const;
     /// See ~ShardGroup.

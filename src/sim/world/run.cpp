@@ -2,6 +2,7 @@
 // Runs a Scenario: the faults, the application's tells, and an operator who restarts downed nodes.
 #include "aim.hpp"
 #include "discovery_scenario.hpp"
+#include "hiccup_scenario.hpp"
 #include "host_faults.hpp"
 #include "load.hpp"
 #include "promises.hpp"
@@ -118,7 +119,7 @@ public:
         strangers_.emplace(*world_);
         hosts_.emplace(*world_);
         if (s_.discovery) discovery_ = simulated_discovery(*world_, s_);
-        load_.emplace(*world_, s_.fault_time);
+        load_.emplace(*world_, s_);
         if (s_.shards != 0) shards_.emplace(*world_, s_);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
@@ -134,6 +135,8 @@ public:
     void schedule() {
         boot();
         for (const Fault& m : s_.faults) world_->after(m.at, [this, &m] { begin_when_due(m); });
+        if (const Fault* const link = the_broken_link(s_))
+            world_->after(link->at + broken_link_decided_within(s_), [this, link] { check_decided(*link); });
         every(operator_interval, [this] { operate(); });
         if (s_.tells_per_second > 0) every(1s, [this] { tell_some(); });
     }
@@ -151,6 +154,7 @@ public:
         telling_ = false;
         operating_ = false;
         world_->run_for(2s);
+        load_->finish();
         world_->checker().at_rest();
         world_->checker().expect_reachable(false);
         lasted_ = world_->elapsed();
@@ -196,6 +200,7 @@ private:
             if (s_.seed % 2 == 0) cluster.gossip_open_link_probability = classic.gossip_open_link_probability;
         }
         cluster.failure_detector = FailureDetectorSettings::preset(s_.detection).value();
+        config.daemon.workers = s_.workers;
         cluster.bootstrap_expect = s_.bootstrap_expect;
         if (s_.data_centers > 1)
             cluster.multi_dc.self_data_center = fmt::format("dc{}", node % s_.data_centers);
@@ -317,8 +322,31 @@ private:
     // --- faults
 
     void begin_when_due(const Fault& m) {
+        if (m.in_phase) return begin_in_phase(m, *m.in_phase);
         if (!m.after_hand_over) return begin(m);
         shards_->on_next_end([this, &m] { world_->after(*m.after_hand_over, [this, &m] { begin(m); }); });
+    }
+
+    /// The task keeps the phase open until the fault has begun.
+    void begin_in_phase(const Fault& m, ShutdownPhase phase) {
+        World::Node& node = (*world_)[m.nodes.front()];
+        if (!node.running()) return;
+        auto task = [this, &m, runtime = node.runtime.get()](UniqueFunction<void()> done) {
+            world_->after(0s, [this, &m] { begin(m); });
+            runtime->schedule(runtime->monotonic_now() + 1us, std::move(done));
+        };
+        node.daemon().add_shutdown_task(phase, fmt::format("fault-{}", &m - s_.faults.data()), task);
+    }
+
+    void check_decided(const Fault& link) {
+        const auto has_stopped = [this](std::size_t n) {
+            return !(*world_)[n].running() || (*world_)[n].lives > 1;
+        };
+        const bool first = has_stopped(link.nodes[0]);
+        if (first == has_stopped(link.others[0]))
+            world_->checker().report("link-undecided",
+                                     fmt::format("nodes {} and {} {}", link.nodes[0], link.others[0],
+                                                 first ? "have both stopped" : "both still run"));
     }
 
     void begin(const Fault& m) {
@@ -334,7 +362,11 @@ private:
         case Kind::Crash:
         case Kind::PowerOff: kill(m); break;
         case Kind::Leave:
-            for (const std::size_t n : m.nodes) leave(n, m.length);
+            for (const std::size_t n : m.nodes) {
+                leave(n, m.length);
+                for (const std::size_t by : m.others)
+                    if (has_joined(by)) (*world_)[by].daemon().leave((*world_)[n].address);
+            }
             break;
         case Kind::Pause:
             for (const std::size_t n : m.nodes) world_->pause(n, m.length);
@@ -356,6 +388,7 @@ private:
             break;
         case Kind::Flood: flood(m.nodes[0], m.nodes[1], m.amount, world_->now() + m.length); break;
         case Kind::Saturate:
+        case Kind::WorkerStall:
         case Kind::Busy: load_->begin(m); break;
         case Kind::RollingRestart: roll(m); break;
         case Kind::Reset: reset(m.nodes); break;
@@ -428,8 +461,7 @@ private:
     void flood(std::size_t from, std::size_t to, std::int64_t per_second, Instant until) {
         if (world_->now() >= until || is_calm_) return;
         if (has_joined(from) && !(*world_)[from].runtime->paused())
-            for (std::int64_t i = 0; i < per_second / 4 + 1; ++i)
-                world_->checker().tell(from, to, flood_bytes);
+            for (std::int64_t i = 0; i < per_second / 4 + 1; ++i) load_->tell(from, to, flood_bytes);
         world_->after(250ms, [this, from, to, per_second, until] { flood(from, to, per_second, until); });
     }
 
@@ -901,7 +933,7 @@ private:
             for (std::uint32_t i = 0; i < s_.tells_per_second; ++i) {
                 const auto to = static_cast<std::size_t>(random_.below(s_.nodes));
                 const bool large = s_.large_tells && random_.chance(1, large_every);
-                if (to != from) world_->checker().tell(from, to, large ? large_bytes : 64);
+                if (to != from) load_->tell(from, to, large ? large_bytes : 64);
             }
         }
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/world/scenario.hpp>
 
+#include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
 #include "promises.hpp"
 #include "shards/expectations.hpp"
@@ -56,6 +57,7 @@ constexpr std::array kind_names = {
     std::pair{Kind::Freeze, std::string_view("freeze")},
     std::pair{Kind::StaleDns, std::string_view("stale-dns")},
     std::pair{Kind::Heal, std::string_view("heal")},
+    std::pair{Kind::WorkerStall, std::string_view("worker-stall")},
 };
 
 /// No silence shorter than this leads to a decision. The classic detectors accept three seconds. The others
@@ -95,6 +97,7 @@ bool is_harmless(const Scenario& s, const Fault& m) {
     case Kind::Reset:
     case Kind::Flood:
     case Kind::Saturate:
+    case Kind::WorkerStall:
     case Kind::Claimant:
     case Kind::WrongAddress:
     case Kind::Expiry:
@@ -275,6 +278,12 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
         std::iota(all.begin(), all.end(), std::size_t{0});
         return all;
     }
+    if (const Fault* const link = the_broken_link(*this)) {
+        std::vector<std::size_t> others;
+        for (std::size_t i = 0; i < nodes; ++i)
+            if (i != link->nodes[0] && i != link->others[0]) others.push_back(i);
+        return others;
+    }
     std::vector<bool> touched(nodes, false);
     bool harmless = true;
     bool clean = true;
@@ -286,6 +295,7 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
         if (m.kind == Kind::Flood || m.kind == Kind::Reset || m.kind == Kind::Stuck ||
             m.kind == Kind::Claimant || m.kind == Kind::WrongAddress || m.kind == Kind::Expiry ||
             m.kind == Kind::ClockOff || m.kind == Kind::ForgedReset || m.kind == Kind::Saturate ||
+            m.kind == Kind::WorkerStall ||
             ((m.kind == Kind::Overload || m.kind == Kind::Busy) && is_harmless(*this, m)))
             continue;
         const bool first_is_actor = m.kind == Kind::Down;
@@ -332,6 +342,7 @@ bool Scenario::has_regular_heartbeats() const {
         case Kind::Leave:
         case Kind::RollingRestart:
         case Kind::Down:
+        case Kind::WorkerStall:
         case Kind::Claimant:
         case Kind::WrongAddress:
         case Kind::Expiry:
@@ -363,6 +374,7 @@ result<void> Scenario::validate() const {
         return wrong("detection", "use local, lan, wan or classic");
     if (socket_buffer_bytes != 0 && socket_buffer_bytes < 4096)
         return wrong("socket_buffer_bytes", "use at least 4096, or 0 for the default");
+    if (workers > 16) return wrong("workers", "use 0 to 16");
     if (bootstrap_expect > nodes) return wrong("bootstrap_expect", "use 0 to the number of nodes");
     if (supervisor > Duration::zero() && seed_nodes < 2)
         return wrong("supervisor", "use at least two seed_nodes: a lone seed bootstraps at every start");
@@ -410,11 +422,15 @@ result<void> Scenario::validate() const {
             return wrong(subject, "use an amount of a microsecond to 100 ms (in ns)");
         if (m.kind == Kind::ClockOff && std::abs(m.amount) > clock_off_max)
             return wrong(subject, fmt::format("use {} hours at most", clock_off_max));
+        if (m.kind == Kind::WorkerStall && std::cmp_greater_equal(m.amount, workers))
+            return wrong(subject, "use an amount below the scenario's number of workers");
         if (m.kind == Kind::StaleDns && m.amount > 2) return wrong(subject, "use an amount of 0, 1 or 2");
         if (m.kind == Kind::Freeze && Duration(m.amount) > m.length / std::ssize(m.nodes))
             return wrong(subject, "use an amount (in ns) that lets all nodes pause within the length");
         if (m.lead && (m.kind == Kind::Start || m.kind == Kind::Expiry || m.kind == Kind::StaleDns))
             return wrong(subject, "remove lead: this kind of fault does not support it");
+        if (m.in_phase && (m.lead || m.after_hand_over))
+            return wrong(subject, "use only one of in_phase, lead and after_hand_over");
         if (m.lead && (*m.lead < seconds(-60) || *m.lead > seconds(60)))
             return wrong(subject, "use a lead of at most a minute");
         if (m.kind == Kind::Expiry && !certificates)

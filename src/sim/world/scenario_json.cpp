@@ -34,6 +34,7 @@ json::object to_object(const Fault& m) {
     if (m.amount != 0) o["amount"] = m.amount;
     if (m.lead) o["lead_us"] = *m.lead / std::chrono::microseconds(1);
     if (m.after_hand_over) o["after_hand_over_us"] = *m.after_hand_over / std::chrono::microseconds(1);
+    if (m.in_phase) o["in_phase"] = to_string(*m.in_phase);
     return o;
 }
 
@@ -59,6 +60,7 @@ json::object to_object(const Scenario& s) {
     if (s.certificates) o["certificates"] = true;
     if (s.association_bytes_max != 0) o["association_bytes_max"] = s.association_bytes_max;
     if (s.socket_buffer_bytes != 0) o["socket_buffer_bytes"] = s.socket_buffer_bytes;
+    if (s.workers != 0) o["workers"] = s.workers;
     if (s.shards != 0) o["shards"] = s.shards;
     if (s.shard_proxies != 0) o["shard_proxies"] = s.shard_proxies;
     if (s.sticky_shards) o["sticky_shards"] = true;
@@ -191,7 +193,13 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.integer("amount", m.amount);
     fields.microseconds("lead_us", m.lead);
     fields.microseconds("after_hand_over_us", m.after_hand_over);
+    std::string phase;
+    fields.text("in_phase", phase);
     fields.done();
+    m.in_phase = parse_shutdown_phase(phase);
+    if (!phase.empty() && !m.in_phase)
+        bad(where + ".in_phase",
+            fmt::format("'{}' is no shutdown phase; use one such as cluster-exiting", phase));
     const auto parsed = parse_fault_kind(kind);
     if (!parsed) bad(where + ".kind", fmt::format("unknown value '{}'", kind));
     m.kind = *parsed;
@@ -236,6 +244,7 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("tells_per_second", s.tells_per_second);
     fields.integer("association_bytes_max", s.association_bytes_max);
     fields.integer("socket_buffer_bytes", s.socket_buffer_bytes);
+    fields.integer("workers", s.workers);
     fields.integer("shards", s.shards);
     fields.integer("shard_proxies", s.shard_proxies);
     fields.boolean("sticky_shards", s.sticky_shards);

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios by name, and faults in words.
 #include "discovery_scenario.hpp"
+#include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
 #include "shards/drawing.hpp"
 #include "split_brain_scenario.hpp"
 #include "text.hpp"
+#include "worker_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
@@ -127,6 +129,14 @@ constexpr std::array named_scenarios = {
     Named{"supervised-restart", make_supervised_restart},
     Named{"bad-discovery", make_bad_discovery},
     Named{"stale-dns", make_stale_dns},
+    Named{"broken-link", make_broken_link},
+    Named{"paused-leave", make_paused_leave},
+    Named{"stalled-worker", make_stalled_worker},
+    Named{"shards-on-workers",
+          [](Scenario& s) {
+              draw_shards(s);
+              add_workers(s);
+          }},
 };
 
 // --- faults in words
@@ -165,7 +175,10 @@ std::string describe(const Fault& m) {
     case Kind::Start: return fmt::format("first start: {}", who);
     case Kind::Crash: return fmt::format("crash: {}{}", who, name_return(m, "restart"));
     case Kind::PowerOff: return fmt::format("power off: {}{}", who, name_return(m, "power on"));
-    case Kind::Leave: return fmt::format("leave: {}{}", who, name_return(m, "rejoin"));
+    case Kind::Leave:
+        return fmt::format("leave: {}{}{}", who,
+                           m.others.empty() ? "" : "; asked at " + name_one(m.others, 0),
+                           name_return(m, "rejoin"));
     case Kind::Pause: return fmt::format("pause: {}", who);
     case Kind::Stutter:
         return fmt::format("stutter: {}; alternately paused and running for {}", who, short_time(amount));
@@ -196,6 +209,7 @@ std::string describe(const Fault& m) {
     case Kind::Blackout: return fmt::format("blackout: {}", who);
     case Kind::Freeze: return fmt::format("freeze: {}; {} apart", who, short_time(amount));
     case Kind::StaleDns: return fmt::format("stale DNS after the next start: {}", who);
+    case Kind::WorkerStall: return fmt::format("stalled worker: {}; worker {}", who, m.amount);
     case Kind::Heal: return fmt::format("heal: link faults of {}", who);
     case Kind::ProxyRestart: return fmt::format("proxy restarts: {}", who);
     case Kind::Overload: return fmt::format("overload: {}; {} per message", who, short_time(amount));
@@ -227,6 +241,7 @@ std::string describe_with_times(const Fault& m) {
         m.lead              ? fmt::format("{} {} the first Down from ", short_time(std::chrono::abs(*m.lead)),
                              *m.lead < Duration::zero() ? "after" : "before")
         : m.after_hand_over ? short_time(*m.after_hand_over) + " after the first hand-over from "
+        : m.in_phase        ? fmt::format("in {} from ", to_string(*m.in_phase))
                             : "at ";
     return fmt::format("{}{}{}, {}", aim, short_time(m.at), lasts ? " for " + short_time(m.length) : "",
                        describe(m));

@@ -2,6 +2,8 @@
 #include "entities.hpp"
 
 #if __has_include(<muster/sharding/entities.hpp>)
+#include "workers.hpp"
+
 #include <atomic>
 #include <csignal>
 #include <cstring>
@@ -26,6 +28,7 @@ struct Numbered {
 
 /// What one process saw of a shard, from one begin on.
 struct Tenure {
+    mutable std::mutex mutex; ///< between the shard's worker and report()
     std::size_t shard = 0;
     muster::FencingToken token;
     std::int64_t began_ns = 0;
@@ -50,6 +53,7 @@ class Recorder final : public muster::Entity {
 public:
     Recorder(Tenure& tenure, const muster::EntityStart& start, std::size_t padding)
         : tenure_(tenure), padding_(padding) {
+        const std::lock_guard lock{tenure.mutex};
         tenure.origin = start.origin;
         if (start.origin != muster::StateOrigin::HandedOver) return;
         if (start.state.size() >= sizeof tenure.remembered)
@@ -58,11 +62,12 @@ public:
     }
 
     void receive(const muster::Delivery& message) override {
+        const std::lock_guard lock{tenure_.mutex};
         // A freeze may fall between the check of the lease and this call, but not before the previous call.
         tenure_.active_ns = std::exchange(tenure_.delivery_ns, now_ns());
         ++tenure_.handled;
         if (message.is_question()) {
-            message.reply(muster::text("ok"));
+            message.reply(muster::text(message.text()));
             return;
         }
         Numbered tell;
@@ -122,6 +127,16 @@ public:
 
     std::size_t running() const { return entities_.group().status().running.size(); }
 
+    /// Keeps this many asks in flight, each to the next entity. 0 lets them end.
+    void keep_asking(std::size_t in_flight) {
+        asks_.wanted = in_flight;
+        while (asks_.in_flight < in_flight) ask_next();
+    }
+
+    json::object asks() const {
+        return {{"in_flight", asks_.in_flight}, {"replied", asks_.replied}, {"failures", asks_.failures}};
+    }
+
     /// Prints "answers" when every entity has replied or failed.
     void ask_all(Print print) {
         const auto left = std::make_shared<std::size_t>(keys_.size());
@@ -135,8 +150,10 @@ public:
 
     json::object report() const {
         const std::lock_guard lock{mutex_};
+        const std::lock_guard tenures_lock{tenures_mutex_};
         json::array tenures;
         for (const Tenure& t : tenures_) {
+            const std::lock_guard tenure_lock{t.mutex};
             const auto seen = seen_running_ns_.find({t.shard, t.token});
             tenures.push_back(json::object{
                 {"shard", t.shard},
@@ -161,14 +178,37 @@ private:
         host.before_begin = [this](std::size_t shard, muster::FencingToken token) {
             return begin(shard, token);
         };
+        set_on_workers(host, !workers_of(node).empty());
         return muster::Entities::start(node, {.name = "recorders", .count = keys_.size()}, std::move(host))
             .value();
     }
 
     boost::asio::awaitable<void> begin(std::size_t shard, muster::FencingToken token) {
-        current_[shard] =
-            &tenures_.emplace_back(Tenure{.shard = shard, .token = token, .began_ns = now_ns()});
+        const std::lock_guard lock{tenures_mutex_};
+        Tenure& tenure = tenures_.emplace_back();
+        tenure.shard = shard;
+        tenure.token = token;
+        tenure.began_ns = now_ns();
+        current_[shard] = &tenure;
         co_return;
+    }
+
+    /// A failure lowers the number in flight, which also bounds the list of failures.
+    void ask_next() {
+        const std::string& key = keys_[asks_.sent % keys_.size()];
+        const std::string number = std::to_string(asks_.sent++);
+        ++asks_.in_flight;
+        entities_.async_ask(
+            key, muster::text(number), 50s, [this, number](const muster::result<muster::Answer>& reply) {
+                --asks_.in_flight;
+                if (!reply || reply->payload.text() != number) {
+                    asks_.failures.emplace_back(reply ? "ask " + number + " got another's reply"
+                                                      : reply.error().message());
+                    return;
+                }
+                ++asks_.replied;
+                if (asks_.in_flight < asks_.wanted) ask_next();
+            });
     }
 
     /// Sends to each shard in turn. A refused tell is repeated, so the accepted ones have no gaps.
@@ -196,11 +236,21 @@ private:
         }
     }
 
+    struct Asks {
+        std::size_t wanted = 0;
+        std::size_t in_flight = 0;
+        std::uint64_t sent = 0;
+        std::uint64_t replied = 0;
+        json::array failures;
+    };
+
+    Asks asks_; ///< on the loop's thread
     const std::uint64_t sender_;
     std::vector<std::string> keys_; ///< by shard
     mutable std::mutex mutex_;      ///< guards the next two
     std::vector<std::uint64_t> queued_;
     std::map<std::pair<std::size_t, muster::FencingToken>, std::int64_t> seen_running_ns_;
+    mutable std::mutex tenures_mutex_;
     std::deque<Tenure> tenures_;
     std::vector<Tenure*> current_; ///< by shard
     muster::Entities entities_;
@@ -217,7 +267,10 @@ std::optional<json::object> EntityLoad::answer(std::string_view command, const j
     }
     if (!host_) return std::nullopt;
     if (command == "shards") return json::object{{"running", host_->running()}};
-    if (command == "ask_entities")
+    if (command == "asks") return host_->asks();
+    if (command == "keep_asking")
+        host_->keep_asking(json::value_to<std::size_t>(arguments.at("in_flight")));
+    else if (command == "ask_entities")
         host_->ask_all(print_);
     else if (command == "stop_entities")
         host_->stop_sending();

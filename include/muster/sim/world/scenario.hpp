@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <muster/error.hpp>
+#include <muster/node/coordinated_shutdown.hpp>
 #include <muster/sim/world/recorder.hpp>
 #include <muster/time.hpp>
 #include <optional>
@@ -64,11 +65,14 @@ struct Fault {
         StaleDns, ///< nodes get a new IP address at their next start. For `length` from then, their names
                   ///< resolve to an address that refuses (`amount` 0) or is silent (1), or do not resolve (2)
         Heal,     ///< ends the link faults in force whose `nodes` include one of nodes
+        WorkerStall, ///< the worker number `amount` of nodes is stuck in one call for `length`
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};
     std::vector<std::size_t> nodes;
-    std::vector<std::size_t> others; ///< Partition, OneWay, Reject, ForgedReset: none is all the rest
+    /// Partition, OneWay, Reject, ForgedReset: none is all the rest. Leave: the members that are also given
+    /// the command, so that the node becomes Leaving before its hand-over.
+    std::vector<std::size_t> others;
     Duration length{};
     std::int64_t amount = 0;
     /// Aims the fault: it begins this long before the first member is marked Down after `at`, or not at all
@@ -77,6 +81,9 @@ struct Fault {
     /// Aims the fault: it begins this long after the first shard that ends from `at` on, or not at all if
     /// none does. Whole microseconds, up to a minute. Needs Scenario::shards.
     std::optional<Duration> after_hand_over{};
+    /// Aims the fault: it begins when the process that runs on nodes[0] at `at` enters this phase of its
+    /// shutdown, or not at all if it never does.
+    std::optional<ShutdownPhase> in_phase{};
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;
@@ -143,6 +150,8 @@ struct Scenario {
     bool sticky_shards = false;         ///< ShardPlacement::Sticky, as of a singleton
     std::size_t entity_state_bytes = 0; ///< padding in the state of each entity; at most 1 MiB
     Duration shard_hooks{};             ///< the begin and end of a shard take up to that long; at most 1 s
+    /// DaemonConfig::workers of every node, up to 16. They send and handle the tells, and run the shards.
+    std::size_t workers = 0;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
