@@ -37,6 +37,7 @@ sim_world_sources = files(
   'world/shards/expectations.cpp',
   'world/shards/history.cpp',
   'world/shards/host.cpp',
+  'world/shards/move_steps.cpp',
   'world/shards/workload.cpp',
   'world/shrink.cpp',
   'world/split_brain_scenario.cpp',

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world/scenario.hpp>
+#include <set>
 
 namespace muster::sim::test {
 namespace {
@@ -51,6 +52,36 @@ TEST(SimShards, AnAimedFaultBeginsOnlyAfterAHandOver) {
     EXPECT_EQ(run(scenario).broken, "shard-two-owners");
 }
 
+TEST(SimShards, AFaultCanHitTheNodeThatTakesAStep) {
+    const auto run_with = [](const char* step) {
+        Scenario scenario = frozen_owner("keep-majority");
+        scenario.nodes = 4;
+        Fault crash{5s, Fault::Kind::Crash, {0}, {}, {}, 0};
+        crash.after_hand_over = 0s;
+        crash.step = step;
+        crash.hits_actor = true;
+        scenario.faults = {crash, {6s, Fault::Kind::Start, {3}, {}, {}, 0}};
+        const Outcome outcome = run(scenario);
+        EXPECT_TRUE(outcome.ok()) << step << ": " << outcome.detail;
+        return outcome.trace_hash;
+    };
+    // Without a fault no offer is aborted, so that aim is the undisturbed run.
+    const std::set hashes{run_with("offer"), run_with("accept"), run_with("commit"), run_with("arrival"),
+                          run_with("abort")};
+    EXPECT_EQ(hashes.size(), 5U);
+}
+
+TEST(SimShards, DrawnMovesAimAtEveryStepAndSurviveJson) {
+    std::set<std::string> steps;
+    for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+        const Scenario scenario = Scenario::named("shard-moves", 7, seed).value();
+        ASSERT_EQ(Scenario::from_json(scenario.to_json()).value(), scenario) << seed;
+        for (const Fault& fault : scenario.faults)
+            if (!fault.step.empty()) steps.insert(fault.step);
+    }
+    EXPECT_EQ(steps.size(), 7U);
+}
+
 TEST(SimShards, ASeedGivesTheSameRun) {
     EXPECT_EQ(run(drawn_shards(2)).trace_hash, run(drawn_shards(2)).trace_hash);
 }
@@ -69,11 +100,15 @@ TEST(SimShards, DrawnScenariosAreValidAndSurviveJson) {
 }
 
 TEST(SimShards, RejectsSettingsOutOfRange) {
-    for (const char* text :
-         {R"({"shards": 65})", R"({"shards": 1, "data_centers": 2})", R"({"shard_hooks_ms": 1001})",
-          R"({"entity_state_bytes": 1048577})",
-          R"({"faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0}]})",
-          R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": -1}]})"})
+    for (
+        const char* text :
+        {R"({"shards": 65})", R"({"shards": 1, "data_centers": 2})", R"({"shard_hooks_ms": 1001})",
+         R"({"entity_state_bytes": 1048577})", R"({"failing_begins_permille": 501})",
+         R"({"balanced_shards": true, "sticky_shards": true})",
+         R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0, "step": "x"}]})",
+         R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "hits_actor": true}]})",
+         R"({"faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0}]})",
+         R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": -1}]})"})
         EXPECT_FALSE(Scenario::from_json(text)) << text;
 }
 

@@ -6,11 +6,13 @@
 #include "host_faults.hpp"
 #include "load.hpp"
 #include "promises.hpp"
+#include "shards/move_steps.hpp"
 #include "shards/workload.hpp"
 #include "strangers.hpp"
 #include "text.hpp"
 #include "tls/authority.hpp"
 #include <algorithm>
+#include <deque>
 #include <fmt/format.h>
 #include <map>
 #include <muster/buffer.hpp>
@@ -118,6 +120,7 @@ public:
         world_.emplace(options());
         strangers_.emplace(*world_);
         hosts_.emplace(*world_);
+        steps_.emplace(*world_);
         if (s_.discovery) discovery_ = simulated_discovery(*world_, s_);
         load_.emplace(*world_, s_);
         if (s_.shards != 0) shards_.emplace(*world_, s_);
@@ -143,7 +146,7 @@ public:
 
     void run() {
         schedule();
-        world_->run_for(s_.fault_time);
+        run_faults();
         calm();
         world_->run_for(s_.quiet);
         // Scenarios with shards have hardly any quiet time, and no nodes at all would agree, too.
@@ -201,6 +204,8 @@ private:
         }
         cluster.failure_detector = FailureDetectorSettings::preset(s_.detection).value();
         config.daemon.workers = s_.workers;
+        if (s_.balanced_shards && random_.chance(1, 3))
+            cluster.app_version = AppVersion::parse("2.0.0").value();
         cluster.bootstrap_expect = s_.bootstrap_expect;
         if (s_.data_centers > 1)
             cluster.multi_dc.self_data_center = fmt::format("dc{}", node % s_.data_centers);
@@ -321,7 +326,27 @@ private:
 
     // --- faults
 
+    void run_faults() {
+        const Instant end = world_->now() + s_.fault_time;
+        const auto poll = [this] {
+            steps_->poll();
+            return false;
+        };
+        if (std::ranges::any_of(s_.faults, [](const Fault& m) { return !m.step.empty(); }))
+            world_->run_until(poll, s_.fault_time);
+        world_->run_for(end - world_->now());
+    }
+
+    void begin_after_step(const Fault& m, const MoveStep& step) {
+        steps_->on_next(step, [this, &m](std::size_t actor) {
+            Fault& aimed = aimed_.emplace_back(m);
+            if (m.hits_actor) aimed.nodes = {actor};
+            world_->after(m.after_hand_over.value_or(0s), [this, &aimed] { begin(aimed); });
+        });
+    }
+
     void begin_when_due(const Fault& m) {
+        if (const MoveStep* const step = find_move_step(m.step)) return begin_after_step(m, *step);
         if (m.in_phase) return begin_in_phase(m, *m.in_phase);
         if (!m.after_hand_over) return begin(m);
         shards_->on_next_end([this, &m] { world_->after(*m.after_hand_over, [this, &m] { begin(m); }); });
@@ -351,7 +376,7 @@ private:
 
     void begin(const Fault& m) {
         if (is_calm_) return;
-        if (shards_) shards_->burst();
+        if (shards_) shards_->meet(m);
         note(m);
         const Duration since_disturbed = world_->now() - std::exchange(disturbed_at_, world_->now());
         ++begun_;
@@ -965,6 +990,8 @@ private:
     std::optional<World> world_;
     std::optional<Strangers> strangers_;
     std::optional<HostFaults> hosts_;
+    std::optional<StepWatch> steps_;
+    std::deque<Fault> aimed_; ///< those that a step has set off
     std::shared_ptr<Discovery> discovery_;
     std::size_t strangers_made_ = 0;
     const std::shared_ptr<const tls::Credentials> secret_ = s_.tls ? secret_of('a') : nullptr;

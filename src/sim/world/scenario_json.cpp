@@ -34,6 +34,8 @@ json::object to_object(const Fault& m) {
     if (m.amount != 0) o["amount"] = m.amount;
     if (m.lead) o["lead_us"] = *m.lead / std::chrono::microseconds(1);
     if (m.after_hand_over) o["after_hand_over_us"] = *m.after_hand_over / std::chrono::microseconds(1);
+    if (!m.step.empty()) o["step"] = m.step;
+    if (m.hits_actor) o["hits_actor"] = true;
     if (m.in_phase) o["in_phase"] = to_string(*m.in_phase);
     return o;
 }
@@ -64,6 +66,8 @@ json::object to_object(const Scenario& s) {
     if (s.shards != 0) o["shards"] = s.shards;
     if (s.shard_proxies != 0) o["shard_proxies"] = s.shard_proxies;
     if (s.sticky_shards) o["sticky_shards"] = true;
+    if (s.balanced_shards) o["balanced_shards"] = true;
+    if (s.failing_begins_permille != 0) o["failing_begins_permille"] = s.failing_begins_permille;
     if (s.entity_state_bytes != 0) o["entity_state_bytes"] = s.entity_state_bytes;
     if (s.shard_hooks != Duration{}) o["shard_hooks_ms"] = to_ms(s.shard_hooks);
     if (s.idle_timeout != Duration{}) o["idle_timeout_ms"] = to_ms(s.idle_timeout);
@@ -193,6 +197,8 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.integer("amount", m.amount);
     fields.microseconds("lead_us", m.lead);
     fields.microseconds("after_hand_over_us", m.after_hand_over);
+    fields.text("step", m.step);
+    fields.boolean("hits_actor", m.hits_actor);
     std::string phase;
     fields.text("in_phase", phase);
     fields.done();
@@ -248,6 +254,8 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("shards", s.shards);
     fields.integer("shard_proxies", s.shard_proxies);
     fields.boolean("sticky_shards", s.sticky_shards);
+    fields.boolean("balanced_shards", s.balanced_shards);
+    fields.integer("failing_begins_permille", s.failing_begins_permille);
     fields.integer("entity_state_bytes", s.entity_state_bytes);
     fields.duration("shard_hooks_ms", s.shard_hooks);
     fields.duration("idle_timeout_ms", s.idle_timeout);

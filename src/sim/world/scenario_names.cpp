@@ -131,6 +131,7 @@ constexpr std::array named_scenarios = {
     Named{"stale-dns", make_stale_dns},
     Named{"broken-link", make_broken_link},
     Named{"paused-leave", make_paused_leave},
+    Named{"shard-moves", draw_shard_moves},
     Named{"stalled-worker", make_stalled_worker},
     Named{"shards-on-workers",
           [](Scenario& s) {
@@ -238,8 +239,11 @@ std::string describe_with_times(const Fault& m) {
         m.kind == Crash || m.kind == PowerOff || m.kind == Leave || m.kind == RollingRestart;
     const bool lasts = m.length > Duration::zero() && !says_length;
     const std::string aim =
-        m.lead              ? fmt::format("{} {} the first Down from ", short_time(std::chrono::abs(*m.lead)),
+        m.lead ? fmt::format("{} {} the first Down from ", short_time(std::chrono::abs(*m.lead)),
                              *m.lead < Duration::zero() ? "after" : "before")
+        : m.after_hand_over && !m.step.empty()
+            ? fmt::format("{} after the first {}{} from ", short_time(*m.after_hand_over), m.step,
+                          m.hits_actor ? ", on its node," : "")
         : m.after_hand_over ? short_time(*m.after_hand_over) + " after the first hand-over from "
         : m.in_phase        ? fmt::format("in {} from ", to_string(*m.in_phase))
                             : "at ";

@@ -55,6 +55,7 @@ namespace muster::sim {
 /// - shard-suspended: a lease expired although only one other node died, or one node stalled for 2 s
 /// - shard-leave-failed: a leave reported an error although no fault occurred and another host stayed
 /// - shard-unavailable: at rest, an entity does not answer
+/// - shard-stalled: beside one failed node, an ask or a hand-over between healthy nodes took over 5 s
 /// - entity-order: a message reached its entity twice, or after a later one from the same sender
 /// - entity-lost: a tell is missing or an ask failed, although nodes only joined and left
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its

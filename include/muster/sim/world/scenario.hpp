@@ -84,6 +84,10 @@ struct Fault {
     /// Aims the fault: it begins when the process that runs on nodes[0] at `at` enters this phase of its
     /// shutdown, or not at all if it never does.
     std::optional<ShutdownPhase> in_phase{};
+    /// With `after_hand_over`: its time counts from this step of a move instead of a shard's end. One of
+    /// "offer", "accept", "commit", "arrival", "resend", "abort" and "survey".
+    std::string step{};
+    bool hits_actor = false; ///< the node that takes `step` replaces `nodes`, which must be one node
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;
@@ -152,6 +156,9 @@ struct Scenario {
     Duration shard_hooks{};             ///< the begin and end of a shard take up to that long; at most 1 s
     /// DaemonConfig::workers of every node, up to 16. They send and handle the tells, and run the shards.
     std::size_t workers = 0;
+    /// ShardPlacement::Balanced. Each process draws a weight and one of two app versions.
+    bool balanced_shards = false;
+    std::uint32_t failing_begins_permille = 0; ///< the chance that a shard's begin throws; at most 500
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "drawing.hpp"
 
+#include "../worker_scenario.hpp"
+#include "move_steps.hpp"
 #include <algorithm>
 #include <array>
 #include <muster/sim/random.hpp>
@@ -35,13 +37,36 @@ public:
         } else {
             draw_mixture();
         }
+        finish();
+    }
+
+    void draw_moves() {
+        const std::size_t nodes_max = s_.nodes;
+        draw_settings();
+        s_.balanced_shards = !s_.sticky_shards && random_.chance(1, 2);
+        const auto plan = random_.below(100);
+        if (plan < 35) {
+            s_.nodes = std::max<std::size_t>(5, std::min<std::size_t>(nodes_max, 5 + random_.below(3)));
+            draw_change_beside_a_failure();
+            return finish();
+        }
+        if (random_.chance(1, 4)) s_.failing_begins_permille = one_of({100U, 400U});
+        if (plan < 45)
+            draw_graceful_changes();
+        else
+            draw_interrupted_steps();
+        finish();
+        if (random_.chance(1, 4)) add_workers(s_);
+    }
+
+private:
+    void finish() {
         std::ranges::stable_sort(s_.faults, {}, &Fault::at);
         s_.fault_time = at_ + 3s;
         for (const Fault& fault : s_.faults)
             s_.fault_time = std::max(s_.fault_time, fault.at + fault.length + 3s);
     }
 
-private:
     using Kind = Fault::Kind;
     using Nodes = std::vector<std::size_t>;
 
@@ -167,6 +192,55 @@ private:
         }
     }
 
+    void aim_at_step(Fault& fault, std::string_view step) {
+        aim_at_hand_over(fault);
+        if (random_.chance(2, 3)) *fault.after_hand_over /= one_of({4, 1000});
+        fault.after_hand_over = std::chrono::floor<std::chrono::microseconds>(*fault.after_hand_over);
+        fault.step = step;
+        fault.hits_actor = fault.nodes.size() == 1 && fault.others.empty() && random_.chance(1, 2);
+    }
+    /// One of the steps that every move takes.
+    std::string_view usual_step() {
+        return one_of<std::string_view>({"offer", "accept", "commit", "arrival"});
+    }
+
+    /// The first fault leads to the rarer steps, at which later ones may aim.
+    void draw_interrupted_steps() {
+        add_membership_change(at_);
+        const std::uint64_t faults = one_of<std::uint64_t>({1, 1, 2, 2, 3});
+        for (std::uint64_t i = 0; i < faults; ++i) {
+            const Nodes victim = random_.chance(1, 3) ? s_.faults.front().nodes : some_nodes(1);
+            const auto kind = random_.below(10);
+            Fault fault = kind < 4 ? death(victim) : kind < 7 ? cut(victim) : freeze();
+            if (kind == 9) fault = {at_, Kind::Reset, victim, {}, {}, 0};
+            aim_at_step(fault, i == 0 ? usual_step() : move_steps.at(random_.below(move_steps.size())).name);
+            s_.faults.push_back(std::move(fault));
+        }
+        at_ += 10s;
+    }
+
+    /// With default settings the failed node stays a member for 20 s, which nothing else may wait for.
+    void draw_change_beside_a_failure() {
+        s_.strategy = "keep-majority";
+        s_.stable_after = 20s;
+        s_.fast_failover = false;
+        s_.entity_state_bytes = 0;
+        Fault failure{at_,
+                      one_of({Kind::Crash, Kind::PowerOff, Kind::Pause, Kind::Partition}),
+                      some_nodes(1),
+                      {},
+                      between(8s, 12s),
+                      0};
+        const bool is_aimed = random_.chance(1, 2);
+        if (is_aimed) aim_at_step(failure, usual_step());
+        const Duration at = is_aimed ? at_ : at_ + between(0s, 3s);
+        if (random_.chance(1, 2))
+            add_join(at);
+        else
+            add(at, Kind::Leave, {any_node()}, between(100ms, 4s));
+        s_.faults.push_back(std::move(failure));
+    }
+
     /// A node that joins meanwhile may have missed the removal.
     void draw_outage(Fault outage) {
         if (random_.chance(1, 2)) add_membership_change(at_ + between(0s, outage.length));
@@ -226,5 +300,7 @@ private:
 } // namespace
 
 void draw_shards(Scenario& scenario) { ShardDrawing(scenario).draw(); }
+
+void draw_shard_moves(Scenario& scenario) { ShardDrawing(scenario).draw_moves(); }
 
 } // namespace muster::sim

@@ -7,5 +7,7 @@ namespace muster::sim {
 
 /// Draws the settings and faults of the scenario "shards" from its seed. `scenario.nodes` is the most nodes.
 void draw_shards(Scenario& scenario);
+/// The same for "shard-moves", which has at least five nodes in the runs that check availability.
+void draw_shard_moves(Scenario& scenario);
 
 } // namespace muster::sim

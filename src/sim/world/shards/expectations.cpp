@@ -2,6 +2,7 @@
 #include "expectations.hpp"
 
 #include "../worker_scenario.hpp"
+#include "move_steps.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/cluster/sbr/settings.hpp>
@@ -9,6 +10,36 @@
 namespace muster::sim {
 
 using namespace std::chrono_literals;
+
+bool is_failure(const Fault& fault) {
+    using enum Fault::Kind;
+    const bool is_outage = (fault.kind == Pause || fault.kind == Partition) && fault.others.empty();
+    return fault.nodes.size() == 1 && (fault.kind == Crash || fault.kind == PowerOff || is_outage);
+}
+
+namespace {
+
+bool has_one_failure_at_most(const Scenario& s) {
+    std::size_t failures = 0;
+    std::size_t absent = 0;
+    for (const Fault& fault : s.faults) {
+        if (is_failure(fault))
+            ++failures;
+        else if (fault.kind != Fault::Kind::Start && fault.kind != Fault::Kind::Leave)
+            return false;
+        if (fault.at < 4s) return false; // the cluster is still forming
+        absent += fault.nodes.size();
+    }
+    return failures <= 1 && 2 * absent < s.nodes;
+}
+
+bool has_quick_hand_overs(const Scenario& s) {
+    return s.shard_hooks <= 300ms && s.failing_begins_permille == 0 && s.entity_state_bytes <= 20'000 &&
+           s.shards <= 16 && s.shard_proxies <= 1 && s.detection == "lan" && !s.classic &&
+           s.distance != Scenario::Distance::HeavyTail;
+}
+
+} // namespace
 
 ShardExpectations ShardExpectations::of(const Scenario& s) {
     using enum Fault::Kind;
@@ -24,7 +55,8 @@ ShardExpectations ShardExpectations::of(const Scenario& s) {
     };
     return {.is_graceful = std::ranges::all_of(s.faults, is_graceful),
             .is_uninterrupted =
-                has_defaults && s.nodes >= 3 && s.faults.size() == 1 && is_tolerated(s.faults.front())};
+                has_defaults && s.nodes >= 3 && s.faults.size() == 1 && is_tolerated(s.faults.front()),
+            .is_available = has_defaults && has_one_failure_at_most(s) && has_quick_hand_overs(s)};
 }
 
 result<void> validate_shards(const Scenario& s) {
@@ -37,8 +69,15 @@ result<void> validate_shards(const Scenario& s) {
     if (s.shard_proxies >= s.nodes) return wrong("shard_proxies", "leave at least one host");
     if (s.entity_state_bytes > 1'048'576) return wrong("entity_state_bytes", "use 0 to 1048576");
     if (s.shard_hooks < 0s || s.shard_hooks > 1s) return wrong("shard_hooks", "use 0 to 1000 milliseconds");
+    if (s.balanced_shards && s.sticky_shards) return wrong("balanced_shards", "remove it or sticky_shards");
+    if (s.failing_begins_permille > 500) return wrong("failing_begins_permille", "use 0 to 500");
     for (std::size_t i = 0; i < s.faults.size(); ++i) {
         const Fault& fault = s.faults[i];
+        if (!fault.step.empty() && (find_move_step(fault.step) == nullptr || !fault.after_hand_over))
+            return wrong(fmt::format("faults[{}].step", i),
+                         "use offer, accept, commit, arrival, resend, abort or survey, with after_hand_over");
+        if (fault.hits_actor && (fault.step.empty() || fault.nodes.size() != 1))
+            return wrong(fmt::format("faults[{}].hits_actor", i), "it needs a step, and a fault of one node");
         if (!fault.after_hand_over) continue;
         const auto subject = fmt::format("faults[{}].after_hand_over", i);
         if (s.shards == 0) return wrong(subject, "it needs shards");

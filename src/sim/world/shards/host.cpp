@@ -71,6 +71,10 @@ SimulatedHost::SimulatedHost(Observer& observer, World& world, std::size_t node,
     host.on_workers = scenario.workers != 0;
     ShardGroupOptions options{.name = "counters", .count = scenario.shards, .token_floor = floor};
     if (scenario.sticky_shards) options.placement = ShardPlacement::Sticky;
+    if (scenario.balanced_shards) {
+        options.placement = ShardPlacement::Balanced;
+        options.weight = 1 + random_.below(3);
+    }
     ClusterDaemonHandle& daemon = world[node].daemon();
     auto started = is_proxy() ? Entities::start_proxy(daemon, options)
                               : Entities::start(daemon, options, std::move(host));
@@ -108,6 +112,8 @@ net::Task<> SimulatedHost::begin(std::size_t shard, FencingToken token) {
             fmt::format("node {} begins shard {} with a fencing token at or below its token floor",
                         process_.node, shard));
     observer_.begins(*this, shard, token);
+    if (scenario_.failing_begins_permille != 0 && random_.chance(scenario_.failing_begins_permille, 1000))
+        throw std::runtime_error{"the store is down"};
     if (const Duration time = hook_time(); time > Duration::zero()) co_await loop_of(shard).sleep_for(time);
 }
 

@@ -41,6 +41,8 @@ public:
             for (const ShardHistory::Process leaver : leaving_) history_of(host).failed(leaver);
         if (is_last || host.node().snapshot().self_status() != MemberStatus::Up)
             expected_.is_graceful = false;
+        if (is_last) expected_.is_available = false;
+        world_.after(stall_max, [this, process] { check_handed_over(process); });
         host.node().daemon().async_leave(
             [this, process, &history = history_of(host)](const result<void>& left) {
                 if (left || is_finished_) return;
@@ -49,6 +51,19 @@ public:
                     report("shard-leave-failed",
                            fmt::format("node {}: {}", process.node, left.error().message()));
             });
+    }
+
+    /// A shard that is moving when the node fails may have been accepted by it.
+    void meet(const Fault& fault) {
+        burst();
+        if (!expected_.is_available || !is_failure(fault)) return;
+        victim_ = fault.nodes.front();
+        for (std::size_t shard = 0; shard < s_.shards; ++shard) {
+            const auto runs = [&](const auto& one) {
+                return one.first != victim_ && one.second->group().runs(shard);
+            };
+            if (std::ranges::none_of(hosts_, runs)) excused_.insert(shard);
+        }
     }
 
     void burst() {
@@ -73,6 +88,25 @@ public:
 private:
     static constexpr int burst_rounds = 30;
     static constexpr Duration recovery_max = 90s;
+    /// Enough to notice a silent death, to give up an offer to that node, and for the hooks.
+    static constexpr Duration stall_max = 5s;
+
+    void check_handed_over(ShardHistory::Process leaver) {
+        const auto host = hosts_.find(leaver.node);
+        if (!expected_.is_available || leaver.node == victim_ || host == hosts_.end() ||
+            host->second->process() != leaver)
+            return;
+        if (const auto left = host->second->group().status().running.size(); left != 0)
+            report("shard-stalled",
+                   fmt::format("node {} still runs {} shards 5 s into its leave", leaver.node, left));
+    }
+
+    void check_prompt(ShardHistory::Process asker, std::size_t shard, Duration took) {
+        if (!expected_.is_available || took <= stall_max || asker.node == victim_ || excused_.contains(shard))
+            return;
+        report("shard-stalled",
+               fmt::format("an ask of node {} to shard {} took {} ms", asker.node, shard, took / 1ms));
+    }
 
     /// A cluster is traced through its members. A new cluster starts a new history.
     ShardHistory& history_of(const SimulatedHost& host) override {
@@ -104,6 +138,7 @@ private:
                 member == nullptr ? members_.contains(identity) : member->status() == MemberStatus::Down;
             if (is_out && !expected_.is_graceful) history.failed(other->process());
         }
+        if (host.process().node == victim_) excused_.insert(shard);
         history.began(host.process(), shard, token);
         highest_token_ = std::max(highest_token_, token);
         observe(shard);
@@ -178,11 +213,18 @@ private:
 
     /// A node that leaves need not wait for its replies.
     void ask(SimulatedHost& host, std::size_t key) {
-        host.ask(key, 20s, [this, key, process = host.process()](const result<Answer>& reply) {
-            if (!reply && expected_.is_graceful && !leaving_.contains(process) && !is_finished_)
-                report("entity-lost", fmt::format("an ask of node {} to entity {} failed: {}", process.node,
-                                                  key, reply.error().message()));
-        });
+        const auto status = host.node().snapshot().self_status();
+        const bool is_ready = status == MemberStatus::Up || status == MemberStatus::WeaklyUp;
+        const std::size_t shard = host.group().shard_of(std::to_string(key));
+        host.ask(key, 20s,
+                 [this, key, shard, is_ready, process = host.process(),
+                  began = world_.now()](const result<Answer>& reply) {
+                     if (is_ready && !leaving_.contains(process) && !is_finished_)
+                         check_prompt(process, shard, world_.now() - began);
+                     if (!reply && expected_.is_graceful && !leaving_.contains(process) && !is_finished_)
+                         report("entity-lost", fmt::format("an ask of node {} to entity {} failed: {}",
+                                                           process.node, key, reply.error().message()));
+                 });
     }
 
     /// Returns the first failure, or nothing.
@@ -217,6 +259,8 @@ private:
     std::map<ShardHistory::Process, UniqueAddress> cluster_of_;
     std::set<ShardHistory::Process> leaving_;
     std::vector<std::function<void()>> at_next_end_;
+    std::optional<std::size_t> victim_; ///< the one node that has failed
+    std::set<std::size_t> excused_;     ///< the shards that it may have had
     FencingToken highest_token_;
     int burst_left_ = 0;
     bool is_sending_ = true;
@@ -232,7 +276,7 @@ std::shared_ptr<void> ShardWorkload::start(std::size_t node) { return impl_->sta
 
 void ShardWorkload::leaves(std::size_t node) { impl_->leaves(node); }
 
-void ShardWorkload::burst() { impl_->burst(); }
+void ShardWorkload::meet(const Fault& fault) { impl_->meet(fault); }
 
 void ShardWorkload::on_next_end(std::function<void()> callback) { impl_->on_next_end(std::move(callback)); }
 

@@ -18,8 +18,8 @@ public:
     std::shared_ptr<void> start(std::size_t node);
     /// The node was told to leave. The result of its leave is checked.
     void leaves(std::size_t node);
-    /// Raises the message rate for some round trips, so that a move meets messages in flight.
-    void burst();
+    /// The fault is about to begin. The message rate rises for some round trips, so that it meets messages.
+    void meet(const Fault& fault);
     /// Calls back once, inside the process that next ends a shard.
     void on_next_end(std::function<void()> callback);
     /// Stops the traffic, and runs the World until every entity has answered every node. Throws Violation.
