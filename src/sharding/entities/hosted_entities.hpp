@@ -20,8 +20,8 @@ public:
 
     /// Throws ErrorException for a malformed state.
     void begin(ShardStart start);
-    /// The token of the shard's last begin.
-    FencingToken token(std::size_t shard) const noexcept { return shards_[shard].token; }
+    bool has_begun(std::size_t shard) const noexcept { return shards_[shard].table != nullptr; }
+    void note_end_timed_out(std::size_t shard) const;
     std::string end(std::size_t shard);
     /// Destroys the shard's entities without saving them.
     void discard(std::size_t shard) noexcept;
@@ -51,7 +51,7 @@ private:
     std::unique_ptr<Entity> create(std::size_t shard, std::string_view key, const EntityTable::Slot* dormant);
     void passivate(EntityTable& table, EntityTable::Slot& slot);
     /// True if it has erased the slot.
-    bool passivate_if_idle(std::size_t shard, EntityTable::Slot& slot);
+    bool passivate_if_idle(const ShardGroup& group, std::size_t shard, EntityTable::Slot& slot);
     void note_thrown(std::string_view call, std::string_view key, const std::string& why) const;
     void add(Counter* counter) const;
     void add_to_size(std::int64_t keys) noexcept;

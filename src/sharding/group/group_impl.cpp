@@ -13,11 +13,26 @@ namespace {
 /// not poll.
 constexpr std::chrono::milliseconds group_poll_interval{50};
 
+/// An observer that a third member accuses is no witness. So the last words of a dead one do not count, and
+/// two members with a broken link between them are both accused.
+std::set<sharding::NodeId> accused_in(const MembershipState& state) {
+    const auto observers_of = state.latest().reachability().observers_by_unreachable();
+    std::set<sharding::NodeId> accused;
+    for (const auto& one : observers_of) {
+        const auto is_witness = [&](const UniqueAddress& observer) {
+            const auto against = observers_of.find(observer);
+            return observer == state.self || against == observers_of.end() ||
+                   against->second == std::vector{one.first};
+        };
+        if (std::ranges::any_of(one.second, is_witness)) accused.insert(sharding::id_of(one.first));
+    }
+    return accused;
+}
+
 } // namespace
 
-ShardGroup::Impl::Impl(ClusterDaemonHandle& node, ShardGroupOptions options,
-                       std::optional<std::string> placed_as)
-    : node_(node), options_(std::move(options)), placed_as_(std::move(placed_as)),
+ShardGroup::Impl::Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras)
+    : node_(node), options_(std::move(options)), extras_(std::move(extras)),
       control_path_(std::string{service_path_front} + "shards/" + options_.name),
       message_path_("/sharding/" + options_.name), instance_(node_.next_number()) {}
 
@@ -40,10 +55,16 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
             self.core_->on_returned(shard, std::move(returned), self.now());
         }));
     };
+    const auto on_handled = input([](Impl& self, NodeId sender, const sharding::Receipt& receipt) {
+        if (self.core_) self.core_->on_handled(sender, receipt);
+    });
+    const auto on_stray = input([](Impl& self, NodeId sender, Shard shard, sharding::Stamp stamp) {
+        if (self.core_) self.core_->on_stray(sender, shard, stamp);
+    });
     router_.emplace(node, options_, message_path_, instance_, wake_later);
-    hosting_ = std::make_unique<sharding::Hosting>(node_, options_, message_path_,
-                                                   is_host() ? *std::move(host) : ShardHost{}, lease_,
-                                                   sharding::HostListener{on_returned, wake_later});
+    hosting_ = std::make_unique<sharding::Hosting>(
+        node_, options_, message_path_, is_host() ? *std::move(host) : ShardHost{}, lease_,
+        sharding::HostListener{on_handled, on_stray, on_returned, wake_later}, extras_.watches_keys);
     is_woken_ = true; // no tend() before the group is sure to start
     if (auto ok = listen(node); !ok) return ok;
     registry_ = sharding::GroupRegistry::of(node);
@@ -66,7 +87,9 @@ result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
     registrations_.push_back(*std::move(messages));
     if (lease_)
         registrations_.push_back(lease_->on_change(input([](Impl& self, bool) { self.hosting_->retry(); })));
-    member_events_ = node.events().subscribe(EventCategory::Member, input([](Impl&, const ClusterEvent&) {}));
+    member_events_ = node.events().subscribe(EventCategory::Member | EventCategory::Reachability |
+                                                 EventCategory::ReachabilityTable,
+                                             input([](Impl&, const ClusterEvent&) {}));
     return {};
 }
 
@@ -147,8 +170,7 @@ void ShardGroup::Impl::set_timer(Instant due) {
 void ShardGroup::Impl::update_members() {
     auto state = node_.snapshot().state;
     const auto members = state->latest().members();
-    const bool is_same = membership_ && membership_->latest().members().data() == members.data();
-    if (is_same || is_finished_ || (!core_ && !state->latest().has_member(state->self))) return;
+    if (state == membership_ || is_finished_ || (!core_ && !state->latest().has_member(state->self))) return;
     if (!core_) {
         sharding::GroupSettings settings{.name = options_.name,
                                          .count = static_cast<std::uint32_t>(options_.count),
@@ -158,13 +180,16 @@ void ShardGroup::Impl::update_members() {
                                          .epoch_floor = options_.token_floor.epoch,
                                          .state_bytes_max = options_.state_bytes_max,
                                          .drain_timeout = options_.drain_timeout,
-                                         .placed_as = placed_as_};
+                                         .placed_as = extras_.placed_as,
+                                         .weight = static_cast<std::uint32_t>(options_.weight)};
         core_.emplace(std::move(settings), options_.role, state->self, *this);
     }
+    core_->on_accused(accused_in(*state));
+    const auto before = std::exchange(membership_, state);
+    if (before && before->latest().members().data() == members.data()) return;
     std::vector<Member> own;
     std::ranges::copy_if(members, std::back_inserter(own),
                          [&](const Member& m) { return state->is_own_dc(m); });
-    membership_ = std::move(state);
     core_->on_members(own, now());
 }
 
@@ -176,8 +201,9 @@ void ShardGroup::Impl::on_control(const Delivery& delivery) {
         return;
     }
     const auto theirs = sharding::decode_profile(delivery.text());
-    if (delivery.manifest() != sharding::greeting_manifest || !theirs)
-        return delivery.fail("this is no greeting of a shard group");
+    const bool is_greeting = delivery.manifest() == sharding::greeting_manifest ||
+                             delivery.manifest() == sharding::early_greeting_manifest;
+    if (!is_greeting || !theirs) return delivery.fail("this is no greeting of a shard group");
     update_members();
     const auto reply = core_ ? core_->on_greeting(*delivery.from(), *theirs) : sharding::Greeted{true};
     if (!reply.has_replied) return delivery.fail("the sender is not yet known as a member");
@@ -200,6 +226,7 @@ void ShardGroup::Impl::publish_status() {
     if (!core_) return;
     const std::scoped_lock lock{status_mutex_};
     status_.is_coordinator = core_->is_coordinator();
+    status_.is_failing = core_->is_failing();
     status_.epoch = core_->epoch();
     status_.refusal = core_->refusal();
 }

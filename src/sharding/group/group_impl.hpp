@@ -15,13 +15,22 @@ enum class TimerId : std::uint64_t;
 
 class ShardGroup::Impl final : public std::enable_shared_from_this<Impl>, public sharding::Port {
 public:
-    Impl(ClusterDaemonHandle& node, ShardGroupOptions options, std::optional<std::string> placed_as);
+    /// What only the library's own types set.
+    struct Extras {
+        std::optional<std::string> placed_as{}; ///< replaces the group's name in the keys of the placement
+        bool watches_keys = false;              ///< for Hosting::may_have_message()
+    };
 
-    /// ShardGroup::start, with `name` instead of the group's name in the keys of the placement.
-    static result<ShardGroup> start_placed_as(std::string name, ClusterDaemonHandle& node,
-                                              ShardGroupOptions options, ShardHost host);
+    Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras);
+
+    /// As ShardGroup::start.
+    static result<ShardGroup> start_with(Extras extras, ClusterDaemonHandle& node, ShardGroupOptions options,
+                                         ShardHost host);
     /// ShardGroup::post for the library's own actions: never refused, and ahead of waiting messages.
     static void post_own(const ShardGroup& group, std::size_t shard, UniqueFunction<void()> action);
+    static bool may_have_message(const ShardGroup& group, std::string_view key) noexcept {
+        return group.impl_->hosting().may_have_message(key);
+    }
     /// True for an empty role.
     static bool has_role(const NodeServices& node, const std::string& role);
 
@@ -79,6 +88,13 @@ private:
     void greet(const UniqueAddress& to, const sharding::Profile& own) override;
     void add_peer(const UniqueAddress& peer) override;
     void remove_peer(NodeId peer) override;
+    void redirect(Shard shard, const sharding::Redirection& to) override { router_->redirect(shard, to); }
+    bool confirm(const sharding::Receipt& receipt) override { return router_->confirm(receipt); }
+    void open_queue(Shard shard, sharding::Stamp stamp) override { hosting_->open_queue(shard, stamp); }
+    std::vector<sharding::Mark> handled(Shard shard) override { return hosting_->handled(shard); }
+    std::vector<sharding::Mark> close_queue(Shard shard) override { return hosting_->close_queue(shard); }
+    void end_rounds() override { router_->end_rounds(); }
+    bool abandon_tenures(bool all) override { return router_->abandon_tenures(all); }
     void route(Shard shard, NodeId owner) override { router_->route(shard, owner); }
     std::uint64_t last_sent(NodeId host) override { return router_->last_sent(host); }
     std::uint64_t last_handled(NodeId sender) override;
@@ -88,14 +104,14 @@ private:
     void call_begin(ShardStart start) override;
     void call_end(Shard shard) override;
     void set_running(Shard shard, std::optional<FencingToken> token) override;
-    std::set<NodeId> unreachable() override;
     void announce(const sharding::Outage& outage) override;
     void report(sharding::Incident incident, const Error& error) override;
+    void count(sharding::Tally tally) override;
     void count_move(Duration took) override;
 
     const NodeServices node_;
     const ShardGroupOptions options_;
-    const std::optional<std::string> placed_as_;
+    const Extras extras_;
     const std::string control_path_;
     const std::string message_path_;
     const std::uint64_t instance_;
@@ -135,6 +151,8 @@ private:
 
 namespace sharding {
 inline constexpr std::string_view greeting_manifest = "greeting";
+/// 0.3.0 refuses it, and so does not take a node for a participant before it is Up.
+inline constexpr std::string_view early_greeting_manifest = "early greeting";
 inline constexpr std::string_view segment_manifest = "segment";
 } // namespace sharding
 

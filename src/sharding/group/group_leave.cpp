@@ -79,9 +79,8 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
         flush_deadline_ = now + options_.drain_timeout;
         router_->close({Errc::closed, "shard group " + options_.name, "this node has left it"});
     }
-    // The node still takes part in rounds, so no shard moves away from under its last messages.
-    const bool is_flushed = router_->buffered_bytes() == 0 || !core_->has_remaining_host();
-    is_confirmed_ = is_flushed && router_->confirm();
+    // The node still takes part, so its last messages follow their shards.
+    is_confirmed_ = router_->confirm_all(!core_->expects_owners(now));
     if (now < *flush_deadline_ && !is_confirmed_) return now + confirm_poll_interval;
     core_->halt();
     return now;
@@ -109,7 +108,8 @@ void ShardGroup::Impl::finish() {
     }
     if (auto failure = core_ ? core_->leave_failure() : std::nullopt) report(*std::move(failure));
     const std::size_t dropped = router_->drop_buffered();
-    if (dropped > 0 && leaves)
+    const bool stops_with_cluster = core_ && core_->has_stopped_with_cluster() && is_confirmed_;
+    if (dropped > 0 && leaves && !stops_with_cluster)
         report({Errc::unreachable, subject,
                 std::to_string(dropped) + " buffered messages found no owner, and are dropped"});
     else if (flush_deadline_ && !is_confirmed_)
@@ -118,7 +118,7 @@ void ShardGroup::Impl::finish() {
     const bool is_stuck = core_ && (!core_->has_ended() || hosting_->waits_for_lease());
     if (leaves && is_stuck && hosting_->has_waiting_messages())
         report({Errc::timed_out, subject, "received messages were not handled in time, and are dropped"});
-    hosting_->retry(); // drops what waits for the lease
+    hosting_->retry();
     for (auto& done : std::exchange(shutdown_waiters_, {})) done();
 }
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// HostQueue: calls the application's ShardHost, one call at a time, on one loop or strand.
-#include "../protocol/host.hpp"
+#include "../protocol/holdings.hpp"
 #include "envelope.hpp"
 #include "node/mailbox/mailbox.hpp"
 #include "run_table.hpp"
+#include "waiting_keys.hpp"
 #include <boost/asio/cancellation_signal.hpp>
 #include <deque>
 #include <muster/node/ownership_lease.hpp>
@@ -18,8 +19,11 @@ class LoopMessaging;
 
 namespace muster::sharding {
 
-/// Any thread calls these.
 struct HostListener {
+    // The Runtime's thread; as the functions of GroupCore.
+    std::function<void(NodeId sender, const Receipt&)> on_handled;
+    std::function<void(NodeId sender, Shard, Stamp)> on_stray;
+    // Any thread.
     std::function<void(Shard, Returned)> on_returned;
     std::function<void()> on_waiting; ///< messages wait for the lease, or pause a lane: poll the queues
 };
@@ -38,44 +42,65 @@ struct HostContext {
     const HostListener listener;
     const ShardHost host; ///< without its executor
     RunTable table;
+    WaitingKeys waiting_keys;
     std::atomic<bool> is_stopped{false};
-};
-
-/// The sequence number of the last message of one sender that one queue has handled.
-struct alignas(64) HandledMark {
-    std::atomic<std::uint64_t> sequence{0};
-};
-
-/// The origin of every letter in a HostQueue.
-struct MarkedOrigin : mail::Origin {
-    std::shared_ptr<std::vector<HandledMark>> marks; ///< by queue
 };
 
 /// Calls of begin and end go ahead of waiting messages. The application's actions keep their order with those
 /// calls, and otherwise alternate with messages. Messages wait while the lease has expired.
-class HostQueue final : public mail::Mailbox {
+/// They wait in mailboxes that run on this queue's loop or strand.
+class HostQueue final : public std::enable_shared_from_this<HostQueue> {
 public:
     /// Runs on `loop`, or else on `strand`.
-    HostQueue(std::shared_ptr<HostContext> context, std::size_t index, std::shared_ptr<LoopMessaging> loop,
+    HostQueue(std::shared_ptr<HostContext> context, std::shared_ptr<LoopMessaging> loop,
               boost::asio::any_io_executor strand);
+
+    ~HostQueue();
+    HostQueue(const HostQueue&) = delete;
+    HostQueue& operator=(const HostQueue&) = delete;
 
     // Any thread.
     /// For the application. Drops and counts the action if too many wait.
     bool post(UniqueFunction<void()> action);
     void post_own(UniqueFunction<void()> action);
-    /// Tries the message again that waits for the lease.
+    /// Tries the messages again that wait for the lease.
     void retry();
     bool waits_for_lease() const noexcept { return waits_for_lease_; }
     /// See ~ShardGroup. HostContext::is_stopped is set.
     void stop();
 
+    HostContext& context() const noexcept { return *context_; }
+    bool is_on_node_loop() const noexcept { return is_on_node_loop_; }
+    bool is_on_strand() const noexcept { return !loop_; }
+    Instant now() const;
+    /// Makes a Mailbox that runs here, and that stop() closes. Null once the group has stopped.
+    template <class Recipient>
+    std::shared_ptr<Recipient> make_mailbox() {
+        std::unique_lock lock{mutex_};
+        if (context_->is_stopped) return nullptr;
+        auto mailbox = mail::Mailbox::make<Recipient>(shared_from_this(), join_place());
+        keep(mailbox);
+        return mailbox;
+    }
+    /// Counts a message that will not be handled, and fails its ask.
+    void fail(const ReceivedTell& tell, std::string_view counter, const std::string& why) const;
+    void drop(const ReceivedTell& tell, mail::Drop reason) const;
+    /// A mailbox has got a message, so the application's actions take turns with it.
+    void note_mail() noexcept {
+        if (!has_mail_.load(std::memory_order_relaxed)) has_mail_.store(true, std::memory_order_relaxed);
+    }
+
+    // The queue's own thread.
+    /// Ahead of a message from a mailbox.
+    void run_due_actions(const mail::Caller& caller);
+    /// Whether the node has its lease. If not, the mailboxes are woken later.
+    bool may_deliver();
+    /// The shard runs, and may_deliver() has agreed.
+    void deliver(ReceivedTell tell, const Envelope& envelope);
+
     // The Runtime's thread.
-    /// For a queue on that thread, without a copy. False if the message has to be queued.
-    bool try_deliver(const ReceivedTell& tell, const Envelope& envelope);
     void call_begin(ShardStart start);
     void call_end(Shard shard);
-    /// Call it regularly while pauses_lanes().
-    void age_pauses(Duration elapsed);
     /// Adds `elapsed` to the age of the calls under way. Cancels and returns those that reach call_timeout.
     /// Waiting for a busy executor counts only until that responds, or another call starts or returns.
     std::vector<Shard> age_calls(Duration elapsed);
@@ -85,6 +110,9 @@ private:
     struct Call {
         Signal signal;
         std::optional<Duration> age; ///< from the first age_calls() that sees it
+        bool has_fallback = false;   ///< ShardHost::end_at_timeout is still to be tried
+        /// Since its cancellation for that.
+        std::optional<Duration> cancelled_for{};
     };
     struct Action {
         UniqueFunction<void()> run;
@@ -92,32 +120,30 @@ private:
     };
     enum class Next : std::uint8_t { Action, Message, Nothing };
 
-    bool handle(const ReceivedTell& tell, const mail::Origin& origin,
-                const mail::Caller& caller) noexcept override;
-    void drop(const ReceivedTell& tell, const mail::Origin& origin, mail::Drop reason) override;
-    void on_lane_paused(const mail::Origin&) override { context_->listener.on_waiting(); }
-
-    std::shared_ptr<HostQueue> self() { return std::static_pointer_cast<HostQueue>(shared_from_this()); }
+    mail::Place join_place();
+    void keep(std::weak_ptr<mail::Mailbox> mailbox);
+    std::vector<std::shared_ptr<mail::Mailbox>> mailboxes();
     void submit(UniqueFunction<void()> job);
     void add_action(Action action);
     void run_actions();
     Next run_action();
-    bool deliver(ReceivedTell tell, const Envelope& envelope);
-    void fail(const ReceivedTell& tell, std::string_view counter, const std::string& why) const;
     void note_thrown(const std::string& what) const;
     void begin(ShardStart start);
     void end(Shard shard);
-    Signal start_call(Shard shard);
+    void on_async_end(Shard shard, const Signal& signal, const std::exception_ptr& thrown, std::string state);
+    void end_at_timeout(Shard shard, const Signal& signal);
+    bool age_fallback(Shard shard, Call& call, Duration elapsed);
+    Signal start_call(Shard shard, bool has_fallback = false);
     void finish_call(Shard shard, const std::exception_ptr& thrown, std::string state);
     void probe_executor();
     boost::asio::any_io_executor executor();
 
     const std::shared_ptr<HostContext> context_;
-    const std::size_t index_;
     const std::shared_ptr<LoopMessaging> loop_; ///< null on a strand
     const bool is_on_node_loop_;
     std::atomic<bool> waits_for_lease_{false};
     std::atomic<bool> has_actions_{false};
+    std::atomic<bool> has_mail_{false};
     std::atomic<bool> has_calls_{false}; ///< their coroutines resume only between two jobs
 
     /// Held during every call of the application. Recursive, because a call may destroy the group. Only
@@ -125,12 +151,10 @@ private:
     std::recursive_mutex call_mutex_;
     std::set<Shard> begun_; ///< under call_mutex_; the application is owed their end
 
-    // The Runtime's thread.
-    Duration paused_for_{}; ///< since progress() last changed
-    std::uint64_t progress_seen_ = 0;
-
-    std::mutex mutex_; ///< of everything below; no other lock is taken under it
+    std::mutex mutex_; ///< of everything below; only the runner's locks are taken under it
     boost::asio::any_io_executor strand_;
+    std::shared_ptr<mail::ExecutorRunner> runner_; ///< of the mailboxes on the strand
+    std::vector<std::weak_ptr<mail::Mailbox>> mailboxes_;
     std::deque<Action> actions_;
     std::size_t posted_ = 0; ///< the application's share of actions_
     std::map<Shard, Call> calls_;

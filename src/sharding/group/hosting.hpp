@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Hosting: distributes a group's messages and calls to its HostQueues, and knows how far they have got.
-#include "host_queue.hpp"
-#include <map>
+/// Hosting: distributes a group's messages and calls to its HostQueues.
+#include "rounds/round_inboxes.hpp"
+#include "shard_mailbox.hpp"
 #include <memory>
 #include <vector>
 
@@ -12,7 +12,7 @@ namespace muster::sharding {
 class Hosting {
 public:
     Hosting(const NodeServices& node, const ShardGroupOptions& options, std::string path, ShardHost host,
-            std::optional<OwnershipLease> lease, HostListener listener);
+            std::optional<OwnershipLease> lease, HostListener listener, bool watches_keys);
 
     // Any thread.
     bool runs(std::size_t shard) const noexcept { return token(shard).has_value(); }
@@ -22,7 +22,10 @@ public:
     std::size_t entities() const;
     HostQueue& queue_of(std::size_t shard) const noexcept { return *queues_[index_of(shard)]; }
     bool waits_for_lease() const noexcept;
-    bool has_waiting_messages() const noexcept;
+    /// False only if no message waits for the key. Always false without `watches_keys`.
+    bool may_have_message(std::string_view key) const noexcept {
+        return context_->waiting_keys.may_contain(key);
+    }
     /// Tries the messages again that wait for the lease.
     void retry() const;
     /// See ~ShardGroup.
@@ -30,41 +33,35 @@ public:
 
     // The Runtime's thread.
     void receive(const Delivery& delivery);
-    void add_sender(NodeId sender);
-    void remove_sender(NodeId sender) { senders_.erase(sender); }
-    /// No message of `sender` up to this sequence number is still waiting. 0 for an unknown sender.
-    std::uint64_t last_handled(NodeId sender) const;
-    void set_running(Shard shard, std::optional<FencingToken> token) noexcept {
-        context_->table.set(shard, token);
-    }
+    // As the functions of Port.
+    void open_queue(Shard shard, Stamp stamp);
+    std::vector<Mark> handled(Shard shard) const;
+    std::vector<Mark> close_queue(Shard shard);
+    void set_running(Shard shard, std::optional<FencingToken> token);
+    RoundInboxes& rounds() noexcept { return *rounds_; }
+    bool has_waiting_messages() const noexcept;
     /// Whether poll() has work, apart from the calls under way.
     bool needs_poll() const noexcept;
     /// Returns the shards whose begin or end has reached call_timeout.
     std::vector<Shard> poll(Duration elapsed);
 
 private:
-    struct Sender {
-        explicit Sender(std::size_t queues)
-            : handled(std::make_shared<std::vector<HandledMark>>(queues)), queued(queues) {}
-        std::shared_ptr<std::vector<HandledMark>> handled;
-        std::vector<std::uint64_t> queued; ///< the last sequence number that each queue has got
-        std::uint64_t received = 0;
-        std::shared_ptr<const MarkedOrigin> origin; ///< of its last message
+    struct Tenure {
+        std::optional<Stamp> stamp;            ///< nothing: the shard's queue is closed
+        std::shared_ptr<ShardMailbox> mailbox; ///< null until its first message
     };
 
     std::size_t index_of(std::size_t shard) const noexcept {
         return queues_.size() == 1 ? 0 : static_cast<Shard>(shard) % static_cast<Shard>(queues_.size());
     }
-    const MarkedOrigin& origin_of(Sender& sender, const ReceivedTell& tell) const;
-    void receive_marker(const Delivery& delivery, Sender& sender, std::uint64_t sequence) const;
 
     std::shared_ptr<HostContext> context_;
     std::vector<std::shared_ptr<HostQueue>> queues_;
     mutable std::mutex entities_mutex_;
 
     // The Runtime's thread.
-    std::map<NodeId, Sender> senders_;
-    std::optional<Sender> non_participants_;
+    std::vector<Tenure> tenures_; ///< by shard; empty on a proxy
+    std::optional<RoundInboxes> rounds_;
 };
 
 } // namespace muster::sharding

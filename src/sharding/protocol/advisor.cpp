@@ -16,7 +16,8 @@ constexpr std::chrono::nanoseconds advice_pause_per_shard{200};
 
 Advisor::Advisor(const GroupSettings& settings, Roster& roster, const Standings& standings,
                  const ShardDirectory& directory, Placement& placement)
-    : settings_(settings), roster_(roster), standings_(standings), directory_(directory), placement_(placement) {}
+    : settings_(settings), roster_(roster), standings_(standings), directory_(directory),
+      placement_(placement) {}
 
 void Advisor::on(NodeId from, const Decline& decline, Instant now) {
     const auto at = suggested_.find(decline.shard);

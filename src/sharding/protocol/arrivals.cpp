@@ -3,7 +3,8 @@
 
 namespace muster::sharding {
 
-Arrivals::Arrivals(const GroupSettings& settings, Roster& roster, Holdings& holdings, Tenures& tenures, Port& port)
+Arrivals::Arrivals(const GroupSettings& settings, Roster& roster, Holdings& holdings, Tenures& tenures,
+                   Port& port)
     : settings_(settings), roster_(roster), holdings_(holdings), tenures_(tenures), port_(port) {}
 
 void Arrivals::on(NodeId from, Offer offer, bool is_open) {
@@ -15,7 +16,8 @@ void Arrivals::on(NodeId from, Offer offer, bool is_open) {
     const bool is_stale = offer.tenure <= highest_[shard] || (known && offer.tenure <= known->name) ||
                           (is_open && holdings_.find(shard) != nullptr);
     if (is_stale) port_.count(Tally::Stale);
-    const bool fits = offer.bytes.size() <= offer.state_bytes && offer.state_bytes <= Holdings::received_state_bytes_max;
+    const bool fits =
+        offer.bytes.size() <= offer.state_bytes && offer.state_bytes <= Holdings::received_state_bytes_max;
     // A survey may miss a host that is not ready.
     if (is_stale || !fits || !is_open || !settings_.is_host || !roster_.is_ready() || holdings_.is_leaving())
         return roster_.send(from, OfferReply{shard, offer.tenure, false});
@@ -25,7 +27,8 @@ void Arrivals::on(NodeId from, Offer offer, bool is_open) {
 
 Arrivals::Held* Arrivals::find(NodeId source, Shard shard, FencingToken tenure) {
     const auto at = offers_.find(shard);
-    if (at != offers_.end() && at->second.source == source && at->second.offer.tenure == tenure) return &at->second;
+    if (at != offers_.end() && at->second.source == source && at->second.offer.tenure == tenure)
+        return &at->second;
     port_.count(Tally::Stale);
     return nullptr;
 }
@@ -60,7 +63,8 @@ void Arrivals::on(NodeId from, const Abort& abort) {
 
 void Arrivals::on_message(Shard shard, Stamp stamp) {
     const auto at = offers_.find(shard);
-    if (at == offers_.end() || !at->second.is_complete() || stamp_of(at->second.offer.tenure) != stamp) return;
+    if (at == offers_.end() || !at->second.is_complete() || stamp_of(at->second.offer.tenure) != stamp)
+        return;
     proven_.insert(shard);
     take(shard);
 }

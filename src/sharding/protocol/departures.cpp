@@ -58,7 +58,8 @@ void Departures::on(NodeId from, const OfferReply& reply, Instant now) {
         standings_.note_silence(from); // so it is not chosen again before its standing is up to date
         return abort(reply.shard);
     }
-    if (holdings_.find(reply.shard)->origin == StateOrigin::HandedOver) port_.count_move(now - move.started_at);
+    if (holdings_.find(reply.shard)->origin == StateOrigin::HandedOver)
+        port_.count_move(now - move.started_at);
     Target& target = targets_.at(from);
     target.answered_at = now;
     target.silent_for = {};

@@ -28,7 +28,8 @@ GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddre
       directory_(settings_, roster_, port),
       host_(settings_, roster_, standings_, holdings_, directory_, placement_, port),
       advisor_(settings_, roster_, standings_, directory_, placement_), takeover_(port),
-      recovery_(settings_, roster_, standings_, takeover_, port), coordinator_(settings_, roster_, takeover_, placement_),
+      recovery_(settings_, roster_, standings_, takeover_, port),
+      coordinator_(settings_, roster_, takeover_, placement_),
       follower_(settings_, roster_, holdings_, port) {}
 
 void GroupCore::on_members(std::span<const Member> members, Instant now) {
@@ -245,7 +246,8 @@ void GroupCore::answer_survey(Instant now) {
     // A host that the coordinator believes gone must not be able to commit an offer here any more.
     if (settings_.is_host) {
         if (!std::ranges::includes(survey_->survey.hosts, roster_.hosts())) return;
-        roster_.send(survey_->from, SurveyReply{survey_->survey.epoch, roster_.has_existed(), host_.sightings()});
+        roster_.send(survey_->from,
+                     SurveyReply{survey_->survey.epoch, roster_.has_existed(), host_.sightings()});
     }
     survey_.reset();
 }
@@ -265,7 +267,8 @@ Remaining GroupCore::remaining() const {
 }
 
 bool GroupCore::has_handed_over(Instant now) const {
-    if (!holdings_.is_leaving() || follower_.expects_shards() || host_.holds_offers() || !host_.has_passed_on())
+    if (!holdings_.is_leaving() || follower_.expects_shards() || host_.holds_offers() ||
+        !host_.has_passed_on())
         return false;
     if (holdings_.all().empty()) return true;
     if (remaining() == Remaining::Hosts) return false;
@@ -275,7 +278,8 @@ bool GroupCore::has_handed_over(Instant now) const {
 
 bool GroupCore::expects_owners(Instant now) const {
     if (remaining() == Remaining::Hosts && roster_.oldest_host() != NodeId::None) return true;
-    return (remaining() == Remaining::Proxies || has_bystander(false)) && now < successor_deadline_.value_or(now);
+    return (remaining() == Remaining::Proxies || has_bystander(false)) &&
+           now < successor_deadline_.value_or(now);
 }
 
 std::optional<Error> GroupCore::leave_failure() const {

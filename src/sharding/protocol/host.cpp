@@ -15,7 +15,8 @@ constexpr std::chrono::minutes prune_interval{1};
 Host::Host(const GroupSettings& settings, Roster& roster, Standings& standings, Holdings& holdings,
            const ShardDirectory& directory, Placement& placement, Port& port)
     : settings_(settings), roster_(roster), standings_(standings), holdings_(holdings), directory_(directory),
-      placement_(placement), tenures_(settings, roster, port), arrivals_(settings, roster, holdings, tenures_, port),
+      placement_(placement), tenures_(settings, roster, port),
+      arrivals_(settings, roster, holdings, tenures_, port),
       departures_(roster, standings, holdings, tenures_, port) {}
 
 void Host::on(NodeId from, const Suggest& suggest) {
@@ -63,7 +64,8 @@ void Host::resume(FencingToken tenure) {
     departures_.take_aborted();
     for (const auto& [shard, held] : holdings_.all()) {
         tenures_.start(shard, tenure, tenure, {});
-        if (held.phase == Holdings::Phase::Parked && held.origin != StateOrigin::HandedOver) homeless_.insert(shard);
+        if (held.phase == Holdings::Phase::Parked && held.origin != StateOrigin::HandedOver)
+            homeless_.insert(shard);
         undecided_.insert(shard);
     }
 }
@@ -112,7 +114,8 @@ void Host::choose_targets() {
     std::vector<Placement::Position> positions(settings_.count);
     for (Shard shard = 0; shard < settings_.count; ++shard) positions[shard].owner = directory_.host(shard);
     for (const auto& [shard, held] : holdings_.all())
-        positions[shard] = {homeless_.contains(shard) ? NodeId::None : roster_.self(), departures_.target(shard)};
+        positions[shard] = {homeless_.contains(shard) ? NodeId::None : roster_.self(),
+                            departures_.target(shard)};
     const Placement::Advice advice = placement_.advise(settings_.placement, standings_.hosts(), positions);
     for (const auto* const list : {&advice.homes, &advice.moves})
         for (const auto& [shard, target] : *list)
@@ -155,7 +158,8 @@ void Host::tend_farewell(Instant now) {
 
 Instant Host::next_due() const noexcept {
     const bool awaits_replies = farewell_ && !farewell_->hails.empty() && departures_.is_empty();
-    return std::min({tenures_.next_due(), departures_.next_due(), awaits_replies ? farewell_->deadline : Instant::max()});
+    return std::min(
+        {tenures_.next_due(), departures_.next_due(), awaits_replies ? farewell_->deadline : Instant::max()});
 }
 
 } // namespace muster::sharding

@@ -63,8 +63,8 @@ private:
     Tenures tenures_;
     Arrivals arrivals_;
     Departures departures_;
-    std::set<Shard> homeless_;  ///< created here, and without a target yet
-    std::set<Shard> undecided_; ///< to be begun, unless they move
+    std::set<Shard> homeless_;            ///< created here, and without a target yet
+    std::set<Shard> undecided_;           ///< to be begun, unless they move
     std::uint64_t chosen_at_version_ = 0; ///< of the standings
     bool is_suspended_ = false;
     std::optional<Farewell> farewell_;

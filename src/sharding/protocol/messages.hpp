@@ -122,10 +122,10 @@ struct SurveyRefusal {
 };
 
 /// The index is the number on the wire: append only. 0.3.0 knows those up to Ping.
-using Message = std::variant<Claim, Plan, Release, Begin, Routes, Reject, Report, Paused, Progress, Leaving,
-                             Chunk, Accepted, Nudge, Ping, Hail, Standing, Offer, OfferPart, OfferReply,
-                             Commit, Abort, Whereabouts, Receipts, Suggest, Decline, Survey, SurveyReply,
-                             SurveyRefusal>;
+using Message =
+    std::variant<Claim, Plan, Release, Begin, Routes, Reject, Report, Paused, Progress, Leaving, Chunk,
+                 Accepted, Nudge, Ping, Hail, Standing, Offer, OfferPart, OfferReply, Commit, Abort,
+                 Whereabouts, Receipts, Suggest, Decline, Survey, SurveyReply, SurveyRefusal>;
 inline bool is_known_to_rounds(const Message& message) noexcept {
     return message.index() <= Message{Ping{}}.index();
 }

@@ -10,7 +10,8 @@ constexpr std::chrono::milliseconds survey_interval_min{5};
 
 } // namespace
 
-Recovery::Recovery(const GroupSettings& settings, Roster& roster, const Standings& standings, Takeover& takeover, Port& port)
+Recovery::Recovery(const GroupSettings& settings, Roster& roster, const Standings& standings,
+                   Takeover& takeover, Port& port)
     : settings_(settings), roster_(roster), standings_(standings), takeover_(takeover), port_(port) {}
 
 void Recovery::restart() noexcept {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Recovery: finds the shards that no host has, while this node is the oldest host. Moves continue meanwhile.
-/// Of two nodes that believe to be the oldest, only the one whose epoch every host has accepted gets a result.
+/// Of two nodes that believe to be the oldest, only the one whose epoch every host has accepted gets a
+/// result.
 #include "standings.hpp"
 #include "takeover.hpp"
 
@@ -15,7 +16,8 @@ public:
         FencingToken tenure;
     };
 
-    Recovery(const GroupSettings& settings, Roster& roster, const Standings& standings, Takeover& takeover, Port& port);
+    Recovery(const GroupSettings& settings, Roster& roster, const Standings& standings, Takeover& takeover,
+             Port& port);
 
     void on(NodeId from, const SurveyReply& reply);
     void on(const SurveyRefusal& refusal);

@@ -28,8 +28,8 @@ Roster::Entry* Roster::find(const UniqueAddress& node) {
 }
 
 Profile Roster::own_profile() const {
-    return {settings_.instance, settings_.count, settings_.placement,
-            settings_.is_host,  promised_, has_existed_, settings_.moves_directly, phase_ == Phase::Early};
+    return {settings_.instance, settings_.count, settings_.placement,      settings_.is_host,
+            promised_,          has_existed_,    settings_.moves_directly, phase_ == Phase::Early};
 }
 
 bool Roster::matches(const Profile& theirs) const noexcept {
@@ -53,7 +53,9 @@ bool Roster::on_members(std::span<const Member> members, Instant now) {
     const Entry* const own = find(self_);
     if (own && phase_ < Phase::Greeting) {
         const bool was_up = own->member.up_number() != Member::never_up;
-        const Phase next = was_up ? Phase::Greeting : settings_.moves_directly ? Phase::Early : Phase::Outside;
+        const Phase next = was_up                     ? Phase::Greeting
+                           : settings_.moves_directly ? Phase::Early
+                                                      : Phase::Outside;
         if (std::exchange(phase_, next) != next) start_greeting(now);
     }
     check_ready();
@@ -128,7 +130,8 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
     if (!entry) return {};
     if (matches(theirs)) {
         admit(*entry, theirs);
-    } else if (phase_ == Phase::Greeting && !theirs.is_early && from < self_) { // of two newcomers exactly one gives way
+    } else if (phase_ == Phase::Greeting && !theirs.is_early &&
+               from < self_) { // of two newcomers exactly one gives way
         refuse(from, theirs);
         return {.has_replied = true};
     }
@@ -276,8 +279,7 @@ std::vector<Participant> Roster::hosts() const {
 NodeId Roster::oldest_host() const {
     const Member* oldest = nullptr;
     for (const auto& [id, entry] : entries_)
-        if (entry.is_host() && (!oldest || entry.member.is_older_than(*oldest)))
-            oldest = &entry.member;
+        if (entry.is_host() && (!oldest || entry.member.is_older_than(*oldest))) oldest = &entry.member;
     return oldest ? id_of(oldest->unique_address()) : NodeId::None;
 }
 

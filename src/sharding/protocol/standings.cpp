@@ -98,7 +98,8 @@ std::vector<Placement::Host> Standings::hosts() const {
     for (const auto& [id, peer] : peers_) {
         const Roster::Entry* const entry = roster_.participant(id);
         if (entry && entry->is_host() && peer.standing && peer.standing->is_ready)
-            all.push_back({entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned});
+            all.push_back(
+                {entry->member, peer.standing->weight, health_of(id, peer), peer.standing->shunned});
     }
     return all;
 }

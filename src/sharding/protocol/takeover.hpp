@@ -36,7 +36,8 @@ public:
     Epoch next_epoch(Epoch promised) noexcept { return highest_ = std::max(highest_, promised) + 1; }
 
 private:
-    /// A lease epoch is the upper part of a group's epoch. So tokens rise even if all participants have crashed.
+    /// A lease epoch is the upper part of a group's epoch. So tokens rise even if all participants have
+    /// crashed.
     static constexpr unsigned own_bits = 20;
 
     Port& port_;

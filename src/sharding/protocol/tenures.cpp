@@ -42,7 +42,8 @@ void Tenures::start(Shard shard, FencingToken name, FencingToken since, std::vec
     std::ranges::sort(marks, {}, &Mark::node);
     const FencingToken floor{settings_.epoch_floor + 1, 0};
     tenures_.insert_or_assign(
-        shard, Tenure{name, since, {roster_.self(), settings_.instance}, std::move(marks), std::max(name, floor)});
+        shard,
+        Tenure{name, since, {roster_.self(), settings_.instance}, std::move(marks), std::max(name, floor)});
     // Later epochs must exceed this shard's, also if this node has missed its survey.
     roster_.promise(std::max(roster_.promised(), name.epoch));
     roster_.note_existence();
@@ -101,7 +102,8 @@ void Tenures::announce(Shard shard, NodeId advisor, Instant now) {
     batch_.insert(shard);
     if (batch_at_ != Instant::max()) return;
     const bool continues = now < last_batch_at_ + std::max<Duration>(batch_after_, 10 * batch_after_min);
-    batch_after_ = std::clamp<Duration>(continues ? 4 * batch_after_ : Duration{}, batch_after_min, batch_after_max);
+    batch_after_ =
+        std::clamp<Duration>(continues ? 4 * batch_after_ : Duration{}, batch_after_min, batch_after_max);
     batch_at_ = now + batch_after_;
 }
 

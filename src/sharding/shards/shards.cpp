@@ -52,12 +52,12 @@ result<void> Shards::Impl::start() {
     if (!service_inbox) return std::move(service_inbox).error();
     std::optional<ShardGroup> group;
     if (ShardGroup::Impl::has_role(services_, role_)) {
-        auto started = ShardGroup::Impl::start_placed_as(name_, node_,
-                                                         {.name = group_name_of(name_, role_),
-                                                          .count = count(),
-                                                          .role = role_,
-                                                          .state_bytes_max = shards_state_bytes_max},
-                                                         host());
+        auto started = ShardGroup::Impl::start_with({.placed_as = name_}, node_,
+                                                    {.name = group_name_of(name_, role_),
+                                                     .count = count(),
+                                                     .role = role_,
+                                                     .state_bytes_max = shards_state_bytes_max},
+                                                    host());
         // On a node that has ended, Shards start and run nothing.
         if (!started && started.error() != Errc::closed) return std::move(started).error();
         if (started) group = *std::move(started);

@@ -10,7 +10,8 @@ constexpr std::chrono::milliseconds round_interval_min{5};
 
 } // namespace
 
-Coordinator::Coordinator(const GroupSettings& settings, Roster& roster, Takeover& takeover, Placement& placement)
+Coordinator::Coordinator(const GroupSettings& settings, Roster& roster, Takeover& takeover,
+                         Placement& placement)
     : settings_(settings), roster_(roster), takeover_(takeover), placement_(placement) {}
 
 void Coordinator::on(NodeId, const Reject& reject) {

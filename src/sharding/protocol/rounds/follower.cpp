@@ -115,7 +115,8 @@ void Follower::on(NodeId from, Chunk chunk) {
         if (chunk.is_last) refuse(Errc::mismatch, "a hand-over of a former epoch is ignored");
         return;
     }
-    if (holdings_.find(chunk.shard) || arriving_.try_emplace(chunk.shard, Arriving{from}).first->second.source != from)
+    if (holdings_.find(chunk.shard) ||
+        arriving_.try_emplace(chunk.shard, Arriving{from}).first->second.source != from)
         return refuse(Errc::mismatch, "a hand-over from a host that does not own the shard is ignored");
     Arriving& arriving = arriving_.at(chunk.shard);
     if (arriving.state.size() + chunk.bytes.size() > Holdings::received_state_bytes_max) {
@@ -133,7 +134,8 @@ void Follower::on(NodeId from, const Accepted& accepted, Instant now) {
     const auto at = moves_.find(accepted.shard);
     if (accepted.epoch != epoch_ || at == moves_.end()) return;
     if (!at->second.is_sending || at->second.target != from) return;
-    if (holdings_.find(accepted.shard)->origin == StateOrigin::HandedOver) port_.count_move(now - released_at_);
+    if (holdings_.find(accepted.shard)->origin == StateOrigin::HandedOver)
+        port_.count_move(now - released_at_);
     moves_.erase(at);
     holdings_.erase(accepted.shard);
     progress(accepted.shard, Step::HandedOver);
@@ -185,7 +187,8 @@ void Follower::tend_pause(Instant now) {
     }
     Paused paused{epoch_};
     for (const NodeId source : *pausing_)
-        if (const std::uint64_t sequence = port_.last_sent(source)) paused.marks.push_back({source, sequence});
+        if (const std::uint64_t sequence = port_.last_sent(source))
+            paused.marks.push_back({source, sequence});
     pausing_.reset();
     roster_.send(followed_, std::move(paused));
 }
@@ -204,10 +207,11 @@ void Follower::tend_drain(Instant now) {
         return;
     }
     if (!is_drained)
-        holdings_.report_loss(Incident::DrainTimedOut,
-                    {Errc::timed_out, "shard group " + settings_.name,
-                     std::string{"earlier messages are still waiting after drain_timeout; "} +
-                         (holdings_.is_leaving() ? "those to moving shards are dropped" : "the move is postponed")});
+        holdings_.report_loss(
+            Incident::DrainTimedOut,
+            {Errc::timed_out, "shard group " + settings_.name,
+             std::string{"earlier messages are still waiting after drain_timeout; "} +
+                 (holdings_.is_leaving() ? "those to moving shards are dropped" : "the move is postponed")});
     const std::vector<ShardAt> moves = std::move(drain_->moves);
     drain_.reset();
     for (const ShardAt& move : moves) {

@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The Router's part on the Runtime's thread: routes, receipts, probes and the flushing of buffers.
+#include "router.hpp"
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+namespace muster::sharding {
+namespace {
+
+/// Per loop iteration.
+constexpr std::size_t flushed_messages_max = 4096;
+constexpr std::chrono::milliseconds congestion_retry_after{1};
+/// A buffer that has waited this long for room accepts no more. Otherwise a flood keeps it from emptying, and
+/// the owner's other shards get nothing.
+constexpr std::chrono::seconds congested_buffer_closes_after{1};
+/// Each expiry scans the whole buffer.
+constexpr std::chrono::milliseconds expiry_interval_min{20};
+/// A shard without a receipt is probed at the second scan, at the fourth and so on, and then at every 16th.
+constexpr std::chrono::milliseconds scan_interval{250};
+constexpr unsigned scans_per_probe_max = 16;
+
+} // namespace
+
+void Router::add_host(const UniqueAddress& node) {
+    peers_.try_emplace(id_of(node), node_, first_sequence_).first->second.lane.target =
+        ActorAddress::of(node.address(), path_).value();
+}
+
+void Router::remove_host(NodeId node) {
+    const auto found = peers_.find(node);
+    if (found == peers_.end()) return;
+    Peer* const peer = &found->second;
+    // Only this thread writes the owners.
+    for (Shard shard = 0; peer->lane.route && shard < paths_.size(); ++shard) {
+        Path& path = paths_[shard];
+        if (path.owner != peer && path.round_owner != peer) continue;
+        const std::scoped_lock lock{mutex_of(shard)};
+        if (path.owner == peer) path.owner = nullptr;
+        if (path.round_owner == peer) path.round_owner = nullptr;
+        flush_later(shard, path);
+    }
+    congested_.erase(peer);
+    peers_.erase(found);
+}
+
+Router::Peer* Router::resolve(NodeId node) {
+    const auto found = peers_.find(node);
+    if (found == peers_.end()) return nullptr;
+    Lane& lane = found->second.lane;
+    if (!lane.route) lane.route = node_.route(lane.target.node());
+    return lane.route ? &found->second : nullptr;
+}
+
+void Router::redirect(Shard shard, const Redirection& to) {
+    Peer* const owner = resolve(to.host);
+    const std::scoped_lock lock{mutex_of(shard)};
+    Path& path = paths_[shard];
+    path.owner = owner;
+    path.stamp = to.stamp;
+    if (!path.traffic) return;
+    Traffic& traffic = *path.traffic;
+    if (to.is_lost) {
+        abandon(traffic);
+    } else {
+        forget(traffic, std::min(to.handled, traffic.sent.last()));
+        take_back(traffic);
+    }
+    traffic.is_paused = false;
+    flush_later(shard, path);
+}
+
+bool Router::confirm(const Receipt& receipt) {
+    const std::scoped_lock lock{mutex_of(receipt.shard)};
+    Path& path = paths_[receipt.shard];
+    if (!path.traffic || receipt.handled > path.traffic->sent.last()) return false;
+    Traffic& traffic = *path.traffic;
+    forget(traffic, receipt.handled);
+    traffic.is_paused = receipt.is_paused;
+    if (traffic.is_paused) traffic.closes_at = Instant::max();
+    if (!traffic.buffer.empty()) flushing_.insert(receipt.shard);
+    return true;
+}
+
+void Router::forget(Traffic& traffic, std::uint64_t sequence) {
+    if (sequence <= traffic.sent.confirmed()) return;
+    traffic.sent.confirm(sequence);
+    traffic.quiet_scans = 0;
+    if (traffic.sent.size() == 0) traffic.unasked_messages = traffic.unasked_bytes = 0;
+    recharge(traffic);
+}
+
+/// The asks among them end with the removal of their host, or with their timeout.
+void Router::abandon(Traffic& traffic) {
+    if (traffic.sent.size() > 0) node_.count("sharding.messages.unconfirmed", traffic.sent.size());
+    forget(traffic, traffic.sent.last());
+}
+
+/// They were accepted, so they return to the buffer even beyond its limit.
+void Router::take_back(Traffic& traffic) {
+    if (traffic.sent.size() == 0) return;
+    node_.count("sharding.messages.resent", traffic.sent.size());
+    const auto younger = traffic.buffer.begin();
+    traffic.sent.for_each([&](Tell tell, const Envelope& envelope, const std::shared_ptr<SentAsk>& ask) {
+        if (ask) ask->withdraw();
+        tell.payload = envelope.payload;
+        const Asker asker = ask ? ask->asker() : nullptr;
+        const Outgoing out{envelope.key, tell, asker, {}, ask ? ask->deadline() : Instant::max()};
+        note_buffered(traffic, *traffic.buffer.emplace(younger, out));
+    });
+    forget(traffic, traffic.sent.last());
+}
+
+void Router::flush_later(Shard shard, Path& path) {
+    if (!path.traffic) return;
+    path.traffic->closes_at = Instant::max();
+    if (!path.traffic->buffer.empty()) flushing_.insert(shard);
+}
+
+Router::Flushed Router::flush(Shard shard, Instant now, std::size_t& budget) {
+    const std::scoped_lock lock{mutex_of(shard)};
+    Path& path = paths_[shard];
+    Traffic& traffic = *path.traffic;
+    for (auto& queue = traffic.buffer; !queue.empty(); queue.pop_front()) {
+        const Waiting& next = queue.front();
+        if (next.asker && !next.asker->is_over() && next.deadline <= now)
+            next.asker->complete(
+                error_of(shard, Errc::timed_out, "it had no running owner, so the ask was not handled"));
+        if (!next.asker || !next.asker->is_over()) {
+            const bool has_window = has_room(path);
+            const TellResult told =
+                has_window ? send(shard, path, {next.key, next.tell.view(), next.asker, now, next.deadline})
+                           : TellResult::Full;
+            if (told == TellResult::Full) {
+                if (has_window || (!traffic.is_paused && !path.by_rounds))
+                    traffic.closes_at = std::min(traffic.closes_at, now + congested_buffer_closes_after);
+                return has_window ? Flushed::UntilLane : Flushed::UntilWindow;
+            }
+            if (told != TellResult::Queued) node_.count("sharding.messages.dropped.unsendable");
+        }
+        release(traffic, next);
+        budget -= std::min<std::size_t>(budget, 1);
+    }
+    traffic.closes_at = Instant::max();
+    return Flushed::All;
+}
+
+void Router::flush_all(Instant now) {
+    std::set<Peer*> congested;
+    std::size_t budget = flushed_messages_max;
+    for (auto at = flushing_.begin(); at != flushing_.end() && budget > 0;) {
+        Peer* const next = paths_[*at].next();
+        const bool waits =
+            next && (congested.contains(next) || flush(*at, now, budget) == Flushed::UntilLane);
+        if (waits) congested.insert(next);
+        at = waits ? std::next(at) : flushing_.erase(at);
+    }
+    congested_.insert(congested.begin(), congested.end());
+    if (budget == 0) return;
+    for (Peer* const peer : std::exchange(congested_, congested))
+        peer->lane.is_congested = congested.contains(peer);
+}
+
+void Router::expire(Instant now) {
+    std::unique_lock lock{mutex_};
+    if (now < next_deadline_ || now < expire_not_before_) return;
+    next_deadline_ = Instant::max();
+    lock.unlock();
+    expire_not_before_ = now + expiry_interval_min;
+    std::vector<std::pair<Shard, Asker>> expired;
+    Instant next = Instant::max();
+    for (const Shard shard : busy_shards()) {
+        const std::scoped_lock shard_lock{mutex_of(shard)};
+        Traffic& traffic = *paths_[shard].traffic;
+        traffic.buffer.remove_if([&](const Waiting& waiting) {
+            if (waiting.deadline > now) {
+                next = std::min(next, waiting.deadline);
+                return false;
+            }
+            release(traffic, waiting);
+            expired.emplace_back(shard, waiting.asker);
+            return true;
+        });
+        if (traffic.buffer.empty()) traffic.closes_at = Instant::max();
+    }
+    lock.lock();
+    next_deadline_ = std::min(next_deadline_, next);
+    lock.unlock();
+    for (const auto& [shard, asker] : expired)
+        asker->complete(error_of(shard, Errc::timed_out, "it had no running owner, so the ask was not sent"));
+}
+
+/// The reply is a receipt, or a route if the shard has moved. So it also covers messages lost with a session.
+void Router::probe(Shard shard, Path& path) {
+    Traffic& traffic = *path.traffic;
+    if (!path.owner || traffic.sent.size() == 0) return;
+    std::string bytes;
+    const Envelope envelope{.sequence = traffic.sent.last(),
+                            .shard = shard,
+                            .stamp = path.stamp,
+                            .wants_receipt = true,
+                            .is_probe = true};
+    envelope.append_to(bytes);
+    if (path.owner->lane.send(node_, {}, payload_of(bytes), nullptr, {}) == TellResult::Queued)
+        traffic.probed = envelope.sequence;
+}
+
+void Router::scan() {
+    for (const Shard shard : busy_shards()) {
+        const std::scoped_lock lock{mutex_of(shard)};
+        Path& path = paths_[shard];
+        Traffic& traffic = *path.traffic;
+        if (traffic.is_empty()) {
+            traffic.is_busy = false;
+            const std::scoped_lock busy_lock{mutex_};
+            busy_.erase(shard);
+        } else if (const unsigned scans = traffic.sent.size() > 0 ? ++traffic.quiet_scans : 0;
+                   scans > 1 && (std::has_single_bit(scans) || scans % scans_per_probe_max == 0)) {
+            probe(shard, path);
+        }
+    }
+}
+
+Instant Router::tend(Instant now) {
+    expire(now);
+    flush_all(now);
+    if (now >= scan_at_) {
+        scan_at_ = Instant::max();
+        scan();
+    }
+    const std::scoped_lock lock{mutex_};
+    if (busy_.empty()) next_deadline_ = Instant::max();
+    if (!busy_.empty()) scan_at_ = std::min(scan_at_, now + scan_interval);
+    if (!flushing_.empty()) return congested_.empty() ? now : now + congestion_retry_after;
+    return std::min(scan_at_, std::max(next_deadline_, expire_not_before_));
+}
+
+bool Router::confirm_all(bool only_routed) {
+    bool is_confirmed = true;
+    for (const Shard shard : busy_shards()) {
+        const std::scoped_lock lock{mutex_of(shard)};
+        Path& path = paths_[shard];
+        if (path.traffic->is_empty() || (only_routed && !path.next())) continue;
+        is_confirmed = false;
+        if (path.traffic->probed != path.traffic->sent.last()) probe(shard, path);
+    }
+    if (!is_confirmed) return false;
+    for (auto& [id, peer] : peers_) is_confirmed = peer.rounds.confirm() && is_confirmed;
+    return is_confirmed;
+}
+
+} // namespace muster::sharding
