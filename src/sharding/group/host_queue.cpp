@@ -139,8 +139,8 @@ HostQueue::Next HostQueue::run_action() {
 mail::Place HostQueue::join_place() {
     if (loop_) return loop_->inbox();
     if (runner_->join(strand_)) return runner_;
-    return std::make_shared<mail::ExecutorRunner>(
-        strand_); // the executor has stopped, as the mailbox will find
+    // The executor has stopped, as the mailbox will find.
+    return std::make_shared<mail::ExecutorRunner>(strand_);
 }
 
 /// mutex_ is held.
