@@ -14,55 +14,128 @@ std::uint64_t seed_count() {
     return given ? std::stoull(given) : 40;
 }
 
-/// Nodes join, leave and, with `crashes`, crash within milliseconds of each other. One host always stays.
-void churn(ProtocolWorld& world, bool crashes) {
+struct Churn {
+    bool crashes = false;
+    std::size_t old_percent = 0; ///< of the nodes that join
+};
+
+void disturb(ProtocolWorld& world, const Churn& churn, std::vector<std::size_t>& joining) {
+    const std::size_t chosen = world.below(world.nodes.size());
+    const bool may_go = chosen != 0 && !world.nodes[chosen]->is_stopped;
+    const auto age = static_cast<std::int32_t>(world.below(100));
+    if (!joining.empty() && world.chance(50)) {
+        world.move_up(joining.back(), age);
+        joining.pop_back();
+    }
+    if (world.chance(10)) world.nodes[world.below(world.nodes.size())]->freeze(world.chance(50) ? 5ms : 1500ms);
+    if (!may_go || world.chance(20)) {
+        const bool is_host = world.chance(80);
+        // A round leaves a node out that is not yet Up, so that one's last messages may be lost.
+        if (churn.old_percent == 0 && world.chance(30)) {
+            joining.push_back(world.nodes.size());
+            return world.join_early(is_host);
+        }
+        world.join(is_host, age, world.chance(churn.old_percent));
+    } else if (churn.crashes && world.chance(50)) {
+        world.crash(chosen);
+    } else {
+        world.leave(chosen);
+    }
+}
+
+void tell_every_shard(ProtocolWorld& world, std::size_t node) {
+    for (Shard shard = 0; shard < world.count; ++shard) world.nodes[node]->tell(shard);
+}
+
+/// Nodes join, freeze, leave and perhaps crash within milliseconds of each other. One host always stays.
+void run_churn(ProtocolWorld& world, const Churn& churn) {
     world.reorders = world.chance(25);
     world.loss_percent = world.chance(25) ? 5 : 0;
-    world.failure_percent = world.below(2) * 10;
+    world.drop_percent = churn.crashes && world.chance(25) ? 5 : 0;
+    world.failure_percent = world.below(3) * 20;
     world.large_percent = world.below(2) * 5;
     world.slow_percent = world.below(3) * 5;
+    if (churn.old_percent == 0) world.placement = static_cast<ShardPlacement>(world.below(3));
     world.join(true, 50);
+    std::vector<std::size_t> joining;
     for (int step = 0; step < 24; ++step) {
-        const std::size_t chosen = world.below(world.nodes.size());
-        const bool may_go = chosen != 0 && !world.nodes[chosen]->is_stopped;
-        if (!may_go || world.chance(20)) {
-            const bool is_host = world.chance(80);
-            world.join(is_host, static_cast<std::int32_t>(world.below(100)));
-        } else if (crashes && world.chance(50)) {
-            world.crash(chosen);
-        } else {
-            world.leave(chosen);
-        }
+        disturb(world, churn, joining);
         const std::size_t pause_us_max = world.chance(20) ? 300'000 : 1'000;
         for (int burst = 0; burst < 6; ++burst) {
             for (const auto& node : world.nodes)
-                if (!node->is_stopped) node->tell(static_cast<Shard>(world.below(world.count)));
+                for (int i = 0; i < 3 && !node->is_stopped; ++i) node->tell(static_cast<Shard>(world.below(world.count)));
             world.run_for(std::chrono::microseconds{world.below(pause_us_max)});
         }
     }
-    world.loss_percent = world.failure_percent = 0;
+    world.loss_percent = world.drop_percent = world.failure_percent = 0;
     world.reorders = false;
-    world.run_for(40s);
+    for (const std::size_t node : joining) world.move_up(node, 200);
+    for (std::size_t node = 0; node < world.nodes.size(); ++node)
+        if (world.nodes[node]->is_of_rounds && !world.nodes[node]->is_stopped) world.leave(node);
+    world.run_for(50s);
     EXPECT_EQ(world.running(), world.count);
-    for (const auto& node : world.nodes) EXPECT_TRUE(!node->is_leaving || node->is_stopped);
+    for (const auto& node : world.nodes) {
+        EXPECT_TRUE(!node->is_leaving || node->is_stopped);
+        EXPECT_TRUE(node->is_stopped || (!node->has_messages() && !node->core.follows_rounds()));
+    }
+    const std::size_t before = world.delivered;
+    tell_every_shard(world, 0);
+    world.run_for(2s);
+    EXPECT_EQ(world.delivered - before, world.count);
 }
 
-TEST(ShardProtocol, LosesNoStateAndNoMessageWhileNodesJoinAndLeave) {
+class ShardSchedules : public testing::TestWithParam<std::size_t> {};
+INSTANTIATE_TEST_SUITE_P(PercentOfOldNodes, ShardSchedules, testing::Values(0, 25));
+
+TEST_P(ShardSchedules, LoseNoStateAndNoMessageWhileNodesJoinAndLeave) {
+    std::size_t resent = 0;
+    std::size_t aborted = 0;
     for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
         ProtocolWorld world{seed, 8};
-        churn(world, false);
-        EXPECT_EQ(world.losses_announced, 0U);
+        run_churn(world, {.old_percent = GetParam()});
         EXPECT_EQ(world.delivered, world.told);
+        for (const auto& node : world.nodes) resent += node->resent;
+        aborted += world.tally(Tally::OfferAborted);
     }
+    EXPECT_GT(resent, 0U);
+    EXPECT_GT(aborted, 0U);
 }
 
-TEST(ShardProtocol, KeepsOneOwnerRisingTokensAndFreshStatesWhileNodesCrash) {
+TEST_P(ShardSchedules, KeepOneOwnerRisingTokensFreshStatesAndOrderWhileNodesCrash) {
     for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
         ProtocolWorld world{seed, 8};
-        churn(world, true);
+        run_churn(world, {.crashes = true, .old_percent = GetParam()});
     }
+}
+
+TEST(ShardProtocol, AnnouncesNoLossWhileEverybodyLeavesGracefully) {
+    ProtocolWorld world{1, 8};
+    for (std::int32_t age = 1; age <= 4; ++age) world.join(true, age, age == 2);
+    for (std::size_t node = 0; node < 3; ++node) {
+        world.run_for(1s);
+        world.leave(node);
+    }
+    world.run_for(1s);
+    EXPECT_EQ(world.nodes[3]->running.size(), world.count);
+    EXPECT_EQ(world.losses_announced, 0U);
+}
+
+TEST(ShardProtocol, CompletesALeaversMovesWhileTheCoordinatorAndAProxyAreSilent) {
+    ProtocolWorld world{1, 16};
+    for (std::int32_t age = 1; age <= 4; ++age) world.join(age < 4, age);
+    world.run_for(1s);
+    const std::size_t both = world.nodes[1]->running.size() + world.nodes[2]->running.size();
+    world.nodes[0]->is_stopped = world.nodes[3]->is_stopped = true; // and neither accused nor removed
+    world.leave(1);
+    for (auto time = 0ms; time < 1s; time += 1ms) {
+        world.run_for(1ms);
+        EXPECT_EQ(world.tally(Tally::OfferAborted), 0U) << "no shard ends for a silent target";
+    }
+    EXPECT_EQ(world.nodes[2]->running.size(), both);
+    world.run_for(3s);
+    EXPECT_TRUE(world.nodes[1]->core.has_ended());
 }
 
 TEST(ShardProtocol, WaitsForTheRemovalOfAHostWhoseAddressAnotherProcessHasTaken) {
@@ -94,12 +167,12 @@ TEST(ShardProtocol, MovesShardsWithMessagesThatGrowWithTheShardsPlusTheMembers) 
     EXPECT_LT(world.segments, 6 * world.moves + 20 * members);
 }
 
-TEST(ShardProtocol, ResumesPausedShardsIfAParticipantFallsSilentDuringThePause) {
+TEST(ShardRounds, ResumePausedShardsIfAParticipantFallsSilentDuringThePause) {
     bool has_paused = false;
     for (auto silent_after = 0us; silent_after < 4ms; silent_after += 100us) {
         ProtocolWorld world{1, 8};
         world.join(true, 1);
-        world.join(false, 2);
+        world.join(false, 2, true);
         world.run_for(1s);
         world.join(true, 3);
         world.run_for(silent_after);
@@ -115,19 +188,21 @@ TEST(ShardProtocol, ResumesPausedShardsIfAParticipantFallsSilentDuringThePause) 
 }
 
 /// A coordinator, a second host, and a proxy in whose name the test sends to that host.
-class ShardRival : public testing::Test {
+class ShardImpostor : public testing::Test {
 protected:
-    void SetUp() override {
-        for (const std::int32_t age : {1, 2, 3}) world.join(age < 3, age);
+    void form(bool is_proxy_old) {
+        for (const std::int32_t age : {1, 2, 3}) world.join(age < 3, age, age == 3 && is_proxy_old);
         world.run_for(1s);
+        ASSERT_FALSE(host().running.empty());
     }
     void send(const Message& message) {
+        ProtocolWorld::Node& proxy = *world.nodes[2];
+        Channel channel;
         channel.put(encode(message));
         channel.flush(world.now, [&](Segment segment) {
             segment.from_instance = segment.to_instance = 1;
-            host().later([this, bytes = encode(segment)] {
-                host().core.on_segment(world.nodes[2]->address, bytes, world.now);
-            });
+            segment.offset = proxy.stream_ends[id_of(host().address)];
+            proxy.send(host().address, encode(segment));
             return true;
         });
         world.run_for(100ms);
@@ -135,8 +210,74 @@ protected:
     ProtocolWorld::Node& host() { return *world.nodes[1]; }
 
     ProtocolWorld world{1, 8};
-    Channel channel;
 };
+
+class ShardRival : public ShardImpostor {
+    void SetUp() override { form(true); }
+};
+
+/// The proxy behaves as a former owner, or repeats itself.
+class StaleMoves : public ShardImpostor {
+protected:
+    void SetUp() override {
+        ASSERT_NO_FATAL_FAILURE(form(false));
+        before = host().running;
+        here = *before.begin();
+        elsewhere = *world.nodes[0]->running.begin();
+        stale = host().tallies[Tally::Stale];
+    }
+    void expect_only_counted(std::size_t messages) {
+        EXPECT_EQ(host().tallies[Tally::Stale] - stale, messages);
+        EXPECT_EQ(host().running, before);
+        tell_every_shard(world, 1);
+        world.run_for(100ms);
+        EXPECT_EQ(world.delivered, world.told);
+    }
+    FencingToken next_token(Shard shard) { return {world.shards[shard].token.epoch, 1000}; }
+
+    std::set<Shard> before;
+    Shard here = 0;
+    Shard elsewhere = 0;
+    std::size_t stale = 0;
+};
+
+TEST_F(StaleMoves, AnOfferOfAShardThatRunsHereIsRefused) {
+    for (const FencingToken tenure : {FencingToken{1, 1}, next_token(here)}) {
+        send(Offer{.shard = here, .tenure = tenure});
+        send(Commit{here, tenure});
+    }
+    expect_only_counted(4);
+}
+
+TEST_F(StaleMoves, AnOfferBelowTheKnownTenureIsRefused) {
+    send(Offer{.shard = elsewhere, .tenure = {1, 1}});
+    send(Commit{elsewhere, {1, 1}});
+    expect_only_counted(2);
+}
+
+TEST_F(StaleMoves, AnOfferThatIsRepeatedAfterItsAbortCannotBeCommitted) {
+    const Offer offer{.shard = elsewhere, .tenure = next_token(elsewhere)};
+    send(offer);
+    send(offer);
+    send(Abort{elsewhere, offer.tenure});
+    send(offer);
+    send(Commit{elsewhere, offer.tenure});
+    expect_only_counted(3);
+}
+
+TEST_F(StaleMoves, AnIncompleteOfferCannotBeCommitted) {
+    send(Offer{.shard = elsewhere, .tenure = next_token(elsewhere), .state_bytes = 2, .bytes = "a"});
+    send(OfferPart{elsewhere, next_token(elsewhere), "too long"});
+    send(Commit{elsewhere, next_token(elsewhere)});
+    expect_only_counted(2);
+}
+
+TEST_F(StaleMoves, RepliesReceiptsAndRoutesOfAFormerOwnerChangeNothing) {
+    send(OfferReply{here, next_token(here), true});
+    send(Receipts{{{elsewhere, 0}}});
+    send(Whereabouts{{{elsewhere, {1, 1}, {1, 1}, id_of(world.nodes[2]->address)}}});
+    expect_only_counted(3);
+}
 
 TEST_F(ShardRival, GivesNoOrdersWithoutAnAcceptedClaim) {
     ASSERT_FALSE(host().running.empty());
@@ -154,33 +295,13 @@ TEST_F(ShardRival, WhoseClaimReachesOnlyOneHostMakesTheCoordinatorRaiseItsEpoch)
     EXPECT_EQ(host().core.epoch(), world.nodes[0]->core.epoch());
 }
 
-/// Records what a Host sends.
-struct RecordedOutbox final : Outbox {
-    void send(NodeId, const Message& message) override { sent.push_back(message); }
-    bool has_room(NodeId) const override { return true; }
-    std::vector<Message> sent;
-};
-
-TEST(ShardHostRules, RefusesAHandOverFromAFormerOwner) {
-    ProtocolWorld world{1, 2};
-    world.join(true, 1);
-    ProtocolWorld::Node& port = *world.nodes[0];
-    const GroupSettings settings{.name = "t", .count = 2, .is_host = true};
-    RecordedOutbox outbox;
-    Host host{settings, outbox, port};
-    host.follow(NodeId{1}, 7);
-
-    host.on(NodeId{3}, Chunk{6, 0, StateOrigin::HandedOver, true, "of a former epoch"});
-    EXPECT_TRUE(host.is_empty());
-    host.on(NodeId{5}, Chunk{7, 0, StateOrigin::HandedOver, true, "current"});
-    host.on(NodeId{3}, Chunk{7, 0, StateOrigin::HandedOver, true, "of a shard that is here"});
-    EXPECT_EQ(port.incidents[Incident::HandOverRefused], 2U);
-    EXPECT_EQ(outbox.sent.size(), 1U) << "only the current one is accepted";
-
-    world.shards[0].ended_with = "current"; // which the world expects of the begin
-    host.on(Begin{7, 0, 1});
-    host.tend(world.now);
-    EXPECT_EQ(world.shards[0].active, 0U);
+TEST_F(ShardRival, HandsOverNoStateOfAFormerEpochOrOfAShardThatIsHere) {
+    const std::set<Shard> before = host().running;
+    const Epoch epoch = host().core.epoch();
+    send(Chunk{epoch - 1, *world.nodes[0]->running.begin(), StateOrigin::HandedOver, true, "of a former epoch"});
+    send(Chunk{epoch, *before.begin(), StateOrigin::HandedOver, true, "of a shard that is here"});
+    EXPECT_EQ(host().incidents[Incident::HandOverRefused], 2U);
+    EXPECT_EQ(host().running, before);
 }
 
 TEST(ShardRosterRules, TakesNoReplyAsTheWordOfAMemberWhoseAddressHasASuccessor) {
@@ -222,6 +343,9 @@ TEST(ShardPlacementRules, EqualsOwnerOfAfterAnySequenceOfChanges) {
 TEST(ShardMessageCodec, KeepsItsBytes) {
     using namespace std::string_literals;
     EXPECT_EQ(encode(Profile{1, 300, ShardPlacement::Sticky, true, 5}), "\x01\xac\x02\x01\x01\x05\x00"s);
+    EXPECT_EQ(encode(Profile{1, 2, ShardPlacement::Balanced, true, 5, false, true, true}), "\x01\x02\x02\x01\x05\x00\x01"s);
+    EXPECT_EQ(encode(Message{Offer{1, {2, 3}, {2, 0}, StateOrigin::HandedOver, {{NodeId{9}, 4}}, 1, "s"}}),
+              "\x10\x01\x02\x03\x02\x00\x01\x01\x09\x04\x01\x01s"s);
     EXPECT_EQ(encode(Segment{1, 2, false, 3, 4, "x"}), "\x01\x02\x00\x03\x04\x01x"s);
     EXPECT_EQ(encode(Message{Release{7, {{1, NodeId{9}}}, {{NodeId{3}, 4}}}}),
               "\x02\x07\x01\x01\x09\x01\x03\x04"s);

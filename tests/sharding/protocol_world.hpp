@@ -3,6 +3,7 @@
 /// GroupCores under a seeded scheduler. Protocol segments are delayed, reordered, duplicated and lost, calls
 /// take any time, and each node learns of membership changes on its own. The world checks every begin and
 /// every delivery.
+#include "model_traffic.hpp"
 #include "sharding/protocol/group_core.hpp"
 #include <algorithm>
 #include <functional>
@@ -22,35 +23,46 @@ public:
         FencingToken token;
         std::optional<std::string> ended_with;
         std::size_t begins = 0;
-        std::map<std::size_t, std::uint64_t> last_message; ///< by sender
+        std::map<NodeId, std::uint64_t> last_message; ///< by sender
     };
 
-    class Node final : public Port {
+    class Node final : public ModelTraffic {
     public:
-        Node(ProtocolWorld& world, std::size_t index, bool is_host)
-            : world_(world), index_(index), routes_(world.count), buffers_(world.count),
-              address(Address::remote("akka.tcp", "t", "h" + std::to_string(index), 1), Uid{1}),
-              core({"t", world.count, ShardPlacement::Spread, is_host, 1, 0, 1U << 20U, 1h}, "", address,
-                   *this) {}
+        Node(ProtocolWorld& world, std::size_t index, bool is_host, bool is_old)
+            : ModelTraffic(id_of(address_of(index)), world.count), world_(world), index_(index),
+              address(address_of(index)),
+              core({.name = "t", .count = world.count, .placement = world.placement, .is_host = is_host, .instance = 1,
+                    .state_bytes_max = 1U << 20U, .drain_timeout = 1h, .moves_directly = !is_old}, "", address, *this),
+              is_of_rounds(is_old) {}
 
         /// Runs `input` after a random delay, unless this node has stopped by then.
         void later(std::function<void()> input) { at(world_.now + world_.delay(), std::move(input)); }
+        /// What is due during a freeze follows it, in order.
         void at(Instant when, std::function<void()> input) {
             world_.events_.emplace(when, [this, input = std::move(input)] {
-                if (is_stopped) return;
-                input();
-                tend();
+                postponed_.push_back(input);
+                if (world_.now < frozen_until) return;
+                for (; !postponed_.empty() && !is_stopped; postponed_.pop_front()) {
+                    postponed_.front()();
+                    tend();
+                }
             });
         }
+        void freeze(Duration time) {
+            frozen_until = std::max(frozen_until, world_.now + time);
+            at(frozen_until, [] {});
+        }
         void tell(Shard shard) {
-            if (is_leaving) return;
+            if (is_leaving || world_.now < frozen_until || !submit(shard, told_ + 1)) return;
             ++world_.told;
-            buffers_[shard].push_back(++told_);
-            route(shard, routes_[shard]);
+            ++told_;
+            later([] {});
         }
 
         bool send(const UniqueAddress& to, const std::string& segment) override {
             ++world_.segments;
+            const Segment read = decode_segment(segment).value();
+            stream_ends[id_of(to)] = std::max(stream_ends[id_of(to)], read.offset + read.bytes.size());
             Node& other = world_.node(id_of(to));
             if (is_displaced || other.is_displaced) return true;
             const int copies =
@@ -61,28 +73,16 @@ public:
         }
         void greet(const UniqueAddress& to, const Profile& own) override {
             if (is_displaced) return;
+            if (own.is_early && world_.node(id_of(to)).is_of_rounds)
+                return later([this, to] { core.on_greeted(to, {}, world_.now); });
             later([this, &other = world_.node(id_of(to)), own] {
                 Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
-                if (!other.is_stopped && !other.is_displaced) outcome = other.core.on_greeting(address, own);
+                if (!other.is_stopped && !other.is_displaced && world_.now >= other.frozen_until) outcome = other.core.on_greeting(address, own);
                 other.later([] {});
                 other.post(*this,
                            [this, &other, outcome] { core.on_greeted(other.address, outcome, world_.now); });
             });
         }
-        void add_peer(const UniqueAddress& peer) override { peers_.insert(id_of(peer)); }
-        void remove_peer(NodeId peer) override {
-            peers_.erase(peer);
-            std::ranges::replace(routes_, peer, NodeId::None);
-        }
-        void route(Shard shard, NodeId owner) override {
-            routes_[shard] = peers_.contains(owner) ? owner : NodeId::None;
-            if (routes_[shard] == NodeId::None) return;
-            for (const std::uint64_t message : std::exchange(buffers_[shard], {}))
-                transmit(owner, shard, message);
-        }
-        std::uint64_t last_sent(NodeId host) override { return sent_[host]; }
-        std::uint64_t last_handled(NodeId sender) override { return handled_[sender]; }
-        void send_marker(NodeId) override {} // no routed message is lost here
         bool has_lease() override { return true; }
         void take_over(Epoch floor) override {
             later([this, floor] {
@@ -113,17 +113,11 @@ public:
                 core.on_returned(shard, {Returned::Kind::Succeeded, *history.ended_with}, world_.now);
             });
         }
-        void set_running(Shard shard, std::optional<FencingToken> token) override {
-            if (token)
-                running.insert(shard);
-            else
-                running.erase(shard);
-        }
-        std::set<NodeId> unreachable() override { return {}; }
         void announce(const Outage& outage) override {
             if (outage.kind == Outage::Kind::Lost) ++world_.losses_announced;
         }
         void report(Incident incident, const Error&) override { ++incidents[incident]; }
+        void count(Tally tally) override { ++tallies[tally]; }
         void count_move(Duration) override { ++world_.moves; }
 
         void update_members() { core.on_members(world_.members_, world_.now); }
@@ -134,24 +128,38 @@ public:
             arrival = std::max(world_.reorders ? Instant{} : arrival, world_.now + world_.delay());
             to.at(arrival, std::move(input));
         }
-        /// In order per pair of nodes.
-        void transmit(NodeId host, Shard shard, std::uint64_t message) {
+        void transmit(NodeId host, const Letter& letter) override {
             Node& other = world_.node(host);
             Instant& arrival = arrivals_[host];
             arrival = std::max(arrival, world_.now + 4 * world_.delay());
-            other.at(arrival, [this, &other, shard, message, sequence = ++sent_[host]] {
-                other.handled_[id_of(address)] = sequence;
-                if (!other.running.contains(shard)) return;
-                ++world_.delivered;
-                EXPECT_LT(std::exchange(world_.shards[shard].last_message[index_], message), message);
-            });
+            if (!world_.chance(world_.drop_percent)) other.at(arrival, [&other, letter] { other.receive(letter); });
+        }
+        void deliver(const Letter& letter) override {
+            ++world_.delivered;
+            EXPECT_LT(std::exchange(world_.shards[letter.shard].last_message[letter.from], letter.message), letter.message)
+                << "a duplicate or a reordering in " << letter.shard;
+        }
+        void serve_later(Shard shard) override {
+            later([this, shard] { serve(shard); });
+        }
+        void on_handled(NodeId sender, const Receipt& receipt) override { core.on_handled(sender, receipt); }
+        void on_stray(const Letter& letter) override { core.on_stray(letter.from, letter.shard, *letter.stamp); }
+        void on_stray_later(const Letter& letter) override {
+            later([this, letter] { on_stray(letter); });
         }
         bool has_unhandled_messages() {
-            return std::ranges::any_of(buffers_, [](const auto& buffer) { return !buffer.empty(); }) ||
-                   std::ranges::any_of(peers_, [&](NodeId peer) { return arrivals_[peer] >= world_.now; });
+            // Rounds have no receipts.
+            return has_messages() || std::ranges::any_of(arrivals_, [this](const auto& one) {
+                       const Node& other = world_.node(one.first);
+                       return !other.is_stopped && std::max(one.second, other.frozen_until) >= world_.now;
+                   });
         }
         void tend() {
             Instant due = core.tend(world_.now);
+            if (!has_messages()) probe_at_ = Instant::max();
+            if (world_.now >= probe_at_) probe_all();
+            if (world_.now >= probe_at_ || probe_at_ == Instant::max()) probe_at_ = world_.now + 500ms;
+            if (has_messages()) due = std::min(due, probe_at_);
             if (is_leaving && core.has_handed_over(world_.now) && !core.is_halted()) {
                 if (!has_unhandled_messages()) core.halt();
                 due = std::min(due, world_.now + (core.is_halted() ? 0ms : 20ms));
@@ -164,20 +172,20 @@ public:
 
         ProtocolWorld& world_;
         const std::size_t index_;
-        std::set<NodeId> peers_;
-        std::vector<NodeId> routes_;
-        std::vector<std::vector<std::uint64_t>> buffers_;
-        std::map<NodeId, std::uint64_t> sent_;
-        std::map<NodeId, std::uint64_t> handled_;
         std::map<NodeId, Instant> arrivals_;
         std::map<std::size_t, Instant> control_arrivals_;
         std::uint64_t told_ = 0;
+        std::deque<std::function<void()>> postponed_;
         Instant timer_{};
+        Instant probe_at_ = Instant::max();
 
     public:
         const UniqueAddress address;
         GroupCore core;
-        std::set<Shard> running;
+        const bool is_of_rounds; ///< it behaves as 0.3.0
+        std::map<Tally, std::size_t> tallies;
+        std::map<NodeId, std::uint64_t> stream_ends; ///< of its channels
+        Instant frozen_until{};
         std::map<Incident, std::size_t> incidents;
         bool is_leaving = false;
         bool is_stopped = false;
@@ -191,9 +199,21 @@ public:
     bool chance(std::size_t percent) { return below(100) < percent; }
 
     /// `age`: lower is older, so a newcomer can displace the coordinator.
-    void join(bool is_host, std::int32_t age) {
-        Node& added = *nodes.emplace_back(std::make_unique<Node>(*this, nodes.size(), is_host));
+    void join(bool is_host, std::int32_t age, bool is_old = false) {
+        Node& added = *nodes.emplace_back(std::make_unique<Node>(*this, nodes.size(), is_host, is_old));
         members_.emplace_back(added.address, MemberStatus::Up, std::vector<std::string>{}, age);
+        spread_members();
+    }
+    /// It stays Joining until move_up().
+    void join_early(bool is_host) {
+        Node& added = *nodes.emplace_back(std::make_unique<Node>(*this, nodes.size(), is_host, false));
+        members_.emplace_back(added.address, MemberStatus::Joining);
+        spread_members();
+    }
+    void move_up(std::size_t index, std::int32_t age) {
+        for (Member& member : members_)
+            if (member.unique_address() == nodes[index]->address)
+                member = Member{member.unique_address(), MemberStatus::Up, {}, age};
         spread_members();
     }
     void leave(std::size_t index) {
@@ -221,7 +241,15 @@ public:
         return all;
     }
 
+    std::size_t tally(Tally kind) const {
+        std::size_t all = 0;
+        for (const auto& one : nodes) all += one->tallies[kind];
+        return all;
+    }
+
     const std::uint32_t count;
+    ShardPlacement placement = ShardPlacement::Spread;
+    std::size_t drop_percent = 0;    ///< of routed messages, as when sessions end
     std::size_t loss_percent = 0;    ///< of segments; as many are duplicated
     std::size_t failure_percent = 0; ///< of begins
     std::size_t large_percent = 0;   ///< of states
@@ -238,6 +266,9 @@ public:
     std::size_t losses_announced = 0;
 
 private:
+    static UniqueAddress address_of(std::size_t index) {
+        return {Address::remote("akka.tcp", "t", "h" + std::to_string(index), 1), Uid{1}};
+    }
     Duration delay() {
         const std::size_t bound = chance(slow_percent) ? 50'000 : 500;
         return std::chrono::microseconds{1 + below(bound)};

@@ -10,7 +10,7 @@ namespace {
 using RouterAlone = GroupedNodes;
 
 /// A host fails an ask in this way when its inbox is full.
-TEST_F(RouterAlone, AConfirmationThatTheHostFailsDoesNotCountAndIsRepeated) {
+TEST_F(RouterAlone, InRoundsAConfirmationThatTheHostFailsDoesNotCountAndIsRepeated) {
     form(2, 0);
     int failures_left = 3;
     const auto host = world[0].daemon().receive("/user/host", [&](const Delivery& message) {
@@ -22,7 +22,7 @@ TEST_F(RouterAlone, AConfirmationThatTheHostFailsDoesNotCountAndIsRepeated) {
     router.add_host(world[0].unique_address());
     router.route(0, sharding::id_of(world[0].unique_address()));
     ASSERT_EQ(router.tell(0, "", text("m")), TellResult::Queued);
-    ASSERT_TRUE(world.run_until([&] { return router.confirm(); }));
+    ASSERT_TRUE(world.run_until([&] { return router.confirm_all(false); }));
     EXPECT_EQ(failures_left, -1);
 }
 

@@ -7,13 +7,13 @@ Arrivals::Arrivals(const GroupSettings& settings, Roster& roster, Holdings& hold
                    Port& port)
     : settings_(settings), roster_(roster), holdings_(holdings), tenures_(tenures), port_(port) {}
 
-void Arrivals::on(NodeId from, Offer offer, bool is_open) {
+void Arrivals::on(NodeId from, Offer offer, bool is_open, FencingToken routed) {
     const Shard shard = offer.shard;
     const auto held = offers_.find(shard);
     // A refusal of a repeated offer would make its source abort the first one.
     if (held != offers_.end() && held->second.offer.tenure == offer.tenure) return port_.count(Tally::Stale);
     const Tenures::Tenure* const known = tenures_.find(shard);
-    const bool is_stale = offer.tenure <= highest_[shard] || (known && offer.tenure <= known->name) ||
+    const bool is_stale = offer.tenure <= std::max(highest_[shard], routed) || (known && offer.tenure <= known->name) ||
                           (is_open && holdings_.find(shard) != nullptr);
     if (is_stale) port_.count(Tally::Stale);
     const bool fits =

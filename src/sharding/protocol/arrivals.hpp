@@ -12,7 +12,8 @@ public:
     Arrivals(const GroupSettings& settings, Roster& roster, Holdings& holdings, Tenures& tenures, Port& port);
 
     /// `is_open`: false while this node follows rounds.
-    void on(NodeId from, Offer offer, bool is_open);
+    /// `routed`: the highest tenure of the shard that this node has been told of.
+    void on(NodeId from, Offer offer, bool is_open, FencingToken routed);
     void on(NodeId from, const OfferPart& part);
     void on(NodeId from, const Commit& commit);
     void on(NodeId from, const Abort& abort);

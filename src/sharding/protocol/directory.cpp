@@ -11,7 +11,8 @@ void ShardDirectory::on(const Whereabouts& whereabouts, Outages* outages, Instan
     std::vector<ShardAt> running;
     for (const Route& route : whereabouts.routes) {
         Known& known = routes_[route.shard];
-        if (route.tenure <= known.tenure) continue; // usual: both hosts of a move tell the sender
+        if (route.tenure < known.tenure) port_.count(Tally::Stale);
+        if (route.tenure <= known.tenure) continue; // both hosts of a move tell the sender
         const bool is_lost = route.since > known.tenure;
         if (is_lost && known.host != NodeId::None) lost.push_back(route.shard);
         known = {route.tenure, route.host};

@@ -19,6 +19,11 @@ Host::Host(const GroupSettings& settings, Roster& roster, Standings& standings, 
       arrivals_(settings, roster, holdings, tenures_, port),
       departures_(roster, standings, holdings, tenures_, port) {}
 
+void Host::on(NodeId from, Offer offer) {
+    const FencingToken routed = directory_.tenure(offer.shard);
+    arrivals_.on(from, std::move(offer), !is_suspended_, routed);
+}
+
 void Host::on(NodeId from, const Suggest& suggest) {
     for (const auto& [shard, target] : suggest.moves) {
         if (departures_.target(shard) == target) continue;
@@ -83,10 +88,11 @@ void Host::tend(Instant now) {
     for (bool has_work = !is_suspended_; has_work; has_work = !undecided_.empty()) {
         for (const Shard shard : arrivals_.take_arrived()) undecided_.insert(shard);
         while (const auto shard = holdings_.take_changed()) {
-            const bool is_parked = holdings_.find(*shard)->phase == Holdings::Phase::Parked;
-            if (is_parked && departures_.target(*shard) != NodeId::None)
+            if (holdings_.find(*shard)->phase == Holdings::Phase::Running)
+                tenures_.announce(*shard, standings_.advisor(), now);
+            else if (departures_.target(*shard) != NodeId::None)
                 departures_.on_parked(*shard);
-            else if (is_parked)
+            else
                 undecided_.insert(*shard);
         }
         if (!undecided_.empty() || chosen_at_version_ != standings_.version()) choose_targets();
@@ -130,10 +136,9 @@ void Host::choose_targets() {
 void Host::begin_or_move(Shard shard, Instant now) {
     const Holdings::Held* const held = holdings_.find(shard);
     if (!held) return;
-    const bool is_parked = held->phase == Holdings::Phase::Parked;
-    if (is_parked && departures_.target(shard) != NodeId::None) return;
-    if (!tenures_.find(shard)->is_announced) tenures_.announce(shard, standings_.advisor(), now);
-    if (is_parked && !held->token) holdings_.begin(shard, tenures_.next_token(shard));
+    if (held->phase == Holdings::Phase::Running) tenures_.announce(shard, standings_.advisor(), now);
+    if (held->phase == Holdings::Phase::Parked && !held->token && departures_.target(shard) == NodeId::None)
+        holdings_.begin(shard, tenures_.next_token(shard));
 }
 
 /// The removal of this node fails the asks to it. So senders must know before then which to send again.

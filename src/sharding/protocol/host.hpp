@@ -13,7 +13,7 @@ public:
     Host(const GroupSettings& settings, Roster& roster, Standings& standings, Holdings& holdings,
          const ShardDirectory& directory, Placement& placement, Port& port);
 
-    void on(NodeId from, Offer offer) { arrivals_.on(from, std::move(offer), !is_suspended_); }
+    void on(NodeId from, Offer offer);
     void on(NodeId from, const OfferPart& part) { arrivals_.on(from, part); }
     void on(NodeId from, const Commit& commit) { arrivals_.on(from, commit); }
     void on(NodeId from, const Abort& abort) { arrivals_.on(from, abort); }
