@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The routed messages of one node of a ProtocolWorld: a model of the Router and the Hosting, with a tiny window.
+/// The routed messages of one node of a ProtocolWorld: a model of the Router and the Hosting, with a tiny
+/// window.
 #include "sharding/protocol/port.hpp"
 #include <algorithm>
 #include <deque>
@@ -38,7 +39,8 @@ public:
                 transmit(path.owner, {self_, shard, path.stamp, path.sequence});
     }
     bool has_messages() const {
-        return std::ranges::any_of(paths_, [](const Path& p) { return !p.sent.empty() || !p.buffer.empty(); });
+        return std::ranges::any_of(paths_,
+                                   [](const Path& p) { return !p.sent.empty() || !p.buffer.empty(); });
     }
     void receive(const Letter& letter) {
         if (!letter.stamp) {
@@ -46,7 +48,9 @@ public:
             if (letter.message != 0 && running.contains(letter.shard)) deliver(letter);
             return;
         }
-        const auto is_open = [&] { return queues_.contains(letter.shard) && queues_[letter.shard].stamp == letter.stamp; };
+        const auto is_open = [&] {
+            return queues_.contains(letter.shard) && queues_[letter.shard].stamp == letter.stamp;
+        };
         if (!is_open()) on_stray(letter);
         if (!is_open()) return;
         queues_[letter.shard].letters.push_back(letter);
@@ -62,7 +66,8 @@ public:
         at->second.letters.pop_front();
         at->second.marks[letter.from] = letter.sequence;
         if (letter.message != 0) deliver(letter);
-        if (letter.message == 0 || letter.sequence % window == 0) on_handled(letter.from, {shard, letter.sequence});
+        if (letter.message == 0 || letter.sequence % window == 0)
+            on_handled(letter.from, {shard, letter.sequence});
         serve_later(shard);
     }
 
@@ -99,7 +104,8 @@ public:
     }
     std::vector<Mark> close_queue(Shard shard) override {
         std::vector<Mark> marks = handled(shard);
-        for (const auto closed = queues_.extract(shard); const Letter& letter : closed.mapped().letters) on_stray_later(letter);
+        for (const auto closed = queues_.extract(shard); const Letter& letter : closed.mapped().letters)
+            on_stray_later(letter);
         return marks;
     }
     void set_running(Shard shard, std::optional<FencingToken> token) override {
@@ -165,7 +171,8 @@ private:
         Path& path = paths_[shard];
         const NodeId host = path.round_owner.value_or(path.owner);
         const std::size_t limit = path.round_owner ? 1 : window;
-        for (; host != NodeId::None && !path.buffer.empty() && path.sent.size() < limit; path.buffer.pop_front()) {
+        for (; host != NodeId::None && !path.buffer.empty() && path.sent.size() < limit;
+             path.buffer.pop_front()) {
             if (path.round_owner) {
                 transmit(host, {self_, shard, std::nullopt, ++sent_[host], path.buffer.front()});
             } else {

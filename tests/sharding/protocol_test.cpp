@@ -27,7 +27,8 @@ void disturb(ProtocolWorld& world, const Churn& churn, std::vector<std::size_t>&
         world.move_up(joining.back(), age);
         joining.pop_back();
     }
-    if (world.chance(10)) world.nodes[world.below(world.nodes.size())]->freeze(world.chance(50) ? 5ms : 1500ms);
+    if (world.chance(10))
+        world.nodes[world.below(world.nodes.size())]->freeze(world.chance(50) ? 5ms : 1500ms);
     if (!may_go || world.chance(20)) {
         const bool is_host = world.chance(80);
         // A round leaves a node out that is not yet Up, so that one's last messages may be lost.
@@ -63,7 +64,8 @@ void run_churn(ProtocolWorld& world, const Churn& churn) {
         const std::size_t pause_us_max = world.chance(20) ? 300'000 : 1'000;
         for (int burst = 0; burst < 6; ++burst) {
             for (const auto& node : world.nodes)
-                for (int i = 0; i < 3 && !node->is_stopped; ++i) node->tell(static_cast<Shard>(world.below(world.count)));
+                for (int i = 0; i < 3 && !node->is_stopped; ++i)
+                    node->tell(static_cast<Shard>(world.below(world.count)));
             world.run_for(std::chrono::microseconds{world.below(pause_us_max)});
         }
     }
@@ -159,6 +161,7 @@ TEST(ShardProtocol, MovesShardsWithMessagesThatGrowWithTheShardsPlusTheMembers) 
     world.run_for(3s);
     for (const auto& node : world.nodes)
         for (Shard shard = 0; shard < world.count; shard += 10) node->tell(shard);
+    world.run_for(1s); // their receipts are no cost of the join
     world.segments = world.moves = 0;
     world.join(true, members + 1);
     world.run_for(1s);
@@ -169,7 +172,7 @@ TEST(ShardProtocol, MovesShardsWithMessagesThatGrowWithTheShardsPlusTheMembers) 
 
 TEST(ShardRounds, ResumePausedShardsIfAParticipantFallsSilentDuringThePause) {
     bool has_paused = false;
-    for (auto silent_after = 0us; silent_after < 4ms; silent_after += 100us) {
+    for (auto silent_after = 0us; silent_after < 10ms; silent_after += 200us) {
         ProtocolWorld world{1, 8};
         world.join(true, 1);
         world.join(false, 2, true);
@@ -298,7 +301,8 @@ TEST_F(ShardRival, WhoseClaimReachesOnlyOneHostMakesTheCoordinatorRaiseItsEpoch)
 TEST_F(ShardRival, HandsOverNoStateOfAFormerEpochOrOfAShardThatIsHere) {
     const std::set<Shard> before = host().running;
     const Epoch epoch = host().core.epoch();
-    send(Chunk{epoch - 1, *world.nodes[0]->running.begin(), StateOrigin::HandedOver, true, "of a former epoch"});
+    send(Chunk{epoch - 1, *world.nodes[0]->running.begin(), StateOrigin::HandedOver, true,
+               "of a former epoch"});
     send(Chunk{epoch, *before.begin(), StateOrigin::HandedOver, true, "of a shard that is here"});
     EXPECT_EQ(host().incidents[Incident::HandOverRefused], 2U);
     EXPECT_EQ(host().running, before);
@@ -343,7 +347,8 @@ TEST(ShardPlacementRules, EqualsOwnerOfAfterAnySequenceOfChanges) {
 TEST(ShardMessageCodec, KeepsItsBytes) {
     using namespace std::string_literals;
     EXPECT_EQ(encode(Profile{1, 300, ShardPlacement::Sticky, true, 5}), "\x01\xac\x02\x01\x01\x05\x00"s);
-    EXPECT_EQ(encode(Profile{1, 2, ShardPlacement::Balanced, true, 5, false, true, true}), "\x01\x02\x02\x01\x05\x00\x01"s);
+    EXPECT_EQ(encode(Profile{1, 2, ShardPlacement::Balanced, true, 5, false, true, true}),
+              "\x01\x02\x02\x01\x05\x00\x01"s);
     EXPECT_EQ(encode(Message{Offer{1, {2, 3}, {2, 0}, StateOrigin::HandedOver, {{NodeId{9}, 4}}, 1, "s"}}),
               "\x10\x01\x02\x03\x02\x00\x01\x01\x09\x04\x01\x01s"s);
     EXPECT_EQ(encode(Segment{1, 2, false, 3, 4, "x"}), "\x01\x02\x00\x03\x04\x01x"s);

@@ -30,9 +30,15 @@ public:
     public:
         Node(ProtocolWorld& world, std::size_t index, bool is_host, bool is_old)
             : ModelTraffic(id_of(address_of(index)), world.count), world_(world), index_(index),
-              address(address_of(index)),
-              core({.name = "t", .count = world.count, .placement = world.placement, .is_host = is_host, .instance = 1,
-                    .state_bytes_max = 1U << 20U, .drain_timeout = 1h, .moves_directly = !is_old}, "", address, *this),
+              address(address_of(index)), core({.name = "t",
+                                                .count = world.count,
+                                                .placement = world.placement,
+                                                .is_host = is_host,
+                                                .instance = 1,
+                                                .state_bytes_max = 1U << 20U,
+                                                .drain_timeout = 1h,
+                                                .moves_directly = !is_old},
+                                               "", address, *this),
               is_of_rounds(is_old) {}
 
         /// Runs `input` after a random delay, unless this node has stopped by then.
@@ -77,7 +83,8 @@ public:
                 return later([this, to] { core.on_greeted(to, {}, world_.now); });
             later([this, &other = world_.node(id_of(to)), own] {
                 Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
-                if (!other.is_stopped && !other.is_displaced && world_.now >= other.frozen_until) outcome = other.core.on_greeting(address, own);
+                if (!other.is_stopped && !other.is_displaced && world_.now >= other.frozen_until)
+                    outcome = other.core.on_greeting(address, own);
                 other.later([] {});
                 other.post(*this,
                            [this, &other, outcome] { core.on_greeted(other.address, outcome, world_.now); });
@@ -132,18 +139,22 @@ public:
             Node& other = world_.node(host);
             Instant& arrival = arrivals_[host];
             arrival = std::max(arrival, world_.now + 4 * world_.delay());
-            if (!world_.chance(world_.drop_percent)) other.at(arrival, [&other, letter] { other.receive(letter); });
+            if (!world_.chance(world_.drop_percent))
+                other.at(arrival, [&other, letter] { other.receive(letter); });
         }
         void deliver(const Letter& letter) override {
             ++world_.delivered;
-            EXPECT_LT(std::exchange(world_.shards[letter.shard].last_message[letter.from], letter.message), letter.message)
+            EXPECT_LT(std::exchange(world_.shards[letter.shard].last_message[letter.from], letter.message),
+                      letter.message)
                 << "a duplicate or a reordering in " << letter.shard;
         }
         void serve_later(Shard shard) override {
             later([this, shard] { serve(shard); });
         }
         void on_handled(NodeId sender, const Receipt& receipt) override { core.on_handled(sender, receipt); }
-        void on_stray(const Letter& letter) override { core.on_stray(letter.from, letter.shard, *letter.stamp); }
+        void on_stray(const Letter& letter) override {
+            core.on_stray(letter.from, letter.shard, *letter.stamp);
+        }
         void on_stray_later(const Letter& letter) override {
             later([this, letter] { on_stray(letter); });
         }
