@@ -257,7 +257,8 @@ TEST_F(GroupBadInput, MalformedTellsToItsPathsAreCountedAndDropped) {
     EXPECT_TRUE(ask(0, 0));
 }
 
-TEST_F(GroupBadInput, ABlockedLaneDelaysTheHandOverOfALeaveOnlyUntilTheDrainTimeout) {
+TEST_F(GroupBadInput, InRoundsABlockedLaneDelaysTheHandOverOfALeaveOnlyUntilTheDrainTimeout) {
+    uses_rounds = true;
     options.drain_timeout = 2s;
     form(2, 2);
     std::shared_ptr<void> paused;
@@ -273,7 +274,8 @@ TEST_F(GroupBadInput, ABlockedLaneDelaysTheHandOverOfALeaveOnlyUntilTheDrainTime
     EXPECT_EQ(state(shard), "kept");
 }
 
-TEST_F(GroupBadInput, ABlockedLanePostponesTheMovesOfAJoinAndLosesNothing) {
+TEST_F(GroupBadInput, InRoundsABlockedLanePostponesTheMovesOfAJoinAndLosesNothing) {
+    uses_rounds = true;
     options.drain_timeout = 2s;
     form(3, 1);
     start_proxy(1);
@@ -291,6 +293,65 @@ TEST_F(GroupBadInput, ABlockedLanePostponesTheMovesOfAJoinAndLosesNothing) {
     ASSERT_TRUE(world.run_until([&] { return !shards_on(2).empty(); }, 70s));
     ASSERT_TRUE(settle());
     for (std::size_t shard = 0; shard < count; ++shard) EXPECT_EQ(state(shard), "late");
+}
+
+TEST_F(GroupBadInput, ABlockedLaneDelaysNoLeaveAndLosesNothing) {
+    form(2, 2);
+    std::shared_ptr<void> paused;
+    const auto blocker =
+        world[1].daemon().receive("/user/slow", [&](const Delivery& d) { paused = (*d.raw().gate)->hold(); });
+    world[0].daemon().tell(world[1].address(), {.target_path = "/user/slow"});
+    ASSERT_TRUE(world.run_until([&] { return paused != nullptr; }));
+    const std::size_t shard = shards_on(1).at(0);
+    state(shard) = "kept";
+    groups.at(0).tell(shard, "", text(" and late"));
+    std::optional<result<Answer>> answer;
+    groups.at(0).async_ask(shard, "", text("!"), 30s, [&](result<Answer> a) { answer = std::move(a); });
+    start_leave(1);
+    ASSERT_TRUE(world.run_until([&] { return answer.has_value(); }, 100ms));
+    EXPECT_TRUE(*answer);
+    ASSERT_TRUE(world.run_until([&] { return leaves.contains(1); }));
+    EXPECT_TRUE(leaves.at(1));
+    EXPECT_EQ(state(shard), "kept and late!");
+}
+
+TEST_F(GroupBadInput, AStuckExecutorFillsOneShardsWindowAndPausesNoLane) {
+    boost::asio::io_context context;
+    form(2, 0);
+    start_proxy(1);
+    start_stuck(0, context);
+    bool has_arrived = false;
+    const auto other = world[0].daemon().receive("/user/other", [&](const Delivery&) { has_arrived = true; });
+    const std::string message(1000, 'm');
+    std::size_t queued = 0;
+    for (; groups.at(1).tell(0, "", text(message)) == TellResult::Queued; ++queued)
+        if (queued % 100 == 0) run_for(10ms);
+    EXPECT_EQ(queued, sharding::Router::window_messages);
+    EXPECT_EQ(ask(1, 0).error(), Errc::limit_reached);
+    EXPECT_EQ(groups.at(1).tell(1, "", text(message)), TellResult::Queued);
+    world[1].daemon().tell(world[0].address(), {.target_path = "/user/other"});
+    EXPECT_TRUE(world.run_until([&] { return has_arrived; }, 100ms));
+    EXPECT_TRUE(drive(context, [&] { return handled == queued + 1; }));
+    EXPECT_EQ(groups.at(1).tell(0, "", text(message)), TellResult::Queued);
+    groups.clear();
+}
+
+TEST_F(GroupBadInput, AShardWhoseEndIsSlowBuffersMoreThanAWindow) {
+    form(3, 0);
+    start(0, slow_host_of(0));
+    start_proxy(2);
+    ASSERT_TRUE(settle());
+    end_takes = 2s;
+    start_leave(0);
+    start(1);
+    run_for(500ms);
+    constexpr std::size_t messages = 3 * sharding::Router::window_messages;
+    for (std::size_t i = 0; i < messages; ++i) {
+        ASSERT_EQ(groups.at(2).tell(0, "", text("m")), TellResult::Queued) << i;
+        if (i % 100 == 0) run_for(1ms);
+    }
+    ASSERT_TRUE(world.run_until([&] { return handled == messages; }));
+    EXPECT_EQ(owner(0), 1U);
 }
 
 TEST_F(GroupBadInput, AnExecutorThatStopsDoesNotKeepADownedNodeForTheTimeOfALeave) {
@@ -344,7 +405,8 @@ TEST_F(GroupBadInput, UnconfirmedMessagesFailTheLeaveOfTheirSender) {
     groups.clear();
 }
 
-TEST_F(GroupBadInput, AStuckExecutorPausesTheLaneOfASenderOnlyForAWhile) {
+TEST_F(GroupBadInput, InRoundsAStuckExecutorPausesTheLaneOfASenderOnlyForAWhile) {
+    uses_rounds = true;
     boost::asio::io_context context;
     form(2, 0);
     start_proxy(1);

@@ -290,7 +290,7 @@ TEST_F(ShardMessages, ArriveOnceAndInOrderThroughJoinsAndLeaves) {
     for (std::size_t shard = 0; shard < count; ++shard) EXPECT_TRUE(state(shard) == sent[shard]) << shard;
 }
 
-TEST_F(ShardMessages, ThatWereSentBeforeAMoveAreHandledBeforeItsEnd) {
+TEST_F(ShardMessages, ThatWereSentBeforeAMoveFollowTheirShard) {
     form(3, 2);
     start_proxy(2);
     ASSERT_TRUE(settle());
@@ -298,14 +298,16 @@ TEST_F(ShardMessages, ThatWereSentBeforeAMoveAreHandledBeforeItsEnd) {
     const std::string message(1000, 'm');
     for (int i = 0; i < 4000; ++i) ASSERT_EQ(groups.at(2).tell(shard, "", text(message)), TellResult::Queued);
     EXPECT_TRUE(leave(1));
+    ASSERT_TRUE(settle());
     EXPECT_EQ(state(shard).size(), 4000 * message.size());
+    EXPECT_GT(metric(2, "sharding.messages.resent"), 0);
 }
 
 TEST_F(ShardMessages, OfALeavingSenderAllArriveAndLaterOnesAreRefused) {
     form(3, 3);
     start_leave(2);
     std::size_t queued = 0;
-    for (; groups.at(2).tell(queued % count, "", text("m")) == TellResult::Queued; ++queued) run_for(50us);
+    for (; groups.at(2).tell(queued % count, "", text("m")) == TellResult::Queued; ++queued) run_for(10us);
     ASSERT_TRUE(settle());
     EXPECT_GT(queued, count);
     EXPECT_EQ(handled, queued);
@@ -348,6 +350,70 @@ TEST_F(ShardMessages, WaitForAnOwnerWithinTheBufferLimit) {
     ASSERT_TRUE(settle());
     EXPECT_EQ(state(0), std::string(queued, 'm'));
     EXPECT_EQ(metric(1, "sharding.buffered_bytes"), 0);
+}
+
+TEST_F(ShardMessages, OfOneShardLeaveRoomInTheBufferForTheOthers) {
+    form(1, 0);
+    options.buffer_bytes_max = 1'000'000;
+    start_proxy(0);
+    for (std::size_t shard = 0; shard < 4; ++shard) {
+        std::size_t queued = 0;
+        while (groups.at(0).tell(shard, "", text("m")) == TellResult::Queued) ++queued;
+        EXPECT_GT(queued, 250U) << shard;
+    }
+    EXPECT_LE(groups.at(0).status().buffered_bytes, options.buffer_bytes_max);
+}
+
+TEST_F(ShardMessages, KeepTheirTextsWhenTheyAreSentAgain) {
+    form(3, 0);
+    ShardHost host = host_of(1);
+    std::vector<std::string> seen;
+    host.receive = [&](std::size_t, std::string_view key, const Delivery& message) {
+        seen.push_back(std::string{key} + ' ' + std::string{message.manifest()} + ' ' +
+                       std::string{message.text()} + ' ' +
+                       std::string{Slice{message.trace_context()}.text()} + ' ' +
+                       std::string{message.raw().sender_path.value_or("-")});
+    };
+    start(0);
+    start_proxy(2);
+    ASSERT_TRUE(settle());
+    world.links->cut({world.hosts[2]}, {world.hosts[0]});
+    groups.at(2).tell(0, "key",
+                      {.manifest = "kind",
+                       .payload = payload_of("body"),
+                       .sender_path = "/user/x",
+                       .trace_context = payload_of("trace")});
+    groups.at(2).tell(0, "", {});
+    start_leave(0);
+    start(1, host);
+    ASSERT_TRUE(world.run_until([&] { return seen.size() == 2; }, 1s)) << "without the old owner";
+    EXPECT_THAT(seen, testing::ElementsAre("key kind body trace /user/x", "    -"));
+}
+
+TEST_F(ShardMessages, ArriveOnceAndInOrderThroughAnUpgradeFromRoundsAndItsRollback) {
+    uses_rounds = true;
+    form(7, 2);
+    start_proxy(6);
+    std::map<std::size_t, std::string> sent;
+    for (std::size_t step = 0; step < 2500; ++step) {
+        // Nodes 2 and 3 replace 0 and 1, and are replaced by 4 and 5, which use rounds again.
+        const std::size_t next = 2 + step / 600;
+        uses_rounds = next >= 4;
+        if (step % 600 == 100 && next < 6) start(next);
+        if (step % 600 == 300 && next < 6) start_leave(next - 2);
+        if (step == 1250) {
+            EXPECT_GT(metric(2, "sharding.surveys") + metric(3, "sharding.surveys"), 0);
+        }
+        for (std::size_t shard = 0; shard < count; ++shard) {
+            const std::string message = std::to_string(step) + ' ';
+            ASSERT_EQ(groups.at(6).tell(shard, "key", text(message)), TellResult::Queued);
+            sent[shard] += message;
+        }
+        run_for(200us);
+    }
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(shards_on(4).size() + shards_on(5).size(), count);
+    for (std::size_t shard = 0; shard < count; ++shard) EXPECT_TRUE(state(shard) == sent[shard]) << shard;
 }
 
 TEST_F(ShardMessages, ThatExceedTheQueueToTheOwnerLeaveTheBufferInOrder) {

@@ -134,11 +134,11 @@ TEST_F(TroubledLeave, AStuckOneEndsWithinTheLongestShutdownAndLogsEveryLoss) {
                                                  [](UniqueFunction<void()>) {});
     start_leave(leaver);
     run_for(26s);
-    EXPECT_EQ(groups.at(leaver).tell(own, "", text("buffered")), TellResult::Queued);
+    EXPECT_EQ(groups.at(leaver).tell(own, "", text("sent")), TellResult::Queued);
     ASSERT_TRUE(world.run_until([&] { return leaves.contains(leaver); }, longest - 26s + 100ms));
     EXPECT_FALSE(leaves.at(leaver));
     EXPECT_THAT(losses(), HasSubstr("states are lost"));
-    EXPECT_THAT(losses(), HasSubstr("1 buffered messages"));
+    EXPECT_THAT(losses(), HasSubstr("has not confirmed this node's last messages"));
     EXPECT_THAT(losses(), HasSubstr("received messages were not handled"));
 }
 

@@ -90,7 +90,7 @@ TEST_F(ShardsOnWorkers, TwoHundredKeysOfTenMillisecondsTakeUnderFourHundred) {
     EXPECT_TRUE(world.run_until([&] { return handled == 200; }, 390ms)) << handled;
 }
 
-TEST_F(ShardsOnWorkers, AMoveWaitsForTheMessagesOfEveryWorker) {
+TEST_F(ShardsOnWorkers, AMoveKeepsTheMessagesOfAStalledWorker) {
     form();
     worker(1, 3).pause();
     for (int round = 0; round < 3; ++round) tell_all(200);
@@ -137,6 +137,18 @@ TEST_F(ShardsOnWorkers, EachWorkerPassivatesItsOwnEntities) {
     EXPECT_EQ(types.at(1).group().status().entities, 200U);
     world.network.run_for(1s);
     EXPECT_EQ(types.at(1).group().status().entities, 0U);
+}
+
+TEST_F(ShardsOnWorkers, AnEntityWhoseMessageWaitsBehindAHotKeyIsNotIdle) {
+    options.count = 1;
+    idle_timeout = 1s;
+    form();
+    work = 100ms;
+    for (const char* key : {"patient", "idle"}) types.at(0).tell(key, text("0"));
+    for (int i = 0; i < 40; ++i) types.at(0).tell("hot", text(std::to_string(i)));
+    types.at(0).tell("patient", text("1")); // which a new entity would not expect
+    ASSERT_TRUE(world.run_until([&] { return handled == 43; }));
+    EXPECT_EQ(world[1].runtime->metrics().value("sharding.entities.passivated"), 1);
 }
 
 TEST_F(ShardsOnWorkers, AnActionRunsOnTheWorkerOfItsShard) {

@@ -57,12 +57,12 @@ struct ShardGroupOptions {
     /// is lost and the leave fails. At most 1 GiB.
     std::size_t state_bytes_max = std::size_t{64} << 20;
     /// Messages that wait on this node for an owner, with about 200 bytes of overhead each. Beyond it
-    /// tell() answers Full.
+    /// tell() answers Full. One shard gets half of what the others leave.
     std::size_t buffer_bytes_max = std::size_t{64} << 20;
     /// The longest time for a begin or an end, not counting other work that the executor completes.
     std::chrono::milliseconds call_timeout{10'000};
-    /// How long a move waits for the messages that were sent before it. Then it is postponed. A leaving host
-    /// hands over anyway, drops those messages, and its leave fails.
+    /// How long a leaving node waits until its last messages are handled. Then its leave fails. While a node
+    /// of 0.3.0 takes part, it also limits how long a move waits for earlier messages.
     std::chrono::milliseconds drain_timeout{15'000};
     /// This host's share with ShardPlacement::Balanced, relative to the other hosts' weights: 1 to
     /// ShardGroup::weight_max. Other placements require 1.
@@ -109,10 +109,11 @@ public:
     ShardGroupStatus status() const;
 
     /// Sends a message to the shard's owner, or buffers it while there is none. Ignores the target and the
-    /// priority of `message`. Full: the buffer or the queue to the owner is full. TooLarge: the key or the
-    /// message. NoRoute: no such shard, the group was refused, or the node has left. A buffered message
-    /// is checked against this node's size limit at once, and against the owner's when it is sent. If it is
-    /// too large then, it is dropped and counted (sharding.messages.dropped.unsendable).
+    /// priority of `message`. Full: the buffer or the queue to the owner is full, or 4096 messages or 8 MiB
+    /// of this node wait for this shard's handler. TooLarge: the key or the message. NoRoute: no such shard,
+    /// the group was refused, or the node has left. A buffered message is checked against this node's size
+    /// limit at once, and against the owner's when it is sent. If it is too large then, it is dropped and
+    /// counted (sharding.messages.dropped.unsendable).
     TellResult tell(std::size_t shard, std::string_view key, const Tell& message) const;
     /// As ClusterDaemonHandle::async_ask, in order with tell(). `timeout` includes the time in the buffer.
     /// Further errors: mismatch (the group was refused), invalid_argument (no such shard).

@@ -181,7 +181,8 @@ void ShardGroup::Impl::update_members() {
                                          .state_bytes_max = options_.state_bytes_max,
                                          .drain_timeout = options_.drain_timeout,
                                          .placed_as = extras_.placed_as,
-                                         .weight = static_cast<std::uint32_t>(options_.weight)};
+                                         .weight = static_cast<std::uint32_t>(options_.weight),
+                                         .moves_directly = extras_.moves_directly};
         core_.emplace(std::move(settings), options_.role, state->self, *this);
     }
     core_->on_accused(accused_in(*state));

@@ -19,6 +19,7 @@ public:
     struct Extras {
         std::optional<std::string> placed_as{}; ///< replaces the group's name in the keys of the placement
         bool watches_keys = false;              ///< for Hosting::may_have_message()
+        bool moves_directly = true;             ///< as GroupSettings::moves_directly
     };
 
     Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras);

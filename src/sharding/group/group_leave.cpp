@@ -107,18 +107,18 @@ void ShardGroup::Impl::finish() {
         core_->halt();
     }
     if (auto failure = core_ ? core_->leave_failure() : std::nullopt) report(*std::move(failure));
+    const bool is_unconfirmed = !is_confirmed_ && (flush_deadline_ || router_->has_unconfirmed());
     const std::size_t dropped = router_->drop_buffered();
     const bool stops_with_cluster = core_ && core_->has_stopped_with_cluster() && is_confirmed_;
     if (dropped > 0 && leaves && !stops_with_cluster)
         report({Errc::unreachable, subject,
                 std::to_string(dropped) + " buffered messages found no owner, and are dropped"});
-    else if (flush_deadline_ && !is_confirmed_)
+    else if (is_unconfirmed && leaves)
         report({Errc::timed_out, subject,
                 "an owner has not confirmed this node's last messages, which may be lost"});
     const bool is_stuck = core_ && (!core_->has_ended() || hosting_->waits_for_lease());
     if (leaves && is_stuck && hosting_->has_waiting_messages())
         report({Errc::timed_out, subject, "received messages were not handled in time, and are dropped"});
-    hosting_->retry();
     for (auto& done : std::exchange(shutdown_waiters_, {})) done();
 }
 

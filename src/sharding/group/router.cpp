@@ -222,6 +222,7 @@ std::size_t Router::drop_buffered() {
     for (const Shard shard : busy_shards()) {
         const std::scoped_lock lock{mutex_of(shard)};
         Traffic& traffic = *paths_[shard].traffic;
+        if (!paths_[shard].owner) abandon(traffic);
         forget(traffic, traffic.sent.last());
         buffered_bytes_ -= std::exchange(traffic.buffer_bytes, 0);
         dropped.splice(dropped.end(), traffic.buffer);
@@ -233,6 +234,13 @@ std::size_t Router::drop_buffered() {
         if (waiting.asker) waiting.asker->complete(why);
     if (!dropped.empty()) node_.count("sharding.messages.dropped.stopped", dropped.size());
     return dropped.size();
+}
+
+bool Router::has_unconfirmed() const {
+    return std::ranges::any_of(busy_shards(), [this](Shard shard) {
+        const std::scoped_lock lock{mutex_of(shard)};
+        return paths_[shard].traffic->sent.size() > 0;
+    });
 }
 
 std::size_t Router::unrouted() const {

@@ -32,6 +32,7 @@ public:
     /// After close(). Also forgets the unconfirmed messages. Returns how many buffered ones were dropped.
     std::size_t drop_buffered();
     std::size_t buffered_bytes() const noexcept { return buffered_bytes_.load(std::memory_order_relaxed); }
+    bool has_unconfirmed() const;
     std::size_t unrouted() const;
 
     // The Runtime's thread; as the functions of Port.

@@ -33,13 +33,14 @@ GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddre
       follower_(settings_, roster_, holdings_, port) {}
 
 void GroupCore::on_members(std::span<const Member> members, Instant now) {
-    if (roster_.on_members(members, now)) takeover_.on_removal();
-    const auto own = roster_.entries().find(roster_.self());
-    const MemberStatus status =
-        own == roster_.entries().end() ? MemberStatus::Removed : own->second.member.status();
+    const auto own =
+        std::ranges::find(members, roster_.self(), [](const Member& m) { return id_of(m.unique_address()); });
+    const MemberStatus status = own == members.end() ? MemberStatus::Removed : own->status();
     if (status == MemberStatus::Leaving || status == MemberStatus::Exiting) leave();
     if (status == MemberStatus::Down || (status == MemberStatus::Removed && was_member_)) halt();
     was_member_ = was_member_ || status != MemberStatus::Removed;
+    // Only now: a removed node sees no members, and halt() asks who remains.
+    if (roster_.on_members(members, now)) takeover_.on_removal();
 }
 
 void GroupCore::on_takeover(Epoch lease_epoch) {
