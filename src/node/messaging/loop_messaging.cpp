@@ -92,9 +92,9 @@ void LoopMessaging::set_timer(net::TimerId& timer, std::optional<Instant> when,
 
 // --- asks
 
-std::optional<std::uint64_t> LoopMessaging::add_ask(const ActorAddress& to, std::optional<Uid> uid,
+std::optional<std::uint64_t> LoopMessaging::add_ask(const ActorAddress& to, const PublishedState& members,
                                                     Instant deadline, Asks::Asker& asker) {
-    const auto added = asks_.add(to, uid, deadline, asker);
+    const auto added = asks_.add(to, uids_.find(members, to), deadline, asker);
     if (!added) return std::nullopt;
     if (added->is_next)
         post([weak = weak_from_this()] {

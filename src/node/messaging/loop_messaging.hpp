@@ -3,6 +3,7 @@
 /// LoopMessaging: the mailboxes, asks and timers of one loop. The node's loop and each worker have one.
 #include "asks.hpp"
 #include "later_calls.hpp"
+#include "member_uids.hpp"
 #include "node/common/runtime_gate.hpp"
 #include "node/mailbox/inbox.hpp"
 #include <atomic>
@@ -33,8 +34,8 @@ public:
     Registration call_after(Duration delay, std::function<void()> callback);
 
     /// The ask's number; nothing, and `asker` is left, when too many wait.
-    std::optional<std::uint64_t> add_ask(const ActorAddress& to, std::optional<Uid> uid, Instant deadline,
-                                         Asks::Asker& asker);
+    std::optional<std::uint64_t> add_ask(const ActorAddress& to, const PublishedState& members,
+                                         Instant deadline, Asks::Asker& asker);
     void fail_ask(std::uint64_t number, Error why);
     /// The loop's thread.
     void answer(std::uint64_t number, const ReceivedTell& tell, const Delivery::Port& port);
@@ -69,6 +70,7 @@ private:
     const std::size_t index_;
     const std::shared_ptr<mail::Inbox> inbox_;
     std::shared_ptr<mail::Mailbox> answers_; ///< set by make()
+    MemberUids uids_;
     Asks asks_;
     std::atomic<bool> is_stopped_{false};
 

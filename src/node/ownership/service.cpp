@@ -2,7 +2,7 @@
 #include "service.hpp"
 
 #include "cluster/sbr/electorate.hpp"
-#include "node/downing.hpp"
+#include "node/common/downing.hpp"
 #include <ctime>
 #include <utility>
 
