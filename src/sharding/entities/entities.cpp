@@ -40,8 +40,10 @@ public:
         const std::scoped_lock lock{shards_mutex_};
         name = options.name;
         if (host_.create) hosted_.emplace(services, view_, options, host_);
-        auto started = hosted_ ? ShardGroup::start(node_, std::move(options), shard_host())
-                               : ShardGroup::start_proxy(node_, std::move(options));
+        auto started = hosted_
+                           ? ShardGroup::Impl::start_with({.watches_keys = host_.idle_timeout.has_value()},
+                                                          node_, std::move(options), shard_host())
+                           : ShardGroup::start_proxy(node_, std::move(options));
         if (!started) return std::move(started).error();
         group_address = &group_.emplace(*std::move(started));
         is_running = true;

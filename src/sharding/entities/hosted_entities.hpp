@@ -51,7 +51,7 @@ private:
     std::unique_ptr<Entity> create(std::size_t shard, std::string_view key, const EntityTable::Slot* dormant);
     void passivate(EntityTable& table, EntityTable::Slot& slot);
     /// True if it has erased the slot.
-    bool passivate_if_idle(std::size_t shard, EntityTable::Slot& slot);
+    bool passivate_if_idle(const ShardGroup& group, std::size_t shard, EntityTable::Slot& slot);
     void note_thrown(std::string_view call, std::string_view key, const std::string& why) const;
     void add(Counter* counter) const;
     void add_to_size(std::int64_t keys) noexcept;

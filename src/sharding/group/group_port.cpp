@@ -22,9 +22,23 @@ IncidentNames names_of(sharding::Incident incident) noexcept {
     case HandOverRefused: return {LogLevel::Info, "sharding.handover.refused"};
     case DrainTimedOut: return {LogLevel::Error, "sharding.drain.timed_out"};
     case Mismatch: return {LogLevel::Error, "sharding.group.refused"};
+    case HostFailing: return {LogLevel::Warning, "sharding.host.failing"};
     case Malformed: break;
     }
     return {LogLevel::Warning, "sharding.protocol.malformed"};
+}
+
+std::string_view counter_of(sharding::Tally tally) noexcept {
+    using enum sharding::Tally;
+    switch (tally) {
+    case OfferSent: return "sharding.offers.sent";
+    case OfferAccepted: return "sharding.offers.accepted";
+    case OfferCommitted: return "sharding.offers.committed";
+    case OfferAborted: return "sharding.offers.aborted";
+    case Survey: return "sharding.surveys";
+    case Stale: break;
+    }
+    return "sharding.protocol.stale";
 }
 
 /// "3-5,9", cut to fit a log line.
@@ -96,23 +110,25 @@ bool ShardGroup::Impl::send(const UniqueAddress& to, const std::string& segment)
 void ShardGroup::Impl::greet(const UniqueAddress& to, const sharding::Profile& own) {
     const std::string profile = sharding::encode(own);
     node_.ask(ActorAddress::of(to.address(), control_path_).value(),
-              {.manifest = sharding::greeting_manifest, .payload = payload_of(profile), .priority = true},
+              {.manifest = own.is_early ? sharding::early_greeting_manifest : sharding::greeting_manifest,
+               .payload = payload_of(profile),
+               .priority = true},
               greeting_timeout, std::make_shared<Greeting>(weak_from_this(), to));
 }
 
 void ShardGroup::Impl::add_peer(const UniqueAddress& peer) {
     router_->add_host(peer);
-    hosting_->add_sender(sharding::id_of(peer));
+    hosting_->rounds().add_sender(sharding::id_of(peer));
 }
 
 void ShardGroup::Impl::remove_peer(NodeId peer) {
     router_->remove_host(peer);
-    hosting_->remove_sender(peer);
+    hosting_->rounds().remove_sender(peer);
 }
 
 std::uint64_t ShardGroup::Impl::last_handled(NodeId sender) {
     // A sender that is gone starts another round, in which nobody waits for it.
-    return hosting_->last_handled(sender);
+    return hosting_->rounds().last_handled(sender);
 }
 
 bool ShardGroup::Impl::has_lease() {
@@ -144,14 +160,6 @@ void ShardGroup::Impl::set_running(Shard shard, std::optional<FencingToken> toke
     hosting_->set_running(shard, token);
 }
 
-std::set<sharding::NodeId> ShardGroup::Impl::unreachable() {
-    const auto state = node_.snapshot().state;
-    std::set<NodeId> nodes;
-    for (const auto& [subject, observers] : state->latest().reachability().observers_by_unreachable())
-        if (subject != state->self) nodes.insert(sharding::id_of(subject));
-    return nodes;
-}
-
 void ShardGroup::Impl::announce(const sharding::Outage& outage) {
     const IncidentNames names = names_of(outage.kind);
     LogFields fields{{"group", options_.name}, {"count", std::to_string(outage.shards.size())}};
@@ -171,6 +179,8 @@ void ShardGroup::Impl::report(sharding::Incident incident, const Error& error) {
     const std::scoped_lock lock{status_mutex_};
     status_.last_failure = error;
 }
+
+void ShardGroup::Impl::count(sharding::Tally tally) { node_.count(counter_of(tally)); }
 
 void ShardGroup::Impl::count_move(Duration took) {
     const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(took).count();

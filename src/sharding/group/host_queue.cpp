@@ -16,18 +16,8 @@ constexpr std::size_t posted_actions_max = 65'536;
 constexpr std::size_t actions_per_job = 256;
 constexpr std::chrono::microseconds action_time_max{500};
 
-/// From 1 MiB on a sender's lane is paused. Senders that cannot be paused at once may add up to 256 MiB.
-constexpr mail::Limits message_limits{.bytes_max = std::size_t{1} << 20U,
-                                      .reserve_bytes_max = std::size_t{255} << 20U};
-/// Without a handled message for this long the lanes resume, because they also carry other tells.
-constexpr std::chrono::seconds pause_time_max{30};
-/// From here on they stay paused, so that no accepted message is dropped.
-constexpr std::size_t unpaused_bytes_max = std::size_t{64} << 20U;
-
-mail::Place place_of(const LoopMessaging* loop, const boost::asio::any_io_executor& strand) {
-    if (loop) return loop->inbox();
-    return std::make_shared<mail::ExecutorRunner>(strand);
-}
+/// A cancelled end has this long to unwind before ShardHost::end_at_timeout is called.
+constexpr std::chrono::seconds unwind_time_max{1};
 
 /// The plain begin that this thread is in.
 struct Beginning {
@@ -57,11 +47,21 @@ std::optional<FencingToken> HostContext::token(std::size_t shard) const noexcept
     return own && !is_stopped && has_lease() ? own : std::nullopt;
 }
 
-HostQueue::HostQueue(std::shared_ptr<HostContext> context, std::size_t index,
-                     std::shared_ptr<LoopMessaging> loop, boost::asio::any_io_executor strand)
-    : Mailbox(context->path, place_of(loop.get(), strand), message_limits), context_(std::move(context)),
-      index_(index), loop_(std::move(loop)), is_on_node_loop_(loop_ && loop_->index() == 0),
-      strand_(std::move(strand)) {}
+HostQueue::HostQueue(std::shared_ptr<HostContext> context, std::shared_ptr<LoopMessaging> loop,
+                     boost::asio::any_io_executor strand)
+    : context_(std::move(context)), loop_(std::move(loop)), is_on_node_loop_(loop_ && loop_->index() == 0),
+      strand_(std::move(strand)), runner_(loop_ ? nullptr : std::make_shared<mail::ExecutorRunner>(strand_)) {
+}
+
+HostQueue::~HostQueue() {
+    if (runner_) runner_->leave();
+}
+
+Instant HostQueue::now() const {
+    Instant time{};
+    context_->node.with_runtime([&time](net::Runtime& runtime) { time = runtime.monotonic_now(); });
+    return time;
+}
 
 // --- actions
 
@@ -96,25 +96,20 @@ void HostQueue::submit(UniqueFunction<void()> job) {
 void HostQueue::add_action(Action action) {
     actions_.push_back(std::move(action));
     has_actions_ = true;
-    if (!std::exchange(is_scheduled_, true)) submit([queue = self()] { queue->run_actions(); });
+    if (!std::exchange(is_scheduled_, true)) submit([queue = shared_from_this()] { queue->run_actions(); });
 }
 
 void HostQueue::run_actions() {
-    const auto now = [this] {
-        Instant time{};
-        if (loop_)
-            context_->node.with_runtime([&](net::Runtime& runtime) { time = runtime.monotonic_now(); });
-        return time;
-    };
-    const Instant start = now();
-    for (std::size_t count = 0; count < actions_per_job && now() - start < action_time_max; ++count) {
+    const auto time = [this] { return loop_ ? now() : Instant{}; };
+    const Instant start = time();
+    for (std::size_t count = 0; count < actions_per_job && time() - start < action_time_max; ++count) {
         const Next next = run_action();
-        if (next == Next::Nothing || (next == Next::Message && !is_empty() && !waits_for_lease_)) break;
+        if (next == Next::Nothing || (next == Next::Message && has_mail_.exchange(false))) break;
         if (!loop_ && has_calls_) break;
     }
     const std::scoped_lock lock{mutex_};
     is_scheduled_ = !actions_.empty();
-    if (is_scheduled_) submit([queue = self()] { queue->run_actions(); });
+    if (is_scheduled_) submit([queue = shared_from_this()] { queue->run_actions(); });
 }
 
 HostQueue::Next HostQueue::run_action() {
@@ -140,36 +135,50 @@ HostQueue::Next HostQueue::run_action() {
 
 // --- messages
 
-bool HostQueue::try_deliver(const ReceivedTell& tell, const Envelope& envelope) {
-    return is_on_node_loop_ && is_empty() && deliver(tell, envelope);
+/// mutex_ is held.
+mail::Place HostQueue::join_place() {
+    if (loop_) return loop_->inbox();
+    if (runner_->join(strand_)) return runner_;
+    // The executor has stopped, as the mailbox will find.
+    return std::make_shared<mail::ExecutorRunner>(strand_);
 }
 
-bool HostQueue::handle(const ReceivedTell& tell, const mail::Origin& origin,
-                       const mail::Caller& caller) noexcept {
-    if (has_actions_.load(std::memory_order_relaxed)) [[unlikely]]
+/// mutex_ is held.
+void HostQueue::keep(std::weak_ptr<mail::Mailbox> mailbox) {
+    if (mailboxes_.size() == mailboxes_.capacity())
+        std::erase_if(mailboxes_, [](const auto& one) { return one.expired(); });
+    mailboxes_.push_back(std::move(mailbox));
+}
+
+std::vector<std::shared_ptr<mail::Mailbox>> HostQueue::mailboxes() {
+    std::vector<std::shared_ptr<mail::Mailbox>> all;
+    const std::scoped_lock lock{mutex_};
+    for (const auto& weak : mailboxes_)
+        if (auto mailbox = weak.lock()) all.push_back(std::move(mailbox));
+    return all;
+}
+
+void HostQueue::run_due_actions(const mail::Caller& caller) {
+    if (has_actions_.load(std::memory_order_relaxed)) [[unlikely]] {
+        note_mail();
         for (std::size_t count = 0; count < actions_per_job && run_action() == Next::Action;) ++count;
-    const Envelope envelope = Envelope::read(tell.payload).value_or(Envelope{}); // Hosting has checked it
-    if (!deliver(tell, envelope)) {
-        waits_for_lease_ = true;
-        context_->listener.on_waiting();
-        return false;
     }
     caller.yields = has_calls_.load(std::memory_order_relaxed);
-    (*static_cast<const MarkedOrigin&>(origin).marks)[index_].sequence.store(envelope.sequence,
-                                                                             std::memory_order_release);
-    return true;
 }
 
-/// False if the message has to wait for the lease.
-bool HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
+bool HostQueue::may_deliver() {
+    if (context_->has_lease()) [[likely]]
+        return true;
+    if (!waits_for_lease_.exchange(true)) context_->listener.on_waiting();
+    return false;
+}
+
+void HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
     const HostContext& group = *context_;
     const std::scoped_lock lock{call_mutex_};
-    if (!group.table.has(envelope.shard) || group.is_stopped || !group.host.receive) [[unlikely]] {
-        fail(tell, "sharding.messages.dropped.not_running",
-             "shard " + std::to_string(envelope.shard) + " does not run here, or takes no messages");
-        return true;
-    }
-    if (!group.has_lease()) return false;
+    if (group.is_stopped || !group.host.receive) [[unlikely]]
+        return fail(tell, "sharding.messages.dropped.not_running",
+                    "shard " + std::to_string(envelope.shard) + " does not run here, or takes no messages");
     tell.payload = envelope.payload;
     const Delivery delivery = group.node.delivery(tell, group.path);
     try {
@@ -179,26 +188,19 @@ bool HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
         note_thrown(what);
         delivery.fail(what);
     }
-    return true;
 }
 
 void HostQueue::retry() {
-    waits_for_lease_ = false;
-    wake();
+    if (!waits_for_lease_.exchange(false)) return;
+    for (const auto& mailbox : mailboxes()) mailbox->wake();
 }
 
-void HostQueue::drop(const ReceivedTell& tell, const mail::Origin&, mail::Drop reason) {
+void HostQueue::drop(const ReceivedTell& tell, mail::Drop reason) const {
     if (reason == mail::Drop::Full)
         fail(tell, "sharding.messages.dropped.inbox_full", "its host's inbox is full");
     else
         fail(tell, "sharding.messages.dropped.not_running",
              "the shard does not run here: its host has stopped");
-}
-
-void HostQueue::age_pauses(Duration elapsed) {
-    const bool has_progress = std::exchange(progress_seen_, progress()) != progress();
-    if (has_progress) paused_for_ = {};
-    if (pauses_lanes() && (paused_for_ += elapsed) >= pause_time_max) give_up_pausing(unpaused_bytes_max);
 }
 
 void HostQueue::fail(const ReceivedTell& tell, std::string_view counter, const std::string& why) const {
@@ -227,11 +229,13 @@ boost::asio::any_io_executor HostQueue::executor() {
     return loop_ ? loop_->executor() : strand_;
 }
 
-HostQueue::Signal HostQueue::start_call(Shard shard) {
+HostQueue::Signal HostQueue::start_call(Shard shard, bool has_fallback) {
     const std::scoped_lock lock{mutex_};
     busy_for_.reset();
     has_calls_ = true;
-    return (calls_[shard] = {std::make_shared<boost::asio::cancellation_signal>(), std::nullopt}).signal;
+    return (calls_[shard] = {std::make_shared<boost::asio::cancellation_signal>(), std::nullopt,
+                             has_fallback})
+        .signal;
 }
 
 void HostQueue::finish_call(Shard shard, const std::exception_ptr& thrown, std::string state) {
@@ -250,7 +254,7 @@ void HostQueue::begin(ShardStart start) {
     if (!context_->has_lease()) return context_->listener.on_returned(shard, {Returned::Kind::NotCalled});
     const Signal signal = start_call(shard);
     if (context_->host.async_begin) {
-        auto finish = [queue = self(), shard, signal](const std::exception_ptr& thrown) {
+        auto finish = [queue = shared_from_this(), shard, signal](const std::exception_ptr& thrown) {
             const std::scoped_lock lock{queue->call_mutex_};
             if (!thrown) queue->begun_.insert(shard);
             queue->finish_call(shard, thrown, {});
@@ -272,11 +276,12 @@ void HostQueue::begin(ShardStart start) {
 }
 
 void HostQueue::end(Shard shard) {
-    const Signal signal = start_call(shard);
+    const Signal signal = start_call(shard, context_->host.async_end && context_->host.end_at_timeout);
     begun_.erase(shard);
     if (context_->host.async_end) {
-        auto finish = [queue = self(), shard, signal](const std::exception_ptr& thrown, std::string state) {
-            queue->finish_call(shard, thrown, std::move(state));
+        auto finish = [queue = shared_from_this(), shard, signal](const std::exception_ptr& thrown,
+                                                                  std::string state) {
+            queue->on_async_end(shard, signal, thrown, std::move(state));
         };
         return boost::asio::co_spawn(executor(), await_end(context_->host, shard),
                                      boost::asio::bind_cancellation_slot(signal->slot(), std::move(finish)));
@@ -291,10 +296,49 @@ void HostQueue::end(Shard shard) {
     finish_call(shard, thrown, std::move(state));
 }
 
+void HostQueue::on_async_end(Shard shard, const Signal& signal, const std::exception_ptr& thrown,
+                             std::string state) {
+    std::unique_lock lock{mutex_};
+    const auto call = calls_.find(shard);
+    if (call == calls_.end() || call->second.signal != signal) return; // end_at_timeout() has finished it
+    const bool is_cancelled = call->second.cancelled_for.has_value();
+    lock.unlock();
+    // One that has completed just before its cancellation has the state.
+    if (!is_cancelled || !thrown) return finish_call(shard, thrown, std::move(state));
+    const std::scoped_lock call_lock{call_mutex_};
+    end_at_timeout(shard, signal);
+}
+
+/// call_mutex_ is held.
+void HostQueue::end_at_timeout(Shard shard, const Signal& signal) {
+    {
+        const std::scoped_lock lock{mutex_};
+        const auto call = calls_.find(shard);
+        if (call == calls_.end() || call->second.signal != signal || context_->is_stopped) return;
+    }
+    std::exception_ptr thrown;
+    std::string state;
+    try {
+        state = context_->host.end_at_timeout(shard);
+    } catch (...) {
+        thrown = std::current_exception();
+    }
+    finish_call(shard, thrown, std::move(state));
+}
+
+/// mutex_ is held. True if the executor is so stuck that the call counts as failed after all.
+bool HostQueue::age_fallback(Shard shard, Call& call, Duration elapsed) {
+    const Duration before = std::exchange(*call.cancelled_for, *call.cancelled_for + elapsed);
+    if (before < unwind_time_max && *call.cancelled_for >= unwind_time_max)
+        add_action({[this, shard, signal = call.signal] { end_at_timeout(shard, signal); }});
+    call.has_fallback = *call.cancelled_for < unwind_time_max + context_->call_timeout;
+    return !call.has_fallback;
+}
+
 /// mutex_ is held.
 void HostQueue::probe_executor() {
     if (is_on_node_loop_ || std::exchange(is_probing_, true)) return;
-    submit([queue = self()] {
+    submit([queue = shared_from_this()] {
         const std::scoped_lock lock{queue->mutex_};
         queue->is_probing_ = false;
         queue->busy_for_.reset();
@@ -309,11 +353,16 @@ std::vector<Shard> HostQueue::age_calls(Duration elapsed) {
     };
     if (is_probing_) add_elapsed(busy_for_);
     for (auto& [shard, call] : calls_) {
+        if (call.cancelled_for && call.has_fallback && age_fallback(shard, call, elapsed))
+            overdue.push_back(shard);
         if (call.age >= context_->call_timeout) continue;
         if (!is_probing_) add_elapsed(call.age);
         if (call.age.value_or(Duration{}) + busy_for_.value_or(Duration{}) < context_->call_timeout) continue;
         call.age = context_->call_timeout;
-        overdue.push_back(shard);
+        if (call.has_fallback)
+            call.cancelled_for = Duration{};
+        else
+            overdue.push_back(shard);
         add_action({[signal = call.signal] { signal->emit(boost::asio::cancellation_type::terminal); }});
     }
     if (!calls_.empty()) probe_executor();
@@ -325,6 +374,7 @@ void HostQueue::stop() {
     std::unique_lock lock{mutex_};
     const auto actions = std::exchange(actions_, {});
     const auto strand = std::exchange(strand_, {});
+    const auto runner = std::exchange(runner_, nullptr);
     auto cancel = [calls = std::exchange(calls_, {})] {
         for (const auto& [shard, call] : calls) call.signal->emit(boost::asio::cancellation_type::terminal);
     };
@@ -335,7 +385,8 @@ void HostQueue::stop() {
         else
             boost::asio::post(strand, std::move(cancel));
     }
-    close(mail::Drop::Ended);
+    for (const auto& mailbox : mailboxes()) mailbox->close(mail::Drop::Ended);
+    if (runner) runner->leave();
     while (context_->host.end && !begun_.empty()) {
         const Shard shard = begun_.extract(begun_.begin()).value();
         try {

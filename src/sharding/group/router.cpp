@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+/// The Router's part that any thread runs: a message is sent, buffered or refused.
 #include "router.hpp"
 
 #include "base/setting_limits.hpp"
 #include "node/common/tell_bytes.hpp"
 #include "node/mailbox/mailbox.hpp"
-#include "node/send_limits.hpp"
 #include <algorithm>
 #include <muster/net/runtime.hpp>
 #include <muster/wire/frame.hpp>
@@ -15,79 +15,43 @@ namespace {
 
 /// The numbers of a restarted group continue above those of its predecessor.
 constexpr unsigned sequence_bits = 44;
-/// A thread keeps the memory of envelopes up to this size for its next message.
-constexpr std::size_t reused_envelope_bytes_max = std::size_t{64} << 10;
-/// Per loop iteration. A shard that has been started is finished.
-constexpr std::size_t flushed_messages_max = 4096;
-constexpr std::chrono::milliseconds congestion_retry_after{1};
-/// A buffer that has waited this long for room accepts no more. Otherwise a flood keeps it from emptying, and
-/// the owner's other shards get nothing.
-constexpr std::chrono::seconds congested_buffer_closes_after{1};
-/// Each expiry scans the whole buffer.
-constexpr std::chrono::milliseconds expiry_interval_min{20};
-constexpr std::chrono::seconds confirmation_timeout{60};
-
-/// Passes the outcome on to a buffered ask, except a full queue to the owner while it is being sent.
-class FlushedAsk final : public detail::Completable<result<Answer>> {
-public:
-    explicit FlushedAsk(Router::Asker asker) : asker_(std::move(asker)) {}
-
-    void complete(result<Answer> answer) override {
-        if (is_sending_ && !answer && is_queue_full(answer.error()))
-            is_refused_ = true;
-        else
-            asker_->complete(std::move(answer));
-    }
-    void complete_at_once(result<Answer> answer) override { asker_->complete_at_once(std::move(answer)); }
-    bool is_over() const noexcept override { return is_refused_ || asker_->is_over(); }
-    const void* context() const noexcept override { return asker_->context(); }
-    /// False if the ask was refused, and has to be sent again.
-    bool finish_sending() noexcept {
-        is_sending_ = false;
-        return !is_refused_;
-    }
-
-private:
-    const Router::Asker asker_;
-    std::atomic<bool> is_sending_{true};
-    std::atomic<bool> is_refused_{false};
-};
+/// Of the unconfirmed messages to all shards. Beyond it a shard's window shrinks to two receipts' worth.
+constexpr std::size_t unconfirmed_bytes_max = std::size_t{64} << 20;
+constexpr std::size_t messages_per_receipt = Router::window_messages / 8;
+constexpr std::size_t bytes_per_receipt_max = std::size_t{64} << 10;
+/// A shard may fill a buffer of up to this size alone.
+constexpr std::size_t buffer_share_min = std::size_t{16} << 10;
+/// The size of a smaller message is left to the transport to check.
+constexpr std::size_t unchecked_bytes_max = std::size_t{16} << 10;
 
 } // namespace
 
-class Router::Confirmation final : public detail::Completable<result<Answer>> {
-public:
-    void complete(result<Answer> answer) override {
-        // After these two failures the host is gone, and waiting cannot help.
-        is_refused_ = !answer && answer.error() != Errc::reset && answer.error() != Errc::not_found;
-        is_over_ = true;
-    }
-    bool is_over() const noexcept override { return is_over_; }
-    bool is_refused() const noexcept { return is_refused_; }
+Router::Waiting::Waiting(const Outgoing& out)
+    : tell(static_cast<const KeptTell&>(KeptTell{{.manifest = out.tell.manifest,
+                                                  .payload = out.tell.payload,
+                                                  .sender_path = out.tell.sender_path,
+                                                  .trace_context = out.tell.trace_context}})),
+      key(out.key), asker(out.asker), deadline(out.deadline) {}
 
-private:
-    std::atomic<bool> is_over_{false};
-    std::atomic<bool> is_refused_{false};
-};
-
-std::size_t Router::Waiting::bytes() const noexcept {
-    return mail::Mailbox::overhead_bytes + envelope.size() + content_bytes(tell.view());
+std::size_t Router::bytes_of(std::string_view key, const Tell& tell) noexcept {
+    return mail::Mailbox::overhead_bytes + key.size() + content_bytes(tell) - tell.target_path.size();
 }
 
 Router::Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
                std::uint64_t instance, std::function<void()> wake)
     : node_(node), name_(options.name), path_(std::move(path)), buffer_bytes_max_(options.buffer_bytes_max),
-      tell_bytes_max_(tell_bytes_max_of(node)), first_sequence_(instance << sequence_bits),
-      wake_(std::move(wake)), direct_(options.count), owners_(options.count) {}
+      tell_bytes_max_(tell_bytes_max_of(node)),
+      receipt_bytes_(std::min(bytes_per_receipt_max, unconfirmed_bytes_max / 4 / options.count)),
+      first_sequence_(instance << sequence_bits), wake_(std::move(wake)), paths_(options.count) {}
 
 Error Router::error_of(std::size_t shard, Errc code, std::string advice) const {
     return {code, "shard " + std::to_string(shard) + " of " + name_, std::move(advice)};
 }
 
 TellResult Router::tell(std::size_t shard, std::string_view key, const Tell& message) {
-    if (shard >= direct_.size()) return TellResult::NoRoute;
+    if (shard >= paths_.size()) return TellResult::NoRoute;
     if (key.size() > ShardGroup::key_bytes_max) return TellResult::TooLarge;
-    return submit(static_cast<Shard>(shard), key, message, nullptr, {});
+    return submit(static_cast<Shard>(shard), {key, message, nullptr, {}, Instant::max()});
 }
 
 void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
@@ -95,13 +59,15 @@ void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
     const auto fail = [&](Errc code, std::string advice) {
         asker->complete(error_of(shard, code, std::move(advice)));
     };
-    if (shard >= direct_.size())
-        return fail(Errc::invalid_argument, "the group has " + std::to_string(direct_.size()) + " shards");
+    if (shard >= paths_.size())
+        return fail(Errc::invalid_argument, "the group has " + std::to_string(paths_.size()) + " shards");
     if (key.size() > ShardGroup::key_bytes_max)
         return fail(Errc::too_large, "the key has " + std::to_string(key.size()) + " bytes; use at most " +
                                          std::to_string(ShardGroup::key_bytes_max));
     const auto limit = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
-    const TellResult told = submit(static_cast<Shard>(shard), key, question, asker, limit);
+    Instant now{};
+    node_.with_runtime([&now](net::Runtime& runtime) { now = runtime.monotonic_now(); });
+    const TellResult told = submit(static_cast<Shard>(shard), {key, question, asker, now, now + limit});
     if (told == TellResult::Queued) return;
     if (told == TellResult::Full) return fail(Errc::limit_reached, "too many messages wait for its owner");
     if (told == TellResult::TooLarge) return fail(Errc::too_large, "raise tell-bytes-max or send less");
@@ -111,262 +77,174 @@ void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
     asker->complete(std::move(why));
 }
 
-TellResult Router::submit(Shard shard, std::string_view key, const Tell& tell, const Asker& asker,
-                          std::chrono::milliseconds timeout) {
-    thread_local std::string reused;
-    std::string large;
-    std::string& envelope = tell.payload.size() > reused_envelope_bytes_max ? large : reused;
-    Envelope::write(envelope, shard, key, tell.payload);
-    const Outgoing out{tell, envelope, asker, timeout};
-    for (;;) { // repeats only if the route has changed meanwhile
-        if (const auto told = try_send(shard, out)) return *told;
-        if (const auto told = try_buffer(shard, out)) return *told;
-    }
-}
-
-std::optional<TellResult> Router::try_send(Shard shard, const Outgoing& out) {
-    Lane* const lane = direct_[shard];
-    if (!lane) return std::nullopt;
-    const std::scoped_lock lock{lane->mutex};
-    if (direct_[shard] != lane) return std::nullopt;
-    if (is_closed_) return TellResult::NoRoute;
-    return lane->is_congested ? TellResult::Full : send(*lane, out);
-}
-
-std::optional<TellResult> Router::try_buffer(Shard shard, const Outgoing& out) {
-    Instant now{};
-    const bool runs = node_.with_runtime([&](net::Runtime& runtime) { now = runtime.monotonic_now(); });
-    const Instant deadline = out.asker ? Instant{now + out.timeout} : Instant::max();
-    std::unique_lock lock{mutex_};
-    if (direct_[shard] != nullptr) return std::nullopt;
-    if (is_closed_ || !runs) return TellResult::NoRoute;
-    if (is_too_large(out)) {
+TellResult Router::submit(Shard shard, const Outgoing& out) {
+    const auto refuse_size = [this] {
         node_.count("transport.tells.refused.too_large");
         return TellResult::TooLarge;
-    }
-    const KeptTell borrowed{{.manifest = out.tell.manifest,
-                             .sender_path = out.tell.sender_path,
-                             .trace_context = out.tell.trace_context}};
-    Waiting waiting{borrowed, out.envelope, out.asker, deadline};
-    const auto closes = closes_at_.find(shard);
-    if (buffered_bytes_ + waiting.bytes() > buffer_bytes_max_ ||
-        (closes != closes_at_.end() && now >= closes->second)) {
-        node_.count("sharding.messages.refused.full");
-        return TellResult::Full;
-    }
-    const bool wakes = buffers_.empty() || deadline < next_deadline_;
-    next_deadline_ = std::min(next_deadline_, deadline);
-    buffered_bytes_ += waiting.bytes();
-    buffers_[shard].push_back(std::move(waiting));
-    lock.unlock();
-    if (wakes) wake_();
-    return TellResult::Queued;
-}
+    };
+    const bool is_large = content_bytes(out.tell) > unchecked_bytes_max ||
+                          out.tell.trace_context.size() > trace_context_bytes_max;
+    if (is_large && is_too_large(out)) return refuse_size();
 
-Tell Router::routed(const Outgoing& out) const noexcept {
-    return {.target_path = path_,
-            .manifest = out.tell.manifest,
-            .payload = payload_of(out.envelope),
-            .sender_path = out.asker ? std::nullopt : out.tell.sender_path, // an ask gets its own
-            .trace_context = out.tell.trace_context};
+    const std::scoped_lock lock{mutex_of(shard)};
+    if (is_closed_) return TellResult::NoRoute;
+    Path& path = paths_[shard];
+    if (!path.traffic) path.traffic = std::make_unique<Traffic>(first_sequence_);
+    if (const Peer* const next = path.next(); next && path.traffic->buffer.empty()) [[likely]] {
+        if (has_room(path)) [[likely]]
+            return next->lane.is_congested ? TellResult::Full : send(shard, path, out);
+        if (!path.by_rounds && !path.traffic->is_paused) {
+            node_.count("sharding.messages.refused.backlog");
+            return TellResult::Full;
+        }
+    }
+    Instant now{};
+    if (!node_.with_runtime([&now](net::Runtime& runtime) { now = runtime.monotonic_now(); }))
+        return TellResult::NoRoute;
+    return is_too_large(out) ? refuse_size() : buffer(shard, *path.traffic, out, now);
 }
 
 /// Whether the transport would refuse it for every owner.
 bool Router::is_too_large(const Outgoing& out) const noexcept {
-    return wire::tell_frame_bytes(routed(out)) - wire::frame_header_bytes > tell_bytes_max_ ||
+    const Tell routed{.target_path = path_,
+                      .manifest = out.tell.manifest,
+                      .payload = out.tell.payload,
+                      .sender_path = out.asker ? std::nullopt : out.tell.sender_path,
+                      .trace_context = out.tell.trace_context};
+    const std::size_t bytes = wire::tell_frame_bytes(routed) + Envelope::overhead_bytes + out.key.size();
+    return bytes - wire::frame_header_bytes > tell_bytes_max_ ||
            out.tell.trace_context.size() > trace_context_bytes_max;
 }
 
-/// The lane is locked. An ask answers Queued, and reports its failure to the asker.
-TellResult Router::send(Lane& lane, const Outgoing& out) {
-    Envelope::set_sequence(out.envelope, ++lane.sequence);
-    const Tell tell = routed(out);
-    TellResult told = TellResult::Queued;
-    if (out.asker)
-        node_.ask(lane.target, tell, out.timeout, out.asker);
-    else
-        told = lane.route.tell(tell);
-    // An ask that is over was refused or has been answered. No drain must wait for it.
-    if (told == TellResult::Queued && !(out.asker && out.asker->is_over())) lane.last_sent = lane.sequence;
+/// A full window always has a receipt under way.
+bool Router::has_room(const Path& path) const noexcept {
+    const Unconfirmed& sent = path.traffic->sent;
+    if (path.by_rounds) return sent.size() == 0;
+    if (sent.size() >= window_messages) return false;
+    if (sent.bytes() < 2 * receipt_bytes_) return true;
+    return sent.bytes() < window_bytes &&
+           sent.bytes() + unconfirmed_bytes_.load(std::memory_order_relaxed) < unconfirmed_bytes_max;
+}
+
+TellResult Router::send(Shard shard, Path& path, const Outgoing& out) {
+    const auto ask = out.asker ? std::make_shared<SentAsk>(out.asker, out.deadline) : nullptr;
+    const auto timeout = ask ? std::chrono::ceil<std::chrono::milliseconds>(out.deadline - out.now)
+                             : std::chrono::milliseconds{};
+    Envelope envelope{.shard = shard, .key = out.key, .payload = out.tell.payload};
+    if (path.by_rounds) return path.round_owner->rounds.send(out.tell, envelope, ask, timeout);
+
+    Traffic& traffic = *path.traffic;
+    const std::size_t unasked_bytes = traffic.unasked_bytes + bytes_of(out.key, out.tell) -
+                                      mail::Mailbox::overhead_bytes + 2 * Envelope::overhead_bytes;
+    envelope.stamp = path.stamp;
+    envelope.wants_receipt =
+        traffic.unasked_messages + 1 >= messages_per_receipt || unasked_bytes >= receipt_bytes_;
+    const TellResult told =
+        path.owner->lane.send(node_, out.tell, traffic.sent.add(out.tell, envelope, ask), ask, timeout);
+    if (told != TellResult::Queued) {
+        traffic.sent.take_back();
+        return told;
+    }
+    traffic.unasked_messages = envelope.wants_receipt ? 0 : traffic.unasked_messages + 1;
+    traffic.unasked_bytes = envelope.wants_receipt ? 0 : unasked_bytes;
+    if (envelope.wants_receipt) recharge(traffic);
+    note_busy(shard, traffic);
     return told;
 }
 
-void Router::close(Error why) {
+void Router::recharge(Traffic& traffic) noexcept {
+    unconfirmed_bytes_ += traffic.sent.bytes() - traffic.charged_bytes; // wraps if it shrinks
+    traffic.charged_bytes = traffic.sent.bytes();
+}
+
+/// A shard's buffer grows only while it is smaller than the free rest, so it leaves room for the others.
+TellResult Router::buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now) {
+    const std::size_t bytes = bytes_of(out.key, out.tell);
+    const std::size_t all = buffered_bytes_ + bytes;
+    const bool has_share =
+        paths_.size() == 1 || traffic.buffer.empty() ||
+        traffic.buffer_bytes + bytes <= std::max(buffer_share_min, buffer_bytes_max_ - all);
+    if (all > buffer_bytes_max_ || !has_share || now >= traffic.closes_at) {
+        node_.count("sharding.messages.refused.full");
+        return TellResult::Full;
+    }
+    note_buffered(traffic, traffic.buffer.emplace_back(out));
+    note_busy(shard, traffic);
+    return TellResult::Queued;
+}
+
+void Router::note_buffered(Traffic& traffic, const Waiting& waiting) {
+    const std::size_t bytes = bytes_of(waiting.key, waiting.tell.view());
+    traffic.buffer_bytes += bytes;
+    bool wakes = buffered_bytes_.fetch_add(bytes) == 0;
+    if (waiting.asker) {
+        const std::scoped_lock lock{mutex_};
+        wakes = wakes || waiting.deadline < next_deadline_;
+        next_deadline_ = std::min(next_deadline_, waiting.deadline);
+    }
+    if (wakes) wake_();
+}
+
+void Router::release(Traffic& traffic, const Waiting& waiting) noexcept {
+    const std::size_t bytes = bytes_of(waiting.key, waiting.tell.view());
+    traffic.buffer_bytes -= bytes;
+    buffered_bytes_ -= bytes;
+}
+
+void Router::note_busy(Shard shard, Traffic& traffic) {
+    if (traffic.is_busy) [[likely]]
+        return;
+    std::unique_lock lock{mutex_};
+    const bool wakes = busy_.empty();
+    busy_.insert(shard);
+    traffic.is_busy = true;
+    lock.unlock();
+    if (wakes) wake_();
+}
+
+std::vector<Shard> Router::busy_shards() const {
     const std::scoped_lock lock{mutex_};
-    if (!closed_by_) closed_by_ = std::move(why);
-    is_closed_ = true;
+    return {busy_.begin(), busy_.end()};
+}
+
+void Router::close(Error why) {
+    {
+        const std::scoped_lock lock{mutex_};
+        if (!closed_by_) closed_by_ = std::move(why);
+    }
+    if (is_closed_.exchange(true)) return;
+    // A message that another thread is submitting is in busy_ afterwards.
+    for (const Stripe& stripe : stripes_) const std::scoped_lock submitted{stripe.mutex};
 }
 
 std::size_t Router::drop_buffered() {
+    std::list<Waiting> dropped;
+    for (const Shard shard : busy_shards()) {
+        const std::scoped_lock lock{mutex_of(shard)};
+        Traffic& traffic = *paths_[shard].traffic;
+        forget(traffic, traffic.sent.last());
+        buffered_bytes_ -= std::exchange(traffic.buffer_bytes, 0);
+        dropped.splice(dropped.end(), traffic.buffer);
+    }
     std::unique_lock lock{mutex_};
-    const auto buffers = std::exchange(buffers_, {});
-    buffered_bytes_ = 0;
-    next_deadline_ = Instant::max();
     const Error why = closed_by_.value_or(Error{Errc::closed, name_, {}});
     lock.unlock();
-    std::size_t dropped = 0;
-    for (const auto& [shard, queue] : buffers) {
-        dropped += queue.size();
-        for (const Waiting& waiting : queue)
-            if (waiting.asker) waiting.asker->complete(why);
-    }
-    if (dropped > 0) node_.count("sharding.messages.dropped.stopped", dropped);
-    return dropped;
+    for (const Waiting& waiting : dropped)
+        if (waiting.asker) waiting.asker->complete(why);
+    if (!dropped.empty()) node_.count("sharding.messages.dropped.stopped", dropped.size());
+    return dropped.size();
 }
 
-std::size_t Router::unrouted() const noexcept {
-    return static_cast<std::size_t>(
-        std::ranges::count_if(direct_, [](const std::atomic<Lane*>& lane) { return lane == nullptr; }));
-}
-
-void Router::add_host(const UniqueAddress& node) {
-    if (free_lanes_.empty()) {
-        free_lanes_.push_back(&lanes_.emplace_back());
-        lanes_.back().sequence = first_sequence_;
-    }
-    Lane& lane = *free_lanes_.back();
-    free_lanes_.pop_back();
-    hosts_[id_of(node)] = &lane;
-    const std::scoped_lock lock{lane.mutex};
-    lane.route = {};
-    lane.target = ActorAddress::of(node.address(), path_).value();
-    lane.last_sent = 0;
-    lane.confirmation.reset();
-}
-
-void Router::remove_host(NodeId node) {
-    const auto found = hosts_.find(node);
-    if (found == hosts_.end()) return;
-    Lane& lane = *found->second;
-    for (Shard shard = 0; shard < owners_.size(); ++shard)
-        if (owners_[shard] == &lane) route(shard, NodeId::None);
-    free_lanes_.push_back(&lane);
-    hosts_.erase(found);
-    const std::scoped_lock lock{lane.mutex};
-    lane.route = {};
-}
-
-void Router::route(Shard shard, NodeId owner) {
-    const auto found = hosts_.find(owner);
-    Lane* const lane = found == hosts_.end() ? nullptr : found->second;
-    if (std::exchange(owners_[shard], lane) == lane) return;
-    if (lane && !lane->route) { // only this thread writes it; a proxy never needs one
-        TellRoute resolved = node_.route(lane->target.node());
-        const std::scoped_lock lock{lane->mutex};
-        lane->route = std::move(resolved);
-    }
-    const std::scoped_lock lock{mutex_};
-    closes_at_.erase(shard);
-    const bool must_flush = lane != nullptr && buffers_.contains(shard);
-    direct_[shard] = must_flush ? nullptr : lane;
-    if (must_flush)
-        flushing_.insert(shard);
-    else
-        flushing_.erase(shard);
-}
-
-std::uint64_t Router::last_sent(NodeId host) {
-    const auto found = hosts_.find(host);
-    if (found == hosts_.end()) return 0;
-    const std::scoped_lock lock{found->second->mutex};
-    return found->second->last_sent;
-}
-
-void Router::send_marker(NodeId host) {
-    const auto found = hosts_.find(host);
-    if (found == hosts_.end()) return;
-    std::string envelope;
-    Envelope::write(envelope, Envelope::marker, {}, {});
-    const std::scoped_lock lock{found->second->mutex};
-    send(*found->second, {Tell{}, envelope, nullptr, {}}); // the host asks again if it is refused
-}
-
-bool Router::confirm() {
-    bool is_confirmed = true;
-    std::string envelope;
-    Envelope::write(envelope, Envelope::marker, {}, {});
-    for (const auto& [id, lane] : hosts_) {
-        const std::scoped_lock lock{lane->mutex};
-        if (lane->last_sent == 0) continue;
-        if (!lane->confirmation || lane->confirmation->is_refused()) {
-            lane->confirmation = std::make_shared<Confirmation>();
-            send(*lane, {Tell{}, envelope, lane->confirmation, confirmation_timeout});
+std::size_t Router::unrouted() const {
+    std::size_t count = 0;
+    for (std::size_t first = 0; first < stripes_.size(); ++first) {
+        const std::scoped_lock lock{mutex_of(first)};
+        for (std::size_t shard = first; shard < paths_.size(); shard += stripes_.size()) {
+            const Path& path = paths_[shard];
+            if (!path.next() || (path.traffic && !path.traffic->buffer.empty())) ++count;
         }
-        is_confirmed = is_confirmed && lane->confirmation->is_over() && !lane->confirmation->is_refused();
     }
-    return is_confirmed;
-}
-
-void Router::release(const Waiting& waiting) noexcept { buffered_bytes_ -= waiting.bytes(); }
-
-/// False if the lane is full.
-bool Router::flush(Shard shard, Instant now, std::size_t& budget) {
-    Lane& lane = *owners_[shard];
-    const std::scoped_lock buffer_lock{mutex_};
-    const std::scoped_lock lane_lock{lane.mutex};
-    for (auto& queue = buffers_[shard]; !queue.empty(); queue.pop_front()) {
-        Waiting& next = queue.front();
-        if (!next.asker || !next.asker->is_over()) {
-            const auto left = next.asker ? std::chrono::ceil<std::chrono::milliseconds>(next.deadline - now)
-                                         : std::chrono::milliseconds{};
-            const auto ask = next.asker ? std::make_shared<FlushedAsk>(next.asker) : nullptr;
-            const TellResult told = send(lane, {next.tell.view(), next.envelope, ask, left});
-            if (told == TellResult::Full || (ask && !ask->finish_sending())) {
-                closes_at_.try_emplace(shard, now + congested_buffer_closes_after);
-                return false;
-            }
-            if (told != TellResult::Queued) node_.count("sharding.messages.dropped.unsendable");
-        }
-        release(next);
-        budget -= std::min<std::size_t>(budget, 1);
-    }
-    buffers_.erase(shard);
-    closes_at_.erase(shard);
-    direct_[shard] = &lane;
-    return true;
-}
-
-void Router::expire(Instant now) {
-    std::unique_lock lock{mutex_};
-    if (now < next_deadline_) return;
-    std::vector<std::pair<Shard, Asker>> expired;
-    Instant next = Instant::max();
-    for (auto& one : buffers_)
-        one.second.remove_if([&](const Waiting& waiting) {
-            if (waiting.deadline > now) {
-                next = std::min(next, waiting.deadline);
-                return false;
-            }
-            release(waiting);
-            expired.emplace_back(one.first, waiting.asker);
-            return true;
-        });
-    std::erase_if(buffers_, [](const auto& one) { return one.second.empty(); });
-    next_deadline_ = std::max(next, now + expiry_interval_min);
-    lock.unlock();
-    for (const auto& [shard, asker] : expired)
-        asker->complete(error_of(shard, Errc::timed_out, "it had no running owner, so the ask was not sent"));
-}
-
-Instant Router::tend(Instant now) {
-    expire(now);
-    std::set<Lane*> congested;
-    std::size_t budget = flushed_messages_max;
-    for (auto at = flushing_.begin(); at != flushing_.end() && budget > 0;) {
-        if (!congested.contains(owners_[*at]) && flush(*at, now, budget))
-            at = flushing_.erase(at);
-        else
-            congested.insert(owners_[*at++]);
-    }
-    congested_.insert(congested.begin(), congested.end());
-    if (budget == 0) return now;
-    for (Lane* const lane : std::exchange(congested_, congested)) {
-        const std::scoped_lock lock{lane->mutex};
-        lane->is_congested = congested.contains(lane);
-    }
-    const std::scoped_lock lock{mutex_};
-    if (buffers_.empty()) next_deadline_ = Instant::max();
-    return flushing_.empty() ? next_deadline_ : now + congestion_retry_after;
+    return count;
 }
 
 } // namespace muster::sharding

@@ -26,7 +26,7 @@ std::optional<UniqueAddress> Outages::owner(Shard shard) const {
 }
 
 void Outages::on_dismissed(const UniqueAddress& participant, Instant now) {
-    // A host that hands over has no shards by now: every participant has paused them first.
+    // A host that hands over has no shards by now: it has named their heirs first.
     std::vector<Shard> orphans;
     for (Shard shard = 0; shard < shards_.size(); ++shard)
         if (shards_[shard].owner == id_of(participant)) orphans.push_back(shard);
@@ -43,14 +43,19 @@ void Outages::on_plan(const Plan& plan, Instant now) {
     for (const NodeId id : gone)
         if (const auto entry = roster_.entries().find(id); entry != roster_.entries().end())
             on_dismissed(entry->second.member.unique_address(), now);
-    if (plan.created_as == StateOrigin::Lost) lose(plan.create, "no remaining host has their state", now);
+    if (plan.created_as == StateOrigin::Lost) on_lost(plan.create, now);
     for (Shard shard = 0; shard < shards_.size(); ++shard)
         set_owner(shard, plan.routes[shard] == 0 ? NodeId::None : plan.owners[plan.routes[shard] - 1]);
     report_recovery(now);
 }
 
-void Outages::on_routes(const Routes& routes, Instant now) {
-    for (const ShardAt& running : routes.running) set_owner(running.shard, running.node);
+void Outages::on_lost(std::vector<Shard> shards, Instant now) {
+    std::ranges::sort(shards);
+    lose(std::move(shards), "no remaining host has their state", now);
+}
+
+void Outages::on_routes(std::span<const ShardAt> running, Instant now) {
+    for (const ShardAt& one : running) set_owner(one.shard, one.node);
     report_recovery(now);
 }
 
@@ -89,10 +94,9 @@ void Outages::report_recovery(Instant now) {
     finish(stuck_, Outage::Kind::Resumed);
 }
 
-void Outages::inspect(Instant now) {
+void Outages::inspect(const std::set<NodeId>& unreachable, Instant now) {
     const auto own = roster_.entries().find(roster_.self());
-    if (is_silent_ || own == roster_.entries().end() || !own->second.profile) return;
-    const std::set<NodeId> unreachable = port_.unreachable();
+    if (is_silent_ || own == roster_.entries().end() || !own->second.takes_part()) return;
     std::vector<Shard> stuck;
     for (Shard shard = 0; shard < shards_.size(); ++shard) {
         Watched& watched = shards_[shard];

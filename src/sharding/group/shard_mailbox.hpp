@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ShardMailbox: the messages that wait for one tenure of a shard. The mailboxes of a HostQueue take turns.
+#include "host_queue.hpp"
+
+namespace muster::sharding {
+
+/// It never pauses a lane: the senders' windows bound it. Messages wait while the shard does not run.
+class ShardMailbox final : public mail::Mailbox {
+public:
+    ShardMailbox(std::shared_ptr<HostQueue> queue, mail::Place place);
+
+    // The Runtime's thread.
+    /// `tell` has a sender. On that thread's own queue, a quick handler gets it at once and without a copy.
+    void receive(const ReceivedTell& tell, const Envelope& envelope);
+    /// The last message of each sender that has been handled, or is being handled.
+    std::vector<Mark> handled() const;
+    /// Discards the waiting messages, which their senders still have. Returns the final handled().
+    std::vector<Mark> end();
+
+private:
+    /// Times every call while they are slow, and few otherwise.
+    struct Pace {
+        std::uint8_t untimed_left = 0;
+        std::uint8_t untimed = 0;
+        bool was_slow = false;
+    };
+
+    bool handle(const ReceivedTell& tell, const mail::Origin& origin,
+                const mail::Caller& caller) noexcept override;
+    void drop(const ReceivedTell& tell, const mail::Origin& origin, mail::Drop reason) override;
+    void on_lane_paused(const mail::Origin&) override {}
+
+    /// False if the message has to wait.
+    bool deliver(const ReceivedTell& tell, const Envelope& envelope);
+    bool deliver_timed(const ReceivedTell& tell, const Envelope& envelope, Duration slow_from);
+    bool mark_handled(NodeId sender, const Envelope& envelope);
+
+    const std::shared_ptr<HostQueue> queue_;
+    Pace pace_; ///< the queue's thread
+
+    mutable std::mutex marks_mutex_; ///< of everything below
+    std::vector<Mark> marks_;        ///< ascending by node
+    bool is_over_ = false;
+    std::set<NodeId> redirected_;
+};
+
+} // namespace muster::sharding
