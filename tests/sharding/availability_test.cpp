@@ -152,6 +152,7 @@ TEST_F(Availability, AHotKeyFillsOnlyItsOwnShardAndDelaysTheOthersByASlice) {
             EXPECT_TRUE(get(other_proxy, shard, 50ms)) << shard;
         }
     }
+    world->run_for(10s); // the backlog
     expect_served(1, 1s);
 }
 
