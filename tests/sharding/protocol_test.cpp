@@ -172,8 +172,8 @@ TEST(ShardProtocol, MovesShardsWithMessagesThatGrowWithTheShardsPlusTheMembers) 
 
 TEST(ShardRounds, ResumePausedShardsIfAParticipantFallsSilentDuringThePause) {
     bool has_paused = false;
-    for (auto silent_after = 0us; silent_after < 10ms; silent_after += 200us) {
-        ProtocolWorld world{1, 8};
+    for (auto silent_after = 0us; silent_after < 4ms; silent_after += 50us) {
+        ProtocolWorld world{static_cast<std::uint64_t>(silent_after.count()), 8};
         world.join(true, 1);
         world.join(false, 2, true);
         world.run_for(1s);

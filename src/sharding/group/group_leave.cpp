@@ -81,7 +81,10 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
     }
     // The node still takes part, so its last messages follow their shards.
     is_confirmed_ = router_->confirm_all(!core_->expects_owners(now));
+    // An unreachable owner returns or is removed, and the leave cannot complete before that anyway.
+    if (core_->has_accused_host()) flush_deadline_ = now + options_.drain_timeout;
     if (now < *flush_deadline_ && !is_confirmed_) return now + confirm_poll_interval;
+    is_confirmed_ = is_confirmed_ || router_->confirm_all(true); // finish() deals with those without an owner
     core_->halt();
     return now;
 }

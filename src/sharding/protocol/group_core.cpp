@@ -283,6 +283,13 @@ bool GroupCore::expects_owners(Instant now) const {
            now < successor_deadline_.value_or(now);
 }
 
+bool GroupCore::has_accused_host() const {
+    return std::ranges::any_of(standings_.accused(), [this](NodeId node) {
+        const Roster::Entry* const entry = roster_.participant(node);
+        return entry != nullptr && entry->is_host();
+    });
+}
+
 std::optional<Error> GroupCore::leave_failure() const {
     if (!holdings_.is_leaving() || holdings_.loss()) return holdings_.loss();
     // A shard that is still here is in a call that has not returned.

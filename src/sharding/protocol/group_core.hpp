@@ -56,6 +56,7 @@ public:
     /// After leave(): whether messages without an owner are worth waiting for. That is so while a host stays,
     /// and for a while if another member does, since that may be about to leave as well.
     bool expects_owners(Instant now) const;
+    bool has_accused_host() const;
     /// After halt(): whether every other member was leaving too.
     bool has_stopped_with_cluster() const noexcept { return is_halted_ && !was_cut_short_; }
     /// After halt(), when the node waits no longer: what the leave has lost, if anything.
