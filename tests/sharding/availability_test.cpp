@@ -41,8 +41,18 @@ TEST_P(BesideADeadMember, ALeaverHandsOverAtOnceAndItsKeysPauseForUnderASecond) 
     ASSERT_FALSE(shards_on(leaver).empty());
     leave(leaver);
     EXPECT_TRUE(world->run_until([&] { return shards_on(leaver).empty(); }, 1s));
-    wait_left(leaver);
+    EXPECT_EQ(wait_left(leaver), "ok");
     expect_served(client, 1s, orphans);
+}
+
+TEST_P(BesideADeadMember, TheLeaversOwnMessagesToItFailNoLeaveEvenIfTheRemovalIsLate) {
+    kill();
+    wait_until_accused();
+    for (const std::size_t shard : orphans)
+        ASSERT_EQ(type(leaver).tell(keys[shard], text("add")), TellResult::Queued);
+    leave(leaver);
+    world->after(12s, [this] { world->pause(2, 2s); }); // it restarts stable-after
+    EXPECT_EQ(wait_left(leaver), "ok");
 }
 
 TEST_P(BesideADeadMember, ALeaversStatesAreSafeWhenItIsKilledBeforeItsGoodbye) {
@@ -59,7 +69,7 @@ TEST_P(BesideADeadMember, ALeaversStatesAreSafeWhenItIsKilledBeforeItsGoodbye) {
 TEST_P(BesideADeadMember, ALeaverThatHasNotNoticedTheDeathLosesAFewSeconds) {
     kill();
     leave(leaver);
-    wait_left(leaver);
+    EXPECT_EQ(wait_left(leaver), "ok");
     expect_served(client, 3s, orphans);
 }
 
