@@ -180,6 +180,18 @@ TEST_P(WholeStop, FailsNoLeave) {
     EXPECT_LT((world->now() - began) / 1ms, 5000);
 }
 
+TEST_P(WholeStop, FailsNoLeaveWithABacklog) {
+    workers = 1;
+    work_time = 100ms;
+    form(3);
+    for (std::size_t node = 0; node < 3; ++node) {
+        for (std::size_t i = 0; i < 600; ++i)
+            ASSERT_EQ(type(node).tell(keys[i % keys.size()], text("work")), TellResult::Queued);
+        world->after(1ms * GetParam() * static_cast<int>(node), [this, node] { leave(node); });
+    }
+    for (std::size_t node = 0; node < 3; ++node) EXPECT_EQ(wait_left(node), "ok");
+}
+
 INSTANTIATE_TEST_SUITE_P(MillisecondsApart, WholeStop, testing::Values(0, 1, 3, 7, 15));
 
 } // namespace
