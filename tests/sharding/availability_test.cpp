@@ -41,8 +41,18 @@ TEST_P(BesideADeadMember, ALeaverHandsOverAtOnceAndItsKeysPauseForUnderASecond) 
     ASSERT_FALSE(shards_on(leaver).empty());
     leave(leaver);
     EXPECT_TRUE(world->run_until([&] { return shards_on(leaver).empty(); }, 1s));
-    wait_left(leaver);
+    EXPECT_EQ(wait_left(leaver), "ok");
     expect_served(client, 1s, orphans);
+}
+
+TEST_P(BesideADeadMember, TheLeaversOwnMessagesToItFailNoLeaveEvenIfTheRemovalIsLate) {
+    kill();
+    wait_until_accused();
+    for (const std::size_t shard : orphans)
+        ASSERT_EQ(type(leaver).tell(keys[shard], text("add")), TellResult::Queued);
+    leave(leaver);
+    world->after(12s, [this] { world->pause(2, 2s); }); // it restarts stable-after
+    EXPECT_EQ(wait_left(leaver), "ok");
 }
 
 TEST_P(BesideADeadMember, ALeaversStatesAreSafeWhenItIsKilledBeforeItsGoodbye) {
@@ -59,7 +69,7 @@ TEST_P(BesideADeadMember, ALeaversStatesAreSafeWhenItIsKilledBeforeItsGoodbye) {
 TEST_P(BesideADeadMember, ALeaverThatHasNotNoticedTheDeathLosesAFewSeconds) {
     kill();
     leave(leaver);
-    wait_left(leaver);
+    EXPECT_EQ(wait_left(leaver), "ok");
     expect_served(client, 3s, orphans);
 }
 
@@ -168,6 +178,18 @@ TEST_P(WholeStop, FailsNoLeave) {
     const Instant began = world->now();
     for (std::size_t node = 0; node < 3; ++node) EXPECT_EQ(wait_left(node), "ok");
     EXPECT_LT((world->now() - began) / 1ms, 5000);
+}
+
+TEST_P(WholeStop, FailsNoLeaveWithABacklog) {
+    workers = 1;
+    work_time = 100ms;
+    form(3);
+    for (std::size_t node = 0; node < 3; ++node) {
+        for (std::size_t i = 0; i < 600; ++i)
+            ASSERT_EQ(type(node).tell(keys[i % keys.size()], text("work")), TellResult::Queued);
+        world->after(1ms * GetParam() * static_cast<int>(node), [this, node] { leave(node); });
+    }
+    for (std::size_t node = 0; node < 3; ++node) EXPECT_EQ(wait_left(node), "ok");
 }
 
 INSTANTIATE_TEST_SUITE_P(MillisecondsApart, WholeStop, testing::Values(0, 1, 3, 7, 15));
