@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hosted_entities.hpp"
 
+#include "../group/group_impl.hpp"
 #include "base/what_of.hpp"
 #include <algorithm>
 #include <muster/net/runtime.hpp>
@@ -33,6 +34,12 @@ std::string HostedEntities::end(std::size_t shard) {
     add_to_size(-static_cast<std::int64_t>(table->size()));
     return table->unload(
         [this](std::string_view key, const std::string& why) { note_thrown("save", key, why); });
+}
+
+void HostedEntities::note_end_timed_out(std::size_t shard) const {
+    node_.count("sharding.entities.before_end_timeouts");
+    node_.log(LogLevel::Warning, "sharding.before_end.timed_out",
+              {{"name", name_}, {"shard", std::to_string(shard)}});
 }
 
 void HostedEntities::discard(std::size_t shard) noexcept {
@@ -76,7 +83,7 @@ bool HostedEntities::sweep_some(const ShardGroup& group, std::size_t part) {
         // A shard that is suspended or ending may belong to another node soon, so its entities do nothing.
         EntityTable* const table = shards_[sweep.shard].table.get();
         if (table && sweep.slot < table->slots().size() && group.runs(sweep.shard)) {
-            if (!passivate_if_idle(sweep.shard, table->slots()[sweep.slot])) ++sweep.slot;
+            if (!passivate_if_idle(group, sweep.shard, table->slots()[sweep.slot])) ++sweep.slot;
             continue;
         }
         if (table) table->shrink();
@@ -108,11 +115,12 @@ void HostedEntities::passivate(EntityTable& table, EntityTable::Slot& slot) {
     add(passivated_);
 }
 
-bool HostedEntities::passivate_if_idle(std::size_t shard, EntityTable::Slot& slot) {
+bool HostedEntities::passivate_if_idle(const ShardGroup& group, std::size_t shard, EntityTable::Slot& slot) {
     const std::uint32_t used_at = slot.entity ? slot.mark : shards_[shard].begun_at;
     const std::uint32_t sweeps = shards_[shard].sweep->count;
     if (!slot.is_used() || sweeps - used_at <= sweeps_per_timeout) return false;
     EntityTable& table = *shards_[shard].table;
+    if (ShardGroup::Impl::may_have_message(group, table.key_of(slot))) return false;
     try {
         // Only the entity knows whether its state may be dropped.
         if (!slot.entity) table.wake(slot, create(shard, table.key_of(slot), &slot));

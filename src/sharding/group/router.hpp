@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Router: sends messages to the owners of their shards, and buffers those of paused shards.
-#include "envelope.hpp"
-#include <atomic>
-#include <deque>
+/// Router: sends messages to the owners of their shards. It keeps them until they are confirmed, sends them
+/// again after a move, and buffers those of paused shards.
+#include "rounds/round_lane.hpp"
+#include "unconfirmed.hpp"
+#include <array>
 #include <list>
 #include <map>
-#include <muster/node/services.hpp>
 #include <muster/sharding/shard_group.hpp>
-#include <mutex>
 #include <set>
 
 namespace muster::sharding {
 
-/// A sender numbers and queues a message under the lock of the owner's lane, after it has checked the route
-/// again. So once a shard is paused, last_sent() covers every message that went to it.
 class Router {
 public:
     using Asker = NodeServices::Asker;
+    /// The most unconfirmed messages to one shard. From either limit on, tell() answers Full.
+    static constexpr std::size_t window_messages = 4096;
+    static constexpr std::size_t window_bytes = std::size_t{8} << 20;
 
     /// `wake` asks for a call of tend(), from any thread.
     Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
@@ -29,86 +29,134 @@ public:
              const Asker& asker);
     /// Refuses further messages; asks fail with `why`. The first call counts.
     void close(Error why);
-    /// After close(). Returns how many messages were dropped.
+    /// After close(). Also forgets the unconfirmed messages. Returns how many buffered ones were dropped.
     std::size_t drop_buffered();
     std::size_t buffered_bytes() const noexcept { return buffered_bytes_.load(std::memory_order_relaxed); }
-    std::size_t unrouted() const noexcept;
+    bool has_unconfirmed() const;
+    std::size_t unrouted() const;
 
-    // The Runtime's thread.
+    // The Runtime's thread; as the functions of Port.
     void add_host(const UniqueAddress& node);
     void remove_host(NodeId node);
-    void route(Shard shard, NodeId owner);
-    std::uint64_t last_sent(NodeId host);
-    void send_marker(NodeId host);
-    /// Sends buffered messages whose shard has an owner, and times out buffered asks. Returns when it is due.
+    void redirect(Shard shard, const Redirection& to);
+    bool confirm(const Receipt& receipt);
+    /// Sends buffered messages and probes, and times out buffered asks. Returns when it is due.
     Instant tend(Instant now);
-    /// After close(), with an empty buffer: whether every host has handled what it was sent. Poll it.
-    bool confirm();
+    /// After close(): whether the owners have handled all messages, or with `only_routed` those whose shard
+    /// has an owner. Poll it.
+    bool confirm_all(bool only_routed);
+
+    // The same for RoundPort (rounds/router_rounds.cpp).
+    void route(Shard shard, NodeId owner);
+    void end_rounds();
+    bool abandon_tenures(bool all);
+    std::uint64_t last_sent(NodeId host) const;
+    void send_marker(NodeId host);
 
 private:
-    class Confirmation;
-    /// The way to one host. Never freed, because senders hold plain pointers; reused instead.
-    struct Lane {
-        std::mutex mutex; ///< of everything below
-        TellRoute route;
-        ActorAddress target;
-        std::uint64_t sequence = 0;
-        std::uint64_t last_sent = 0;
-        bool is_congested = false; ///< buffered messages wait for room, and get it first
-        std::shared_ptr<Confirmation> confirmation;
-    };
-    struct Waiting {
-        /// What it counts against buffer_bytes_max.
-        std::size_t bytes() const noexcept;
-
-        KeptTell tell; ///< without its target and payload
-        std::string envelope;
-        Asker asker; ///< null for a tell
-        Instant deadline;
+    struct Peer {
+        Peer(const NodeServices& node, std::uint64_t first_sequence) : rounds(node, lane, first_sequence) {}
+        Lane lane;
+        RoundLane rounds;
     };
     struct Outgoing {
-        const Tell& tell; ///< without its payload
-        std::string& envelope;
-        const Asker& asker;
-        std::chrono::milliseconds timeout;
+        std::string_view key;
+        const Tell& tell;
+        const Asker& asker; ///< null for a tell
+        Instant now;        ///< of an ask
+        Instant deadline;
     };
+    struct Waiting {
+        explicit Waiting(const Outgoing& out);
+        KeptTell tell;
+        std::string key;
+        Asker asker;
+        Instant deadline;
+    };
+    /// Of a shard that has had messages. The buffered ones are younger than the unconfirmed ones.
+    struct Traffic {
+        explicit Traffic(std::uint64_t first_sequence) noexcept : sent(first_sequence) {}
+        bool is_empty() const noexcept { return sent.size() == 0 && buffer.empty(); }
 
-    TellResult submit(Shard shard, std::string_view key, const Tell& tell, const Asker& asker,
-                      std::chrono::milliseconds timeout);
-    std::optional<TellResult> try_send(Shard shard, const Outgoing& out);
-    std::optional<TellResult> try_buffer(Shard shard, const Outgoing& out);
-    Tell routed(const Outgoing& out) const noexcept;
-    bool is_too_large(const Outgoing& out) const noexcept;
-    TellResult send(Lane& lane, const Outgoing& out);
-    bool flush(Shard shard, Instant now, std::size_t& budget);
-    void expire(Instant now);
-    void release(const Waiting& waiting) noexcept;
+        Unconfirmed sent;
+        std::size_t unasked_messages = 0; ///< since the last that asked for a receipt
+        std::size_t unasked_bytes = 0;
+        std::size_t charged_bytes = 0; ///< its share of unconfirmed_bytes_
+        std::uint64_t probed = 0;      ///< the number of the last probe
+        unsigned quiet_scans = 0;      ///< since the last receipt
+        bool is_paused = false;        ///< by the last receipt
+        bool is_busy = false;          ///< it is in busy_
+        std::list<Waiting> buffer;
+        std::size_t buffer_bytes = 0;
+        Instant closes_at = Instant::max(); ///< of a buffer that waits for room
+    };
+    struct Path {
+        /// Where new messages go.
+        Peer* next() const noexcept { return by_rounds ? round_owner : owner; }
+
+        Peer* owner = nullptr; ///< of the tenure
+        Stamp stamp{};
+        Peer* round_owner = nullptr;
+        bool by_rounds = false;
+        std::unique_ptr<Traffic> traffic;
+    };
+    struct alignas(64) Stripe {
+        mutable std::mutex mutex;
+    };
+    enum class Flushed : std::uint8_t { All, UntilWindow, UntilLane };
+
+    std::mutex& mutex_of(std::size_t shard) const noexcept { return stripes_[shard % stripes_.size()].mutex; }
     Error error_of(std::size_t shard, Errc code, std::string advice) const;
+    TellResult submit(Shard shard, const Outgoing& out);
+    bool is_too_large(const Outgoing& out) const noexcept;
+    static std::size_t bytes_of(std::string_view key, const Tell& tell) noexcept;
+    Peer* resolve(NodeId node);
+    std::vector<Shard> busy_shards() const;
+    void flush_all(Instant now);
+    Flushed flush(Shard shard, Instant now, std::size_t& budget);
+    void expire(Instant now);
+    void scan();
+
+    // The shard's mutex is held.
+    bool has_room(const Path& path) const noexcept;
+    TellResult send(Shard shard, Path& path, const Outgoing& out);
+    TellResult buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now);
+    void note_buffered(Traffic& traffic, const Waiting& waiting);
+    void release(Traffic& traffic, const Waiting& waiting) noexcept;
+    void note_busy(Shard shard, Traffic& traffic);
+    void forget(Traffic& traffic, std::uint64_t sequence);
+    void recharge(Traffic& traffic) noexcept;
+    void abandon(Traffic& traffic);
+    void take_back(Traffic& traffic);
+    void probe(Shard shard, Path& path);
+    void flush_later(Shard shard, Path& path);
 
     const NodeServices node_;
     const std::string name_;
     const std::string path_;
     const std::size_t buffer_bytes_max_;
     const std::size_t tell_bytes_max_; ///< of this node; an owner may have a lower one
+    const std::size_t receipt_bytes_;  ///< a receipt is asked for after so many
     const std::uint64_t first_sequence_;
     const std::function<void()> wake_;
-    std::vector<std::atomic<Lane*>> direct_; ///< null while the shard is paused or has buffered messages
     std::atomic<bool> is_closed_{false};
     std::atomic<std::size_t> buffered_bytes_{0};
+    std::atomic<std::size_t> unconfirmed_bytes_{0}; ///< updated with each receipt and request for one
 
-    std::mutex mutex_; ///< of the next four, and of setting direct_; taken before a lane's
-    std::map<Shard, std::list<Waiting>> buffers_;
-    std::map<Shard, Instant> closes_at_; ///< of buffers that wait for room in their owner's queue
+    std::array<Stripe, 32> stripes_;
+    std::vector<Path> paths_; ///< each under mutex_of() its shard
+
+    mutable std::mutex mutex_; ///< of the next three; taken after a shard's
+    std::set<Shard> busy_;     ///< includes all that have buffered or unconfirmed messages
     Instant next_deadline_ = Instant::max();
     std::optional<Error> closed_by_;
 
     // The Runtime's thread.
-    std::deque<Lane> lanes_;
-    std::vector<Lane*> free_lanes_;
-    std::map<NodeId, Lane*> hosts_;
-    std::vector<Lane*> owners_;
-    std::set<Shard> flushing_;  ///< shards with an owner and buffered messages
-    std::set<Lane*> congested_; ///< its order has no effect
+    std::map<NodeId, Peer> peers_;
+    std::set<Shard> flushing_;  ///< their buffer may be ready to be sent
+    std::set<Peer*> congested_; ///< its order has no effect
+    Instant scan_at_ = Instant::max();
+    Instant expire_not_before_{};
 };
 
 } // namespace muster::sharding

@@ -24,6 +24,10 @@ result<void> validate_group(const ShardGroupOptions& options) {
     if (options.token_floor.epoch >= OwnershipLease::floor_max)
         return bad("use a token_floor epoch below 2^62");
     if (options.state_bytes_max > std::size_t{1} << 30U) return bad("use a state_bytes_max of at most 1 GiB");
+    if (options.weight == 0 || options.weight > ShardGroup::weight_max)
+        return bad("use a weight of 1 to " + std::to_string(ShardGroup::weight_max));
+    if (options.weight != 1 && options.placement != ShardPlacement::Balanced)
+        return bad("use ShardPlacement::Balanced with a weight other than 1");
     for (const auto timeout : {options.call_timeout, options.drain_timeout})
         if (timeout.count() <= 0 || timeout > setting_duration_max)
             return bad("use a call_timeout and a drain_timeout of more than 0 ms and at most a year");
@@ -32,7 +36,7 @@ result<void> validate_group(const ShardGroupOptions& options) {
 
 result<std::shared_ptr<ShardGroup::Impl>> start_group(ClusterDaemonHandle& node, ShardGroupOptions options,
                                                       std::optional<ShardHost> host,
-                                                      std::optional<std::string> placed_as = {}) {
+                                                      ShardGroup::Impl::Extras extras = {}) {
     if (auto ok = validate_group(options); !ok) return std::move(ok).error();
     if (host && (!host->begin == !host->async_begin || !host->end == !host->async_end))
         return bad_group_option(options, "give either begin or async_begin, and either end or async_end");
@@ -41,7 +45,7 @@ result<std::shared_ptr<ShardGroup::Impl>> start_group(ClusterDaemonHandle& node,
     if (node.snapshot().stopped)
         return Error{Errc::closed, "shard group " + options.name, "the node has ended"};
     const Error taken = bad_group_option(options, "this node already has a group of that name");
-    auto impl = std::make_shared<ShardGroup::Impl>(node, std::move(options), std::move(placed_as));
+    auto impl = std::make_shared<ShardGroup::Impl>(node, std::move(options), std::move(extras));
     if (!impl->start(node, std::move(host))) return taken;
     return impl;
 }
@@ -56,9 +60,9 @@ result<ShardGroup> ShardGroup::start(ClusterDaemonHandle& node, ShardGroupOption
     return ShardGroup{*std::move(impl)};
 }
 
-result<ShardGroup> ShardGroup::Impl::start_placed_as(std::string name, ClusterDaemonHandle& node,
-                                                     ShardGroupOptions options, ShardHost host) {
-    auto impl = start_group(node, std::move(options), std::move(host), std::move(name));
+result<ShardGroup> ShardGroup::Impl::start_with(Extras extras, ClusterDaemonHandle& node,
+                                                ShardGroupOptions options, ShardHost host) {
+    auto impl = start_group(node, std::move(options), std::move(host), std::move(extras));
     if (!impl) return std::move(impl).error();
     return ShardGroup{*std::move(impl)};
 }

@@ -3,6 +3,7 @@
 /// Outages: follows the owners of all shards, and tells the operator once when shards lose their host, when
 /// they stay unavailable, and when they run again. It has no effect on the protocol.
 #include "roster.hpp"
+#include <set>
 
 namespace muster::sharding {
 
@@ -11,10 +12,12 @@ public:
     Outages(const GroupSettings& settings, const Roster& roster, Port& port);
 
     void on_plan(const Plan& plan, Instant now);
-    void on_routes(const Routes& routes, Instant now);
+    void on_routes(std::span<const ShardAt> running, Instant now);
+    /// These shards have been created anew.
+    void on_lost(std::vector<Shard> shards, Instant now);
     void on_dismissed(const UniqueAddress& participant, Instant now);
     /// Call it at a fixed interval. A shard is stuck if it was unavailable at three calls in a row.
-    void inspect(Instant now);
+    void inspect(const std::set<NodeId>& unreachable, Instant now);
     /// A node that leaves or stops reports nothing, because the whole cluster may be shutting down.
     void silence() noexcept { is_silent_ = true; }
 

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "shard_mailbox.hpp"
+
+#include "node/messaging/messaging.hpp"
+#include <algorithm>
+
+namespace muster::sharding {
+namespace {
+
+/// Over a hundred full windows. Only then are messages dropped.
+constexpr mail::Limits shard_limits{.bytes_max = std::size_t{1} << 30U, .rejects = true};
+/// After a call this long, the next messages are queued and so take turns with those of other shards.
+constexpr std::chrono::microseconds slow_direct_call{5};
+/// After a call this long, the shard's turn on an executor is over.
+constexpr std::chrono::microseconds slow_executor_call{100};
+constexpr int untimed_calls_max = 31;
+
+} // namespace
+
+ShardMailbox::ShardMailbox(std::shared_ptr<HostQueue> queue, mail::Place place)
+    : Mailbox(queue->context().path, std::move(place), shard_limits), queue_(std::move(queue)) {}
+
+void ShardMailbox::receive(const ReceivedTell& tell, const Envelope& envelope) {
+    if (queue_->is_on_node_loop() && is_empty() && !std::exchange(pace_.was_slow, false) &&
+        deliver_timed(tell, envelope, slow_direct_call))
+        return;
+    HostContext& group = queue_->context();
+    if (!envelope.is_probe) group.waiting_keys.add(envelope.key);
+    put_from_loop(tell, group.node.messaging().port()->origin_of(tell));
+    queue_->note_mail();
+}
+
+bool ShardMailbox::handle(const ReceivedTell& tell, const mail::Origin&,
+                          const mail::Caller& caller) noexcept {
+    queue_->run_due_actions(caller);
+    const Envelope envelope = Envelope::read(tell.payload).value_or(Envelope{}); // Hosting has checked it
+    const bool is_timed = queue_->is_on_strand(); // a loop times its mailboxes itself
+    if (!(is_timed ? deliver_timed(tell, envelope, slow_executor_call) : deliver(tell, envelope)))
+        return false;
+    if (is_timed && pace_.was_slow) caller.yields = true;
+    if (!envelope.is_probe) queue_->context().waiting_keys.remove(envelope.key);
+    return true;
+}
+
+bool ShardMailbox::deliver_timed(const ReceivedTell& tell, const Envelope& envelope, Duration slow_from) {
+    if (pace_.untimed_left > 0) {
+        --pace_.untimed_left;
+        return deliver(tell, envelope);
+    }
+    const Instant start = queue_->now();
+    if (!deliver(tell, envelope)) return false;
+    pace_.was_slow = queue_->now() - start >= slow_from;
+    pace_.untimed =
+        static_cast<std::uint8_t>(pace_.was_slow ? 0 : std::min(2 * pace_.untimed + 1, untimed_calls_max));
+    pace_.untimed_left = pace_.untimed;
+    return true;
+}
+
+bool ShardMailbox::deliver(const ReceivedTell& tell, const Envelope& envelope) {
+    const HostContext& group = queue_->context();
+    const NodeId sender = id_of(*tell.from);
+    if (!envelope.is_probe && (!group.table.has(envelope.shard) || !queue_->may_deliver())) return false;
+    if (!mark_handled(sender, envelope)) return false;
+    if (!envelope.is_probe) queue_->deliver(tell, envelope);
+    if (envelope.wants_receipt) [[unlikely]] {
+        const Receipt receipt{envelope.shard, envelope.sequence, !group.table.has(envelope.shard)};
+        group.node.post(
+            [queue = queue_, sender, receipt] { queue->context().listener.on_handled(sender, receipt); });
+    }
+    return true;
+}
+
+/// Once a shard has stopped running, handled() covers every message that reaches the application.
+bool ShardMailbox::mark_handled(NodeId sender, const Envelope& envelope) {
+    const std::scoped_lock lock{marks_mutex_};
+    if (is_over_ || (!envelope.is_probe && !queue_->context().table.has(envelope.shard))) return false;
+    const auto at = std::ranges::lower_bound(marks_, sender, {}, &Mark::node);
+    if (at == marks_.end() || at->node != sender)
+        marks_.insert(at, {sender, envelope.sequence});
+    else
+        at->sequence = envelope.sequence;
+    return true;
+}
+
+std::vector<Mark> ShardMailbox::handled() const {
+    const std::scoped_lock lock{marks_mutex_};
+    return marks_;
+}
+
+std::vector<Mark> ShardMailbox::end() {
+    {
+        const std::scoped_lock lock{marks_mutex_};
+        is_over_ = true;
+    }
+    close(mail::Drop::Ended);
+    return handled();
+}
+
+void ShardMailbox::drop(const ReceivedTell& tell, const mail::Origin&, mail::Drop reason) {
+    const Envelope envelope = Envelope::read(tell.payload).value_or(Envelope{});
+    HostContext& group = queue_->context();
+    if (!envelope.is_probe) group.waiting_keys.remove(envelope.key);
+    const NodeId sender = id_of(*tell.from);
+    std::unique_lock lock{marks_mutex_};
+    const bool has_moved = is_over_;
+    const bool is_first = has_moved && redirected_.insert(sender).second;
+    lock.unlock();
+    if (!has_moved && !envelope.is_probe) queue_->drop(tell, reason);
+    if (is_first)
+        group.node.post(
+            [queue = queue_, sender, shard = envelope.shard, stamp = envelope.stamp.value_or(Stamp{})] {
+                queue->context().listener.on_stray(sender, shard, stamp);
+            });
+}
+
+} // namespace muster::sharding
