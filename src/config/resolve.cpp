@@ -91,6 +91,16 @@ result<void> apply_resolver(Draft& draft) {
     return {};
 }
 
+/// The longest leave of a node that has no shards and no shutdown tasks.
+milliseconds membership_time_max(DaemonConfig daemon) {
+    for (std::size_t index = 0; index < shutdown_phase_count; ++index) {
+        const auto phase = static_cast<ShutdownPhase>(index);
+        if (phase < ShutdownPhase::ClusterLeave || phase > ShutdownPhase::ClusterExitingDone)
+            daemon.shutdown_phase(phase).enabled = false;
+    }
+    return daemon.shutdown_time_max();
+}
+
 void apply_exit_deadline(Config& config) {
     constexpr std::chrono::seconds margin{1};
     const milliseconds drain = config.management ? config.management->drain : milliseconds{0};
@@ -99,7 +109,7 @@ void apply_exit_deadline(Config& config) {
     const auto needed = config.node.daemon.shutdown_time_max() + margin;
     if (config.exit_deadline.count() == 0) {
         config.exit_deadline = needed;
-    } else if (config.exit_deadline < needed) {
+    } else if (config.exit_deadline < membership_time_max(config.node.daemon) + drain + margin) {
         config.warnings.push_back(
             fmt::format("--exit-deadline: a graceful leave may take {} ms, so the node may exit with code 7 "
                         "before it has left; raise the deadline or lower --stable-after",

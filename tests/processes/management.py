@@ -475,7 +475,7 @@ def settings_come_from_flags_environment_and_file_in_this_order(c):
     running = mp.Node([c.options.node, "--config", str(file), "--listen", f"127.0.0.1:{port}", "--backend", c.options.backend], "configured")
     c.nodes["configured"] = running
     url = "http://" + running.wait_event("listening")["management"]
-    file.write_text(file.read_text().replace("9s", "10s") + "\n")
+    file.write_text(file.read_text().replace('"9s"', '"10s"') + "\n")
     file.write_text('log-level = "info"\n' + file.read_text())
     log.rename(log.with_suffix(".old"))
     running.signal(signal.SIGHUP)
