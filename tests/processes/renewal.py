@@ -200,6 +200,12 @@ def a_member_is_cut_off_when_its_renewed_certificate_is_revoked(c: Any) -> None:
     addresses = c.form(3, "--tls-ca", f"{pki}/ca.pem", "--tls-crl", write_crl(pki),
                        "--credentials-reload-interval", "20ms",
                        per_node=lambda i: ("--tls-cert", identities[i][0], "--tls-key", identities[i][1]))
+
+    def has_both_links() -> bool:
+        metrics = security.metrics(c.nodes[addresses[2]])
+        return bool(metrics["transport.links.inbound"] + metrics["transport.links.outbound"] == 2)
+
+    management.wait_until("both links use the first certificate", has_both_links)
     renewed = security.issue(pki, "renewed")
     for new, old in zip(renewed, identities[2]):
         shutil.copy(new, old)
