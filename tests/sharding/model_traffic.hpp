@@ -30,6 +30,7 @@ public:
         Path& path = paths_[shard];
         if (path.sent.size() >= window && path.owner != NodeId::None && !path.is_paused) return false;
         path.buffer.push_back(message);
+        ++kept_;
         flush(shard);
         return true;
     }
@@ -38,10 +39,7 @@ public:
             if (const Path& path = paths_[shard]; !path.sent.empty() && path.owner != NodeId::None)
                 transmit(path.owner, {self_, shard, path.stamp, path.sequence});
     }
-    bool has_messages() const {
-        return std::ranges::any_of(paths_,
-                                   [](const Path& p) { return !p.sent.empty() || !p.buffer.empty(); });
-    }
+    bool has_messages() const { return kept_ > 0; }
     void receive(const Letter& letter) {
         if (!letter.stamp) {
             handled_[letter.from] = letter.sequence;
@@ -126,7 +124,7 @@ public:
     }
     bool abandon_tenures(bool all) override {
         for (Shard shard = 0; shard < paths_.size(); ++shard) {
-            if (all || paths_[shard].owner == NodeId::None) paths_[shard].sent.clear();
+            if (all || paths_[shard].owner == NodeId::None) forget(paths_[shard], paths_[shard].sequence);
             flush(shard);
         }
         return std::ranges::all_of(paths_, [](const Path& path) { return path.sent.empty(); });
@@ -164,8 +162,8 @@ private:
     };
 
     NodeId peer_or_none(NodeId node) const { return peers_.contains(node) ? node : NodeId::None; }
-    static void forget(Path& path, std::uint64_t sequence) {
-        while (path.sent.size() > path.sequence - sequence) path.sent.pop_front();
+    void forget(Path& path, std::uint64_t sequence) {
+        for (; path.sent.size() > path.sequence - sequence; --kept_) path.sent.pop_front();
     }
     void flush(Shard shard) {
         Path& path = paths_[shard];
@@ -174,6 +172,7 @@ private:
         for (; host != NodeId::None && !path.buffer.empty() && path.sent.size() < limit;
              path.buffer.pop_front()) {
             if (path.round_owner) {
+                --kept_;
                 transmit(host, {self_, shard, std::nullopt, ++sent_[host], path.buffer.front()});
             } else {
                 path.sent.push_back(path.buffer.front());
@@ -185,6 +184,7 @@ private:
     const NodeId self_;
     std::set<NodeId> peers_;
     std::vector<Path> paths_;
+    std::size_t kept_ = 0; ///< messages in them
     std::map<Shard, Queue> queues_;
     std::map<NodeId, std::uint64_t> sent_;    ///< in rounds
     std::map<NodeId, std::uint64_t> handled_; ///< in rounds

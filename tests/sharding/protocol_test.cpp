@@ -140,6 +140,64 @@ TEST(ShardProtocol, CompletesALeaversMovesWhileTheCoordinatorAndAProxyAreSilent)
     EXPECT_TRUE(world.nodes[1]->core.has_ended());
 }
 
+/// Host 1 leaves, and has committed an offer to host 2, where the Commit has not arrived.
+class DelayedCommit : public testing::Test {
+protected:
+    void SetUp() override {
+        for (std::int32_t age = 1; age <= 4; ++age) world.join(true, age);
+        world.run_for(1s);
+        const std::size_t accepted = target().tallies[Tally::OfferAccepted];
+        world.leave(1);
+        for (int step = 0; step < 10'000 && target().tallies[Tally::OfferAccepted] == accepted; ++step)
+            world.run_for(1us);
+        world.nodes[1]->hold(2);
+        world.run_for(10ms);
+        // Other offers are delayed too, or still undecided.
+        for (Shard shard = 0; shard < world.count; ++shard)
+            if (!world.shards[shard].active) moving.push_back(shard);
+        ASSERT_GT(target().tallies[Tally::OfferAccepted], target().tallies[Tally::OfferCommitted]);
+    }
+    void expect_none_begun() {
+        for (const Shard shard : moving) EXPECT_EQ(world.shards[shard].active, std::nullopt) << shard;
+    }
+    void expect_all_to_run() {
+        world.run_for(5s);
+        EXPECT_EQ(world.running(), world.count);
+    }
+    ProtocolWorld::Node& target() { return *world.nodes[2]; }
+
+    ProtocolWorld world{1, 32};
+    std::vector<Shard> moving;
+};
+
+TEST_F(DelayedCommit, ASurveyDoesNotTakeTheShardForLost) {
+    std::erase_if(moving, [&](Shard shard) { return world.nodes[1]->core.owner(shard) != target().address; });
+    ASSERT_FALSE(moving.empty());
+    world.crash(3);
+    world.run_for(200ms);
+    expect_none_begun();
+    world.nodes[1]->release(2);
+    expect_all_to_run();
+}
+
+TEST_F(DelayedCommit, ASurveyWaitsUntilTheTargetKnowsThatTheSourceIsGone) {
+    target().misses_gossip = true;
+    world.crash(1);
+    world.run_for(200ms);
+    expect_none_begun();
+    world.nodes[1]->release(2);
+    target().misses_gossip = false;
+    target().later([this] { target().update_members(); });
+    expect_all_to_run();
+}
+
+TEST_F(DelayedCommit, ARoundWaitsForIt) {
+    world.join(false, 5, true);
+    world.run_for(200ms);
+    world.nodes[1]->release(2);
+    expect_all_to_run(); // and the world checks that none has lost its state
+}
+
 TEST(ShardProtocol, WaitsForTheRemovalOfAHostWhoseAddressAnotherProcessHasTaken) {
     ProtocolWorld world{1, 8};
     for (std::int32_t age = 1; age <= 2; ++age) world.join(true, age);

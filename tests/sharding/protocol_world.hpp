@@ -127,10 +127,19 @@ public:
         void count(Tally tally) override { ++tallies[tally]; }
         void count_move(Duration) override { ++world_.moves; }
 
-        void update_members() { core.on_members(world_.members_, world_.now); }
+        void update_members() {
+            if (!misses_gossip) core.on_members(world_.members_, world_.now);
+        }
+        /// Segments to that node wait until release().
+        void hold(std::size_t to) { held_[to]; }
+        void release(std::size_t to) {
+            for (auto node = held_.extract(to); auto& input : node.mapped())
+                post(*world_.nodes[to], std::move(input));
+        }
 
     private:
         void post(Node& to, std::function<void()> input) {
+            if (held_.contains(to.index_)) return held_[to.index_].push_back(std::move(input));
             Instant& arrival = control_arrivals_[to.index_];
             arrival = std::max(world_.reorders ? Instant{} : arrival, world_.now + world_.delay());
             to.at(arrival, std::move(input));
@@ -186,6 +195,7 @@ public:
         std::map<NodeId, Instant> arrivals_;
         std::map<std::size_t, Instant> control_arrivals_;
         std::uint64_t told_ = 0;
+        std::map<std::size_t, std::vector<std::function<void()>>> held_;
         std::deque<std::function<void()>> postponed_;
         Instant timer_{};
         Instant probe_at_ = Instant::max();
@@ -198,6 +208,7 @@ public:
         std::map<NodeId, std::uint64_t> stream_ends; ///< of its channels
         Instant frozen_until{};
         std::map<Incident, std::size_t> incidents;
+        bool misses_gossip = false;
         bool is_leaving = false;
         bool is_stopped = false;
         bool is_displaced = false; ///< cut off, while a process without the group has its address

@@ -112,15 +112,16 @@ void ShardGroup::Impl::finish() {
     if (auto failure = core_ ? core_->leave_failure() : std::nullopt) report(*std::move(failure));
     const bool is_unconfirmed = !is_confirmed_ && (flush_deadline_ || router_->has_unconfirmed());
     const std::size_t dropped = router_->drop_buffered();
-    const bool stops_with_cluster = core_ && core_->has_stopped_with_cluster() && is_confirmed_;
-    if (dropped > 0 && leaves && !stops_with_cluster)
+    // Nobody is left to miss the messages of a cluster that stops as a whole.
+    const bool owes_messages = leaves && !(core_ && core_->has_stopped_with_cluster());
+    if (dropped > 0 && owes_messages)
         report({Errc::unreachable, subject,
                 std::to_string(dropped) + " buffered messages found no owner, and are dropped"});
-    else if (is_unconfirmed && leaves)
+    else if (is_unconfirmed && owes_messages)
         report({Errc::timed_out, subject,
                 "an owner has not confirmed this node's last messages, which may be lost"});
     const bool is_stuck = core_ && (!core_->has_ended() || hosting_->waits_for_lease());
-    if (leaves && is_stuck && hosting_->has_waiting_messages())
+    if (owes_messages && is_stuck && hosting_->has_waiting_messages())
         report({Errc::timed_out, subject, "received messages were not handled in time, and are dropped"});
     for (auto& done : std::exchange(shutdown_waiters_, {})) done();
 }

@@ -222,8 +222,7 @@ std::size_t Router::drop_buffered() {
     for (const Shard shard : busy_shards()) {
         const std::scoped_lock lock{mutex_of(shard)};
         Traffic& traffic = *paths_[shard].traffic;
-        if (!paths_[shard].owner) abandon(traffic);
-        forget(traffic, traffic.sent.last());
+        abandon(traffic);
         buffered_bytes_ -= std::exchange(traffic.buffer_bytes, 0);
         dropped.splice(dropped.end(), traffic.buffer);
     }
