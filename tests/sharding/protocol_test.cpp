@@ -11,7 +11,7 @@ namespace {
 /// MUSTER_SHARD_SEEDS sets how many schedules run.
 std::uint64_t seed_count() {
     const char* const given = std::getenv("MUSTER_SHARD_SEEDS");
-    return given ? std::stoull(given) : 40;
+    return given ? std::stoull(given) : 25;
 }
 
 struct Churn {

@@ -104,7 +104,7 @@ void HostQueue::run_actions() {
     const Instant start = time();
     for (std::size_t count = 0; count < actions_per_job && time() - start < action_time_max; ++count) {
         const Next next = run_action();
-        if (next == Next::Nothing || (next == Next::Message && has_mail_.exchange(false))) break;
+        if (next == Next::Nothing || (next == Next::Mail && has_mail_.exchange(false))) break;
         if (!loop_ && has_calls_) break;
     }
     const std::scoped_lock lock{mutex_};
@@ -122,7 +122,7 @@ HostQueue::Next HostQueue::run_action() {
         actions_.pop_front();
         has_actions_ = !actions_.empty();
         if (action.is_posted) --posted_;
-        if (action.is_posted && posted_ == actions_.size()) next = Next::Message;
+        if (action.is_posted && posted_ == actions_.size()) next = Next::Mail;
     }
     const std::scoped_lock lock{call_mutex_};
     try {

@@ -118,7 +118,7 @@ private:
         UniqueFunction<void()> run;
         bool is_posted = false; ///< by the application
     };
-    enum class Next : std::uint8_t { Action, Message, Nothing };
+    enum class Next : std::uint8_t { Action, Mail, Nothing };
 
     mail::Place join_place();
     void keep(std::weak_ptr<mail::Mailbox> mailbox);

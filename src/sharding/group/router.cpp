@@ -26,6 +26,7 @@ constexpr std::size_t unchecked_bytes_max = std::size_t{16} << 10;
 
 } // namespace
 
+/// Only the copy of a KeptTell owns its memory.
 Router::Waiting::Waiting(const Outgoing& out)
     : tell(static_cast<const KeptTell&>(KeptTell{{.manifest = out.tell.manifest,
                                                   .payload = out.tell.payload,
