@@ -74,15 +74,16 @@ void Tenures::pass_on(Shard shard, FencingToken name, Participant heir) {
 void Tenures::end_all() {
     for (auto& [shard, tenure] : tenures_) {
         if (is_here(tenure)) pass_on(shard, next_token(shard), {});
-        if (std::exchange(tenure.counts, false))
-            for (const auto& [id, entry] : roster_.entries()) tell(id, shard);
+        if (!std::exchange(tenure.counts, false)) continue;
+        for (const auto& [id, entry] : roster_.entries()) tell(id, shard);
+        ended_.insert_or_assign(shard, tenure);
+        ended_age_ = 0;
     }
     flush();
 }
 
-void Tenures::tell(NodeId node, Shard shard) {
+void Tenures::tell(NodeId node, Shard shard, const Tenure& tenure) {
     if (!roster_.participant(node)) return;
-    const Tenure& tenure = tenures_.at(shard);
     const auto mark = std::ranges::lower_bound(tenure.marks, node, {}, &Mark::node);
     const std::uint64_t handled = mark != tenure.marks.end() && mark->node == node ? mark->sequence : 0;
     Whereabouts& message = outgoing_[node];
@@ -108,6 +109,7 @@ void Tenures::announce(Shard shard, NodeId advisor, Instant now) {
 }
 
 void Tenures::on_admitted(NodeId node) {
+    for (const auto& [shard, tenure] : ended_) tell(node, shard, tenure);
     for (auto& [shard, tenure] : tenures_) {
         tenure.told.erase(node);
         if (is_here(tenure) && tenure.is_announced) tell(node, shard);
@@ -145,6 +147,7 @@ void Tenures::tend(Instant now) {
 }
 
 void Tenures::prune() {
+    if (++ended_age_ > absences_max) ended_.clear();
     std::map<NodeId, unsigned> absences;
     const auto is_long_gone = [&](const Mark& mark) {
         if (roster_.entries().contains(mark.node)) return false;

@@ -53,13 +53,18 @@ public:
 
 private:
     bool is_here(const Tenure& tenure) const noexcept { return tenure.host.node == roster_.self(); }
-    void tell(NodeId node, Shard shard);
+    void tell(NodeId node, Shard shard) { tell(node, shard, tenures_.at(shard)); }
+    void tell(NodeId node, Shard shard, const Tenure& tenure);
     void flush();
 
     const GroupSettings& settings_;
     Roster& roster_;
     Port& port_;
     std::map<Shard, Tenure> tenures_;
+    /// What end_all() has told, for senders that are admitted later. Another host may have given them a
+    /// route.
+    std::map<Shard, Tenure> ended_;
+    unsigned ended_age_ = 0;                 ///< in calls of prune()
     std::map<NodeId, Whereabouts> outgoing_; ///< until the next tend()
     std::set<Shard> batch_;
     Instant batch_at_ = Instant::max();
