@@ -76,7 +76,8 @@ void Tenures::end_all() {
         if (is_here(tenure)) pass_on(shard, next_token(shard), {});
         if (!std::exchange(tenure.counts, false)) continue;
         for (const auto& [id, entry] : roster_.entries()) tell(id, shard);
-        ended_.insert_or_assign(shard, tenure);
+        // A route to an heir would be out of date by then.
+        if (tenure.host.node == NodeId::None) ended_.insert_or_assign(shard, tenure);
         ended_age_ = 0;
     }
     flush();
