@@ -125,7 +125,10 @@ public:
         if (sending_.joinable()) sending_.join();
     }
 
-    std::size_t running() const { return entities_.group().status().running.size(); }
+    json::object shards() const {
+        const auto status = entities_.group().status();
+        return {{"running", status.running.size()}, {"unrouted", status.unrouted}};
+    }
 
     /// Keeps this many asks in flight, each to the next entity. 0 lets them end.
     void keep_asking(std::size_t in_flight) {
@@ -266,7 +269,7 @@ std::optional<json::object> EntityLoad::answer(std::string_view command, const j
         return json::object{};
     }
     if (!host_) return std::nullopt;
-    if (command == "shards") return json::object{{"running", host_->running()}};
+    if (command == "shards") return host_->shards();
     if (command == "asks") return host_->asks();
     if (command == "keep_asking")
         host_->keep_asking(json::value_to<std::size_t>(arguments.at("in_flight")));

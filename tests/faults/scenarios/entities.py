@@ -147,3 +147,47 @@ def entities_of_a_killed_node_start_elsewhere(c):
     victim.kill()
     entities.take_over_from(victim)
     entities.check(may_lose=True)
+
+
+def kill_a_bystander(c):
+    """Kills the coordinator of five hosts. It stays a member until the scenario downs it."""
+    entities = Entities(c, 5, per_second=1000)
+    victim = c.nodes[0]
+    orphans = victim.call("shards")["running"]
+    victim.kill()
+    for node in c.live():
+        node.wait_event("UnreachableMember", victim.address)
+    return entities, victim, orphans
+
+
+def check_only_orphans_are_lost(c, entities, orphans):
+    entities.check(may_lose=True)
+    reports = [node.query("report")["entities"] for node in c.nodes]
+    lost = {tenure["shard"] for report in reports for tenure in report["tenures"] if tenure["origin"] == "lost"}
+    assert len(lost) == orphans, f"{len(lost)} shards were lost, and the dead node had {orphans}"
+
+
+@scenario("plain", workers=True)
+def entities_move_off_a_leaver_beside_a_dead_member(c):
+    entities, victim, orphans = kill_a_bystander(c)
+    leaver, *others = c.live()
+    leaver.send("leave")
+    wait_until("the others run the leaver's shards",
+               lambda: sum(node.call("shards")["running"] for node in others) == entities.shards - orphans,
+               timeout=STABLE_AFTER / 2)
+    if not c.options.long:
+        others[0].call("down", address=victim.address)
+    leaver.wait_event("stopped", timeout=STABLE_AFTER + 40)
+    leaver.ended = True
+    c.agree()
+    check_only_orphans_are_lost(c, entities, orphans)
+
+
+@scenario(workers=True)
+def entities_answer_a_joiner_beside_a_dead_member(c):
+    entities, victim, orphans = kill_a_bystander(c)
+    joiner = entities.start(len(c.nodes), seeds=[c.live()[0].address])
+    wait_until("the joiner has routes to the running shards", lambda: joiner.call("shards")["unrouted"] <= orphans,
+               timeout=STABLE_AFTER / 2)
+    entities.take_over_from(victim)
+    check_only_orphans_are_lost(c, entities, orphans)
