@@ -26,6 +26,7 @@ constexpr std::size_t unchecked_bytes_max = std::size_t{16} << 10;
 
 } // namespace
 
+/// Only the copy of a KeptTell owns its memory.
 Router::Waiting::Waiting(const Outgoing& out)
     : tell(static_cast<const KeptTell&>(KeptTell{{.manifest = out.tell.manifest,
                                                   .payload = out.tell.payload,
@@ -222,8 +223,7 @@ std::size_t Router::drop_buffered() {
     for (const Shard shard : busy_shards()) {
         const std::scoped_lock lock{mutex_of(shard)};
         Traffic& traffic = *paths_[shard].traffic;
-        if (!paths_[shard].owner) abandon(traffic);
-        forget(traffic, traffic.sent.last());
+        abandon(traffic);
         buffered_bytes_ -= std::exchange(traffic.buffer_bytes, 0);
         dropped.splice(dropped.end(), traffic.buffer);
     }
