@@ -40,8 +40,9 @@ struct ShardHost {
     /// In place of `executor`: shard s runs on the node's worker s % workers, or on its loop if it has none.
     /// The functions then run one at a time per worker, and at the same time for shards of different workers.
     bool on_workers = false;
-    /// Optional. If async_end reaches call_timeout, it is cancelled, and this returns the state in its place.
-    /// The coroutine may resume later, even after the shard's next begin. Its result is ignored.
+    /// Optional. If async_end reaches call_timeout, it is cancelled. If it then throws, or has not returned
+    /// after 1 s, this returns the state in its place. The coroutine may resume later, even after the shard's
+    /// next begin; that result is ignored.
     std::function<std::string(std::size_t shard)> end_at_timeout{};
 };
 
@@ -61,8 +62,9 @@ struct ShardGroupOptions {
     std::size_t buffer_bytes_max = std::size_t{64} << 20;
     /// The longest time for a begin or an end, not counting other work that the executor completes.
     std::chrono::milliseconds call_timeout{10'000};
-    /// How long a leaving node waits until its last messages are handled. Then its leave fails. While a node
-    /// of 0.3.0 takes part, it also limits how long a move waits for earlier messages.
+    /// How long a leaving node waits until the messages that it sent are handled. Then its leave fails. The
+    /// time restarts while a host is unreachable. While a node of 0.3.0 takes part, it also limits how long a
+    /// move waits for earlier messages.
     std::chrono::milliseconds drain_timeout{15'000};
     /// This host's share with ShardPlacement::Balanced, relative to the other hosts' weights: 1 to
     /// ShardGroup::weight_max. Other placements require 1.

@@ -331,7 +331,8 @@ bool HostQueue::age_fallback(Shard shard, Call& call, Duration elapsed) {
     const Duration before = std::exchange(*call.cancelled_for, *call.cancelled_for + elapsed);
     if (before < unwind_time_max && *call.cancelled_for >= unwind_time_max)
         add_action({[this, shard, signal = call.signal] { end_at_timeout(shard, signal); }});
-    call.has_fallback = *call.cancelled_for < unwind_time_max + context_->call_timeout;
+    call.has_fallback =
+        *call.cancelled_for < unwind_time_max || busy_for_.value_or(Duration{}) < context_->call_timeout;
     return !call.has_fallback;
 }
 

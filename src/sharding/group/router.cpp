@@ -169,8 +169,8 @@ TellResult Router::buffer(Shard shard, Traffic& traffic, const Outgoing& out, In
         node_.count("sharding.messages.refused.full");
         return TellResult::Full;
     }
+    note_busy(shard, traffic); // first, because the loop forgets the deadlines while no shard is busy
     note_buffered(traffic, traffic.buffer.emplace_back(out));
-    note_busy(shard, traffic);
     return TellResult::Queued;
 }
 

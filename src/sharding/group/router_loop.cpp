@@ -231,7 +231,8 @@ Instant Router::tend(Instant now) {
     const std::scoped_lock lock{mutex_};
     if (busy_.empty()) next_deadline_ = Instant::max();
     if (!busy_.empty()) scan_at_ = std::min(scan_at_, now + scan_interval);
-    if (!flushing_.empty()) return congested_.empty() ? now : now + congestion_retry_after;
+    if (!congested_.empty()) return now + congestion_retry_after;
+    if (!flushing_.empty()) return now;
     return std::min(scan_at_, std::max(next_deadline_, expire_not_before_));
 }
 

@@ -12,7 +12,7 @@ Unconfirmed::Header Unconfirmed::header_at(std::size_t offset) const noexcept {
 }
 
 std::span<const std::byte> Unconfirmed::add(const Tell& tell, Envelope& envelope,
-                                            std::shared_ptr<SentAsk> ask) {
+                                            const std::shared_ptr<SentAsk>& ask) {
     const std::string_view sender = tell.sender_path.value_or(std::string_view{});
     const Header header{.manifest = static_cast<std::uint32_t>(tell.manifest.size()),
                         .sender = static_cast<std::uint32_t>(sender.size()),
@@ -24,7 +24,7 @@ std::span<const std::byte> Unconfirmed::add(const Tell& tell, Envelope& envelope
     if (const std::size_t needed = records_.size() + header.bytes(); needed > records_.capacity())
         records_.reserve(std::max(needed, 2 * records_.capacity()));
     envelope.sequence = last() + 1;
-    if (ask) asks_.emplace_back(envelope.sequence, std::move(ask));
+    if (ask) asks_.emplace_back(envelope.sequence, ask);
     ++size_;
     last_begin_ = records_.size();
     records_.append(reinterpret_cast<const char*>(&header), sizeof header).append(tell.manifest);
@@ -67,7 +67,8 @@ void Unconfirmed::for_each(const Visitor& visit) const {
         tell.trace_context = payload_of(take(header.trace));
         const Envelope envelope = Envelope::read(payload_of(take(header.envelope))).value();
         const bool is_ask = ask != asks_.end() && ask->first == envelope.sequence;
-        visit(tell, envelope, is_ask ? (ask++)->second : nullptr);
+        const std::shared_ptr<SentAsk> sent = is_ask ? (ask++)->second.lock() : nullptr;
+        if (sent || !is_ask) visit(tell, envelope, sent);
     }
 }
 

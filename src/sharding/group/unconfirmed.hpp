@@ -17,12 +17,12 @@ public:
     explicit Unconfirmed(std::uint64_t sequence) noexcept : confirmed_(sequence) {}
 
     /// Numbers the envelope. Returns its bytes, which are valid until the next call. Ignores `tell.payload`.
-    std::span<const std::byte> add(const Tell& tell, Envelope& envelope, std::shared_ptr<SentAsk> ask);
+    std::span<const std::byte> add(const Tell& tell, Envelope& envelope, const std::shared_ptr<SentAsk>& ask);
     /// Undoes the add() just before.
     void take_back() noexcept;
     /// Forgets the messages up to this number, which is at most last().
     void confirm(std::uint64_t sequence);
-    /// In order. The Tell has no payload, and the ask is null for a tell.
+    /// In order. The Tell has no payload, and the ask is null for a tell. Skips asks that have ended.
     void for_each(const Visitor& visit) const;
 
     std::size_t size() const noexcept { return size_; }
@@ -47,7 +47,8 @@ private:
     std::size_t last_begin_ = 0;
     std::size_t size_ = 0;
     std::uint64_t confirmed_;
-    std::vector<std::pair<std::uint64_t, std::shared_ptr<SentAsk>>> asks_; ///< by number
+    /// By number. The node keeps a pending ask; one that is over must not stay in its caller's allocator.
+    std::vector<std::pair<std::uint64_t, std::weak_ptr<SentAsk>>> asks_;
 };
 
 } // namespace muster::sharding
