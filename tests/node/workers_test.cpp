@@ -237,6 +237,85 @@ TEST_F(Workers, LocalTellsAnswerFullAndAsyncTellWaitsForRoom) {
     EXPECT_EQ(seen[path], numbers_below(50));
 }
 
+TEST_F(Workers, ALocalTellDoesNotOvertakeOneThatWaits) {
+    start_workers();
+    record(path, MailboxOptions{.tells_max = 10, .worker = 1});
+    record("/user/free", on_worker(2));
+    loop(1, 1).pause();
+    run_on(1, 0, [&] {
+        tell_numbers(1, worker(1), 0, 10);
+        node(1).async_tell(worker(1), text("10"), replies.token());
+        EXPECT_EQ(node(1).tell(actor(1, "/user/free"), text("later")), TellResult::Full);
+    });
+    loop(1, 1).resume();
+    world.network.run_for(100ms);
+    run_on(1, 0, [&] { tell_numbers(1, worker(1), 11, 12); });
+    EXPECT_EQ(seen[path], numbers_below(12));
+}
+
+TEST_F(Workers, ALocalFloodDoesNotKeepAPeersLanePaused) {
+    start_workers();
+    const auto slow = [this](const Delivery&) { loop(1, 1).spend(1ms); };
+    handlers[path] = node(1).receive(path, slow, {.tells_max = 20, .worker = 1}).value();
+    record("/user/free", on_worker(2));
+    bool floods = true;
+    const std::function<void()> flood = [&] {
+        while (node(1).tell(worker(1), text("local")) == TellResult::Queued) {
+        }
+        if (floods) loop(1, 0).schedule(loop(1, 0).monotonic_now() + 200us, [&] { flood(); });
+    };
+    run_on(1, 0, [&] { flood(); });
+    tell_numbers(0, worker(1), 0, 50);
+    tell_numbers(0, actor(1, "/user/free"), 0, 1);
+    world.network.run_for(2s);
+    EXPECT_EQ(seen["/user/free"].size(), 1U);
+    floods = false;
+    world.network.run_for(100ms);
+}
+
+TEST_F(Workers, ASlowRecipientAmongQuickOnesIsFound) {
+    start_workers();
+    const auto slow = [this](const Delivery&) { loop(1, 0).spend(10ms); };
+    handlers["slow"] = node(1).receive("/user/slow", slow, on_worker(0)).value();
+    record(path, on_worker(0));
+    for (std::size_t i = 0; i < 100; ++i) {
+        tell_numbers(0, worker(1), 50 * i, 50 * (i + 1));
+        tell_numbers(0, actor(1, "/user/slow"), i, i + 1);
+    }
+    world.network.run_for(200ms);
+    EXPECT_EQ(seen[path].size(), 5000U) << "the slow calls take 1 s";
+}
+
+TEST_F(Workers, LargePayloadsCountTowardsTheSharedBound) {
+    start_workers();
+    for (int i = 0; i < 100; ++i) record("/user/" + std::to_string(i), on_worker(0));
+    loop(1, 0).pause();
+    const std::string payload(64 * kib, 'x');
+    std::size_t accepted = 0;
+    run_on(1, 1, [&] {
+        for (int i = 0; i < 1000; ++i) {
+            const ActorAddress to = actor(1, "/user/" + std::to_string(i % 100));
+            accepted += node(1).tell(to, text(payload)) == TellResult::Queued;
+        }
+    });
+    EXPECT_THAT(accepted * payload.size(), testing::AllOf(testing::Ge(15 * mib), testing::Le(18 * mib)));
+    loop(1, 0).resume();
+    world.network.run_for(1s);
+    EXPECT_EQ(node(1).worker_statuses()[0].waiting_bytes, 0U);
+}
+
+TEST_F(Workers, ATellersFlushSendsWhatWasGathered) {
+    start_workers();
+    record(path, std::nullopt, 0);
+    run_on(1, 0, [&] {
+        const auto teller = node(1).route(world.address_of(0)).teller();
+        teller->tell({.target_path = path, .payload = payload_of("0")});
+        teller->flush();
+        loop(1, 0).spend(1s);
+    });
+    EXPECT_EQ(seen[path], numbers_below(1)) << "the worker is still busy";
+}
+
 TEST_F(Workers, LocalTellsKeepTheirOrderWhenTheHandlerIsRegisteredBetweenThem) {
     start_workers();
     world[1].runtime->spend(150ms);

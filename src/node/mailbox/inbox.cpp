@@ -143,7 +143,7 @@ void Inbox::publish(Blocks& open) noexcept {
     std::unique_lock lock{mutex_};
     Block& block = open.front();
     if (is_closed_ || block.is_empty()) return discarded.splice(discarded.end(), open);
-    if ((waiting_bytes_ += block.used()) >= crowded_bytes && !is_crowded()) is_crowded_ = true;
+    if ((waiting_bytes_ += block.held_bytes()) >= crowded_bytes && !is_crowded()) is_crowded_ = true;
     // A trickle to a loop that is stuck must not take a block for each letter.
     const bool joins_last = !published_.empty() && block.used() <= Block::full_size / 4 &&
                             published_.back().room() >= block.used();
@@ -255,7 +255,12 @@ void Inbox::serve_blocks(Slice& slice) {
                     static_cast<std::int32_t>(std::min<Duration>(took, recipient_share).count());
                 if (Duration{first->spent_ns_} >= recipient_share) first->is_slow_ = true;
             }
-            batch = is_quick ? std::min(2 * batch, timed_batch_max) : 1;
+            // A slow call among quick ones is only found if calls are timed singly until it comes again.
+            if (took >= recipient_share)
+                calls_to_time_singly_ = count == 1 ? 0 : slice_letters_max;
+            else if (calls_to_time_singly_ != 0)
+                --calls_to_time_singly_;
+            batch = is_quick && calls_to_time_singly_ == 0 ? std::min(2 * batch, timed_batch_max) : 1;
         }
         recycle_front();
     }
@@ -299,7 +304,7 @@ void Inbox::serve_ready(Slice& slice) {
 void Inbox::recycle_front() {
     Blocks done;
     done.splice(done.end(), taken_, taken_.begin());
-    const std::size_t bytes = done.front().used();
+    const std::size_t bytes = done.front().held_bytes();
     done.front().clear();
     decltype(held_) resumed; // without the lock
     const std::scoped_lock lock{mutex_};

@@ -29,8 +29,12 @@ public:
     void flush() noexcept;
 
 private:
+    /// The Inbox counts large payloads only once their block is published.
+    static constexpr std::size_t open_bytes_max = std::size_t{1} << 20;
+
     Block& block_for(std::size_t size) {
-        if (open_.empty() || open_.front().room() < size) [[unlikely]]
+        if (open_.empty() || open_.front().room() < size || open_.front().held_bytes() >= open_bytes_max)
+            [[unlikely]]
             open(size);
         return open_.front();
     }
@@ -125,6 +129,7 @@ private:
     std::deque<Mailbox*> ready_; ///< they have letters in their own queue
     std::vector<std::unique_ptr<Mailbox>> retiring_;
     std::uint32_t slices_ = 0;
+    std::size_t calls_to_time_singly_ = 0;
     std::atomic<const Mailbox*> current_{nullptr};
     std::atomic<std::uint64_t> handled_{0};
     std::atomic<Duration> busy_{};

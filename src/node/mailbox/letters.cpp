@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstring>
 #include <new>
+#include <utility>
 
 namespace muster::mail {
 namespace {
@@ -55,7 +56,7 @@ std::shared_ptr<const Origin> origin_of(const ReceivedTell& tell, std::shared_pt
 
 void Letter::release() noexcept {
     if (kind == Kind::Shared) delete std::exchange(shared, nullptr);
-    if (kind == Kind::Token) delete std::exchange(token, nullptr);
+    if (kind == Kind::HoldsToken) delete std::exchange(token, nullptr);
 }
 
 // NOLINTNEXTLINE(*-avoid-c-arrays): uninitialised storage
@@ -71,7 +72,10 @@ void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin
     const bool is_inline = tell.payload.size() <= Letter::inline_bytes_max;
     const std::string_view sender = tell.sender_path.value_or(std::string_view{});
     auto* const letter = new (bytes_.get() + end_) Letter;
-    if (!is_inline) letter->shared = new Slice{large_payload_of(tell)};
+    if (!is_inline) {
+        letter->shared = new Slice{large_payload_of(tell)};
+        shared_bytes_ += tell.payload.size();
+    }
     letter->mailbox = mailbox;
     letter->origin = &origin;
     letter->size = static_cast<std::uint32_t>(Letter::size_of(tell));
@@ -96,7 +100,7 @@ void Block::add(Mailbox* mailbox, Token token) {
     letter->token = new Token{std::move(token)};
     letter->mailbox = mailbox;
     letter->size = sizeof(Letter);
-    letter->kind = Letter::Kind::Token;
+    letter->kind = Letter::Kind::HoldsToken;
     end_ += sizeof(Letter);
 }
 
@@ -112,11 +116,12 @@ void Block::adopt(Block& other, std::size_t first) {
     std::memcpy(bytes_.get() + end_, other.bytes_.get() + first, other.end_ - first);
     end_ += other.end_ - first;
     other.end_ = first;
+    shared_bytes_ += std::exchange(other.shared_bytes_, 0);
 }
 
 void Block::clear() noexcept {
     while (!is_empty()) pop();
-    begin_ = end_ = 0;
+    begin_ = end_ = shared_bytes_ = 0;
     origins_.clear();
 }
 

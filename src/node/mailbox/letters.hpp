@@ -45,7 +45,7 @@ Token make_token(Action action) {
 struct Letter {
     /// Larger payloads get a buffer of their own, which Delivery::retain() shares.
     static constexpr std::size_t inline_bytes_max = std::size_t{16} << 10;
-    enum class Kind : std::uint8_t { Inline, Shared, Token };
+    enum class Kind : std::uint8_t { Inline, Shared, HoldsToken };
 
     /// The bytes that `tell` takes in a Block.
     static std::size_t size_of(const ReceivedTell& tell) noexcept {
@@ -65,7 +65,7 @@ struct Letter {
         const std::size_t payload = kind == Kind::Shared ? shared->size() : inline_bytes;
         return payload + target_bytes + manifest_bytes + sender_bytes + trace_bytes;
     }
-    bool is_token() const noexcept { return kind == Kind::Token; }
+    bool is_token() const noexcept { return kind == Kind::HoldsToken; }
     /// Frees the token or the shared payload.
     void release() noexcept;
 
@@ -115,6 +115,8 @@ public:
     std::size_t room() const noexcept { return capacity_ - end_; }
     /// Including the letters that were popped.
     std::size_t used() const noexcept { return end_; }
+    /// used(), and the payloads that add() has put into buffers of their own.
+    std::size_t held_bytes() const noexcept { return end_ + shared_bytes_; }
     bool is_empty() const noexcept { return begin_ == end_; }
 
     // These need room().
@@ -143,6 +145,7 @@ private:
     std::size_t capacity_;
     std::size_t begin_ = 0;
     std::size_t end_ = 0;
+    std::size_t shared_bytes_ = 0;
     std::vector<std::shared_ptr<const Origin>> origins_;
 };
 

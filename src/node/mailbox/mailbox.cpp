@@ -95,7 +95,7 @@ bool Mailbox::offer(const ReceivedTell& tell, const Origin& origin, Outbox& outb
         if (rejects_) drop(tell, origin, Drop::Full);
         return rejects_;
     }
-    if (inbox_->is_crowded() && !rejects_) [[unlikely]]
+    if (!rejects_ && (inbox_->is_crowded() || pauses_lanes_.load(std::memory_order_relaxed))) [[unlikely]]
         return false;
     outbox.add(this, tell, origin);
     queued_.fetch_add(cost_of(tell), std::memory_order_relaxed);
@@ -226,7 +226,9 @@ void Mailbox::update_attention() noexcept {
     const auto bits = static_cast<std::uint8_t>((held_.empty() ? 0 : holds_lanes) |
                                                 (has_backlog && inbox_ ? needs_own_queue : 0) |
                                                 (is_stalled_ ? has_stalled : 0) | (closed_ ? has_closed : 0));
-    if (attention_.load(std::memory_order_relaxed) != bits) attention_.store(bits);
+    if (attention_.load(std::memory_order_relaxed) == bits) return;
+    attention_.store(bits);
+    if (pauses_lanes_.load(std::memory_order_relaxed) == held_.empty()) pauses_lanes_ = !held_.empty();
 }
 
 void Mailbox::schedule(std::unique_lock<std::mutex> lock) {

@@ -196,6 +196,8 @@ private:
     const std::shared_ptr<Inbox> inbox_;
     const bool rejects_;
     std::atomic<bool> has_ended_{false};
+    /// offer() then refuses, or local senders could keep the mailbox above half, and the lanes paused.
+    std::atomic<bool> pauses_lanes_{false};
 
     alignas(64) std::mutex mutex_; ///< of everything below
     LetterQueue queue_;

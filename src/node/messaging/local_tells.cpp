@@ -29,16 +29,18 @@ public:
 private:
     class Gate final : public DeliveryGate {
     public:
-        explicit Gate(std::shared_ptr<ViaLoop> lane) noexcept : lane_(std::move(lane)) {}
+        explicit Gate(std::weak_ptr<ViaLoop> lane) noexcept : lane_(std::move(lane)) {}
         std::shared_ptr<void> hold() override {
-            ++lane_->holds_;
-            return mail::make_token([lane = lane_] {
+            const std::shared_ptr<ViaLoop> lane = lane_.lock();
+            if (!lane) return nullptr;
+            ++lane->holds_;
+            return mail::make_token([lane] {
                 if (--lane->holds_ == 0) lane->wake();
             });
         }
 
     private:
-        const std::shared_ptr<ViaLoop> lane_;
+        const std::weak_ptr<ViaLoop> lane_; // its own letters keep the gate
     };
 
     bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
@@ -80,8 +82,9 @@ std::optional<TellResult> LocalTells::tell(const Tell& tell) {
     // loop.
     if (route.mailbox && route.last_via_loop <= dispatched_->load(std::memory_order_acquire)) [[likely]]
         return offer(*route.mailbox, *route.outbox, tell, *origin_);
-    route.last_via_loop = ++sent_via_loop_;
-    return offer(*via_loop_, outbox_of(0), tell, *origin_via_loop_);
+    const TellResult told = offer(*via_loop_, outbox_of(0), tell, *origin_via_loop_);
+    if (told == TellResult::Queued) route.last_via_loop = ++sent_via_loop_;
+    return told;
 }
 
 TellResult LocalTells::offer(mail::Mailbox& mailbox, mail::Outbox& outbox, const Tell& tell,

@@ -36,8 +36,11 @@ inline TellResult Outlet::send(Peer& peer, const Tell& tell) {
     if (!is_flush_posted_) [[unlikely]]
         post_flush();
     peer.was_used = true;
-    if (peer.is_self)
+    if (peer.is_self) {
+        if (!waiting_.empty() && !is_retrying_ && local_.is_ordinary(tell)) [[unlikely]]
+            return TellResult::Full; // it must not overtake those that wait
         if (const auto told = local_.tell(tell)) return *told;
+    }
     if (!std::exchange(peer.has_gathered, true)) gathering_.push_back(&peer);
     return peer.teller->tell(tell);
 }
@@ -63,7 +66,7 @@ void Outlet::tell_when_room(const Address& to, const Tell& tell, UniqueFunction<
             [&](net::Runtime&) { port_->node.transport->tell_when_room(to, tell, std::move(done)); });
         return;
     }
-    const TellResult told = waiting_.empty() ? this->tell(to, tell) : TellResult::Full;
+    const TellResult told = send(peer, tell);
     if (told != TellResult::Full || waiting_.size() == waiting_local_tells_max) return done(told);
     waiting_.emplace_back(KeptTell{tell}, std::move(done));
     if (waiting_.size() == 1)
@@ -74,7 +77,9 @@ void Outlet::tell_when_room(const Address& to, const Tell& tell, UniqueFunction<
 void Outlet::retry_waiting() {
     const UniqueAddress self = port_->published.state()->self;
     while (!waiting_.empty()) {
+        is_retrying_ = true;
         const TellResult told = tell(self.address(), waiting_.front().tell.view());
+        is_retrying_ = false;
         if (told == TellResult::Full) {
             worker_.schedule(worker_.monotonic_now() + local_retry_interval,
                              [outlet = shared_from_this()] { outlet->retry_waiting(); });

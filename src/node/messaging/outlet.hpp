@@ -62,6 +62,7 @@ private:
     boost::unordered_flat_map<const detail::ActorNode*, KnownNode> known_nodes_;
     std::vector<Peer*> gathering_;
     bool is_flush_posted_ = false;
+    bool is_retrying_ = false;    ///< the tell is the first of waiting_
     std::deque<Waiting> waiting_; ///< for room in a mailbox of this node
 };
 

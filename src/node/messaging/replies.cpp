@@ -2,6 +2,7 @@
 #include "replies.hpp"
 
 #include "node/common/tell_bytes.hpp"
+#include "outlet.hpp"
 #include "via_path.hpp"
 #include <string>
 #include <vector>
@@ -84,6 +85,7 @@ TellResult Replies::send(const Address& to, const Tell& reply, const Wait& wait,
             if (wait.caller) wait.caller->complete({});
             return;
         }
+        if (Outlet* const outlet = transport.outlet()) outlet->flush(); // the node's loop sends what waits
         const bool may_wait = wait.caller || awaits_answer(reply.target_path);
         if (told == TellResult::Full && may_wait && enqueue(to, reply, wait))
             told = TellResult::Queued;

@@ -3,9 +3,36 @@
 
 #include "net/worker_loops.hpp"
 #include "outlet.hpp"
+#include "transport/sending/written_tell.hpp"
 #include <utility>
 
 namespace muster {
+namespace {
+
+/// The Teller of a worker, whose Outlet does the gathering.
+class OutletTeller final : public Teller {
+public:
+    OutletTeller(std::shared_ptr<const Sender> sender, TellRoute route) noexcept
+        : sender_(std::move(sender)), route_(std::move(route)) {}
+    ~OutletTeller() override { OutletTeller::flush(); }
+    OutletTeller(const OutletTeller&) = delete;
+    OutletTeller& operator=(const OutletTeller&) = delete;
+
+    TellResult tell(const Tell& tell) override { return route_.tell(tell); }
+    TellResult tell_in_place(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) override {
+        const transport::WrittenTell written{tell, payload_bytes, write};
+        return route_.tell(written.tell());
+    }
+    void flush() override {
+        if (Outlet* const outlet = sender_->outlet()) outlet->flush();
+    }
+
+private:
+    const std::shared_ptr<const Sender> sender_;
+    const TellRoute route_;
+};
+
+} // namespace
 
 /// Keeps the order with the tells that a worker has gathered.
 class Sender::Route final : public TellRoute::Target {
@@ -27,7 +54,11 @@ public:
         }
         return direct_.tell_all(tell, targets);
     }
-    std::unique_ptr<Teller> teller() override { return sender_->outlet() ? nullptr : direct_.teller(); }
+    std::unique_ptr<Teller> teller() override {
+        if (!sender_->outlet()) return direct_.teller();
+        return std::make_unique<OutletTeller>(
+            sender_, TellRoute{std::make_shared<Route>(sender_, to_, direct_, is_local_)});
+    }
 
 private:
     const std::shared_ptr<const Sender> sender_;
