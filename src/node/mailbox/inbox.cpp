@@ -143,7 +143,8 @@ void Inbox::publish(Blocks& open) noexcept {
     std::unique_lock lock{mutex_};
     Block& block = open.front();
     if (is_closed_ || block.is_empty()) return discarded.splice(discarded.end(), open);
-    if ((waiting_bytes_ += block.held_bytes()) >= crowded_bytes && !is_crowded()) is_crowded_ = true;
+    waiting_bytes_ += block.held_bytes();
+    if (waiting_bytes_ >= crowded_bytes && !is_crowded()) is_crowded_ = true;
     // A trickle to a loop that is stuck must not take a block for each letter.
     const bool joins_last = !published_.empty() && block.used() <= Block::full_size / 4 &&
                             published_.back().room() >= block.used();
@@ -311,7 +312,8 @@ void Inbox::recycle_front() {
     if (free_.size() < free_blocks_max && done.front().capacity() == Block::full_size)
         free_.splice(free_.begin(), done);
     if (taken_.empty()) taken_.swap(published_);
-    if ((waiting_bytes_ -= bytes) > crowded_bytes / 2) return;
+    waiting_bytes_ -= bytes;
+    if (waiting_bytes_ > crowded_bytes / 2) return;
     if (is_crowded()) is_crowded_ = false;
     resumed.swap(held_);
 }
