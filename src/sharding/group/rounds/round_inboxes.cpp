@@ -25,7 +25,9 @@ public:
     void age_pauses(Duration elapsed) {
         const bool has_progress = std::exchange(progress_seen_, progress()) != progress();
         if (has_progress) paused_for_ = {};
-        if (pauses_lanes() && (paused_for_ += elapsed) >= pause_time_max) give_up_pausing(unpaused_bytes_max);
+        if (!pauses_lanes()) return;
+        paused_for_ += elapsed;
+        if (paused_for_ >= pause_time_max) give_up_pausing(unpaused_bytes_max);
     }
 
     std::size_t index = 0; ///< of its queue; set before the first message
