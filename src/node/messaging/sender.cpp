@@ -3,8 +3,8 @@
 
 #include "net/worker_loops.hpp"
 #include "outlet.hpp"
-#include "transport/sending/written_tell.hpp"
 #include <utility>
+#include <vector>
 
 namespace muster {
 namespace {
@@ -20,8 +20,12 @@ public:
 
     TellResult tell(const Tell& tell) override { return route_.tell(tell); }
     TellResult tell_in_place(const Tell& tell, std::size_t payload_bytes, PayloadWriter write) override {
-        const transport::WrittenTell written{tell, payload_bytes, write};
-        return route_.tell(written.tell());
+        payload_.resize(payload_bytes);
+        write(payload_);
+        Tell written = tell;
+        written.payload = payload_;
+        written.payload_owner = nullptr;
+        return route_.tell(written);
     }
     void flush() override {
         if (Outlet* const outlet = sender_->outlet()) outlet->flush();
@@ -30,6 +34,7 @@ public:
 private:
     const std::shared_ptr<const Sender> sender_;
     const TellRoute route_;
+    std::vector<std::byte> payload_;
 };
 
 } // namespace
