@@ -100,15 +100,14 @@ TEST(SimShards, DrawnScenariosAreValidAndSurviveJson) {
 }
 
 TEST(SimShards, RejectsSettingsOutOfRange) {
-    for (
-        const char* text :
-        {R"({"shards": 65})", R"({"shards": 1, "data_centers": 2})", R"({"shard_hooks_ms": 1001})",
-         R"({"entity_state_bytes": 1048577})", R"({"failing_begins_permille": 501})",
-         R"({"balanced_shards": true, "sticky_shards": true})",
-         R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0, "step": "x"}]})",
-         R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "hits_actor": true}]})",
-         R"({"faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0}]})",
-         R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": -1}]})"})
+    for (const char* text :
+         {R"({"shards": 65})", R"({"shards": 1, "data_centers": 2})", R"({"shard_hooks_ms": 1001})",
+          R"({"entity_state_bytes": 1048577})", R"({"failing_begins_permille": 501})",
+          R"({"balanced_shards": true, "sticky_shards": true})",
+          R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us":0, "step":"x"}]})",
+          R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "hits_actor": true}]})",
+          R"({"faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0}]})",
+          R"({"shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": -1}]})"})
         EXPECT_FALSE(Scenario::from_json(text)) << text;
 }
 

@@ -13,7 +13,8 @@ void Arrivals::on(NodeId from, Offer offer, bool is_open, FencingToken routed) {
     // A refusal of a repeated offer would make its source abort the first one.
     if (held != offers_.end() && held->second.offer.tenure == offer.tenure) return port_.count(Tally::Stale);
     const Tenures::Tenure* const known = tenures_.find(shard);
-    const bool is_stale = offer.tenure <= std::max(highest_[shard], routed) || (known && offer.tenure <= known->name) ||
+    const bool is_stale = offer.tenure <= std::max(highest_[shard], routed) ||
+                          (known && offer.tenure <= known->name) ||
                           (is_open && holdings_.find(shard) != nullptr);
     if (is_stale) port_.count(Tally::Stale);
     const bool fits =

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The messages of rounds, the protocol of 0.3.0 (internals/sharding.md, Participants of 0.3.0).
+/// The messages of rounds, the protocol of 0.3.0 (internals/sharding.md, Participants).
 #include "../ids.hpp"
 #include <string>
 #include <vector>
