@@ -82,6 +82,13 @@ TEST(SimShards, DrawnMovesAimAtEveryStepAndSurviveJson) {
     EXPECT_EQ(steps.size(), 7U);
 }
 
+TEST(SimShards, ALeaverWhoseHeirsAllFailIsTheLastHost) {
+    for (const std::uint64_t seed : {3234U, 4896U}) {
+        const Outcome outcome = run(Scenario::named("shard-moves", 7, seed).value());
+        EXPECT_TRUE(outcome.ok()) << seed << ": " << outcome.detail;
+    }
+}
+
 TEST(SimShards, ASeedGivesTheSameRun) {
     EXPECT_EQ(run(drawn_shards(2)).trace_hash, run(drawn_shards(2)).trace_hash);
 }

@@ -35,8 +35,10 @@ public:
         if (!leaving_.insert(process).second || !host.node().snapshot().joined) return;
         history_of(host).leaves(process);
         // States need a host that stays. A node that is not Up cannot deliver its buffered messages.
-        const bool is_last =
-            std::ranges::none_of(hosts_, [&](const auto& one) { return stays(*one.second); });
+        std::set<ShardHistory::Process> heirs;
+        for (const auto& [index, other] : hosts_)
+            if (stays(*other)) heirs.insert(other->process());
+        const bool is_last = heirs.empty();
         if (is_last)
             for (const ShardHistory::Process leaver : leaving_) history_of(host).failed(leaver);
         if (is_last || host.node().snapshot().self_status() != MemberStatus::Up)
@@ -44,10 +46,12 @@ public:
         if (is_last) expected_.is_available = false;
         world_.after(stall_max, [this, process] { check_handed_over(process); });
         host.node().daemon().async_leave(
-            [this, process, &history = history_of(host)](const result<void>& left) {
-                if (left || is_finished_) return;
-                history.failed(process);
-                if (expected_.is_graceful)
+            [this, process, heirs, &history = history_of(host)](const result<void>& left) {
+                if (is_finished_) return;
+                // If they have all stopped meanwhile, this one has become the last host.
+                const auto is_heir = [&](const auto& one) { return heirs.contains(one.second->process()); };
+                if (!left || std::ranges::none_of(hosts_, is_heir)) history.failed(process);
+                if (!left && expected_.is_graceful)
                     report("shard-leave-failed",
                            fmt::format("node {}: {}", process.node, left.error().message()));
             });
