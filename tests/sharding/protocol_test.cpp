@@ -112,6 +112,76 @@ TEST_P(ShardSchedules, KeepOneOwnerRisingTokensFreshStatesAndOrderWhileNodesCras
     }
 }
 
+TEST(ShardProtocol, LosesNoMessageOfASenderThatAHostAdmitsOnlyAfterRounds) {
+    // With seed 184 rounds start and end twice before the admission.
+    for (const std::uint64_t seed : {160U, 184U}) {
+        ProtocolWorld world{seed, 8};
+        run_churn(world, {.old_percent = 25});
+        EXPECT_EQ(world.delivered, world.told) << "seed " << seed;
+    }
+}
+
+/// Node 2 is joining, so it misses the rounds that move shards from host 1 to host 4. It has handled and
+/// unhandled messages to host 1 unconfirmed, and gets the routes of host 4 first.
+class MissedRounds : public testing::Test {
+protected:
+    void SetUp() override {
+        for (std::int32_t age = 1; age <= 2; ++age) world.join(true, age);
+        world.join_early(false);
+        world.run_for(1s);
+        const std::set<Shard> before = world.nodes[1]->running;
+        world.nodes[1]->hold(2);
+        tell_every_shard(world, 2);
+        world.run_for(100ms);
+        world.join(false, 3, true);
+        world.run_for(100ms);
+        tell_every_shard(world, 2);
+        world.join(true, 4);
+        world.run_for(100ms);
+        world.leave(3);
+        world.run_for(1s);
+        ASSERT_FALSE(world.nodes[4]->core.follows_rounds());
+        ASSERT_TRUE(
+            std::ranges::any_of(before, [this](Shard s) { return world.nodes[4]->running.contains(s); }));
+    }
+
+    ProtocolWorld world{1, 16};
+};
+
+TEST_F(MissedRounds, TheSenderWaitsForTheMarksOfTheOldHost) {
+    world.nodes[1]->release(2);
+    world.run_for(2s);
+    EXPECT_EQ(world.delivered, world.told);
+    EXPECT_EQ(world.losses_announced, 0U);
+}
+
+TEST_F(MissedRounds, TheSenderGoesOnOnceTheOldHostIsGone) {
+    world.crash(1);
+    world.run_for(2s);
+    const std::size_t before = world.delivered;
+    tell_every_shard(world, 2);
+    world.run_for(2s);
+    EXPECT_EQ(world.delivered - before, world.count);
+}
+
+TEST(ShardProtocol, RepeatsNoMessageWhenALostShardIsCreatedOnItsFormerHost) {
+    ProtocolWorld world{1, 16};
+    world.join(true, 1);
+    world.join(false, 2);
+    world.run_for(1s);
+    for (int i = 0; i < 2; ++i) { // a probe confirms only the first messages
+        tell_every_shard(world, 1);
+        world.run_for(10ms);
+    }
+    world.join(true, 3);
+    world.nodes[2]->hold(1); // the sender misses the moves
+    world.run_for(100ms);
+    ASSERT_FALSE(world.nodes[2]->running.empty());
+    world.crash(2);
+    world.run_for(2s);
+    EXPECT_EQ(world.delivered, world.told);
+}
+
 TEST(ShardProtocol, AnnouncesNoLossWhileEverybodyLeavesGracefully) {
     ProtocolWorld world{1, 8};
     for (std::int32_t age = 1; age <= 4; ++age) world.join(true, age, age == 2);

@@ -25,7 +25,7 @@ GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddre
     : settings_(std::move(settings)), role_(std::move(role)), port_(port), roster_(settings_, self, port),
       placement_(settings_.placed_as.value_or(settings_.name), settings_.count), holdings_(settings_, port),
       standings_(settings_, roster_, holdings_), outages_(settings_, roster_, port),
-      directory_(settings_, roster_, port),
+      directory_(settings_, roster_, standings_, port),
       host_(settings_, roster_, standings_, holdings_, directory_, placement_, port),
       advisor_(settings_, roster_, standings_, directory_, placement_), takeover_(port),
       recovery_(settings_, roster_, standings_, takeover_, port),
@@ -91,6 +91,7 @@ Instant GroupCore::tend(Instant now) {
 
 void GroupCore::advance(Instant now) {
     standings_.publish();
+    directory_.tend();
     if (follower_.is_active()) {
         if (!host_.holds_offers()) follower_.report();
         follower_.tend(now);
@@ -200,7 +201,7 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
         else if constexpr (std::is_same_v<T, OfferReply>)
             host_.on(from, m, now);
         else if constexpr (std::is_same_v<T, Whereabouts>)
-            directory_.on(m, follower_.is_active() ? nullptr : &outages_, now);
+            directory_.on(from, m, follower_.is_active() ? nullptr : &outages_, now);
         else if constexpr (std::is_same_v<T, Receipts>)
             directory_.on(from, m);
         else if constexpr (std::is_same_v<T, Decline>)
@@ -242,7 +243,7 @@ void GroupCore::answer_survey(Instant now) {
         follower_.stop();
         directory_.forget_before({settled, 0}, outages_, now);
         port_.end_rounds();
-        host_.resume({settled, 1});
+        host_.resume(tenure_after_rounds(settled));
     }
     // A host that the coordinator believes gone must not be able to commit an offer here any more.
     if (settings_.is_host) {

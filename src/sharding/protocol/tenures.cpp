@@ -40,6 +40,8 @@ const Tenures::Tenure* Tenures::find(Shard shard) const noexcept {
 
 void Tenures::start(Shard shard, FencingToken name, FencingToken since, std::vector<Mark> marks) {
     std::ranges::sort(marks, {}, &Mark::node);
+    // A sender that still uses an earlier tenure here relies on these marks, whatever `since` is.
+    if (const Tenure* const earlier = find(shard)) merge_marks(marks, earlier->marks);
     const FencingToken floor{settings_.epoch_floor + 1, 0};
     tenures_.insert_or_assign(
         shard,
@@ -77,7 +79,7 @@ void Tenures::end_all() {
         if (!std::exchange(tenure.counts, false)) continue;
         for (const auto& [id, entry] : roster_.entries()) tell(id, shard);
         // A route to an heir would be out of date by then.
-        if (tenure.host.node == NodeId::None) ended_.insert_or_assign(shard, tenure);
+        ended_.insert_or_assign(shard, tenure).first->second.host = {};
         ended_age_ = 0;
     }
     flush();

@@ -13,7 +13,7 @@ public:
         FencingToken name;
         FencingToken since;
         Participant host;
-        std::vector<Mark> marks; ///< ascending by node
+        std::vector<Mark> marks; ///< ascending by node; they include those of earlier tenures here
         FencingToken last_token;
         std::set<NodeId> told{};
         bool is_announced = false;
