@@ -35,7 +35,7 @@ public:
         if (!leaving_.insert(process).second || !host.node().snapshot().joined) return;
         history_of(host).leaves(process);
         // States need a host that stays. A node that is not Up cannot deliver its buffered messages.
-        std::set<ShardHistory::Process> heirs;
+        auto& heirs = heirs_[process];
         for (const auto& [index, other] : hosts_)
             if (stays(*other)) heirs.insert(other->process());
         const bool is_last = heirs.empty();
@@ -46,12 +46,10 @@ public:
         if (is_last) expected_.is_available = false;
         world_.after(stall_max, [this, process] { check_handed_over(process); });
         host.node().daemon().async_leave(
-            [this, process, heirs, &history = history_of(host)](const result<void>& left) {
-                if (is_finished_) return;
-                // If they have all stopped meanwhile, this one has become the last host.
-                const auto is_heir = [&](const auto& one) { return heirs.contains(one.second->process()); };
-                if (!left || std::ranges::none_of(hosts_, is_heir)) history.failed(process);
-                if (!left && expected_.is_graceful)
+            [this, process, &history = history_of(host)](const result<void>& left) {
+                if (left || is_finished_) return;
+                history.failed(process);
+                if (expected_.is_graceful)
                     report("shard-leave-failed",
                            fmt::format("node {}: {}", process.node, left.error().message()));
             });
@@ -163,7 +161,11 @@ private:
         hosts_.erase(host.process().node);
         const World::Node& node = host.node();
         const bool has_left = node.end == End::Stopped && leaving_.contains(host.process());
-        if (!has_left && cluster_of_.contains(host.process())) history_of(host).failed(host.process());
+        // A leaver whose heirs have all stopped meanwhile has become the last host.
+        const auto& heirs = heirs_[host.process()];
+        const auto is_heir = [&](const auto& one) { return heirs.contains(one.second->process()); };
+        const bool is_safe = has_left && std::ranges::any_of(hosts_, is_heir);
+        if (!is_safe && cluster_of_.contains(host.process())) history_of(host).failed(host.process());
     }
 
     void report(std::string invariant, std::string detail) {
@@ -257,6 +259,8 @@ private:
     const Scenario& s_;
     ShardExpectations expected_;
     Random random_;
+    /// By leaver, the hosts that stayed when its leave began.
+    std::map<ShardHistory::Process, std::set<ShardHistory::Process>> heirs_;
     std::map<std::size_t, SimulatedHost*> hosts_;     ///< of the running processes, by node
     std::map<UniqueAddress, ShardHistory> histories_; ///< by cluster, which one of its members names
     std::map<UniqueAddress, UniqueAddress> members_;  ///< the cluster of each member seen
