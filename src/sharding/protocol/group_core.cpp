@@ -167,7 +167,7 @@ void GroupCore::dispatch_round(NodeId from, T& message, Instant now) {
     }
     if constexpr (std::is_same_v<T, Claim>) {
         if (!follower_.on(from, message)) return;
-        epoch_ = message.epoch;
+        standings_.note_epoch(message.epoch);
         drop_survey();
         host_.suspend();
     } else if constexpr (std::is_same_v<T, Plan>) {
@@ -222,7 +222,8 @@ void GroupCore::on_survey(NodeId from, Survey survey) {
     const bool is_unsettled = follower_.is_active() && follower_.epoch() != survey.settled;
     if (survey.epoch <= roster_.promised() || is_unsettled)
         return roster_.send(from, SurveyRefusal{roster_.promised(), follower_.epoch()});
-    roster_.promise(epoch_ = survey.epoch);
+    roster_.promise(survey.epoch);
+    standings_.note_epoch(survey.epoch);
     if (survey_ && survey_->from != from) drop_survey();
     survey_ = OpenSurvey{from, std::move(survey)};
     // A goodbye may have been lost.

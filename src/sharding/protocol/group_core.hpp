@@ -66,7 +66,7 @@ public:
     bool is_failing() const noexcept { return holdings_.failures().is_failing(); }
     bool follows_rounds() const noexcept { return follower_.is_active(); }
     std::optional<UniqueAddress> owner(Shard shard) const { return outages_.owner(shard); }
-    Epoch epoch() const noexcept { return epoch_; }
+    Epoch epoch() const noexcept { return standings_.epoch(); }
 
 private:
     struct OpenSurvey {
@@ -106,7 +106,6 @@ private:
 
     std::map<NodeId, Receipts> receipts_; ///< until the next tend()
     std::optional<OpenSurvey> survey_;    ///< accepted, and not yet answered
-    Epoch epoch_ = 0;                     ///< the last one that was accepted
     bool is_coordinator_ = false;
     std::optional<Instant> successor_deadline_;
     bool was_member_ = false;

@@ -25,7 +25,8 @@ auto fields_of(Value& v) {
     else if constexpr (std::is_same_v<T, Hail>)
         return std::tie(v.number);
     else if constexpr (std::is_same_v<T, Standing>)
-        return std::tie(v.hail, v.is_ready, v.is_leaving, v.is_failing, v.weight, v.shunned, v.pinned);
+        return std::tie(v.hail, v.is_ready, v.is_leaving, v.is_failing, v.weight, v.shunned, v.pinned,
+                        v.epoch);
     else if constexpr (std::is_same_v<T, Offer>)
         return std::tie(v.shard, v.tenure, v.since, v.origin, v.marks, v.state_bytes, v.bytes);
     else if constexpr (std::is_same_v<T, OfferPart>)

@@ -39,6 +39,7 @@ struct Standing {
     std::uint32_t weight = 1;
     std::vector<Shard> shunned{}; ///< their begin keeps failing on this host; ascending
     std::vector<Shard> pinned{};  ///< their state is too large to move
+    Epoch epoch = 0;              ///< for the status of a newcomer; a change of it alone is not sent
     bool operator==(const Standing&) const = default;
 };
 

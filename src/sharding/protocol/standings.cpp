@@ -18,6 +18,7 @@ void Standings::on(NodeId from, const Hail& hail) {
 void Standings::on(NodeId from, Standing standing) {
     Peer& peer = peers_[from];
     peer.answered = std::max(peer.answered, std::exchange(standing.hail, 0));
+    note_epoch(std::exchange(standing.epoch, 0));
     if (peer.is_silent || peer.standing != standing) ++version_;
     peer.is_silent = false;
     peer.standing = std::move(standing);
@@ -36,6 +37,8 @@ void Standings::set_accused(std::set<NodeId> accused) {
     accused_ = std::move(accused);
 }
 
+void Standings::note_epoch(Epoch epoch) noexcept { own_.epoch = std::max(own_.epoch, epoch); }
+
 void Standings::publish() {
     if (own_.is_ready == roster_.is_ready() && holdings_version_ == holdings_.version()) return;
     holdings_version_ = holdings_.version();
@@ -44,7 +47,8 @@ void Standings::publish() {
             .is_failing = holdings_.failures().is_failing(),
             .weight = settings_.weight,
             .shunned = holdings_.failures().shunned(),
-            .pinned = {holdings_.pinned().begin(), holdings_.pinned().end()}};
+            .pinned = {holdings_.pinned().begin(), holdings_.pinned().end()},
+            .epoch = own_.epoch};
     on(roster_.self(), own_);
     const Message message = own_;
     for (const auto& [id, entry] : roster_.entries()) roster_.send(id, message);

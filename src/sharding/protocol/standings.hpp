@@ -17,6 +17,9 @@ public:
     void on_dismissed(NodeId node);
     /// The members that a reachable member finds unreachable.
     void set_accused(std::set<NodeId> accused);
+    void note_epoch(Epoch epoch) noexcept;
+    /// The highest one that this node or another participant has accepted.
+    Epoch epoch() const noexcept { return own_.epoch; }
     /// Tells all participants if this node's standing has changed.
     void publish();
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The messages of rounds, the protocol of 0.3.0 (internals/sharding.md, Participants).
+/// The messages of rounds, the protocol of 0.3.0 (internals/sharding.md).
 #include "../ids.hpp"
 #include <string>
 #include <vector>
