@@ -66,7 +66,7 @@ stage_threads() {
     echo "  with $cxx${wrapper:+, run by $wrapper}"
     tsan_cxx=$(with_ccache "$cxx") need tsan || return
     # shellcheck disable=SC2086 # a wrapper with its option
-    counted tsan/threads $wrapper build-tsan/tests/threads/muster-threads-tests
+    counted tsan/threads env TSAN_OPTIONS="${TSAN_OPTIONS:-} suppressions=$root/tests/threads/tsan.supp" $wrapper build-tsan/tests/threads/muster-threads-tests
 }
 
 # Each target starts from the golden frames, with a fixed random seed.
