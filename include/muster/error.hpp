@@ -6,6 +6,7 @@
 #include <boost/assert/source_location.hpp>
 #include <boost/system/error_code.hpp>
 #include <boost/system/result.hpp>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -35,6 +36,8 @@ enum class Errc {
     invalid_argument,      ///< a setting or argument out of its range
     illegal_transition,    ///< a member status change protocol.md §1.3 refuses
     io,                    ///< any other operating-system error, found in `Error::cause`
+    application,           ///< the application's own error: see application_error()
+    fenced,                ///< a later owner has claimed the key in the store
 };
 
 const boost::system::error_category& muster_category() noexcept;
@@ -49,6 +52,8 @@ struct Error {
 
     /// One line: "<subject>: <what> (<cause>); <advice>", leaving out what is empty.
     std::string message() const;
+    /// The code that was given to application_error(). Nothing for any other error.
+    std::optional<int> application_code() const noexcept;
     friend bool operator==(const Error& e, Errc c) noexcept { return e.code == c; }
 };
 
@@ -70,6 +75,10 @@ using result = boost::system::result<T, Error>;
 
 /// Maps errno onto Errc and keeps it as the cause. `subject` names the operation and its object.
 Error from_errno(int errno_value, std::string subject, std::string advice = {});
+
+/// An error of the application, for Delivery::fail and Responder::fail. It has Errc::application, which
+/// muster itself never reports, `text` as its advice, and `code` as its application_code().
+Error application_error(int code, std::string text);
 
 } // namespace muster
 

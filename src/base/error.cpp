@@ -34,6 +34,8 @@ std::string_view describe(Errc e) noexcept {
     case Errc::invalid_argument: return "invalid";
     case Errc::illegal_transition: return "not a legal transition";
     case Errc::io: return "failed";
+    case Errc::application: return "application error";
+    case Errc::fenced: return "a later owner has claimed the key in the store";
     }
     return "unknown muster error";
 }
@@ -75,6 +77,17 @@ public:
 };
 
 constexpr MusterCategory category_instance;
+
+/// Holds the code of an application_error() in Error::cause.
+class ApplicationCategory final : public boost::system::error_category {
+public:
+    constexpr ApplicationCategory() noexcept : error_category(0x6d75737465722e32) {}
+    const char* name() const noexcept override { return "muster.application"; }
+    std::string message(int value) const override { return "code " + std::to_string(value); }
+    bool failed(int) const noexcept override { return true; } // 0 is a code like any other
+};
+
+constexpr ApplicationCategory application_category;
 
 Errc classify(int errno_value) noexcept {
     switch (errno_value) {
@@ -123,6 +136,15 @@ std::string Error::message() const {
     if (cause) line += fmt::format(" ({})", cause.message());
     if (!advice.empty()) line += "; " + advice;
     return line;
+}
+
+std::optional<int> Error::application_code() const noexcept {
+    if (code != Errc::application || cause.category() != application_category) return std::nullopt;
+    return cause.value();
+}
+
+Error application_error(int code, std::string text) {
+    return {Errc::application, {}, std::move(text), boost::system::error_code{code, application_category}};
 }
 
 void throw_exception_from_error(const Error& e, const boost::source_location& where) {

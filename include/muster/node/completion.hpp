@@ -8,6 +8,7 @@
 #include <boost/asio/associated_executor.hpp>
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/dispatch.hpp>
+#include <boost/asio/execution/blocking.hpp>
 #include <boost/asio/execution/outstanding_work.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/prefer.hpp>
@@ -132,9 +133,19 @@ struct Completer {
     void operator()(T value) { std::exchange(pending, nullptr)->complete(std::move(value)); }
 };
 
+/// Recognises the executor of use_future by its template arguments, because its name is private to Asio.
+template <class Executor>
+inline constexpr bool is_future_executor = false;
+template <template <class, class> class Executor, class T>
+inline constexpr bool is_future_executor<Executor<T, boost::asio::execution::blocking_t::possibly_t>> = true;
+
+/// Logs node.future.on_loop if the calling thread runs `loop`, and that is a node's loop or worker.
+void note_future(const boost::asio::any_io_executor& loop);
+
 /// What completes `handler`, in memory of the handler's allocator.
 template <class T, class Handler>
 std::shared_ptr<Completable<T>> pending_completion(Handler handler, boost::asio::any_io_executor fallback) {
+    if constexpr (is_future_executor<boost::asio::associated_executor_t<Handler>>) note_future(fallback);
     const auto allocator = boost::asio::get_associated_allocator(handler);
     auto pending = std::allocate_shared<PendingCompletion<T, Handler>>(allocator, std::move(handler),
                                                                        std::move(fallback));

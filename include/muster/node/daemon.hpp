@@ -447,7 +447,8 @@ public:
     /// | too_large, cancelled | as for async_tell                                                    |
     ///
     /// The recipient's node reports limit_reached for a full mailbox, and too_large, limit_reached or
-    /// timed_out for a reply that it cannot send.
+    /// timed_out for a reply that it cannot send. A recipient that calls Delivery::fail with an Error chooses
+    /// the code: application for its own errors.
     template <boost::asio::completion_token_for<void(result<Answer>)> Token>
     auto async_ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds timeout,
                    Token&& token) {

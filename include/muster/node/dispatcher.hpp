@@ -11,6 +11,7 @@
 /// | backpressure   | a receiver that falls behind fills its senders' queues: tell() answers Full       |
 /// | what ends it   | removal, restart, shutdown or session_timeout: see SessionEnd                     |
 /// | who speaks     | from() is the incarnation that shook hands; sender paths cannot name another node |
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <functional>
@@ -99,6 +100,43 @@ struct StartReply {
 
 } // namespace detail
 
+/// Replies to one ask after its handler has returned. Movable; it may outlive the node. Any thread, also
+/// several at once: the first reply(), fail() or release() counts, and leaves it empty.
+///
+/// If it is destroyed or assigned to before that, the ask fails with Errc::closed, and is counted
+/// (node.replies.abandoned).
+class Responder {
+public:
+    struct State; ///< internal
+
+    Responder() noexcept = default;
+    Responder(Responder&& other) noexcept : state_(other.state_.exchange(nullptr)) {}
+    Responder& operator=(Responder&& other) noexcept {
+        if (State* const before = state_.exchange(other.state_.exchange(nullptr))) abandon(before);
+        return *this;
+    }
+    ~Responder() {
+        if (State* const state = state_.load(std::memory_order_acquire)) abandon(state);
+    }
+
+    /// As Delivery::reply, but a reply that waits for room does not pause the asking node. NoRoute if this
+    /// is empty or the node has ended.
+    TellResult reply(const Tell& answer);
+    /// As Delivery::fail. Nothing if this is empty.
+    void fail(const Error& why);
+    /// Leaves the ask pending, and returns where its reply goes, as Delivery::sender(). Nobody if this is
+    /// empty.
+    ActorAddress release();
+    /// Whether it has yet to reply. The asker may have timed out meanwhile.
+    explicit operator bool() const noexcept { return state_.load(std::memory_order_acquire) != nullptr; }
+
+private:
+    explicit Responder(State* state) noexcept : state_(state) {}
+    static void abandon(State* state) noexcept;
+
+    std::atomic<State*> state_{nullptr}; ///< owned
+};
+
 /// A tell as its handler sees it. Everything in it is valid during the call.
 class Delivery {
 public:
@@ -149,6 +187,16 @@ public:
     }
     /// Answers a question with an error instead (Errc::closed, with `why` as advice). Nothing for a tell.
     void fail(std::string_view why) const;
+    /// The same with an application_error(), or any other Error. The asker gets its code, its
+    /// application_code() and up to 4096 bytes of its advice; the subject there names who was asked. An asker
+    /// of 0.3.0 or older gets Errc::closed with the text.
+    template <class = void> // so that fail({}) is not ambiguous
+    void fail(const Error& why) const {
+        fail_with(why);
+    }
+    /// Takes over the reply to an ask, for use after this call. Take one per ask, since dropping it fails the
+    /// ask. For any other tell it is empty, and allocates nothing.
+    [[nodiscard]] Responder responder() const;
     /// Passes the tell and its trace context on to an actor of a member. There sender() is the original
     /// sender, and a reply answers the ask. It does not wait for room. A tell that cannot be forwarded is
     /// counted (node.forwards.dropped.*), and its ask fails.
@@ -166,6 +214,7 @@ private:
     friend class SinkMailbox;
     friend class TypedNode;
     detail::StartReply start_reply() const;
+    void fail_with(const Error& why) const;
 
     const ReceivedTell& tell_;
     std::string_view path_;

@@ -27,7 +27,7 @@ public:
     virtual ~Entity() = default;
 
     /// An exception is counted and fails the ask; the entity lives on. To reply later, keep
-    /// `message.sender()` for ClusterDaemonHandle::async_reply.
+    /// `message.responder()`.
     virtual void receive(const Delivery& message) = 0;
     /// The shard moves or stops, and this entity is about to be destroyed. The result becomes
     /// EntityStart::state on the next owner. An exception is logged, and loses only this entity's state.
@@ -108,6 +108,13 @@ public:
 
     /// As ShardGroup::tell, to the entity `key`.
     TellResult tell(std::string_view key, const Tell& message) const;
+    /// As ShardGroup::async_tell, to the entity `key`.
+    template <boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_tell(std::string_view key, const Tell& message, std::chrono::milliseconds timeout,
+                    Token&& token) const {
+        return boost::asio::async_initiate<Token, void(result<void>)>(tells(), token, std::string{key},
+                                                                      KeptTell{message}, timeout);
+    }
     /// As ShardGroup::async_ask, to the entity `key`.
     template <boost::asio::completion_token_for<void(result<Answer>)> Token>
     auto async_ask(std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
@@ -135,9 +142,22 @@ private:
         void start(std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
                    std::shared_ptr<detail::Completable<result<Answer>>> asker) const;
     };
+    struct StartTell {
+        boost::asio::any_io_executor fallback;
+        std::shared_ptr<Impl> impl;
+        template <class Handler>
+        void operator()(Handler handler, std::string_view key, const KeptTell& message,
+                        std::chrono::milliseconds timeout) const {
+            start(key, message.view(), timeout,
+                  detail::pending_completion<result<void>>(std::move(handler), fallback));
+        }
+        void start(std::string_view key, const Tell& message, std::chrono::milliseconds timeout,
+                   std::shared_ptr<detail::Completable<result<void>>> caller) const;
+    };
 
     Entities(Impl* impl, std::shared_ptr<Impl> owned) noexcept;
     StartAsk asks() const;
+    StartTell tells() const;
 
     Impl* impl_;
     std::shared_ptr<Impl> owned_; ///< null in EntityStart::entities

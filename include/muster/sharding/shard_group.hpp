@@ -117,6 +117,21 @@ public:
     /// limit at once, and against the owner's when it is sent. If it is too large then, it is dropped and
     /// counted (sharding.messages.dropped.unsendable).
     TellResult tell(std::size_t shard, std::string_view key, const Tell& message) const;
+    /// As tell(), but waits for room up to `timeout` instead of answering Full, and completes when the
+    /// message is queued. The operation may outlive the memory of `key` and `message`. Waiting tells keep
+    /// their order per shard. While one waits, tell() to that shard answers Full, and async_ask() fails with
+    /// limit_reached.
+    ///
+    /// Errors, which name the group and the key: timed_out, too_large, limit_reached (64 MiB of tells wait in
+    /// this group; one shard gets half of what the others leave), invalid_argument (no such shard), mismatch
+    /// (the group was refused), closed (the group has stopped or the node has left). The message is not sent
+    /// then. Nor is it after cancelled, unless another thread was just queuing it.
+    template <boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_tell(std::size_t shard, std::string_view key, const Tell& message,
+                    std::chrono::milliseconds timeout, Token&& token) const {
+        return boost::asio::async_initiate<Token, void(result<void>)>(tells(), token, shard, std::string{key},
+                                                                      KeptTell{message}, timeout);
+    }
     /// As ClusterDaemonHandle::async_ask, in order with tell(). `timeout` includes the time in the buffer.
     /// Further errors: mismatch (the group was refused), invalid_argument (no such shard).
     template <boost::asio::completion_token_for<void(result<Answer>)> Token>
@@ -150,6 +165,22 @@ public:
                    std::shared_ptr<detail::Completable<result<Answer>>> asker) const;
     };
     StartAsk asks() const;
+    /// The initiation of async_tell, for wrappers that encode the message. It may outlive the group.
+    struct StartTell {
+        boost::asio::any_io_executor fallback;
+        std::shared_ptr<Impl> impl;
+        template <class Handler>
+        void operator()(Handler handler, std::size_t shard, std::string_view key, const KeptTell& message,
+                        std::chrono::milliseconds timeout) const {
+            start(shard, key, message.view(), timeout,
+                  detail::pending_completion<result<void>>(std::move(handler), fallback));
+        }
+        /// Calls `caller->complete()` outside of the group's locks: inside this call, or later on any thread.
+        void start(std::size_t shard, std::string_view key, const Tell& message,
+                   std::chrono::milliseconds timeout,
+                   std::shared_ptr<detail::Completable<result<void>>> caller) const;
+    };
+    StartTell tells() const;
 
 private:
     explicit ShardGroup(std::shared_ptr<Impl> impl) noexcept;

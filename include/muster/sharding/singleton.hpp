@@ -35,6 +35,10 @@ public:
     bool runs() const noexcept { return group_.runs(0); }
     std::optional<FencingToken> token() const noexcept { return group_.token(0); }
     TellResult tell(const Tell& message) const { return group_.tell(0, {}, message); }
+    template <boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_tell(const Tell& message, std::chrono::milliseconds timeout, Token&& token) const {
+        return group_.async_tell(0, {}, message, timeout, std::forward<Token>(token));
+    }
     template <boost::asio::completion_token_for<void(result<Answer>)> Token>
     auto async_ask(const Tell& question, std::chrono::milliseconds timeout, Token&& token) const {
         return group_.async_ask(0, {}, question, timeout, std::forward<Token>(token));

@@ -62,12 +62,19 @@ public:
     Typed(const Target& target, std::shared_ptr<const wire::Codec> codec) noexcept
         : target_(&target), codec_(std::move(codec)) {}
 
+    /// The result has a value also if the tell was refused: compare that with TellResult::Queued.
     template <class T>
         requires std::same_as<Target, Entities>
     result<TellResult> tell(std::string_view key, const T& value) const {
         detail::TypedTell encoded{*codec_, value, {}};
         if (!encoded) return encoded.error();
         return target_->tell(key, encoded.tell());
+    }
+    template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
+        requires std::same_as<Target, Entities>
+    auto async_tell(std::string_view key, const T& value, std::chrono::milliseconds timeout,
+                    Token&& token) const {
+        return tell_when_room(target_->tells(), value, timeout, std::forward<Token>(token), std::string{key});
     }
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
         requires std::same_as<Target, Entities>
@@ -82,6 +89,12 @@ public:
         detail::TypedTell encoded{*codec_, value, {}};
         if (!encoded) return encoded.error();
         return target_->tell(encoded.tell());
+    }
+    template <class T, boost::asio::completion_token_for<void(result<void>)> Token>
+        requires std::same_as<Target, Singleton>
+    auto async_tell(const T& value, std::chrono::milliseconds timeout, Token&& token) const {
+        return tell_when_room(target_->group().tells(), value, timeout, std::forward<Token>(token),
+                              std::size_t{0}, std::string_view{});
     }
     template <class Reply, class T, boost::asio::completion_token_for<void(result<Reply>)> Token>
         requires std::same_as<Target, Singleton>
@@ -112,6 +125,20 @@ private:
         };
         detail::TypedTell encoded{*codec_, question, {}};
         return boost::asio::async_initiate<Token, void(result<Reply>)>(
+            std::move(start), token, KeptTell{encoded.tell()}, encoded.error());
+    }
+
+    template <class StartTell, class T, class Token, class... To>
+    auto tell_when_room(StartTell tells, const T& value, std::chrono::milliseconds timeout, Token&& token,
+                        To... to) const {
+        auto start = [tells = std::move(tells), timeout,
+                      ... to = std::move(to)](auto handler, const KeptTell& kept, const Error& error) {
+            auto caller = detail::pending_completion<result<void>>(std::move(handler), tells.fallback);
+            if (error.code != Errc{}) return caller->complete(error);
+            tells.start(to..., kept.view(), timeout, std::move(caller));
+        };
+        detail::TypedTell encoded{*codec_, value, {}};
+        return boost::asio::async_initiate<Token, void(result<void>)>(
             std::move(start), token, KeptTell{encoded.tell()}, encoded.error());
     }
 

@@ -20,13 +20,15 @@ public:
         std::optional<std::string> placed_as{}; ///< replaces the group's name in the keys of the placement
         bool watches_keys = false;              ///< for Hosting::may_have_message()
         bool moves_directly = true;             ///< as GroupSettings::moves_directly
+        /// Any member may reply to this node's asks, and they stay pending when their host leaves gracefully.
+        bool asks_follow_keys = false;
     };
 
     Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras);
 
-    /// As ShardGroup::start.
+    /// As ShardGroup::start, or without `host` as ShardGroup::start_proxy.
     static result<ShardGroup> start_with(Extras extras, ClusterDaemonHandle& node, ShardGroupOptions options,
-                                         ShardHost host);
+                                         std::optional<ShardHost> host);
     /// ShardGroup::post for the library's own actions: never refused, and ahead of waiting messages.
     static void post_own(const ShardGroup& group, std::size_t shard, UniqueFunction<void()> action);
     static bool may_have_message(const ShardGroup& group, std::string_view key) noexcept {

@@ -61,7 +61,7 @@ result<ShardGroup> ShardGroup::start(ClusterDaemonHandle& node, ShardGroupOption
 }
 
 result<ShardGroup> ShardGroup::Impl::start_with(Extras extras, ClusterDaemonHandle& node,
-                                                ShardGroupOptions options, ShardHost host) {
+                                                ShardGroupOptions options, std::optional<ShardHost> host) {
     auto impl = start_group(node, std::move(options), std::move(host), std::move(extras));
     if (!impl) return std::move(impl).error();
     return ShardGroup{*std::move(impl)};
