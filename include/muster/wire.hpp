@@ -5,3 +5,4 @@
 
 #include <muster/wire/archive.hpp>
 #include <muster/wire/codec.hpp>
+#include <muster/wire/serializer.hpp>

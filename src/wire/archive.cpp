@@ -19,9 +19,24 @@ void refuse_count(std::size_t offset, std::uint64_t count, std::size_t remaining
          fmt::format("the count {} cannot be held by the {} bytes that follow", count, remaining));
 }
 
-void refuse_end(std::size_t offset, std::size_t need, std::size_t remaining) {
+void refuse_end(std::size_t offset, std::size_t need, std::size_t remaining, bool is_evolving) {
+    fail(
+        Errc::malformed, place(offset),
+        fmt::format("{} bytes are needed here and {} are left{}", need, remaining,
+                    is_evolving ? "; read an appended field only from the class version that added it" : ""));
+}
+
+void refuse_unread(std::size_t offset, std::size_t unread, std::uint32_t written, std::uint32_t known) {
     fail(Errc::malformed, place(offset),
-         fmt::format("{} bytes are needed here and {} are left", need, remaining));
+         fmt::format("serialize() of class version {} left {} bytes of an object of version {} unread; raise "
+                     "BOOST_CLASS_VERSION when you append a field, and remove none",
+                     known, unread, written));
+}
+
+std::byte* put_long_header(std::byte* end, std::size_t length, std::uint64_t header) noexcept {
+    std::byte* const fields = end - length;
+    std::memmove(fields - 1 + varint_bytes(header), fields, length);
+    return put_varint(fields - 1, header) + length;
 }
 
 void refuse_save(std::string_view what, std::string_view why) {

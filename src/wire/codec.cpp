@@ -60,6 +60,16 @@ result<AnyValue> Codec::decode(std::string_view manifest, std::span<const std::b
     return value;
 }
 
+result<void> Codec::copy(PayloadSink& from, Sink& to) {
+    try {
+        const Slice payload = from.finish();
+        to.commit(put_bytes(to.more(to.window().begin, payload.size()).begin, payload.bytes()));
+        return {};
+    } catch (...) {
+        return detail::error_of_current_exception(Errc::invalid_argument, "a value to be encoded");
+    }
+}
+
 Error Codec::about(std::string_view manifest, Error error) {
     error.subject = fmt::format("manifest \"{}\", {}", manifest, error.subject);
     return error;

@@ -21,6 +21,7 @@
 #include <muster/buffer.hpp>
 #include <muster/error.hpp>
 #include <muster/wire/bytes.hpp>
+#include <muster/wire/payload_sink.hpp>
 #include <new>
 #include <span>
 #include <string_view>
@@ -51,12 +52,21 @@ struct TypeCodec; // detail/type_codec.ipp: how one type is saved and loaded
 template <class>
 inline constexpr bool never = false;
 
+/// Selects the evolving format of serializer.hpp, in which an object of a class has a length and a version.
+struct Evolving {};
+
 // Out of line and by value, so that the archive's cursor stays in a register.
 [[noreturn, gnu::cold]] void refuse(std::size_t offset, std::string_view why);
 [[noreturn, gnu::cold]] void refuse_count(std::size_t offset, std::uint64_t count, std::size_t remaining);
-[[noreturn, gnu::cold]] void refuse_end(std::size_t offset, std::size_t need, std::size_t remaining);
+[[noreturn, gnu::cold]] void refuse_end(std::size_t offset, std::size_t need, std::size_t remaining,
+                                        bool is_evolving = false);
+[[noreturn, gnu::cold]] void refuse_unread(std::size_t offset, std::size_t unread, std::uint32_t written,
+                                           std::uint32_t known);
 [[noreturn, gnu::cold]] void refuse_save(std::string_view what, std::string_view why);
 [[gnu::cold]] Error error_of_current_exception(Errc otherwise, std::string_view subject);
+/// Moves the `length` bytes before `end` back to fit `header` in place of the one byte before them. Returns
+/// their new end.
+std::byte* put_long_header(std::byte* end, std::size_t length, std::uint64_t header) noexcept;
 } // namespace detail
 
 /// Saves values to a Sink. Throws Failure out of << when a value has no encoding; encode() catches it.
@@ -67,6 +77,10 @@ public:
 
     explicit OArchive(Sink& sink, const ArchiveLimits& limits = {}) noexcept
         : sink_(&sink), cursor_(sink.window().begin), end_(sink.window().end), depth_left_(limits.depth_max) {
+    }
+    OArchive(detail::Evolving, PayloadSink& sink, const ArchiveLimits& limits) noexcept
+        : OArchive(sink, limits) {
+        evolving_ = &sink;
     }
     OArchive(const OArchive&) = delete;
     OArchive& operator=(const OArchive&) = delete;
@@ -142,8 +156,30 @@ public:
                                 "nest less, or raise ArchiveLimits::depth_max on both sides");
     }
     void leave() noexcept { ++depth_left_; }
+    /// Encloses the fields of an object, with end_object(), which takes the result. Only the evolving format
+    /// writes anything.
+    std::size_t begin_object(std::uint32_t version) {
+        if (evolving_ == nullptr) return 0;
+        put_byte(0); // the header, once the length is known
+        const std::size_t start = position();
+        if (version != 0) put_varint(version);
+        return start;
+    }
+    void end_object(std::size_t start, std::uint32_t version) {
+        if (evolving_ == nullptr) return;
+        const std::size_t length = position() - start;
+        const std::uint64_t header = 2 * length + (version != 0 ? 1 : 0);
+        if (varint_bytes(header) == 1) [[likely]]
+            *(cursor_ - length - 1) = static_cast<std::byte>(header);
+        else
+            cursor_ = detail::put_long_header(room(varint_bytes(header) - 1), length, header);
+    }
 
 private:
+    std::size_t position() noexcept {
+        evolving_->commit(cursor_);
+        return evolving_->size();
+    }
     std::byte* room(std::size_t need) {
         if (static_cast<std::size_t>(end_ - cursor_) < need) [[unlikely]] {
             const Sink::Window window = sink_->more(cursor_, need);
@@ -157,6 +193,8 @@ private:
     std::byte* cursor_;
     std::byte* end_;
     std::uint32_t depth_left_;
+    /// sink_ in the evolving format, else null. Its bytes are contiguous, so a header can be written last.
+    PayloadSink* evolving_ = nullptr;
 };
 
 /// Loads values from bytes, all of them in memory. Throws Failure out of >> at the first byte that is wrong;
@@ -170,6 +208,10 @@ public:
         : begin_(bytes.data()), cursor_(bytes.data()), end_(bytes.data() + bytes.size()),
           memory_left_(limits.memory_base + limits.memory_factor * bytes.size()),
           empty_elements_left_(limits.empty_elements_max), depth_left_(limits.depth_max) {}
+    IArchive(detail::Evolving, std::span<const std::byte> bytes, const ArchiveLimits& limits) noexcept
+        : IArchive(bytes, limits) {
+        is_evolving_ = true;
+    }
     IArchive(const IArchive&) = delete;
     IArchive& operator=(const IArchive&) = delete;
 
@@ -215,7 +257,7 @@ public:
     // For codecs.
     std::uint8_t get_byte() {
         if (cursor_ == end_) [[unlikely]]
-            detail::refuse_end(offset(), 1, 0);
+            detail::refuse_end(offset(), 1, 0, is_evolving_);
         return std::to_integer<std::uint8_t>(*cursor_++);
     }
     /// `T`: the unsigned type of the value. Any marker up to its width is accepted, as bincode does, even
@@ -299,10 +341,39 @@ public:
     }
     void leave() noexcept { ++depth_left_; }
 
+    /// An object that is being loaded.
+    struct Object {
+        std::uint32_t written; ///< the writer's class version
+        std::uint32_t known;   ///< the reader's
+        const std::byte* outer_end;
+        /// For serialize(), which cannot know the fields of a later version than its own.
+        std::uint32_t version() const noexcept { return std::min(written, known); }
+    };
+    /// Encloses the fields of an object, with end_object(). In the evolving format the input ends with the
+    /// object meanwhile, so that no field is read from the bytes of the next.
+    Object begin_object(std::uint32_t known) {
+        Object object{known, known, end_};
+        if (!is_evolving_) return object;
+        const auto at = offset();
+        const auto header = get_varint<std::uint64_t>();
+        if (header / 2 > remaining()) [[unlikely]]
+            detail::refuse(at, "this object is longer than the bytes that follow");
+        end_ = cursor_ + header / 2;
+        object.written = header % 2 != 0 ? get_varint<std::uint32_t>() : 0;
+        return object;
+    }
+    /// Skips the fields that a later version has appended.
+    void end_object(const Object& object) {
+        if (!is_evolving_) return;
+        if (cursor_ != end_ && object.written <= object.known) [[unlikely]]
+            detail::refuse_unread(offset(), remaining(), object.written, object.known);
+        cursor_ = std::exchange(end_, object.outer_end);
+    }
+
 private:
     void need(std::size_t size) const {
         if (remaining() < size) [[unlikely]]
-            detail::refuse_end(offset(), size, remaining());
+            detail::refuse_end(offset(), size, remaining(), is_evolving_);
     }
 
     const std::byte* begin_;
@@ -311,6 +382,7 @@ private:
     std::size_t memory_left_;
     std::uint32_t empty_elements_left_;
     std::uint32_t depth_left_;
+    bool is_evolving_ = false;
 };
 
 /// For an enum whose enumerators are not 0, 1, 2, ..: specialise it with the enumerators in the order of the

@@ -10,6 +10,7 @@
 #include <muster/buffer.hpp>
 #include <muster/error.hpp>
 #include <muster/wire/archive.hpp>
+#include <muster/wire/serializer.hpp>
 #include <span>
 #include <string>
 #include <string_view>
@@ -18,6 +19,12 @@
 #include <utility>
 
 namespace muster::wire {
+
+/// True makes every Codec encode T with muster::Serializer<T>, in place of bincode. Specialise it beside T,
+/// which must be default-constructible. The two formats cannot read each other (guide/evolution.md).
+///     template <> inline constexpr bool muster::wire::use_serializer<Deposit> = true;
+template <class T>
+inline constexpr bool use_serializer = false;
 
 /// A decoded value whose type is known only by its manifest. Move-only; may be empty.
 class AnyValue {
@@ -68,7 +75,7 @@ public:
         return add_entry(
             std::move(manifest), typeid(T),
             [](std::span<const std::byte> bytes, const ArchiveLimits& limits) -> result<AnyValue> {
-                auto value = wire::decode<T>(bytes, limits);
+                auto value = load<T>(bytes, limits);
                 if (!value) return std::move(value).error();
                 return AnyValue::of<T>(*std::move(value));
             });
@@ -79,7 +86,7 @@ public:
     result<EncodedValue> encode(const T& value) const {
         auto manifest = manifest_of(typeid(T));
         if (!manifest) return std::move(manifest).error();
-        auto payload = wire::encode(value, limits_);
+        auto payload = save(value);
         if (!payload) return about(*manifest, std::move(payload).error());
         return EncodedValue{*manifest, *std::move(payload)};
     }
@@ -87,11 +94,12 @@ public:
     /// The same into `sink`. Returns the manifest.
     template <class T>
     result<std::string_view> encode(const T& value, Sink& sink) const {
-        auto manifest = manifest_of(typeid(T));
-        if (!manifest) return manifest;
-        if (auto done = wire::encode(value, sink, limits_); !done)
-            return about(*manifest, std::move(done).error());
-        return manifest;
+        return encode_to(value, sink);
+    }
+    /// A Serializer writes to this kind of sink without a copy.
+    template <class T>
+    result<std::string_view> encode(const T& value, PayloadSink& sink) const {
+        return encode_to(value, sink);
     }
 
     /// Errors: Errc::not_found for an unknown manifest, Errc::mismatch when it names another type than T, and
@@ -99,7 +107,7 @@ public:
     template <class T>
     result<T> decode(std::string_view manifest, std::span<const std::byte> payload) const {
         if (auto known = expect(manifest, typeid(T)); !known) return std::move(known).error();
-        auto value = wire::decode<T>(payload, limits_);
+        auto value = load<T>(payload, limits_);
         if (!value) return about(manifest, std::move(value).error());
         return value;
     }
@@ -107,13 +115,18 @@ public:
     result<AnyValue> decode(std::string_view manifest, std::span<const std::byte> payload) const;
 
     /// Loads `payload` into `value`, whose containers keep their capacity. The caller has checked that
-    /// `manifest` names T. Errors: those of wire::decode.
+    /// `manifest` names T. With use_serializer, `value` must equal a new T. Errors: those of wire::decode.
     template <class T>
     result<void> decode_into(T& value, std::string_view manifest, std::span<const std::byte> payload) const {
         try {
-            IArchive archive{payload, limits_};
-            archive >> value;
-            archive.finish();
+            if constexpr (use_serializer<T>) {
+                if (auto done = deserialize(value, payload, limits_); !done)
+                    return about(manifest, std::move(done).error());
+            } else {
+                IArchive archive{payload, limits_};
+                archive >> value;
+                archive.finish();
+            }
             return {};
         } catch (...) {
             return about(manifest,
@@ -137,6 +150,69 @@ private:
     struct TextHash : std::hash<std::string_view> {
         using is_transparent = void;
     };
+
+    template <class T, class AnySink>
+    result<std::string_view> encode_to(const T& value, AnySink& sink) const {
+        auto manifest = manifest_of(typeid(T));
+        if (!manifest) return manifest;
+        if (auto done = save(value, sink); !done) return about(*manifest, std::move(done).error());
+        return manifest;
+    }
+    template <class T>
+    result<Slice> save(const T& value) const {
+        BufferSink sink;
+        if (auto done = save(value, sink); !done) return std::move(done).error();
+        return sink.take();
+    }
+    template <class T, class AnySink>
+    result<void> save(const T& value, AnySink& sink) const {
+        if constexpr (!use_serializer<T>) {
+            return wire::encode(value, sink, limits_);
+        } else if constexpr (std::same_as<AnySink, PayloadSink>) {
+            const std::size_t before = sink.size();
+            auto done = serialize(value, sink);
+            if (!done) sink.truncate(before);
+            return done;
+        } else {
+            PayloadSink payload;
+            if (auto done = serialize(value, payload); !done) return done;
+            return copy(payload, sink);
+        }
+    }
+    template <class T>
+    static result<T> load(std::span<const std::byte> bytes, const ArchiveLimits& limits) {
+        if constexpr (use_serializer<T>) {
+            result<T> value{boost::system::in_place_value};
+            if (auto done = deserialize(*value, bytes, limits); !done) return std::move(done).error();
+            return value;
+        } else {
+            return wire::decode<T>(bytes, limits);
+        }
+    }
+    // A specialisation of Serializer may throw, and need not take limits.
+    template <class T>
+    result<void> serialize(const T& value, PayloadSink& sink) const {
+        try {
+            if constexpr (requires { Serializer<T>::encode(value, sink, limits_); })
+                return Serializer<T>::encode(value, sink, limits_);
+            else
+                return Serializer<T>::encode(value, sink);
+        } catch (...) {
+            return detail::error_of_current_exception(Errc::invalid_argument, "a value to be encoded");
+        }
+    }
+    template <class T>
+    static result<void> deserialize(T& fresh, std::span<const std::byte> bytes, const ArchiveLimits& limits) {
+        try {
+            if constexpr (requires { Serializer<T>::decode(fresh, bytes, limits); })
+                return Serializer<T>::decode(fresh, bytes, limits);
+            else
+                return Serializer<T>::decode(fresh, bytes);
+        } catch (...) {
+            return detail::error_of_current_exception(Errc::malformed, "a value to be decoded");
+        }
+    }
+    static result<void> copy(PayloadSink& from, Sink& to);
 
     result<void> add_entry(std::string manifest, std::type_index type, Decode decoder);
     result<std::string_view> manifest_of(std::type_index type) const;

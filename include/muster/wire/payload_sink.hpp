@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <muster/buffer.hpp>
 #include <muster/wire/bytes.hpp>
+#include <span>
 
 namespace muster::wire {
 
@@ -24,6 +25,13 @@ public:
 
     std::size_t size() const noexcept override { return static_cast<std::size_t>(window_.begin - begin()); }
     void truncate(std::size_t size) noexcept override { window_.begin = begin() + size; }
+
+    /// Adds `bytes` bytes for the caller to fill. They stay in place until the next write.
+    std::span<std::byte> append(std::size_t bytes) {
+        std::byte* const first = more(window_.begin, bytes).begin;
+        commit(first + bytes);
+        return {first, bytes};
+    }
 
     /// Ends the payload; the sink is empty afterwards. The result owns its buffer and fills at least half of
     /// it, or else is smaller than shared_bytes_min and borrows the sink's memory until the next write.

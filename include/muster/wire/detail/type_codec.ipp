@@ -75,27 +75,43 @@ struct ClassCodec {
     static constexpr std::size_t bytes_min = 0;
 
     static void save(OArchive& ar, const T& value) {
+        constexpr std::uint32_t version = boost::serialization::version<T>::value;
         // serialize() is one function for both directions, so it takes a non-const reference.
-        serialize(ar, const_cast<T&>(value));
+        if constexpr (is_wrapper<T>) {
+            fields(ar, const_cast<T&>(value), version);
+        } else {
+            const std::size_t start = ar.begin_object(version);
+            fields(ar, const_cast<T&>(value), version);
+            ar.end_object(start, version);
+        }
     }
-    static void load(IArchive& ar, T& value) { serialize(ar, value); }
+    static void load(IArchive& ar, T& value) {
+        constexpr std::uint32_t version = boost::serialization::version<T>::value;
+        if constexpr (is_wrapper<T>) {
+            fields(ar, value, version);
+        } else {
+            const IArchive::Object object = ar.begin_object(version);
+            fields(ar, value, object.version());
+            ar.end_object(object);
+        }
+    }
 
-private:
+    /// An empty class needs no serialize().
     template <class Archive>
-    static void serialize(Archive& ar, T& value) {
+    static void fields(Archive& ar, T& value, std::uint32_t version) {
         constexpr bool tracked =
             boost::serialization::tracking_level<T>::value == boost::serialization::track_always;
         constexpr bool serializable = has_serialize<Archive, T>();
         static_assert(!tracked,
                       "muster::wire: this class asks for object tracking (track_always), which has no "
                       "bincode form; use track_never or leave the default");
-        static_assert(serializable,
+        static_assert(serializable || std::is_empty_v<T>,
                       "muster::wire: this class has no serialize(); give it a member "
                       "template <class Archive> void serialize(Archive&, unsigned), or a free one, as "
                       "for Boost.Serialization");
         if constexpr (!tracked && serializable) {
             ar.enter();
-            boost::serialization::serialize_adl(ar, value, boost::serialization::version<T>::value);
+            boost::serialization::serialize_adl(ar, value, version);
             ar.leave();
         }
     }
@@ -254,6 +270,10 @@ consteval auto choose_codec() {
 template <class T>
 struct TypeCodec : decltype(choose_codec<T>())::type {};
 
+/// Whether T is saved through its serialize().
+template <class T>
+inline constexpr bool has_class_codec = std::is_base_of_v<ClassCodec<T>, TypeCodec<T>>;
+
 template <class T>
 void save(OArchive& ar, const T& value) {
     TypeCodec<T>::save(ar, value);
@@ -331,10 +351,19 @@ decltype(auto) load_new(IArchive& ar, Use&& use) {
                 if (alive) get()->~T();
             }
         } place;
-        boost::serialization::load_construct_data_adl(ar, reinterpret_cast<T*>(place.bytes),
-                                                      boost::serialization::version<T>::value);
-        place.alive = true;
-        load(ar, *place.get());
+        const auto construct = [&](std::uint32_t version) {
+            boost::serialization::load_construct_data_adl(ar, reinterpret_cast<T*>(place.bytes), version);
+            place.alive = true;
+        };
+        if constexpr (has_class_codec<T>) {
+            const IArchive::Object object = ar.begin_object(boost::serialization::version<T>::value);
+            construct(object.version());
+            ClassCodec<T>::fields(ar, *place.get(), object.version());
+            ar.end_object(object);
+        } else {
+            construct(boost::serialization::version<T>::value);
+            load(ar, *place.get());
+        }
         return use(std::move(*place.get()));
     }
 }
@@ -342,9 +371,19 @@ decltype(auto) load_new(IArchive& ar, Use&& use) {
 /// The counterpart of load_new for a T with load_construct_data.
 template <class T>
 void save_new(OArchive& ar, const T& value) {
-    if constexpr (!std::is_default_constructible_v<T>)
+    if constexpr (std::is_default_constructible_v<T>) {
+        save(ar, value);
+    } else if constexpr (has_class_codec<T>) {
+        // Inside the object, so that load_construct_data gets the writer's version.
+        constexpr std::uint32_t version = boost::serialization::version<T>::value;
+        const std::size_t start = ar.begin_object(version);
+        boost::serialization::save_construct_data_adl(ar, &value, version);
+        ClassCodec<T>::fields(ar, const_cast<T&>(value), version);
+        ar.end_object(start, version);
+    } else {
         boost::serialization::save_construct_data_adl(ar, &value, boost::serialization::version<T>::value);
-    save(ar, value);
+        save(ar, value);
+    }
 }
 
 /// Loads one element of a sequence of that element type, with the accounting of ArchiveLimits.

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Serializer: how a message, reply or state becomes bytes, in a format that lets its type change.
+#include <cstddef>
+#include <cstdint>
+#include <muster/error.hpp>
+#include <muster/wire/archive.hpp>
+#include <muster/wire/payload_sink.hpp>
+#include <span>
+#include <type_traits>
+
+namespace muster::wire::detail {
+
+/// The first byte of the evolving format. No integer, length or tag of bincode begins with it, so most values
+/// of one format are refused by a reader of the other.
+inline constexpr std::uint8_t evolving_marker = 0xff;
+
+/// has_serialize() cannot look into a final class, and takes it to have one.
+template <class T>
+concept FinalWithoutFields =
+    std::is_final_v<T> && std::is_empty_v<T> && !serialize_probe::HasFreeSerialize<OArchive, T> &&
+    !requires(T& value, OArchive& ar) { value.serialize(ar, 0U); };
+
+/// Saves or loads the outermost value.
+template <class Archive, class T>
+void serialize_root(Archive& ar, T& value) {
+    if constexpr (FinalWithoutFields<T>) {
+        struct NoFields {
+        } none;
+        ar& none;
+    } else if constexpr (!has_class_codec<T> || std::is_empty_v<T>) {
+        ar& value;
+    } else if constexpr (has_serialize<Archive, T>()) {
+        ar& value;
+    } else {
+        static_assert(never<T>,
+                      "muster::Serializer: this type has no serialize(); add template <class Archive> "
+                      "void serialize(Archive&, unsigned), or specialise muster::Serializer");
+    }
+}
+
+} // namespace muster::wire::detail
+
+namespace muster {
+
+/// Encodes and decodes a whole message, reply or state. Any thread.
+///
+/// This template writes the evolving format (reference/wire.md) for every type that wire::OArchive takes.
+/// Each object of a class carries its BOOST_CLASS_VERSION and its length. A reader skips what a later version
+/// has appended, and its serialize() gets the lower of the writer's version and its own (guide/evolution.md).
+///
+/// To use another serializer, specialise it for a type or a concept. A specialisation needs both functions,
+/// without `limits`. It does not apply to a T that is a field of another type.
+template <class T>
+struct Serializer {
+    /// Appends `value` to `sink`. Errors: those of wire::encode; the sink then holds what it held before.
+    static result<void> encode(const T& value, wire::PayloadSink& sink,
+                               const wire::ArchiveLimits& limits = {}) {
+        const std::size_t before = sink.size();
+        try {
+            wire::OArchive archive{wire::detail::Evolving{}, sink, limits};
+            archive.put_byte(wire::detail::evolving_marker);
+            wire::detail::serialize_root(archive, const_cast<T&>(value));
+            archive.finish();
+            return {};
+        } catch (...) {
+            sink.truncate(before);
+            return wire::detail::error_of_current_exception(Errc::invalid_argument, "a value to be encoded");
+        }
+    }
+
+    /// Loads all of `bytes` into `fresh`, a newly constructed T. Fields that the writer's version lacks keep
+    /// their values. Errors: those of wire::decode; `fresh` may then be partly loaded.
+    static result<void> decode(T& fresh, std::span<const std::byte> bytes,
+                               const wire::ArchiveLimits& limits = {}) {
+        try {
+            wire::IArchive archive{wire::detail::Evolving{}, bytes, limits};
+            if (bytes.empty() || archive.get_byte() != wire::detail::evolving_marker)
+                wire::detail::refuse(
+                    0, "this is not the evolving format; the writer must use muster::Serializer");
+            wire::detail::serialize_root(archive, fresh);
+            archive.finish();
+            return {};
+        } catch (...) {
+            return wire::detail::error_of_current_exception(Errc::malformed, "a value to be decoded");
+        }
+    }
+};
+
+} // namespace muster
