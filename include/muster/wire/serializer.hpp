@@ -21,12 +21,13 @@ concept FinalWithoutFields =
     std::is_final_v<T> && std::is_empty_v<T> && !serialize_probe::HasFreeSerialize<OArchive, T> &&
     !requires(T& value, OArchive& ar) { value.serialize(ar, 0U); };
 
+struct NoFields {};
+
 /// Saves or loads the outermost value.
 template <class Archive, class T>
 void serialize_root(Archive& ar, T& value) {
     if constexpr (FinalWithoutFields<T>) {
-        struct NoFields {
-        } none;
+        NoFields none;
         ar& none;
     } else if constexpr (!has_class_codec<T> || std::is_empty_v<T>) {
         ar& value;
