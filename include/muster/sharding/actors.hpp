@@ -1,0 +1,302 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Actor: an entity whose handlers may await, with timers and a state that moves and can be stored
+/// (guide/entities.md).
+#include <array>
+#include <muster/sharding/actor_ref.hpp>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+namespace muster {
+
+namespace detail {
+
+struct NoState {};
+template <class... Messages>
+struct MessageList {};
+
+} // namespace detail
+
+/// The base class of an entity. `Self` has these public members:
+///
+/// - For each of `Messages`, `on(Message)`. It returns the message's Reply, a result of that, or an awaitable
+///   of either. To reply later it is `void on(Message, ReplyTo<Reply>)`.
+/// - Optionally `state`, a value that Serializer takes. It moves with the entity, and save() stores it.
+/// - Optionally `on_start(StartReason)` and `on_stop(StopReason)`, which return void or awaitable<void>.
+///
+/// A message has a default constructor, `static constexpr auto manifest = "name"`, and optionally
+/// `using Reply = ..` and `static constexpr bool interleaves = true`.
+///
+/// Each call is a *turn*, and the entity and the message live until it ends. One turn runs at a time. Only an
+/// interleaving message is also handled while another turn is suspended.
+///
+///     struct Account : muster::Actor<Account, Deposit> {
+///         long state = 0;
+///         awaitable<long> on(Deposit deposit) { state += deposit.cents; co_await save(); co_return state; }
+///     };
+template <class Self, class... Messages>
+class Actor : public ActorBase {
+public:
+    using MessageList = detail::MessageList<Messages...>;
+    template <class Message>
+    static constexpr bool handles = (std::is_same_v<Message, Messages> || ...);
+
+    // `Self` hides these.
+    static constexpr detail::NoState state{};
+    void on_start(StartReason /*reason*/) {}
+    void on_stop(StopReason /*reason*/) {}
+
+protected:
+    /// The entities of a type that this node has started, as a host or as a proxy. If it has started the type
+    /// under several names, that is this entity's own or else the first.
+    template <class Other = Self>
+    ActorsRef<Other> actors() const {
+        return ActorsRef<Other>{link_to(typeid(Other))};
+    }
+    template <class Other>
+    SingletonRef<Other> singleton() const {
+        return SingletonRef<Other>{actors<Other>()};
+    }
+
+    /// Sends `message` to this entity after that time. It replaces a timer of the same name. Timers move with
+    /// the entity and end with it. Throws ErrorException for a 65 537th timer, for a time above a year, and
+    /// for what the Serializer refuses.
+    template <class Message>
+    void start_timer(std::string_view name, const Message& message, std::chrono::milliseconds after,
+                     TimerOptions options = {}) {
+        set_timer(name, detail::message_for<Self>(message), after, std::nullopt, options);
+    }
+    /// The same every `period`, which is at least 1 ms. Ticks that the entity has missed are skipped.
+    template <class Message>
+    void start_periodic_timer(std::string_view name, const Message& message, std::chrono::milliseconds period,
+                              TimerOptions options = {}) {
+        set_timer(name, detail::message_for<Self>(message), period, period, options);
+    }
+
+    /// A timer in the store: `message` is handled at least once after that time, whatever happens to the
+    /// entity or the cluster. It replaces a reminder of the same name, and returns after the commit. Throws
+    /// ErrorException.
+    template <class Message>
+    [[nodiscard]] boost::asio::awaitable<void> remind(std::string_view name, Message&& message,
+                                                      std::chrono::milliseconds after) {
+        detail::refuse_awaited_temporary<Message>();
+        return set_reminder(name, detail::message_for<Self>(message), after, std::nullopt);
+    }
+    /// The same every `period`, until cancel_reminder().
+    template <class Message>
+    [[nodiscard]] boost::asio::awaitable<void> remind_every(std::string_view name, Message&& message,
+                                                            std::chrono::milliseconds period) {
+        detail::refuse_awaited_temporary<Message>();
+        return set_reminder(name, detail::message_for<Self>(message), period, period);
+    }
+};
+
+namespace detail {
+
+template <class T>
+struct Awaited {
+    static constexpr bool is_coroutine = false;
+    using type = std::remove_cvref_t<T>;
+};
+template <class T>
+struct Awaited<boost::asio::awaitable<T>> {
+    static constexpr bool is_coroutine = true;
+    using type = T;
+};
+
+/// Connects one `on` to its bytes.
+template <class Self, class Message>
+class HandlerOf {
+public:
+    static constexpr ActorHandler describe() noexcept {
+        constexpr std::string_view manifest = manifest_of<Message>();
+        static_assert(!manifest.starts_with("muster."), "muster::Actor: manifests muster.* are reserved");
+        static_assert(replies_now || replies_later,
+                      "muster::Actor: the entity lists this message, but has no public on(Message)");
+        if constexpr (replies_now) {
+            using Outcome = Awaited<decltype(std::declval<Self&>().on(std::declval<Message>()))>;
+            constexpr bool fits = std::is_same_v<typename Outcome::type, Reply> ||
+                                  std::is_same_v<typename Outcome::type, result<Reply>>;
+            static_assert(fits, "muster::Actor: on(Message) must return the message's Reply or result<Reply>");
+            if constexpr (fits) return {manifest, interleaves<Message>, Outcome::is_coroutine, &start<Outcome>};
+        } else if constexpr (replies_later) {
+            static_assert(
+                std::is_void_v<decltype(std::declval<Self&>().on(std::declval<Message>(), ReplyTo<Reply>{}))>,
+                "muster::Actor: on(Message, ReplyTo<Reply>) must return void");
+            return {manifest, interleaves<Message>, false, &start<Awaited<void>>};
+        }
+        return {manifest};
+    }
+
+private:
+    using Reply = ReplyOf<Message>;
+    static constexpr bool replies_now = requires(Self& self) { self.on(std::declval<Message>()); };
+    static constexpr bool replies_later =
+        requires(Self& self) { self.on(std::declval<Message>(), std::declval<ReplyTo<Reply>>()); };
+
+    template <class Outcome>
+    static boost::asio::awaitable<void> start(ActorBase& base, std::span<const std::byte> bytes,
+                                              TurnReply& turn) {
+        Self& self = static_cast<Self&>(base);
+        Message message{};
+        if (const auto decoded = Serializer<Message>::decode(message, bytes); !decoded) [[unlikely]] {
+            turn.reject(decoded.error());
+        } else if constexpr (!replies_now) {
+            self.on(std::move(message), ReplyTo<Reply>{turn.defer()});
+        } else if constexpr (Outcome::is_coroutine) {
+            return run<typename Outcome::type>(self, std::move(message), turn);
+        } else if constexpr (std::is_void_v<typename Outcome::type>) {
+            self.on(std::move(message));
+            turn.reply({});
+        } else {
+            finish(self.on(std::move(message)), turn);
+        }
+        return {};
+    }
+
+    /// Its frame owns the message, so `on` may also take a reference.
+    template <class Value>
+    static boost::asio::awaitable<void> run(Self& self, Message message, TurnReply& turn) {
+        auto call = self.on(std::move(message));
+        if constexpr (std::is_void_v<Value>) {
+            co_await std::move(call);
+            turn.reply({});
+        } else {
+            const Value value = co_await std::move(call);
+            finish(value, turn);
+        }
+    }
+
+    template <class Value>
+    static void finish(const Value& value, TurnReply& turn) {
+        if constexpr (std::is_same_v<Value, Reply>)
+            turn.reply(encodable(value));
+        else if (!value)
+            turn.fail(value.error());
+        else if constexpr (std::is_void_v<Reply>)
+            turn.reply({});
+        else
+            turn.reply(encodable(*value));
+    }
+};
+
+template <class Call>
+boost::asio::awaitable<void> call_hook(Call call) {
+    if constexpr (std::is_void_v<decltype(call())>) {
+        call();
+        return {};
+    } else {
+        static_assert(std::is_same_v<decltype(call()), boost::asio::awaitable<void>>,
+                      "muster::Actor: on_start and on_stop must return void or awaitable<void>");
+        return call();
+    }
+}
+
+constexpr bool has_distinct_manifests(std::span<const ActorHandler> handlers) noexcept {
+    for (std::size_t i = 0; i < handlers.size(); ++i)
+        for (std::size_t j = 0; j < i; ++j)
+            if (handlers[i].manifest == handlers[j].manifest) return false;
+    return true;
+}
+
+template <class Self, class... Messages, class... Arguments>
+ActorType host_type(MessageList<Messages...> /*messages*/, Arguments... arguments) {
+    static constexpr std::array<ActorHandler, sizeof...(Messages)> handlers{
+        HandlerOf<Self, Messages>::describe()...};
+    static_assert(has_distinct_manifests(handlers), "muster::Actor: two messages have the same manifest");
+    static_assert(std::is_constructible_v<Self, const Arguments&...>,
+                  "muster::Actor: the entity has no constructor for the arguments of start()");
+    using State = std::remove_cv_t<decltype(Self::state)>;
+    ActorType type{.tag = &typeid(Self), .handlers = handlers};
+    type.on_start = [](ActorBase& base, StartReason reason) {
+        return call_hook([&] { return static_cast<Self&>(base).on_start(reason); });
+    };
+    type.on_stop = [](ActorBase& base, StopReason reason) {
+        return call_hook([&] { return static_cast<Self&>(base).on_stop(reason); });
+    };
+    if constexpr (!std::is_same_v<State, NoState>) {
+        type.state_of = [](const ActorBase& base) { return encodable(static_cast<const Self&>(base).state); };
+        type.decode_state = [](ActorBase& base, std::span<const std::byte> bytes) -> result<void> {
+            State state{};
+            auto decoded = Serializer<State>::decode(state, bytes);
+            if (decoded) static_cast<Self&>(base).state = std::move(state);
+            return decoded;
+        };
+    }
+    type.create = [... kept = std::move(arguments)] { return std::make_shared<Self>(kept...); };
+    return type;
+}
+
+} // namespace detail
+
+/// The entities of one type on one node. They run on the node's workers, or on its loop if it has none.
+/// Movable; any thread; the node must outlive it.
+///
+/// Its destructor destroys this node's entities without on_stop, and no turn resumes afterwards. So leave the
+/// cluster first. It must not run inside a turn.
+///
+///     auto accounts = muster::Actors<Account>::start(node, {.name = "accounts"}).value();
+///     const auto balance = co_await accounts.ask("alice", Deposit{5});
+template <class Self>
+class Actors : public ActorsRef<Self> {
+public:
+    /// Each entity is constructed from copies of `arguments`; use std::ref for a reference. Errors: those of
+    /// ShardGroup::start, and invalid_argument for an option outside its range.
+    template <class... Arguments>
+    static result<Actors> start(ClusterDaemonHandle& node, ActorOptions options, Arguments... arguments) {
+        return start_as(node, std::move(options),
+                        detail::host_type<Self>(typename Self::MessageList{}, std::move(arguments)...));
+    }
+    /// For a node that only sends messages.
+    static result<Actors> start_proxy(ClusterDaemonHandle& node, ActorOptions options) {
+        return start_as(node, std::move(options), {.tag = &typeid(Self)});
+    }
+
+    /// For shard_of(), runs() and status().
+    const ShardGroup& group() const noexcept { return started_.group(); }
+
+private:
+    explicit Actors(detail::StartedActors started)
+        : ActorsRef<Self>(started.link()), started_(std::move(started)) {}
+    static result<Actors> start_as(ClusterDaemonHandle& node, ActorOptions options, detail::ActorType type) {
+        auto started = detail::StartedActors::start(node, std::move(options), std::move(type));
+        if (!started) return std::move(started).error();
+        return Actors{*std::move(started)};
+    }
+
+    detail::StartedActors started_;
+};
+
+/// One entity per data center, which runs on the oldest host and starts without a message. Otherwise it is
+/// like Actors. It ignores `count`, `placement`, `weight` and `idle_timeout`.
+template <class Self>
+class SingletonActor : public SingletonRef<Self> {
+public:
+    template <class... Arguments>
+    static result<SingletonActor> start(ClusterDaemonHandle& node, ActorOptions options,
+                                        Arguments... arguments) {
+        return start_as(node, std::move(options),
+                        detail::host_type<Self>(typename Self::MessageList{}, std::move(arguments)...));
+    }
+    static result<SingletonActor> start_proxy(ClusterDaemonHandle& node, ActorOptions options) {
+        return start_as(node, std::move(options), {.tag = &typeid(Self)});
+    }
+
+    const ShardGroup& group() const noexcept { return started_.group(); }
+
+private:
+    explicit SingletonActor(detail::StartedActors started)
+        : SingletonRef<Self>(ActorsRef<Self>{started.link()}), started_(std::move(started)) {}
+    static result<SingletonActor> start_as(ClusterDaemonHandle& node, ActorOptions options,
+                                           detail::ActorType type) {
+        type.is_singleton = true;
+        auto started = detail::StartedActors::start(node, std::move(options), std::move(type));
+        if (!started) return std::move(started).error();
+        return SingletonActor{*std::move(started)};
+    }
+
+    detail::StartedActors started_;
+};
+
+} // namespace muster

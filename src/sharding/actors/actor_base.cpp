@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/sharding/actor_base.hpp>
+
+#include "actor_host.hpp"
+#include "base/setting_limits.hpp"
+#include "cell.hpp"
+#include "encoded.hpp"
+#include "entity_timers.hpp"
+#include "row.hpp"
+
+namespace muster {
+namespace {
+
+constexpr std::size_t reminder_name_bytes_max = 200;
+
+void check_times(std::string_view name, std::chrono::milliseconds after,
+                 std::optional<std::chrono::milliseconds> period) {
+    if (after > setting_duration_max || (period && period->count() < 1))
+        throw ErrorException{{Errc::invalid_argument, "timer " + std::string{name},
+                              "use a time of at most a year, and a period of at least 1 ms"}};
+}
+
+/// After a failure nobody knows what the store has, and the entity has changes that its caller takes for
+/// failed.
+boost::asio::awaitable<void> write_or_reload(sharding::Cell& cell, bool erases) {
+    sharding::Row& row = cell.row();
+    try {
+        if (cell.is_doomed())
+            throw ErrorException{{Errc::closed, {}, "an earlier turn has failed, so this entity is discarded"}};
+        auto write = row.write(erases ? std::nullopt : std::optional{cell.encode_state()});
+        co_await std::move(write);
+    } catch (...) {
+        cell.doom(sharding::Cell::Fate::Reload);
+        throw;
+    }
+    if (erases) cell.doom(sharding::Cell::Fate::Idle);
+}
+
+} // namespace
+
+ActorBase::ActorBase() noexcept : cell_(sharding::Cell::take_constructing()) {}
+
+sharding::Cell& ActorBase::cell() const {
+    if (!cell_) throw ErrorException{{Errc::closed, "entity", "it has ended, or was not started by Actors"}};
+    return *cell_;
+}
+
+std::string_view ActorBase::key() const noexcept { return cell_ ? cell_->key() : std::string_view{}; }
+
+void ActorBase::passivate() noexcept {
+    if (cell_) cell_->doom(sharding::Cell::Fate::Idle);
+}
+
+detail::ActorLink ActorBase::link_to(const std::type_info& tag) const {
+    return {cell_ ? cell_->host().sender_for(tag) : nullptr, &tag};
+}
+
+// NOLINTNEXTLINE(readability-convert-member-functions-to-static): it is meant for entities only
+std::span<const std::byte> ActorBase::trace_context() const noexcept {
+    const sharding::Call* const call = sharding::Call::current();
+    return call ? call->trace_context() : std::span<const std::byte>{};
+}
+
+boost::asio::awaitable<void> ActorBase::sleep(std::chrono::milliseconds time) {
+    auto wait = cell().host().loop().runtime().sleep_for(std::min(time, setting_duration_max));
+    const result<void> slept = co_await std::move(wait);
+    slept.value();
+}
+
+void ActorBase::set_timer(std::string_view name, const detail::ActorMessage& message,
+                          std::chrono::milliseconds after, std::optional<std::chrono::milliseconds> period,
+                          TimerOptions options) {
+    check_times(name, after, period);
+    cell().timers().set({std::string{name}, std::string{message.manifest}, sharding::Encoded{message.body}.text(),
+                         Duration{std::max(after, {})}.count(), period ? Duration{*period}.count() : 0,
+                         options.keeps_alive});
+}
+
+bool ActorBase::cancel_timer(std::string_view name) noexcept { return cell_ && cell_->cancel_timer(name); }
+
+boost::asio::awaitable<void> ActorBase::save() { return write_or_reload(cell(), false); }
+
+boost::asio::awaitable<void> ActorBase::erase() { return write_or_reload(cell(), true); }
+
+boost::asio::awaitable<void> ActorBase::set_reminder(std::string_view name, const detail::ActorMessage& message,
+                                                     std::chrono::milliseconds after,
+                                                     std::optional<std::chrono::milliseconds> period) {
+    check_times(name, after, period);
+    if (name.size() > reminder_name_bytes_max)
+        throw ErrorException{{Errc::too_large, "reminder", "use a name of at most 200 bytes"}};
+    sharding::ReminderRecord record{std::string{message.manifest}, sharding::Encoded{message.body}.text(),
+                                    period ? period->count() : 0};
+    const WallTime due = cell().host().loop().runtime().wall_now() + std::max(after, {});
+    return cell().row().write_reminder(std::string{name}, due, std::move(record));
+}
+
+boost::asio::awaitable<void> ActorBase::cancel_reminder(std::string_view name) {
+    return cell().row().write_reminder(std::string{name}, {}, std::nullopt);
+}
+
+} // namespace muster

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "actor_context.hpp"
+
+#include "../group/named_ask.hpp"
+#include "base/what_of.hpp"
+#include "node/common/service_path.hpp"
+#include <muster/net/runtime.hpp>
+
+namespace muster::sharding {
+namespace {
+
+std::pair<LogLevel, std::string_view> log_entry_of(Trouble trouble) noexcept {
+    using enum Trouble;
+    switch (trouble) {
+    case TurnFailed: return {LogLevel::Warning, "sharding.turn.failed"};
+    case TurnTimedOut: return {LogLevel::Error, "sharding.turn.timed_out"};
+    case TurnAbandoned: return {LogLevel::Error, "sharding.turn.abandoned"};
+    case Rejected: return {LogLevel::Warning, "sharding.turn.rejected"};
+    case StartFailed: return {LogLevel::Error, "sharding.key.start_failed"};
+    case SaveFailed: return {LogLevel::Error, "sharding.key.save_failed"};
+    case KeyLost: return {LogLevel::Error, "sharding.key.lost"};
+    case Dropped: break;
+    }
+    return {LogLevel::Warning, "sharding.key.dropped_message"};
+}
+
+} // namespace
+
+void LoanIndex::add(RunningLoan loan) {
+    const std::scoped_lock lock{mutex_};
+    const std::uint64_t number = loan.loan.number;
+    running_.emplace(number, std::move(loan));
+}
+
+void LoanIndex::note_returning(std::uint64_t number) {
+    ++returning_; // first, so that a leave sees one or the other
+    const std::scoped_lock lock{mutex_};
+    running_.erase(number);
+}
+
+std::vector<RunningLoan> LoanIndex::running() const {
+    std::vector<RunningLoan> loans;
+    const std::scoped_lock lock{mutex_};
+    loans.reserve(running_.size());
+    for (const auto& [number, loan] : running_) loans.push_back(loan);
+    return loans;
+}
+
+bool LoanIndex::has_running() const {
+    const std::scoped_lock lock{mutex_};
+    return !running_.empty();
+}
+
+ActorContext::ActorContext(const ClusterDaemonHandle& daemon, ActorOptions settings,
+                           detail::ActorType actor_type)
+    : node(daemon), options(std::move(settings)), type(std::move(actor_type)),
+      message_path("/sharding/" + options.name),
+      control_path(std::string{service_path_front} + "actors/" + options.name) {
+    node.with_runtime([this](net::Runtime& runtime) {
+        started_ = &runtime.metrics().counter("sharding.entities.started");
+        held_ = &runtime.metrics().gauge("sharding.entities.held");
+    });
+}
+
+Error ActorContext::unknown(std::string_view manifest) {
+    return {Errc::mismatch, "message " + quoted_key(manifest),
+            "the entity does not handle it; upgrade every host before you send a new message"};
+}
+
+void ActorContext::report(Trouble trouble, std::string_view key, std::string_view during,
+                          const Error& cause) const {
+    const auto [level, code] = log_entry_of(trouble);
+    node.count(code);
+    node.log(level, code,
+             {{"name", options.name},
+              {"key", std::string{key}},
+              {"during", std::string{during}},
+              {"error", cause.message()}});
+}
+
+Responder ActorContext::responder(std::string_view asker) const {
+    if (asker.empty()) return {};
+    const auto address = ActorAddress::parse(asker);
+    return address ? node.responder(*address, message_path) : Responder{};
+}
+
+void ActorContext::drop(std::string_view key, const Letter& letter, const Error& why) const {
+    if (letter.source != Letter::Source::Sender) return;
+    if (letter.asker.empty()) return report(Trouble::Dropped, key, letter.manifest, why);
+    responder(letter.asker).fail(for_asker(why));
+}
+
+void ActorContext::add_entities(std::int64_t keys) noexcept {
+    entities.fetch_add(static_cast<std::size_t>(keys), std::memory_order_relaxed);
+    node.with_runtime([this, keys](net::Runtime&) { held_->add(keys); });
+}
+
+void ActorContext::count_start() const {
+    node.with_runtime([this](net::Runtime&) { started_->add(); });
+}
+
+Error error_of_thrown(const std::exception_ptr& thrown) {
+    try {
+        std::rethrow_exception(thrown);
+    } catch (const ErrorException& exception) {
+        return exception.error();
+    } catch (...) {
+        return {Errc::closed, {}, what_of(thrown)};
+    }
+}
+
+Error for_asker(const Error& error) {
+    if (error == Errc::application || (error.subject.empty() && !error.cause)) return error;
+    return {error.code, {}, error.message()};
+}
+
+} // namespace muster::sharding

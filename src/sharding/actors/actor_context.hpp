@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ActorContext: what the loops of one type have in common on a node. Any thread.
+#include "../group/group_impl.hpp"
+#include "records.hpp"
+#include <atomic>
+#include <map>
+#include <muster/sharding/actor_base.hpp>
+#include <mutex>
+
+namespace muster::sharding {
+
+class Storage;
+class Takeovers;
+class ActorRegistry;
+
+/// Failures that are logged and counted.
+enum class Trouble : std::uint8_t {
+    TurnFailed,
+    TurnTimedOut,
+    TurnAbandoned,
+    Rejected,
+    StartFailed,
+    SaveFailed,
+    KeyLost,
+    Dropped,
+};
+
+/// The loans that this node holds.
+class LoanIndex {
+public:
+    void add(RunningLoan loan);
+    /// Its entity has stopped, and its Return is under way.
+    void note_returning(std::uint64_t number);
+    void note_returned() noexcept { --returning_; }
+    std::vector<RunningLoan> running() const;
+    bool has_running() const;
+    bool has_returning() const noexcept { return returning_ > 0; }
+
+private:
+    mutable std::mutex mutex_;
+    std::map<std::uint64_t, RunningLoan> running_;
+    std::atomic<std::size_t> returning_{0};
+};
+
+struct ActorContext {
+    ActorContext(const ClusterDaemonHandle& daemon, ActorOptions settings, detail::ActorType actor_type);
+
+    const detail::ActorHandler* find(std::string_view manifest) const noexcept {
+        for (const detail::ActorHandler& handler : type.handlers)
+            if (handler.manifest == manifest) return &handler;
+        return nullptr;
+    }
+    static Error unknown(std::string_view manifest);
+
+    /// `during` is a manifest or the name of a hook.
+    void report(Trouble trouble, std::string_view key, std::string_view during, const Error& cause) const;
+    /// Empty for a tell.
+    Responder responder(std::string_view asker) const;
+    /// Counts a letter that will not be handled, and fails its ask.
+    void drop(std::string_view key, const Letter& letter, const Error& why) const;
+    void add_entities(std::int64_t keys) noexcept;
+    void count_start() const;
+
+    const NodeServices node;
+    const ActorOptions options; ///< without its store
+    const detail::ActorType type;
+    const std::string message_path;
+    const std::string control_path;
+
+    // Set before the first shard begins.
+    std::shared_ptr<ShardGroup::Impl> group;
+    std::shared_ptr<ActorSender> sender;
+    std::shared_ptr<ActorRegistry> registry;
+    std::shared_ptr<Storage> storage; ///< null without a store
+    std::shared_ptr<Takeovers> takeovers;
+
+    LoanIndex loans;
+    /// The group ends its shards for good, and may say goodbye. No lent turn resumes from then on.
+    std::atomic<bool> is_halted{false};
+    std::atomic<std::size_t> entities{0};
+
+private:
+    // Valid inside NodeServices::with_runtime.
+    Counter* started_ = nullptr;
+    Gauge* held_ = nullptr;
+};
+
+/// What an exception means to an asker.
+Error error_of_thrown(const std::exception_ptr& thrown);
+/// An asker gets only the code and the advice, so this moves the rest into the advice.
+Error for_asker(const Error& error);
+
+} // namespace muster::sharding

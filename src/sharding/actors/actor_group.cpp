@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: Apache-2.0
+/// ActorGroup: one type of Actors on one node. It connects a ShardGroup to the hosts of its loops.
+#include "actor_host.hpp"
+#include "actor_sender.hpp"
+#include "base/setting_limits.hpp"
+#include "census.hpp"
+#include "node/messaging/messaging.hpp"
+#include "reminder_poller.hpp"
+#include <boost/asio/use_awaitable.hpp>
+
+namespace muster {
+namespace sharding {
+namespace {
+
+result<void> check_actor_options(const ActorOptions& options, bool is_host) {
+    const auto bad = [&](const char* advice) {
+        return Error{Errc::invalid_argument, "entities " + options.name, advice};
+    };
+    const auto is_within = [](std::chrono::milliseconds time, std::int64_t min_ms) {
+        return time.count() >= min_ms && time <= setting_duration_max;
+    };
+    if (options.count == 0 || options.count > ShardGroup::count_max) return bad("use a count of 1 to 65536");
+    if (options.entities_max == 0) return bad("set entities_max to 1 or more");
+    if (!is_within(options.turn_timeout, 1)) return bad("use a turn_timeout of 1 ms to a year");
+    if (options.idle_timeout && !is_within(*options.idle_timeout, ActorHost::sweeps_per_timeout))
+        return bad("use an idle_timeout of 4 ms to a year");
+    if (options.save_interval && !is_within(*options.save_interval, 1))
+        return bad("use a save_interval of 1 ms to a year");
+    if (is_host && options.save_interval && !options.store) return bad("set a store, or no save_interval");
+    return {};
+}
+
+} // namespace
+
+class ActorGroup : public std::enable_shared_from_this<ActorGroup> {
+public:
+    ActorGroup(const ClusterDaemonHandle& node, ActorOptions options, detail::ActorType type)
+        : context_(node, std::move(options), std::move(type)) {}
+
+    result<void> start(ClusterDaemonHandle& node, const std::shared_ptr<EntityStore>& store) {
+        const ActorOptions& options = context_.options;
+        const bool is_host = context_.type.create && ShardGroup::Impl::has_role(context_.node, options.role);
+        const std::scoped_lock lock{start_mutex_};
+        if (is_host) make_hosts();
+        auto started = ShardGroup::Impl::start_with(extras(), node,
+                                                    {.name = options.name,
+                                                     .count = options.count,
+                                                     .role = options.role,
+                                                     .placement = options.placement,
+                                                     .state_bytes_max = std::size_t{1} << 30U,
+                                                     .weight = options.weight},
+                                                    is_host ? std::optional{shard_host()} : std::nullopt);
+        if (!started) return std::move(started).error();
+        context_.group = group_.emplace(*std::move(started)).asks().impl;
+        context_.sender = std::make_shared<ActorSender>(context_.group, *context_.type.tag);
+        context_.registry = ActorRegistry::of(context_.node);
+        context_.registry->add(context_.sender);
+        if (context_.group->is_host()) start_hosting(node, store);
+        auto control = node.receive(context_.control_path, [weak = weak_from_this()](const Delivery& message) {
+            if (const auto self = weak.lock()) self->on_control(message);
+        });
+        if (!control) return std::move(control).error();
+        control_ = *std::move(control);
+        return {};
+    }
+
+    /// No turn resumes once the others learn that the group has stopped.
+    void stop() noexcept {
+        for (const Part& part : parts_) part.loop->stop();
+        group_.reset();
+        control_.end();
+        if (context_.sender) context_.sender->stop();
+        for (Part& part : parts_) {
+            const std::scoped_lock lock{part.loop->mutex()};
+            part.host.reset();
+        }
+        if (context_.storage) context_.storage->stop();
+    }
+
+    detail::ActorLink link() const { return {context_.sender, context_.type.tag}; }
+    const ShardGroup& group() const noexcept { return *group_; } // NOLINT(bugprone-unchecked-optional-access)
+
+private:
+    struct Part {
+        std::shared_ptr<ActorLoop> loop;
+        std::unique_ptr<ActorHost> host; ///< null after stop()
+    };
+
+    /// As Hosting distributes the shards.
+    Part& part_of(std::size_t shard) noexcept { return parts_[parts_.size() == 1 ? 0 : shard % parts_.size()]; }
+
+    void make_hosts() {
+        context_.node.with_runtime([this](net::Runtime& own) {
+            const auto workers = context_.node.messaging().workers();
+            std::vector<net::Runtime*> runtimes{workers.begin(), workers.end()};
+            runtimes.resize(std::clamp<std::size_t>(workers.size(), 1, context_.options.count), &own);
+            for (net::Runtime* const runtime : runtimes) {
+                auto loop = std::make_shared<ActorLoop>(*runtime, [this] { return context_.group->hosting().has_lease(); });
+                parts_.push_back({loop, std::make_unique<ActorHost>(context_, loop)});
+            }
+        });
+    }
+
+    void start_hosting(const ClusterDaemonHandle& node, const std::shared_ptr<EntityStore>& store) {
+        context_.takeovers = std::make_shared<Takeovers>(node);
+        census_ = std::make_shared<Census>(context_.group, context_.control_path, context_.takeovers);
+        if (!store) return;
+        context_.storage = std::make_shared<Storage>(context_.node, context_.options.name, store);
+        poller_ = std::make_shared<ReminderPoller>(context_.group, context_.storage);
+        poller_->start();
+    }
+
+    ShardGroup::Impl::Extras extras() {
+        ShardGroup::Impl::Extras extras{.watches_keys = context_.options.idle_timeout.has_value(),
+                                        .asks_follow_keys = true};
+        extras.on_running = [weak = weak_from_this()](Shard shard) {
+            if (const auto self = weak.lock()) self->on_running(shard);
+        };
+        extras.on_halted = [weak = weak_from_this()](bool is_missed) {
+            if (const auto self = weak.lock()) self->on_halted(is_missed);
+        };
+        extras.holds_keys = [weak = weak_from_this()](bool expects_owners) {
+            const auto self = weak.lock();
+            return self && (self->context_.loans.has_running() ||
+                            (expects_owners && self->context_.loans.has_returning()));
+        };
+        return extras;
+    }
+
+    /// The group makes no call after its destructor, but its coroutines may resume.
+    ShardHost shard_host() {
+        return {.async_begin = [this](ShardStart start) { return begin(shared_from_this(), std::move(start)); },
+                .async_end = [this](std::size_t shard) { return end(shared_from_this(), static_cast<Shard>(shard)); },
+                .receive =
+                    [this](std::size_t shard, std::string_view key, const Delivery& message) {
+                        part_of(shard).host->receive(static_cast<Shard>(shard), key, message);
+                    },
+                .entities = [this] { return context_.entities.load(); },
+                .on_workers = true};
+    }
+
+    /// Calls `use(host)` under the loop's mutex. Throws after stop().
+    template <class Use>
+    auto with_host(std::size_t shard, Use use) {
+        Part& part = part_of(shard);
+        const std::scoped_lock lock{part.loop->mutex()};
+        if (part.loop->is_stopped()) throw ErrorException{{Errc::closed, context_.options.name, "it has stopped"}};
+        return use(*part.host);
+    }
+
+    static boost::asio::awaitable<void> begin(std::shared_ptr<ActorGroup> self, ShardStart start) {
+        { const std::scoped_lock started{self->start_mutex_}; }
+        Census::Loans loans = std::make_shared<const std::vector<RunningLoan>>();
+        if (start.origin == StateOrigin::Lost) {
+            auto census = detail::initiate<result<Census::Loans>>(
+                self->context_.node.executor(), boost::asio::use_awaitable,
+                [&self](auto done) { self->census_->take(std::move(done)); });
+            const result<Census::Loans> found = co_await std::move(census);
+            loans = found.value();
+        }
+        self->with_host(start.shard, [&](ActorHost& host) { host.begin(std::move(start), *loans); });
+    }
+
+    static boost::asio::awaitable<std::string> end(std::shared_ptr<ActorGroup> self, Shard shard) {
+        if (!self->context_.is_halted)
+            co_return self->with_host(shard, [shard](ActorHost& host) { return host.end(shard); });
+        auto closing = detail::initiate<result<void>>(
+            self->context_.node.executor(), boost::asio::use_awaitable, [&self, shard](auto done) {
+                Part& part = self->part_of(shard);
+                part.loop->call([&part, shard, done = std::move(done)]() mutable {
+                    part.host->close(shard, [done = std::move(done)]() mutable { done({}); });
+                });
+            });
+        const result<void> closed = co_await std::move(closing);
+        const bool had_keys = self->with_host(shard, [shard](ActorHost& host) {
+            return host.discard(shard, {Errc::closed, {}, "its host has stopped"});
+        });
+        closed.value();
+        // The group reports a leave that drops a state.
+        co_return had_keys ? "dropped" : "";
+    }
+
+    void on_running(Shard shard) {
+        Part& part = part_of(shard);
+        part.loop->call([this, &part, shard] {
+            if (context_.group->hosting().table().has(shard)) part.host->activate(shard);
+        });
+    }
+
+    void on_halted(bool is_missed) {
+        context_.is_halted = true;
+        const Error why{Errc::timed_out, "entities " + context_.options.name,
+                        "the node stopped before the keys that were in a turn had followed their shards"};
+        if (is_missed && (context_.loans.has_running() || context_.loans.has_returning()))
+            context_.node.fail_leave(why);
+        for (Part& part : parts_) part.loop->call([&part, why] { part.host->lender().drop_all(why); });
+    }
+
+    void on_control(const Delivery& message) {
+        if (message.manifest() == busy_manifest) {
+            if (const auto notice = decode_record<BusyKey>(message.text()))
+                return context_.sender->paused_keys().pause(*notice);
+        } else if (message.manifest() == census_manifest) {
+            const std::string reply = encode_record(CensusReply{context_.loans.running()});
+            message.reply(reply_manifest, payload_of(reply));
+            return;
+        } else if (auto relay = decode_record<Relay>(message.text()); relay && message.manifest() == relay_manifest) {
+            return on_relay(*std::move(relay), message.responder());
+        }
+        context_.node.count("sharding.messages.dropped.malformed");
+        message.fail("this is no message of Actors");
+    }
+
+    void on_relay(Relay relay, Responder owner) {
+        const auto reply = [](Responder& to, const RelayReply& outcome) {
+            const std::string payload = encode_record(outcome);
+            to.reply({.manifest = reply_manifest, .payload = payload_of(payload)});
+        };
+        if (parts_.empty()) return reply(owner, {});
+        Part& part = part_of(relay.shard);
+        part.loop->call([&part, reply, relay = std::move(relay), owner = std::move(owner)]() mutable {
+            reply(owner, part.host->lender().on_relay(std::move(relay)));
+        });
+    }
+
+    ActorContext context_;
+    std::mutex start_mutex_; ///< no shard begins before start() has returned
+    std::vector<Part> parts_;
+    std::optional<ShardGroup> group_;
+    std::shared_ptr<Census> census_;
+    std::shared_ptr<ReminderPoller> poller_;
+    Registration control_;
+};
+
+} // namespace sharding
+
+namespace detail {
+
+StartedActors::StartedActors(std::shared_ptr<sharding::ActorGroup> group) noexcept : group_(std::move(group)) {}
+
+result<StartedActors> StartedActors::start(ClusterDaemonHandle& node, ActorOptions options, ActorType type) {
+    if (type.is_singleton) {
+        options.count = options.weight = 1;
+        options.placement = ShardPlacement::Sticky;
+        options.idle_timeout.reset();
+    }
+    if (auto ok = sharding::check_actor_options(options, type.create != nullptr); !ok) return std::move(ok).error();
+    const std::shared_ptr<EntityStore> store = std::move(options.store);
+    StartedActors started{std::make_shared<sharding::ActorGroup>(node, std::move(options), std::move(type))};
+    if (auto ok = started.group_->start(node, store); !ok) return std::move(ok).error();
+    return started;
+}
+
+StartedActors& StartedActors::operator=(StartedActors&& other) noexcept {
+    if (this != &other) {
+        if (group_) group_->stop();
+        group_ = std::move(other.group_);
+    }
+    return *this;
+}
+
+StartedActors::~StartedActors() {
+    if (group_) group_->stop();
+}
+
+ActorLink StartedActors::link() const { return group_->link(); }
+
+const ShardGroup& StartedActors::group() const noexcept { return group_->group(); }
+
+} // namespace detail
+} // namespace muster

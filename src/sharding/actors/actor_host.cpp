@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "actor_host.hpp"
+
+#include "actor_sender.hpp"
+#include "storage.hpp"
+
+namespace muster::sharding {
+namespace {
+
+Duration sweep_period_of(std::chrono::milliseconds idle_timeout) noexcept {
+    return Duration{idle_timeout} / ActorHost::sweeps_per_timeout;
+}
+
+} // namespace
+
+ActorHost::ActorHost(ActorContext& context, std::shared_ptr<ActorLoop> loop)
+    : context_(context), loop_(std::move(loop)), turns_(context, loop_), shards_(context.options.count),
+      lender_(*this), borrower_(*this) {
+    loop_->runtime().fill_entropy(std::as_writable_bytes(std::span{&seed_, 1}));
+}
+
+ActorHost::~ActorHost() {
+    const Error why{Errc::closed, {}, "its host has stopped"};
+    lender_.drop_all(why);
+    for (Shard shard = 0; shard < shards_.size(); ++shard) discard(shard, why);
+}
+
+std::shared_ptr<ActorSender> ActorHost::sender_for(const std::type_info& tag) {
+    if (tag == *context_.type.tag) return context_.sender;
+    std::erase_if(senders_, [](const auto& sender) { return sender->is_stopped(); });
+    for (const auto& sender : senders_)
+        if (sender->tag() == tag) return sender;
+    auto found = context_.registry->find(tag);
+    if (found) senders_.push_back(found);
+    return found;
+}
+
+// --- cells
+
+std::vector<Cell*> ActorHost::cells_of(const Hosted& hosted) {
+    std::vector<Cell*> cells;
+    cells.reserve(hosted.cells);
+    for (const EntityTable::Slot& slot : hosted.table->slots())
+        if (slot.entity) cells.push_back(&cell_in(slot));
+    return cells;
+}
+
+Cell& ActorHost::add_cell(Hosted& hosted, std::string_view key) {
+    Cell& cell = cell_in(hosted.table->insert(key, std::make_unique<Cell>(*this)));
+    ++hosted.cells;
+    context_.add_entities(1);
+    return cell;
+}
+
+Cell& ActorHost::wake(Hosted& hosted, EntityTable::Slot& slot) {
+    const std::string_view bytes = hosted.table->state_of(slot);
+    auto record = decode_record<KeyRecord>(bytes.substr(std::min<std::size_t>(bytes.size(), 1)));
+    hosted.table->wake(slot, std::make_unique<Cell>(*this));
+    ++hosted.cells;
+    Cell& cell = cell_in(slot);
+    if (!record) {
+        context_.report(Trouble::KeyLost, cell.key(), "move", record.error());
+        record.emplace().inheritance.emplace().is_lost = true;
+    }
+    cell.restore(*std::move(record));
+    return cell;
+}
+
+void ActorHost::remove(Hosted& hosted, EntityTable::Slot& slot) {
+    if (slot.entity) --hosted.cells;
+    hosted.table->erase(slot);
+    context_.add_entities(-1);
+}
+
+Cell* ActorHost::find(Shard shard, std::string_view key) {
+    const auto& table = shards_[shard].table;
+    const EntityTable::Slot* const slot = table ? table->find(key) : nullptr;
+    return slot && slot->entity ? &cell_in(*slot) : nullptr;
+}
+
+void ActorHost::receive(Shard shard, std::string_view key, const Delivery& message) {
+    Hosted& hosted = shards_[shard];
+    if (!hosted.is_active) [[unlikely]]
+        activate(shard);
+    if (message.manifest() == return_manifest) [[unlikely]]
+        return borrower_.on_return(find(shard, key), message);
+    EntityTable::Slot* const slot = hosted.table->find(key);
+    if (!slot && context_.entities >= context_.options.entities_max) [[unlikely]] {
+        context_.node.count("sharding.entities.refused");
+        return message.fail(Error{Errc::limit_reached,
+                                  {},
+                                  "its host holds " + std::to_string(context_.options.entities_max) +
+                                      " entities; raise entities_max or set idle_timeout"});
+    }
+    Cell* cell = slot && slot->entity ? &cell_in(*slot) : nullptr;
+    if (!cell) [[unlikely]]
+        cell = slot ? &wake(hosted, *slot) : &add_cell(hosted, key);
+    cell->receive(message);
+    if (!cell->is_at_rest()) [[unlikely]]
+        drive(*cell);
+}
+
+void ActorHost::drive(Cell& cell) {
+    if (cell.is_borrowed()) return borrower_.tend(cell);
+    cell.advance();
+    if (cell.is_lent() && cell.is_absent()) return lender_.give_back(cell);
+    if (!cell.is_vacant()) return;
+    Hosted& hosted = shards_[cell.shard()];
+    remove(hosted, *hosted.table->find(cell.key()));
+    if (hosted.cells == 0 && hosted.on_closed) std::exchange(hosted.on_closed, {})();
+}
+
+// --- shards
+
+void ActorHost::begin(ShardStart start, std::span<const RunningLoan> loans) {
+    const auto shard = static_cast<Shard>(start.shard);
+    auto table = EntityTable::load(seed_, std::move(start.state), start.origin == StateOrigin::Lost).value();
+    discard(shard, {Errc::closed, {}, "its shard has begun anew"});
+    context_.add_entities(static_cast<std::int64_t>(table->size()));
+    Hosted& hosted = shards_[shard] = {.table = std::move(table), .token = start.token, .begun_at = sweeps_};
+    for (const RunningLoan& running : loans) {
+        if (running.shard != shard || hosted.table->find(running.key)) continue;
+        KeyRecord record;
+        record.borrow = Borrow{running.loan, {.era = start.token}};
+        add_cell(hosted, running.key).restore(std::move(record));
+    }
+}
+
+void ActorHost::activate(Shard shard) {
+    Hosted& hosted = shards_[shard];
+    if (hosted.is_active || !hosted.table) return;
+    hosted.is_active = true;
+    if (context_.type.is_singleton && !hosted.table->find({})) {
+        KeyRecord record;
+        record.inheritance = Inheritance{.is_lost = hosted.table->has_lost_states(), .starts_at_once = true};
+        add_cell(hosted, {}).restore(std::move(record));
+    }
+    for (EntityTable::Slot& slot : hosted.table->slots()) {
+        if (!slot.entity && slot.is_used() && hosted.table->state_of(slot).starts_with('\1')) wake(hosted, slot);
+        if (slot.entity) cell_in(slot).drive_at(loop_->now());
+    }
+    // A cluster that the store knows is older than the next one, even if it has written nothing.
+    if (context_.storage) context_.storage->generation([](const result<std::uint64_t>&) {});
+    if (const auto& timeout = context_.options.idle_timeout; timeout && !sweep_alarm_.is_set())
+        loop_->set(sweep_alarm_, loop_->now() + sweep_period_of(*timeout));
+}
+
+std::string ActorHost::end(Shard shard) {
+    Hosted& hosted = shards_[shard];
+    for (EntityTable::Slot& slot : hosted.table->slots()) {
+        if (!slot.entity || cell_in(slot).is_borrowed()) continue;
+        Cell& cell = cell_in(slot);
+        cell.move_to(Cell::Place::Leaving);
+        cell.advance();
+        if (cell.is_absent()) continue;
+        KeyRecord record;
+        record.borrow = Borrow{lender_.lend(shard, EntityTable::replace(slot, std::make_unique<Cell>(*this)))};
+        record.borrow->held = cell.pending().backlog.size();
+        cell_in(slot).restore(std::move(record));
+    }
+    const Hosted ended = std::exchange(hosted, {});
+    context_.add_entities(-static_cast<std::int64_t>(ended.table->size()));
+    return ended.table->unload([this](std::string_view key, const std::string& why) {
+        context_.report(Trouble::KeyLost, key, "move", {Errc::closed, {}, why});
+    });
+}
+
+void ActorHost::close(Shard shard, UniqueFunction<void()> done) {
+    Hosted& hosted = shards_[shard];
+    if (!hosted.is_active || !loop_->has_lease()) return done();
+    for (Cell* const cell : cells_of(hosted)) {
+        if (cell->is_borrowed()) {
+            cell->drop_letters({Errc::closed, {}, "its host has stopped"});
+            cell->take_record();
+        }
+        cell->move_to(Cell::Place::Closing);
+        cell->drive_at(loop_->now());
+    }
+    if (hosted.cells == 0) return done();
+    hosted.on_closed = std::move(done);
+}
+
+void ActorHost::discard(Shard shard, const Error& why) {
+    if (!shards_[shard].table) return;
+    const Hosted ended = std::exchange(shards_[shard], {});
+    context_.add_entities(-static_cast<std::int64_t>(ended.table->size()));
+    if (!ended.is_active) return; // its letters are in the group's copy of the state
+    turns_.abandon([shard](const Cell& cell) { return !cell.is_lent() && cell.shard() == shard; }, why);
+    for (Cell* const cell : cells_of(ended)) cell->drop_letters(why);
+}
+
+// --- passivation
+
+void ActorHost::sweep_some() {
+    for (ActorLoop::Slice slice{*loop_}; swept_shard_ < shards_.size();) {
+        Hosted& hosted = shards_[swept_shard_];
+        if (hosted.is_active && !hosted.on_closed && swept_slot_ < hosted.table->slots().size()) {
+            if (!sweep(hosted, hosted.table->slots()[swept_slot_])) ++swept_slot_;
+            if (swept_slot_ % 16 == 0 && slice.is_over()) return loop_->set(sweep_alarm_, loop_->now() + Duration{1});
+            continue;
+        }
+        if (hosted.table) hosted.table->shrink();
+        ++swept_shard_;
+        swept_slot_ = 0;
+    }
+    swept_shard_ = 0;
+    ++sweeps_;
+    if (const auto& timeout = context_.options.idle_timeout)
+        loop_->set(sweep_alarm_, loop_->now() + sweep_period_of(*timeout));
+}
+
+bool ActorHost::sweep(Hosted& hosted, EntityTable::Slot& slot) {
+    if (!slot.is_used()) return false;
+    Cell* const cell = slot.entity ? &cell_in(slot) : nullptr;
+    if (cell && cell->take_use()) slot.mark = sweeps_;
+    if (sweeps_ - (cell ? slot.mark : hosted.begun_at) < sweeps_per_timeout || (cell && !cell->is_idle()) ||
+        context_.group->hosting().may_have_message(hosted.table->key_of(slot)))
+        return false;
+    if (cell && !cell->is_absent()) {
+        cell->doom(Cell::Fate::Idle);
+        cell->drive_at(loop_->now());
+        return false;
+    }
+    context_.node.count("sharding.entities.passivated");
+    remove(hosted, slot);
+    return true;
+}
+
+} // namespace muster::sharding

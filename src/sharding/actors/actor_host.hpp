@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ActorHost: the shards of one type that run on one loop, and their cells.
+#include "../entities/entity_table.hpp"
+#include "borrower.hpp"
+#include "cell.hpp"
+#include "lender.hpp"
+
+namespace muster::sharding {
+
+/// For the loop's thread, unless noted.
+class ActorHost {
+public:
+    /// An entity is idle after this many sweeps without a use.
+    static constexpr std::uint32_t sweeps_per_timeout = 4;
+
+    ActorHost(ActorContext& context, std::shared_ptr<ActorLoop> loop);
+    /// Any thread, under the mutex of the stopped loop.
+    ~ActorHost();
+    ActorHost(const ActorHost&) = delete;
+    ActorHost& operator=(const ActorHost&) = delete;
+
+    /// Nothing of the shard runs yet, since the group may take this begin for failed. `loans` are those of
+    /// all shards. Throws ErrorException for a malformed state.
+    void begin(ShardStart start, std::span<const RunningLoan> loans);
+    /// Starts the keys that have work, once the group runs the shard.
+    void activate(Shard shard);
+    void receive(Shard shard, std::string_view key, const Delivery& message);
+    /// For a move. Keys that cannot stop at once are lent.
+    std::string end(Shard shard);
+    /// Ends the shard for good: its entities handle their letters and stop. Then it calls `done`.
+    void close(Shard shard, UniqueFunction<void()> done);
+    /// Destroys the shard's entities as they are.
+    void discard(Shard shard, const Error& why);
+
+    /// Lets the cell go on, and destroys or returns it when it is done.
+    void drive(Cell& cell);
+    /// Null for a key without a cell, also if it is dormant.
+    Cell* find(Shard shard, std::string_view key);
+
+    ActorContext& context() const noexcept { return context_; }
+    ActorLoop& loop() const noexcept { return *loop_; }
+    Turns& turns() noexcept { return turns_; }
+    Lender& lender() noexcept { return lender_; }
+    std::size_t& backlog_bytes() noexcept { return backlog_bytes_; }
+    bool has_lost_states(Shard shard) const { return shards_.at(shard).table->has_lost_states(); }
+    KeyFence next_fence(Shard shard) { return {.token = shards_.at(shard).token, .activation = ++activations_}; }
+    /// Null if this node has not started the type.
+    std::shared_ptr<ActorSender> sender_for(const std::type_info& tag);
+
+private:
+    struct Hosted {
+        std::unique_ptr<EntityTable> table; ///< null unless the shard has begun
+        FencingToken token;
+        std::uint32_t begun_at = 0; ///< in sweeps; the last use of its dormant states
+        bool is_active = false;
+        std::size_t cells = 0;
+        UniqueFunction<void()> on_closed;
+    };
+
+    static Cell& cell_in(const EntityTable::Slot& slot) noexcept { return static_cast<Cell&>(*slot.entity); }
+    static std::vector<Cell*> cells_of(const Hosted& hosted);
+    Cell& add_cell(Hosted& hosted, std::string_view key);
+    Cell& wake(Hosted& hosted, EntityTable::Slot& slot);
+    void remove(Hosted& hosted, EntityTable::Slot& slot);
+    void sweep_some();
+    /// True if it has emptied the slot.
+    bool sweep(Hosted& hosted, EntityTable::Slot& slot);
+
+    ActorContext& context_;
+    const std::shared_ptr<ActorLoop> loop_;
+    std::uint64_t seed_ = 0;
+    std::uint64_t activations_ = 0;
+    std::size_t backlog_bytes_ = 0;
+    Turns turns_;
+    std::vector<Hosted> shards_;
+    Lender lender_;
+    Borrower borrower_;
+    std::vector<std::shared_ptr<ActorSender>> senders_; ///< of other types
+
+    Alarm sweep_alarm_{[this] { sweep_some(); }};
+    std::uint32_t sweeps_ = 0; ///< wraps
+    std::size_t swept_shard_ = 0;
+    std::size_t swept_slot_ = 0;
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ActorLoop: the worker or node loop on which some shards of one type run, and its alarms.
+#include "node/common/runtime_gate.hpp"
+#include <boost/asio/post.hpp>
+#include <boost/intrusive/set.hpp>
+#include <functional>
+#include <memory>
+#include <muster/node/services.hpp>
+#include <mutex>
+
+namespace muster::sharding {
+
+/// Rings once per ActorLoop::set(). Its destructor cancels it.
+class Alarm : public boost::intrusive::set_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
+public:
+    /// `ring` may destroy the alarm.
+    explicit Alarm(std::function<void()> ring) noexcept : ring_(std::move(ring)) {}
+    Alarm(const Alarm&) = delete;
+    Alarm& operator=(const Alarm&) = delete;
+    ~Alarm() = default;
+
+    bool is_set() const noexcept { return is_linked(); }
+    Instant due() const noexcept { return due_; }
+    void cancel() noexcept { unlink(); }
+    friend bool operator<(const Alarm& a, const Alarm& b) noexcept { return a.due_ < b.due_; }
+
+private:
+    friend class ActorLoop;
+    Instant due_{};
+    std::function<void()> ring_;
+};
+
+/// Everything of these shards runs on the loop's thread, and not after stop(). Calls that do not come from
+/// the shard group hold mutex(), so that stop() can wait for them.
+class ActorLoop : public std::enable_shared_from_this<ActorLoop> {
+public:
+    /// Bounds the time for which a series of short steps keeps the loop.
+    class Slice {
+    public:
+        explicit Slice(const ActorLoop& loop) noexcept : loop_(loop) {}
+        bool is_over() noexcept;
+
+    private:
+        const ActorLoop& loop_;
+        std::size_t steps_ = 0;
+        Instant ends_at_{};
+    };
+
+    ActorLoop(net::Runtime& runtime, std::function<bool()> has_lease);
+
+    // Any thread.
+    /// Destroys `function` instead once the execution context is gone.
+    template <class Function>
+    void post(Function function) const {
+        gate_->pass([&](net::Runtime&) { boost::asio::post(executor_, std::move(function)); });
+    }
+    /// Runs `action` under mutex(), unless the loop has stopped by then.
+    void call(UniqueFunction<void()> action);
+    /// For an ask or a tell of the library's own; `done` goes through call().
+    NodeServices::Asker asker(UniqueFunction<void(result<Answer>)> done);
+    /// Waits for a call on another thread.
+    void stop() noexcept;
+    bool is_stopped() const noexcept { return is_stopped_.load(std::memory_order_relaxed); }
+    std::recursive_mutex& mutex() noexcept { return mutex_; }
+    const boost::asio::any_io_executor& executor() const noexcept { return executor_; }
+    boost::asio::execution_context& context() const noexcept { return context_; }
+
+    // The loop's thread.
+    net::Runtime& runtime() const noexcept { return runtime_; }
+    Instant now() const noexcept { return runtime_.monotonic_now(); }
+    bool has_lease() const { return has_lease_(); }
+    /// Alarms ring in the order of their times, and wait while the node has no lease.
+    void set(Alarm& alarm, Instant due);
+
+private:
+    void ring_due();
+    void schedule(Instant due);
+
+    net::Runtime& runtime_;
+    const std::shared_ptr<RuntimeGate> gate_;
+    const boost::asio::any_io_executor executor_;
+    boost::asio::execution_context& context_;
+    const std::function<bool()> has_lease_;
+    std::recursive_mutex mutex_;
+    std::atomic<bool> is_stopped_{false};
+    boost::intrusive::multiset<Alarm, boost::intrusive::constant_time_size<false>> alarms_;
+    net::TimerId timer_ = net::TimerId::None;
+    Instant timer_due_ = Instant::max();
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "actor_sender.hpp"
+
+#include "../group/named_ask.hpp"
+#include "call.hpp"
+#include "call_chain.hpp"
+#include "encoded.hpp"
+#include <boost/core/demangle.hpp>
+
+namespace muster {
+namespace sharding {
+namespace {
+
+std::span<const std::byte> trace_context_for(const detail::ActorLink& link) noexcept {
+    const Call* const call = link.trace_context.empty() ? Call::current() : nullptr;
+    return call ? call->trace_context() : link.trace_context;
+}
+
+Error not_started(const detail::ActorLink& link) {
+    if (!link.tag) return {Errc::closed, "entities", "they were moved from"};
+    return {Errc::not_found, "entities " + boost::core::demangle(link.tag->name()),
+            "start them on this node too, as a host or as a proxy"};
+}
+
+} // namespace
+
+ActorSender::ActorSender(std::shared_ptr<ShardGroup::Impl> group, const std::type_info& tag)
+    : group_(std::move(group)), tag_(tag), paused_(std::make_shared<PausedKeys>(group_)) {}
+
+Error ActorSender::refuse_busy(std::string_view key) const {
+    group_->node().count("sharding.messages.refused.key_busy");
+    return paused_->error_of(key, Errc::limit_reached,
+                             "too many messages wait for this key; send less, or use async_tell");
+}
+
+result<void> ActorSender::tell(std::string_view key, const detail::ActorMessage& message,
+                               std::span<const std::byte> trace_context) const {
+    if (paused_->refuses(key, message.interleaves)) [[unlikely]]
+        return refuse_busy(key);
+    const Encoded encoded{message.body};
+    if (const auto& error = encoded.error()) [[unlikely]]
+        return paused_->error_of(key, error->code, "the message cannot be encoded: " + error->message());
+    Tell tell = encoded.tell(message.manifest);
+    tell.trace_context = trace_context;
+    const TellResult told = group_->router().tell(shard_of_key(key, group_->options().count), key, tell);
+    if (told == TellResult::Queued) [[likely]]
+        return {};
+    if (told == TellResult::Full)
+        return paused_->error_of(key, Errc::limit_reached,
+                                 "too many messages wait for its shard; send less, or use async_tell");
+    if (told == TellResult::TooLarge)
+        return paused_->error_of(key, Errc::too_large,
+                                 "use a key of at most 1024 bytes, and a message within tell-bytes-max");
+    return paused_->error_of(key, Errc::closed, "the type has stopped on this node, or was refused");
+}
+
+void ActorSender::ask(const detail::ActorRequest& request, NodeServices::Asker asker) const {
+    if (paused_->refuses(request.key, request.interleaves)) [[unlikely]]
+        return asker->complete(refuse_busy(request.key));
+    ShardGroup::StartAsk{{}, group_}.start(shard_of_key(request.key, group_->options().count), request.key,
+                                           {.manifest = request.manifest,
+                                            .payload = payload_of(request.payload),
+                                            .trace_context = payload_of(request.trace_context)},
+                                           request.timeout, std::move(asker));
+}
+
+void ActorSender::stop() {
+    is_stopped_ = true;
+    paused_->stop();
+}
+
+std::shared_ptr<ActorRegistry> ActorRegistry::of(const NodeServices& node) {
+    return node.shared<ActorRegistry>("actors", [] { return std::make_shared<ActorRegistry>(); });
+}
+
+void ActorRegistry::add(const std::shared_ptr<ActorSender>& sender) {
+    const std::scoped_lock lock{mutex_};
+    std::erase_if(senders_, [](const auto& one) { return one.expired(); });
+    senders_.push_back(sender);
+}
+
+std::shared_ptr<ActorSender> ActorRegistry::find(const std::type_info& tag) const {
+    const std::scoped_lock lock{mutex_};
+    for (const auto& weak : senders_)
+        if (auto sender = weak.lock(); sender && !sender->is_stopped() && sender->tag() == tag) return sender;
+    return nullptr;
+}
+
+} // namespace sharding
+
+namespace detail {
+
+result<void> ActorLink::tell(std::string_view key, const ActorMessage& message) const {
+    if (!sender) [[unlikely]]
+        return sharding::not_started(*this);
+    return sender->tell(key, message, sharding::trace_context_for(*this));
+}
+
+ActorRequest ActorLink::prepare(std::string_view key, const ActorMessage& message,
+                                std::chrono::milliseconds timeout, Purpose purpose) const {
+    if (!sender) return {.fallback = boost::asio::system_executor{}, .error = sharding::not_started(*this)};
+    const sharding::Call* const call = purpose == Purpose::AwaitedAsk ? sharding::Call::current() : nullptr;
+    std::string trailer;
+    if (purpose != Purpose::Tell) trailer = call ? call->chain_trailer() : sharding::chain_trailer({}, 0, {});
+    ActorRequest request{.sender = sender,
+                         .fallback = sender->group().node().current_executor(),
+                         .type = sender->group().options().name,
+                         .key = std::string{key},
+                         .manifest = message.manifest,
+                         .interleaves = message.interleaves,
+                         .trace_context = std::string{Slice{sharding::trace_context_for(*this)}.text()},
+                         .timeout = timeout};
+    const sharding::Encoded encoded{message.body, trailer};
+    if (const auto& error = encoded.error())
+        request.error = sender->paused_keys().error_of(key, error->code,
+                                                       "the message cannot be encoded: " + error->message());
+    else
+        request.payload = encoded.text();
+    return request;
+}
+
+void ActorRequest::ask(std::shared_ptr<Completable<result<Answer>>> asker) && {
+    if (error) return asker->complete(*std::move(error));
+    sender->ask(*this, std::move(asker));
+}
+
+void ActorRequest::tell(std::shared_ptr<Completable<result<void>>> caller) && {
+    if (error) return caller->complete(*std::move(error));
+    const auto owner = sender;
+    owner->paused_keys().tell(std::move(*this), std::move(caller));
+}
+
+Error ActorRequest::bad_reply(const std::string& type, std::string_view key, Error why) {
+    why.advice = "its reply cannot be decoded: " + why.message();
+    why.subject = "key " + sharding::quoted_key(key) + " of " + type;
+    return why;
+}
+
+} // namespace detail
+} // namespace muster

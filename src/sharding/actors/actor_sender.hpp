@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ActorSender: sends the messages of one type from one node. Any thread. It may outlive the type.
+#include "paused_keys.hpp"
+
+namespace muster::sharding {
+
+class ActorSender {
+public:
+    ActorSender(std::shared_ptr<ShardGroup::Impl> group, const std::type_info& tag);
+
+    result<void> tell(std::string_view key, const detail::ActorMessage& message,
+                      std::span<const std::byte> trace_context) const;
+    void ask(const detail::ActorRequest& request, NodeServices::Asker asker) const;
+    void stop();
+
+    bool is_stopped() const noexcept { return is_stopped_.load(std::memory_order_relaxed); }
+    const std::type_info& tag() const noexcept { return tag_; }
+    const ShardGroup::Impl& group() const noexcept { return *group_; }
+    PausedKeys& paused_keys() const noexcept { return *paused_; }
+
+private:
+    Error refuse_busy(std::string_view key) const;
+
+    const std::shared_ptr<ShardGroup::Impl> group_;
+    const std::type_info& tag_;
+    const std::shared_ptr<PausedKeys> paused_;
+    std::atomic<bool> is_stopped_{false};
+};
+
+/// The types that a node has started, for Actor::actors(). Any thread.
+class ActorRegistry {
+public:
+    static std::shared_ptr<ActorRegistry> of(const NodeServices& node);
+
+    void add(const std::shared_ptr<ActorSender>& sender);
+    /// The first of that type that has not stopped, or null.
+    std::shared_ptr<ActorSender> find(const std::type_info& tag) const;
+
+private:
+    mutable std::mutex mutex_;
+    std::vector<std::weak_ptr<ActorSender>> senders_;
+};
+
+} // namespace muster::sharding

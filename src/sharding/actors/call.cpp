@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "call.hpp"
+
+#include "../group/named_ask.hpp"
+#include "call_chain.hpp"
+#include "encoded.hpp"
+
+namespace muster {
+namespace sharding {
+namespace {
+
+thread_local const Call* current_call = nullptr;
+
+Error unencodable_reply(const Error& cause) {
+    return {cause.code, {}, "the reply cannot be encoded: " + cause.message()};
+}
+
+} // namespace
+
+Letter Incoming::keep() const {
+    return {std::string{manifest}, std::string{payload}, std::string{chain}, std::string{trace_context},
+            ask ? ask->sender().to_string() : std::string{asker}};
+}
+
+Call::Scope::Scope(const Call* call) noexcept : outer_(std::exchange(current_call, call)) {}
+
+Call::Scope::~Scope() { current_call = outer_; }
+
+const Call* Call::current() noexcept { return current_call; }
+
+void Call::reply(detail::Encodable value) {
+    if (!has_asker()) [[likely]]
+        return;
+    const Encoded encoded{value};
+    if (const auto& error = encoded.error()) return report(Trouble::TurnFailed, unencodable_reply(*error));
+    if (const Delivery* const ask = std::exchange(message_.ask, nullptr))
+        ask->reply(encoded.tell(reply_manifest));
+    else
+        defer().reply(encoded.tell(reply_manifest));
+}
+
+void Call::fail(const Error& why) {
+    if (has_asker())
+        defer().fail(for_asker(why));
+    else
+        context_->report(Trouble::TurnFailed, key_, message_.manifest, why);
+}
+
+void Call::reject(const Error& why) {
+    is_rejected_ = true;
+    if (why == Errc::mismatch) return report(Trouble::Rejected, why);
+    report(Trouble::Rejected,
+           {why.code, {}, "message " + quoted_key(message_.manifest) + " cannot be decoded: " + why.message()});
+}
+
+Responder Call::defer() {
+    if (const Delivery* const ask = std::exchange(message_.ask, nullptr)) return ask->responder();
+    return context_->responder(std::exchange(message_.asker, {}));
+}
+
+void Call::report(Trouble trouble, const Error& why) {
+    context_->report(trouble, key_, message_.manifest, why);
+    defer().fail(for_asker(why));
+}
+
+std::string Call::chain_trailer() const {
+    const std::string& name = context_->options.name;
+    return sharding::chain_trailer(message_.chain, id_, key_.empty() ? name : name + ' ' + quoted_key(key_));
+}
+
+} // namespace sharding
+
+void detail::reply_later(Responder& responder, Encodable value) {
+    if (!responder) return;
+    const sharding::Encoded encoded{value};
+    if (const auto& error = encoded.error()) return responder.fail(sharding::unencodable_reply(*error));
+    responder.reply(encoded.tell(sharding::reply_manifest));
+}
+
+void detail::fail_later(Responder& responder, const Error& why) { responder.fail(sharding::for_asker(why)); }
+
+} // namespace muster

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Call: one call of an entity's handler or hook, with the way to its asker.
+#include "actor_context.hpp"
+
+namespace muster::sharding {
+
+/// A message that is about to be handled. It borrows from a Delivery or a Letter.
+struct Incoming {
+    static Incoming of(const Letter& letter) noexcept {
+        return {letter.manifest, letter.payload, letter.chain, letter.trace_context, letter.asker};
+    }
+    Letter keep() const;
+
+    std::string_view manifest{};
+    std::string_view payload{};
+    std::string_view chain{};
+    std::string_view trace_context{};
+    std::string_view asker{};
+    const Delivery* ask = nullptr; ///< in place of `asker`
+};
+
+class Call : public detail::TurnReply {
+public:
+    /// Makes a call the current one of this thread.
+    class Scope {
+    public:
+        explicit Scope(const Call* call) noexcept;
+        ~Scope();
+        Scope(const Scope&) = delete;
+        Scope& operator=(const Scope&) = delete;
+
+    private:
+        const Call* outer_;
+    };
+
+    Call(const ActorContext& context, std::string_view key, const Incoming& message) noexcept
+        : context_(&context), key_(key), message_(message) {}
+    Call(const Call&) = delete;
+    Call& operator=(const Call&) = delete;
+    virtual ~Call() = default;
+
+    /// Null outside of entities.
+    static const Call* current() noexcept;
+
+    // Only the first outcome reaches the asker.
+    void reply(detail::Encodable value) override;
+    void fail(const Error& why) override;
+    void reject(const Error& why) override;
+    Responder defer() override;
+    /// Logs `why`, and fails the ask.
+    void report(Trouble trouble, const Error& why);
+
+    std::span<const std::byte> trace_context() const noexcept { return payload_of(message_.trace_context); }
+    /// For an ask that this call awaits.
+    std::string chain_trailer() const;
+    /// 0 for a plain call, which awaits nothing.
+    std::uint64_t id() const noexcept { return id_; }
+    /// Whether reject() was called since the last time.
+    bool take_rejection() noexcept { return std::exchange(is_rejected_, false); }
+
+private:
+    friend class Turns;
+    bool has_asker() const noexcept { return message_.ask != nullptr || !message_.asker.empty(); }
+
+    const ActorContext* context_;
+    std::string_view key_;
+    Incoming message_;
+    std::uint64_t id_ = 0;
+    bool is_rejected_ = false;
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// A call chain: the turns that await an ask, oldest first. Each has its id (8 bytes), the length of its name
+/// (1) and the name. The chain follows the payload of an ask, and its length (2 bytes) follows it.
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace muster::sharding {
+
+struct ChainedPayload {
+    std::string_view payload;
+    std::string_view chain{};
+};
+
+/// The end of an ask's payload. Without an `id` the chain is empty. A long chain loses its oldest turns.
+std::string chain_trailer(std::string_view chain, std::uint64_t id, std::string_view name);
+/// Nothing if the length does not fit.
+std::optional<ChainedPayload> split_chain(std::string_view bytes) noexcept;
+/// "a -> b -> a" if the turn `id` is in the chain.
+std::optional<std::string> cycle_in(std::string_view chain, std::uint64_t id);
+
+} // namespace muster::sharding

@@ -1,0 +1,296 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The messages of a Cell: which one runs now, and which ones wait.
+#include "cell.hpp"
+
+#include "actor_host.hpp"
+#include "call_chain.hpp"
+#include "entity_timers.hpp"
+#include "row.hpp"
+
+namespace muster::sharding {
+namespace {
+
+/// Further interleaving messages wait.
+constexpr std::size_t turns_per_key_max = 16'384;
+/// An entity that is to end waits this long for its turns before it lets more letters in. The time doubles.
+constexpr std::chrono::milliseconds admission_pause_min{10};
+constexpr std::chrono::milliseconds admission_pause_max{1000};
+
+bool is_own_manifest(std::string_view manifest) noexcept {
+    return manifest == room_manifest || manifest == wake_manifest;
+}
+
+} // namespace
+
+Cell::Pending::Pending(Cell& cell)
+    : backlog(cell.host_.backlog_bytes()), alarm([&cell] { cell.host_.drive(cell); }) {}
+
+Cell::Cell(ActorHost& host) noexcept : host_(host) {}
+
+Cell::~Cell() { destroy_entity(); }
+
+Shard Cell::shard() const noexcept { return shard_of_key(key(), host_.context().options.count); }
+
+Cell::Pending& Cell::pending() {
+    if (!pending_) pending_ = std::make_unique<Pending>(*this);
+    return *pending_;
+}
+
+void Cell::drive_at(Instant due) {
+    Alarm& alarm = pending().alarm;
+    if (!alarm.is_set() || due < alarm.due()) host_.loop().set(alarm, due);
+}
+
+// --- arrival
+
+void Cell::receive(const Delivery& message) {
+    const ActorContext& context = host_.context();
+    const detail::ActorHandler* const handler = context.find(message.manifest());
+    Incoming incoming{.manifest = handler ? handler->manifest : message.manifest(),
+                      .payload = message.text(),
+                      .trace_context = Slice{message.trace_context()}.text(),
+                      .ask = message.is_question() ? &message : nullptr};
+    if (!handler && !is_own_manifest(message.manifest())) [[unlikely]]
+        return Call{context, key(), incoming}.reject(ActorContext::unknown(message.manifest()));
+    if (handler && incoming.ask) {
+        const auto parts = split_chain(incoming.payload);
+        if (!parts) [[unlikely]]
+            return Call{context, key(), incoming}.reject({Errc::malformed, {}, "it was not sent by Actors"});
+        incoming.payload = parts->payload;
+        incoming.chain = parts->chain;
+    }
+    if (handler && may_run_at_once(*handler)) [[likely]]
+        return run(*handler, incoming, Turn::Kind::Message);
+    if (closes_cycle(incoming, handler)) return;
+    if (pending().backlog.is_full())
+        return context.drop(key(), incoming.keep(),
+                            {Errc::limit_reached, {}, "too many messages wait for this key"});
+    // An asker learns the cause of a failing start without waiting for the next attempt.
+    if (incoming.ask && handler && phase_ == Phase::Absent && !is_borrowed()) pending_->not_before = {};
+    enqueue(incoming.keep());
+    if (handler && message.from()) notify_if_busy(*message.from(), handler);
+}
+
+void Cell::take_relayed(Letter letter) {
+    if (!closes_cycle(Incoming::of(letter), host_.context().find(letter.manifest))) enqueue(std::move(letter));
+}
+
+bool Cell::may_run_at_once(const detail::ActorHandler& handler) const noexcept {
+    if (phase_ != Phase::Running || fate_ != Fate::None || turns_ >= turns_per_key_max) return false;
+    if (!exclusive_) return !has_letters();
+    return handler.interleaves && !(pending_ && pending_->backlog.first_interleaving());
+}
+
+bool Cell::closes_cycle(const Incoming& message, const detail::ActorHandler* handler) {
+    if (!exclusive_ || message.chain.empty()) return false;
+    const bool lets_it_in = phase_ == Phase::Running || (phase_ == Phase::Stopping && stop_reason_ == StopReason::Moved);
+    if (handler && handler->interleaves && lets_it_in) return false;
+    const auto cycle = cycle_in(message.chain, exclusive_->id());
+    if (!cycle) return false;
+    host_.context().node.count("sharding.asks.refused.cycle");
+    Call{host_.context(), key(), message}.fail(
+        {Errc::invalid_argument,
+         {},
+         "the ask would wait for its own call chain, " + *cycle + "; send a tell, or let the message interleave"});
+    return true;
+}
+
+void Cell::enqueue(Letter letter) {
+    // The holder of a borrowed key decides what interleaves.
+    const detail::ActorHandler* const handler = is_borrowed() ? nullptr : host_.context().find(letter.manifest);
+    pending().backlog.push(std::move(letter), handler && handler->interleaves);
+}
+
+void Cell::on_due(Letter letter, std::string_view manifest) {
+    const detail::ActorHandler* const handler = host_.context().find(manifest);
+    if (place_ != Place::Closing) pending().backlog.push(std::move(letter), handler && handler->interleaves);
+    host_.drive(*this);
+}
+
+void Cell::notify_if_busy(const UniqueAddress& sender, const detail::ActorHandler* handler) {
+    Backlog& backlog = pending_->backlog;
+    // An interleaving message may be what a turn of this key awaits, so only its own kind holds it back.
+    const std::size_t others = handler->interleaves && !is_borrowed() ? backlog.exclusive().size() : 0;
+    const std::size_t elsewhere = is_borrowed() && !handler->interleaves ? pending_->borrow->held : 0;
+    if (!backlog.is_busy(elsewhere) || others * 2 > backlog.size() || !backlog.needs_notice(id_of(sender)))
+        return;
+    const ActorContext& context = host_.context();
+    const std::string notice = encode_record(BusyKey{std::string{key()}, handler->interleaves});
+    context.node.tell(sender.address(), {.target_path = context.control_path,
+                                         .manifest = busy_manifest,
+                                         .payload = payload_of(notice),
+                                         .priority = true});
+}
+
+// --- choosing the next turn
+
+void Cell::advance() {
+    for (ActorLoop::Slice slice{host_.loop()}; step();)
+        if (slice.is_over()) return drive_at(host_.loop().now());
+    if (pending_ && pending_->backlog.empty() && !pending_->inheritance && !is_lent()) pending_.reset();
+}
+
+bool Cell::step() {
+    if (has_letters() && pending_->backlog.first()->manifest == room_manifest &&
+        pending_->backlog.first()->source == Letter::Source::Sender) {
+        const Letter room = pending_->backlog.take(*pending_->backlog.first());
+        host_.context().responder(room.asker).reply({.manifest = reply_manifest});
+        return true;
+    }
+    if (phase_ == Phase::Starting || phase_ == Phase::Sealing) return false;
+    const bool ends = turns_ == 0 && phase_ != Phase::Absent && must_end();
+    if (!ends && !has_letters() && (phase_ != Phase::Absent || !pending_)) return false;
+    if (!host_.loop().has_lease() || (is_lent() && host_.context().is_halted)) {
+        if (!host_.context().is_halted) drive_at(host_.loop().now()); // the alarm waits for the lease
+        return false;
+    }
+    if (phase_ == Phase::Absent) return start_if_due();
+    if (ends) {
+        end_entity();
+        return true;
+    }
+    const Letter* const next = next_letter();
+    if (next) run(pending_->backlog.take(*next));
+    return next != nullptr;
+}
+
+/// An entity that is to end needs a moment without turns, so it holds letters back. But its turns may await
+/// them, so it never does that for long.
+const Letter* Cell::next_letter() {
+    if (is_doomed() || turns_ >= turns_per_key_max) return nullptr;
+    if (phase_ != Phase::Running && stop_reason_ != StopReason::Moved) return nullptr;
+    const bool is_ending = must_end();
+    const Letter* const interleaving = pending_->backlog.first_interleaving();
+    if (exclusive_) return interleaving;
+    const Letter* const next = phase_ == Phase::Running ? pending_->backlog.first() : interleaving;
+    if (!is_ending || !next) return next;
+    if (interleaving && interleaving->source == Letter::Source::Sender &&
+        !host_.context().find(interleaving->manifest)->is_coroutine)
+        return interleaving;
+    return is_admitted() ? next : nullptr;
+}
+
+bool Cell::is_admitted() {
+    Pending& state = *pending_;
+    if (state.admitted == 0 && state.not_before == Instant{})
+        back_off(admission_pause_min, admission_pause_max);
+    if (state.admitted == 0 && host_.loop().now() >= state.not_before) {
+        state.admitted = state.backlog.size();
+        state.not_before = {};
+    }
+    if (state.admitted == 0) {
+        drive_at(state.not_before);
+        return false;
+    }
+    --state.admitted;
+    return true;
+}
+
+// --- running it
+
+void Cell::run(Letter letter) {
+    const ActorContext& context = host_.context();
+    if (letter.source == Letter::Source::SaveInterval)
+        return run_hook(Turn::Kind::Save, "save_interval", row_->save_if_changed());
+    auto kind = Turn::Kind::Message;
+    if (letter.source == Letter::Source::Timer) {
+        auto timer = timers_->take(letter);
+        if (!timer) return;
+        letter.manifest = std::move(timer->manifest);
+        letter.payload = std::move(timer->payload);
+        if (!timer->keeps_alive) kind = Turn::Kind::Background;
+    }
+    Incoming incoming = Incoming::of(letter);
+    if (const detail::ActorHandler* const handler = context.find(letter.manifest)) {
+        incoming.manifest = handler->manifest;
+        return run(*handler, incoming, kind);
+    }
+    if (letter.manifest != wake_manifest || !row_)
+        return Call{context, key(), incoming}.reject(ActorContext::unknown(letter.manifest));
+    incoming.manifest = "reminder";
+    run_turn(kind, true, incoming, [&](Turn& turn) {
+        return row_->run_reminders(turn, {decode_record<Wake>(letter.payload).value().now_ms});
+    });
+}
+
+void Cell::run(const detail::ActorHandler& handler, const Incoming& message, Turn::Kind kind) {
+    if (handler.is_coroutine)
+        return run_turn(kind, !handler.interleaves, message,
+                        [&](Turn& turn) { return handler.start(*actor_, payload_of(message.payload), turn); });
+    Call call{host_.context(), key(), message};
+    bool has_failed = false;
+    try {
+        const Call::Scope scope{&call};
+        handler.start(*actor_, payload_of(message.payload), call).valid();
+    } catch (...) {
+        has_failed = true;
+        call.report(Trouble::TurnFailed, error_of_thrown(std::current_exception()));
+    }
+    note_handled(kind, has_failed);
+}
+
+void Cell::run_hook(Turn::Kind kind, std::string_view name, boost::asio::awaitable<void> job) {
+    run_turn(kind, true, {.manifest = name}, [&job](Turn&) { return std::move(job); });
+}
+
+template <class MakeJob>
+void Cell::run_turn(Turn::Kind kind, bool is_exclusive, const Incoming& message, MakeJob make_job) {
+    Turn& turn = host_.turns().open(*this, kind, message);
+    auto job = [&]() -> boost::asio::awaitable<void> {
+        try {
+            return make_job(turn);
+        } catch (...) {
+            turn.reject({Errc::malformed, {}, error_of_thrown(std::current_exception()).advice});
+            return {};
+        }
+    }();
+    if (!job.valid()) [[unlikely]]
+        return host_.turns().close(turn);
+    ++turns_;
+    if (is_exclusive) exclusive_ = &turn;
+    if (host_.turns().run(turn, std::move(job))) finish(turn);
+}
+
+void Cell::on_resumed_to_end(Turn& turn) {
+    finish(turn);
+    host_.drive(*this);
+}
+
+void Cell::finish(Turn& turn) {
+    --turns_;
+    if (exclusive_ == &turn) exclusive_ = nullptr;
+    const Turn::Kind kind = turn.kind;
+    std::optional<Error> failure;
+    if (turn.is_overdue) {
+        failure = {Errc::timed_out, {}, "it did not complete within the turn_timeout"};
+    } else if (turn.thrown) [[unlikely]] {
+        failure = error_of_thrown(turn.thrown);
+        if (kind != Turn::Kind::Start && kind != Turn::Kind::Seal) turn.report(Trouble::TurnFailed, *failure);
+    }
+    host_.turns().close(turn);
+    if (kind == Turn::Kind::Start)
+        on_started(failure);
+    else if (kind == Turn::Kind::Stop)
+        phase_ = Phase::Stopped;
+    else if (kind == Turn::Kind::Seal)
+        on_sealed(failure);
+    else
+        note_handled(kind, failure.has_value());
+}
+
+void Cell::note_handled(Turn::Kind kind, bool has_failed) {
+    if (kind == Turn::Kind::Message) was_used_ = true;
+    if (has_failed && kind != Turn::Kind::Save) note_failure();
+    if (row_) row_->note_turn();
+}
+
+void Cell::note_failure() noexcept {
+    if (!is_doomed() && host_.context().options.on_failure == OnFailure::Restart) doom(Fate::Restart);
+}
+
+void Cell::drop_letters(const Error& why) {
+    if (!pending_) return;
+    for (const Letter& letter : pending_->backlog.take_all()) host_.context().drop(key(), letter, why);
+}
+
+} // namespace muster::sharding

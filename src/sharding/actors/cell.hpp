@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Cell: one key on one host. It starts and stops the key's entity, and decides which turn runs next
+/// (internals/actors.md).
+#include "backlog.hpp"
+#include "turns.hpp"
+#include <muster/sharding/entities.hpp>
+
+namespace muster::sharding {
+
+class ActorHost;
+class EntityTimers;
+class Row;
+
+/// Functions that run the application's code leave the rest to ActorHost::drive(), which may destroy the
+/// cell. So only the outermost one calls that.
+class Cell final : public Entity {
+public:
+    /// Why the entity is to end. A later one overrides an earlier one. From Reload on it gets no on_stop.
+    enum class Fate : std::uint8_t {
+        None,
+        Drained, ///< as Idle, once no letter waits
+        Idle,
+        Reload, ///< a save has failed; the timers stay
+        Restart,
+        Fenced,
+    };
+    enum class Place : std::uint8_t {
+        Home,
+        Leaving, ///< its shard ends for a move, or has moved
+        Closing, ///< its shard ends for good
+    };
+
+    /// What a key needs only for a while.
+    struct Pending {
+        explicit Pending(Cell& cell);
+
+        Backlog backlog;
+        std::optional<Inheritance> inheritance;
+        std::optional<Borrow> borrow; ///< the entity is on another host
+        bool is_relaying = false;     ///< for `borrow`
+        std::uint64_t loan = 0;       ///< the number under which this host holds the key
+        Alarm alarm;                  ///< calls ActorHost::drive()
+        Instant not_before{};         ///< of the next start, relay or admission
+        unsigned attempts = 0;        ///< of those
+        std::size_t admitted = 0;     ///< letters that may run although the entity is to end
+    };
+
+    explicit Cell(ActorHost& host) noexcept;
+    ~Cell() override;
+    Cell(const Cell&) = delete;
+    Cell& operator=(const Cell&) = delete;
+
+    void receive(const Delivery& message) override;
+    /// Takes the record out of a cell without an entity. Its first byte says whether it needs a cell at once.
+    std::optional<std::string> save() override;
+    KeyRecord take_record();
+    /// Appends the record's letters. The cell has no entity.
+    void restore(KeyRecord record);
+    /// For a letter from the shard's owner.
+    void take_relayed(Letter letter);
+
+    /// Starts the turns that may run, and the hooks that are due.
+    void advance();
+    /// Without an entity, a state or a letter.
+    bool is_vacant() const noexcept { return phase_ == Phase::Absent && !pending_; }
+    bool is_absent() const noexcept { return phase_ == Phase::Absent; }
+    bool is_borrowed() const noexcept { return pending_ && pending_->borrow; }
+    bool is_lent() const noexcept { return pending_ && pending_->loan != 0; }
+    /// advance() has nothing to do.
+    bool is_at_rest() const noexcept {
+        return phase_ == Phase::Running && !pending_ && fate_ == Fate::None && place_ == Place::Home;
+    }
+    bool is_idle() const noexcept;
+    /// Whether a message was handled since the last call.
+    bool take_use() noexcept { return std::exchange(was_used_, false); }
+    void move_to(Place place);
+    void doom(Fate fate) noexcept;
+    /// It will be destroyed without on_stop, and handles nothing more.
+    bool is_doomed() const noexcept { return fate_ >= Fate::Reload; }
+    /// A handler has thrown or timed out.
+    void note_failure() noexcept;
+    void drop_letters(const Error& why);
+
+    // These call ActorHost::drive().
+    void on_resumed_to_end(Turn& turn);
+    /// `manifest` is that of the message which the letter stands for.
+    void on_due(Letter letter, std::string_view manifest);
+
+    ActorHost& host() const noexcept { return host_; }
+    Shard shard() const noexcept;
+    const std::shared_ptr<ActorBase>& actor() const noexcept { return actor_; }
+    Pending& pending();
+    void drive_at(Instant due);
+    EntityTimers& timers();
+    bool cancel_timer(std::string_view name) noexcept;
+    /// Throws ErrorException without a store.
+    Row& row() const;
+    /// Throws ErrorException if the Serializer refuses it.
+    std::string encode_state() const;
+    /// The cell whose entity this thread constructs, once.
+    static Cell* take_constructing() noexcept;
+
+private:
+    enum class Phase : std::uint8_t { Absent, Starting, Running, Stopping, Stopped, Sealing };
+
+    // cell.cpp: messages
+    bool may_run_at_once(const detail::ActorHandler& handler) const noexcept;
+    bool closes_cycle(const Incoming& message, const detail::ActorHandler* handler);
+    void enqueue(Letter letter);
+    void notify_if_busy(const UniqueAddress& sender, const detail::ActorHandler* handler);
+    bool step();
+    const Letter* next_letter();
+    bool is_admitted();
+    void run(Letter letter);
+    void run(const detail::ActorHandler& handler, const Incoming& message, Turn::Kind kind);
+    template <class MakeJob>
+    void run_turn(Turn::Kind kind, bool is_exclusive, const Incoming& message, MakeJob make_job);
+    void finish(Turn& turn);
+    void note_handled(Turn::Kind kind, bool has_failed);
+    bool has_letters() const noexcept { return pending_ && !pending_->backlog.empty(); }
+
+    // cell_life.cpp: starts and stops
+    void run_hook(Turn::Kind kind, std::string_view name, boost::asio::awaitable<void> job);
+    bool start_if_due();
+    boost::asio::awaitable<void> starting();
+    void on_started(const std::optional<Error>& failure);
+    bool must_end() const noexcept;
+    void end_entity();
+    boost::asio::awaitable<void> stopping();
+    boost::asio::awaitable<void> sealing();
+    void on_sealed(const std::optional<Error>& failure);
+    void retire(std::optional<Inheritance> next);
+    void destroy_entity() noexcept;
+    void back_off(Duration first, Duration longest);
+
+    // The small ones first, in the padding of Entity.
+    Phase phase_ = Phase::Absent;
+    Fate fate_ = Fate::None;
+    Place place_ = Place::Home;
+    StopReason stop_reason_ = StopReason::Idle;
+    bool was_used_ = true;
+    std::uint16_t turns_ = 0; ///< coroutines that have not ended
+    ActorHost& host_;
+    std::shared_ptr<ActorBase> actor_;
+    std::unique_ptr<Pending> pending_;
+    std::unique_ptr<EntityTimers> timers_;
+    std::unique_ptr<Row> row_;
+    Turn* exclusive_ = nullptr;
+};
+
+} // namespace muster::sharding

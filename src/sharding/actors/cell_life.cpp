@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The life of a Cell's entity: its start, its stop, and what it leaves to the next one.
+#include "actor_host.hpp"
+#include "cell.hpp"
+#include "encoded.hpp"
+#include "entity_timers.hpp"
+#include "row.hpp"
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::chrono::milliseconds start_pause_min{100};
+constexpr std::chrono::milliseconds start_pause_max{5000};
+
+thread_local Cell* constructing_cell = nullptr;
+
+Error fenced_error() {
+    return {Errc::fenced, {}, "a later owner has claimed this key in the store, so the entity has stopped"};
+}
+
+} // namespace
+
+Cell* Cell::take_constructing() noexcept { return std::exchange(constructing_cell, nullptr); }
+
+EntityTimers& Cell::timers() {
+    if (!timers_) timers_ = std::make_unique<EntityTimers>(*this, host_.loop());
+    return *timers_;
+}
+
+bool Cell::cancel_timer(std::string_view name) noexcept { return timers_ && timers_->cancel(name); }
+
+Row& Cell::row() const {
+    if (!row_)
+        throw ErrorException{{Errc::invalid_argument, "entities " + host_.context().options.name,
+                              "set ActorOptions::store to use save(), erase() and reminders"}};
+    return *row_;
+}
+
+std::string Cell::encode_state() const {
+    const auto state_of = host_.context().type.state_of;
+    return state_of ? Encoded{state_of(*actor_)}.text() : std::string{};
+}
+
+void Cell::doom(Fate fate) noexcept {
+    // Or an on_start that passivates would never let the waiting message in.
+    fate_ = std::max(fate_, fate == Fate::Idle && phase_ == Phase::Starting ? Fate::Drained : fate);
+}
+
+bool Cell::is_idle() const noexcept {
+    if (phase_ == Phase::Absent)
+        return pending_ && !is_borrowed() && !has_letters() && pending_->inheritance &&
+               !pending_->inheritance->starts_at_once;
+    return is_at_rest() && turns_ == 0 && !(timers_ && timers_->keep_alive());
+}
+
+void Cell::move_to(Place place) {
+    place_ = place;
+    if (place != Place::Closing || !pending_) return;
+    pending_->not_before = {};
+    if (phase_ != Phase::Absent || !pending_->inheritance) return;
+    pending_->inheritance->starts_at_once = pending_->inheritance->is_unsaved;
+    if (!has_letters() && !pending_->inheritance->is_unsaved) pending_->inheritance.reset();
+}
+
+void Cell::back_off(Duration first, Duration longest) {
+    Pending& state = pending();
+    state.not_before = host_.loop().now() + std::min(longest, first * (1U << std::min(state.attempts++, 16U)));
+}
+
+// --- records
+
+KeyRecord Cell::take_record() {
+    if (!pending_) return {};
+    KeyRecord record{std::exchange(pending_->inheritance, std::nullopt),
+                     std::exchange(pending_->borrow, std::nullopt), pending_->backlog.take_all()};
+    return record;
+}
+
+std::optional<std::string> Cell::save() {
+    const KeyRecord record = take_record();
+    if (!record.inheritance && !record.borrow && record.letters.empty()) return std::nullopt;
+    const bool is_eager =
+        record.borrow || !record.letters.empty() || (record.inheritance && record.inheritance->starts_at_once);
+    return static_cast<char>(is_eager) + encode_record(record);
+}
+
+void Cell::restore(KeyRecord record) {
+    Pending& state = pending();
+    state.inheritance = std::move(record.inheritance);
+    state.borrow = std::move(record.borrow);
+    state.is_relaying = false;
+    state.not_before = {};
+    state.attempts = 0;
+    for (Letter& letter : record.letters) enqueue(std::move(letter));
+}
+
+// --- start
+
+bool Cell::start_if_due() {
+    const bool is_wanted = has_letters() || (pending_->inheritance && pending_->inheritance->starts_at_once);
+    if (!is_wanted || place_ == Place::Leaving) return false;
+    if (host_.loop().now() < pending_->not_before) {
+        drive_at(pending_->not_before);
+        return false;
+    }
+    phase_ = Phase::Starting;
+    run_hook(Turn::Kind::Start, "on_start", starting());
+    return true;
+}
+
+boost::asio::awaitable<void> Cell::starting() {
+    const ActorContext& context = host_.context();
+    if (!pending_->inheritance) pending_->inheritance.emplace().is_lost = host_.has_lost_states(shard());
+    const Inheritance& heir = *pending_->inheritance;
+    const StartReason without_state = heir.is_lost ? StartReason::Lost : StartReason::New;
+    StartReason reason = heir.has_state ? StartReason::Moved : without_state;
+    std::string_view state = heir.state;
+    StoredState stored;
+    if (context.storage) {
+        row_ = std::make_unique<Row>(*this, host_.next_fence(shard()));
+        auto load = row_->load(heir.version);
+        stored = co_await std::move(load);
+        // A write that the previous entity did not make is newer than what it has handed over.
+        if (!heir.has_state || stored.version > heir.version) {
+            reason = stored.state ? StartReason::Loaded : without_state;
+            state = stored.state ? std::string_view{*stored.state} : std::string_view{};
+        }
+    }
+    constructing_cell = this;
+    const auto forget = [](Cell* /*cell*/) { constructing_cell = nullptr; };
+    if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget}) actor_ = context.type.create();
+    const bool has_state = reason == StartReason::Moved || reason == StartReason::Loaded;
+    // A release without a `state` has left no bytes.
+    if (has_state && context.type.decode_state && !(state.empty() && reason == StartReason::Moved))
+        if (const auto ok = context.type.decode_state(*actor_, payload_of(state)); !ok)
+            throw ErrorException{{Errc::malformed, {}, "its state cannot be decoded: " + ok.error().message()}};
+    if (row_ && !(reason == StartReason::Moved && heir.is_unsaved)) row_->note_unchanged();
+    for (const TimerRecord& timer : heir.timers) timers().set(timer);
+    auto hook = context.type.on_start(*actor_, reason);
+    if (hook.valid()) co_await std::move(hook);
+}
+
+void Cell::on_started(const std::optional<Error>& failure) {
+    const ActorContext& context = host_.context();
+    if (!failure && !is_doomed()) {
+        phase_ = Phase::Running;
+        pending_->inheritance.reset();
+        pending_->not_before = {};
+        pending_->attempts = 0;
+        if (row_) row_->note_turn();
+        return context.count_start();
+    }
+    Error why = failure.value_or(Error{Errc::closed, {}, "a save in on_start has failed"});
+    context.report(Trouble::StartFailed, key(), "on_start", why);
+    if (why != Errc::application) why = {why.code, {}, "the entity did not start: " + why.message()};
+    // The store may come back, so tells wait for that. Anything else would fail again.
+    const bool is_passing = place_ != Place::Closing && fate_ != Fate::Fenced && row_ &&
+                            (!row_->is_loaded() || fate_ == Fate::Reload);
+    std::optional<Inheritance> heir = std::move(pending_->inheritance);
+    if (heir) heir->starts_at_once = heir->starts_at_once && (is_passing || heir->has_state);
+    if (fate_ == Fate::Fenced || (heir && !heir->has_state && !heir->starts_at_once)) heir.reset();
+    retire(std::move(heir));
+    pending_->backlog.remove_if([&](const Letter& letter) {
+        if (letter.manifest == room_manifest || (is_passing && letter.asker.empty())) return false;
+        context.drop(key(), letter, why);
+        return true;
+    });
+    back_off(start_pause_min, start_pause_max);
+}
+
+// --- stop
+
+bool Cell::must_end() const noexcept {
+    if (phase_ != Phase::Running || fate_ >= Fate::Idle || place_ == Place::Leaving) return true;
+    return (fate_ == Fate::Drained || place_ == Place::Closing) && !has_letters();
+}
+
+/// No turn runs.
+void Cell::end_entity() {
+    if (fate_ == Fate::Fenced) {
+        retire(std::nullopt);
+        drop_letters(fenced_error());
+    } else if (is_doomed()) {
+        Inheritance next{.is_lost = true, .starts_at_once = true};
+        if (fate_ == Fate::Reload && timers_) next.timers = timers_->records();
+        retire(std::move(next));
+    } else if (phase_ == Phase::Running) {
+        phase_ = Phase::Stopping;
+        stop_reason_ = place_ == Place::Leaving ? StopReason::Moved : StopReason::Shutdown;
+        if (fate_ == Fate::Idle || place_ == Place::Home) stop_reason_ = StopReason::Idle;
+        run_hook(Turn::Kind::Stop, "on_stop", stopping());
+    } else {
+        phase_ = Phase::Sealing;
+        run_hook(Turn::Kind::Seal, "stop", sealing());
+    }
+}
+
+boost::asio::awaitable<void> Cell::stopping() {
+    auto hook = host_.context().type.on_stop(*actor_, stop_reason_);
+    if (hook.valid()) co_await std::move(hook);
+}
+
+boost::asio::awaitable<void> Cell::sealing() {
+    // An interleaving turn, or on_stop itself, has passivated it.
+    if (fate_ == Fate::Idle) stop_reason_ = StopReason::Idle;
+    const bool saves = row_ && row_->saves_by_itself();
+    if (stop_reason_ != StopReason::Moved && !saves) co_return;
+    std::string state = encode_state();
+    Inheritance& next = pending().inheritance.emplace();
+    next.has_state = true;
+    next.is_unsaved = saves && row_->differs(state);
+    next.state = std::move(state);
+    if (!next.is_unsaved) co_return;
+    auto write = row_->write(next.state);
+    co_await std::move(write);
+    next.is_unsaved = false;
+}
+
+void Cell::on_sealed(const std::optional<Error>& failure) {
+    const ActorContext& context = host_.context();
+    std::optional<Inheritance> next = std::exchange(pending().inheritance, std::nullopt);
+    if (failure) context.report(next ? Trouble::SaveFailed : Trouble::KeyLost, key(), "stop", *failure);
+    if (fate_ == Fate::Fenced) return end_entity();
+    if (failure && place_ == Place::Closing)
+        context.node.fail_leave({failure->code, "entities " + context.options.name,
+                                 "a changed state was not saved: " + failure->message()});
+    if (stop_reason_ != StopReason::Moved && !(next && next->is_unsaved)) return retire(std::nullopt);
+    if (!next) next.emplace().is_lost = true;
+    if (row_) next->version = row_->version();
+    if (timers_ && stop_reason_ == StopReason::Moved) next->timers = timers_->records();
+    next->starts_at_once = next->is_unsaved || !next->timers.empty();
+    retire(std::move(next));
+}
+
+void Cell::retire(std::optional<Inheritance> next) {
+    const ActorContext& context = host_.context();
+    if (phase_ == Phase::Sealing && stop_reason_ == StopReason::Idle)
+        context.node.count("sharding.entities.passivated");
+    destroy_entity();
+    phase_ = Phase::Absent;
+    fate_ = Fate::None;
+    Pending& state = pending();
+    state.backlog.remove_if([](const Letter& letter) { return letter.source != Letter::Source::Sender; });
+    state.admitted = 0;
+    state.not_before = {};
+    if (context.type.is_singleton) {
+        (next ? *next : next.emplace()).starts_at_once = true;
+        state.not_before = host_.loop().now() + start_pause_min;
+    }
+    state.inheritance = place_ == Place::Closing ? std::nullopt : std::move(next);
+}
+
+void Cell::destroy_entity() noexcept {
+    // An abandoned turn keeps the object.
+    const std::weak_ptr<ActorBase> survivor = std::exchange(actor_, nullptr);
+    if (const auto actor = survivor.lock()) actor->cell_ = nullptr;
+    timers_.reset();
+    row_.reset();
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "lender.hpp"
+
+#include "actor_host.hpp"
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::size_t return_part_bytes = std::size_t{32} << 10;
+constexpr std::size_t returns_per_shard_max = 256;
+constexpr std::chrono::seconds return_timeout{2};
+constexpr std::chrono::milliseconds return_retry_after{20};
+
+} // namespace
+
+LoanId Lender::lend(Shard shard, std::unique_ptr<Entity> cell) {
+    ActorContext& context = host_.context();
+    const UniqueAddress self = context.node.snapshot().self();
+    const RunningLoan name{{ActorAddress::of(self.address(), context.control_path).value().to_string(),
+                            self.uid().value, context.node.next_number()},
+                           shard,
+                           std::string{cell->key()}};
+    static_cast<Cell&>(*cell).pending().loan = name.loan.number;
+    loans_.emplace(name.loan.number, Loan{name, std::move(cell)});
+    context.loans.add(name);
+    context.node.count("sharding.keys.lent");
+    return name.loan;
+}
+
+RelayReply Lender::on_relay(Relay relay) {
+    const auto found = loans_.find(relay.loan.number);
+    if (found == loans_.end() || found->second.name.loan != relay.loan) return {};
+    Loan& loan = found->second;
+    if (!loan.cell) return {.is_known = true, .is_returning = true, .taken = loan.taken};
+    Cell& cell = static_cast<Cell&>(*loan.cell);
+    if (relay.first.era > loan.taken.era) loan.taken = {relay.first.era, 0};
+    // Each letter is taken once and in order, whichever owner repeats it.
+    std::uint64_t position = relay.first.count;
+    for (Letter& letter : relay.letters) {
+        if (relay.first.era != loan.taken.era || position++ != loan.taken.count) continue;
+        if (cell.pending().backlog.is_full()) break;
+        ++loan.taken.count;
+        cell.take_relayed(std::move(letter));
+    }
+    const RelayReply reply{.is_known = true, .taken = loan.taken, .held = cell.pending().backlog.size()};
+    host_.drive(cell);
+    return reply;
+}
+
+void Lender::give_back(Cell& cell) {
+    Loan& loan = loans_.at(cell.pending().loan);
+    KeyRecord record = cell.take_record();
+    record.taken = loan.taken;
+    loan.parcel = encode_record(record);
+    loan.cell.reset();
+    host_.context().loans.note_returning(loan.name.loan.number);
+    const Shard shard = loan.name.shard;
+    outboxes_.try_emplace(shard, *this, shard).first->second.waiting.push_back(loan.name.loan.number);
+    send_returns(shard);
+}
+
+/// A Return is an ask to the key, so it finds the shard wherever that is, and is repeated until it is
+/// answered.
+void Lender::send_returns(Shard shard) {
+    Outbox& outbox = outboxes_.at(shard);
+    for (; !outbox.retry.is_set() && !outbox.waiting.empty() && outbox.under_way < returns_per_shard_max;
+         outbox.waiting.pop_front()) {
+        const std::uint64_t number = outbox.waiting.front();
+        const Loan& loan = loans_.at(number);
+        const std::string part = encode_record(ReturnPart{loan.name.loan, loan.received, loan.parcel.size(),
+                                                          loan.parcel.substr(loan.received, return_part_bytes)});
+        ++outbox.under_way;
+        host_.context().group->router().ask(
+            shard, loan.name.key, {.manifest = return_manifest, .payload = payload_of(part)}, return_timeout,
+            host_.loop().asker(
+                [this, shard, number](const result<Answer>& answer) { on_return_reply(shard, number, answer); }));
+    }
+    if (outbox.waiting.empty() && outbox.under_way == 0) outboxes_.erase(shard);
+}
+
+void Lender::on_return_reply(Shard shard, std::uint64_t number, const result<Answer>& answer) {
+    const auto found = loans_.find(number);
+    if (found == loans_.end()) return;
+    Outbox& outbox = outboxes_.at(shard);
+    --outbox.under_way;
+    const auto reply = answer ? decode_record<ReturnReply>(answer->payload.text()) : answer.error();
+    if (reply && reply->received >= found->second.parcel.size()) {
+        loans_.erase(found);
+        host_.context().loans.note_returned();
+    } else {
+        if (reply) found->second.received = reply->received;
+        if (!reply) host_.loop().set(outbox.retry, host_.loop().now() + return_retry_after);
+        outbox.waiting.push_back(number);
+    }
+    send_returns(shard);
+}
+
+void Lender::drop_all(const Error& why) {
+    ActorContext& context = host_.context();
+    host_.turns().abandon([](const Cell& cell) { return cell.is_lent(); }, why);
+    outboxes_.clear();
+    for (auto& [number, loan] : std::exchange(loans_, {})) {
+        context.report(Trouble::KeyLost, loan.name.key, "move", why);
+        if (loan.cell) {
+            static_cast<Cell&>(*loan.cell).drop_letters(why);
+            context.loans.note_returning(number);
+        }
+        context.loans.note_returned();
+    }
+}
+
+} // namespace muster::sharding

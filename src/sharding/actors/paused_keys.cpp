@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "paused_keys.hpp"
+
+#include "../group/named_ask.hpp"
+#include "base/setting_limits.hpp"
+#include "callback_asker.hpp"
+#include <muster/net/runtime.hpp>
+
+namespace muster::sharding {
+namespace {
+
+/// Further notices are ignored.
+constexpr std::size_t paused_keys_max = 16'384;
+constexpr std::size_t paused_tell_bytes_max = std::size_t{64} << 20;
+constexpr std::chrono::seconds room_timeout{10};
+constexpr std::chrono::milliseconds room_retry_after{5};
+
+std::size_t waiting_bytes_of(const detail::ActorRequest& request) noexcept {
+    constexpr std::size_t overhead = 512;
+    return overhead + request.key.size() + request.payload.size() + request.trace_context.size();
+}
+
+} // namespace
+
+Error PausedKeys::error_of(std::string_view key, Errc code, std::string advice) const {
+    const std::string& name = group_->options().name;
+    return {code, key.empty() ? name : "key " + quoted_key(key) + " of " + name, std::move(advice)};
+}
+
+Instant PausedKeys::now() const {
+    Instant time{};
+    group_->node().with_runtime([&time](net::Runtime& runtime) { time = runtime.monotonic_now(); });
+    return time;
+}
+
+bool PausedKeys::is_paused(std::string_view key, bool interleaves) const {
+    const std::scoped_lock lock{mutex_};
+    const auto found = keys_.find(key);
+    return found != keys_.end() && (found->second.refuses_all || !interleaves);
+}
+
+void PausedKeys::pause(const BusyKey& notice) {
+    std::unique_lock lock{mutex_};
+    if (keys_.size() == paused_keys_max && !keys_.contains(notice.key)) return;
+    const auto [at, is_new] = keys_.try_emplace(notice.key);
+    at->second.refuses_all = at->second.refuses_all || notice.refuses_all;
+    count_ = keys_.size();
+    lock.unlock();
+    if (!is_new) return;
+    group_->node().count("sharding.keys.paused");
+    ask_for_room(notice.key);
+}
+
+void PausedKeys::ask_for_room(const std::string& key) {
+    group_->router().ask(shard_of_key(key, group_->options().count), key, {.manifest = room_manifest},
+                         room_timeout,
+                         node_loop_asker(group_->node(), weak_from_this(),
+                                         [key](PausedKeys& self, const result<Answer>& answer) {
+                                             self.on_room(key, answer);
+                                         }));
+}
+
+void PausedKeys::on_room(const std::string& key, const result<Answer>& answer) {
+    if (!answer && (answer.error() == Errc::timed_out || answer.error() == Errc::limit_reached)) {
+        const auto again = [weak = weak_from_this(), key] {
+            if (const auto self = weak.lock()) self->ask_for_room(key);
+        };
+        return group_->node().call_after(room_retry_after, again).detach();
+    }
+    const Instant time = now();
+    // Under the lock, so that no later tell overtakes them.
+    const std::scoped_lock lock{mutex_};
+    const auto found = keys_.find(key);
+    if (found == keys_.end()) return;
+    for (auto& [number, waiting] : found->second.waiting) {
+        waiting_bytes_ -= waiting_bytes_of(waiting.request);
+        if (!waiting.caller->is_over())
+            send(waiting.request, std::chrono::ceil<std::chrono::milliseconds>(waiting.deadline - time),
+                 std::move(waiting.caller));
+    }
+    keys_.erase(found);
+    count_ = keys_.size();
+}
+
+void PausedKeys::send(const detail::ActorRequest& request, std::chrono::milliseconds timeout,
+                      Caller caller) const {
+    ShardGroup::StartTell{{}, group_}.start(shard_of_key(request.key, group_->options().count), request.key,
+                                            {.manifest = request.manifest,
+                                             .payload = payload_of(request.payload),
+                                             .trace_context = payload_of(request.trace_context)},
+                                            timeout, std::move(caller));
+}
+
+void PausedKeys::tell(detail::ActorRequest request, Caller caller) {
+    std::unique_lock lock{mutex_};
+    const auto found = keys_.find(request.key);
+    if (found == keys_.end() || (request.interleaves && !found->second.refuses_all)) {
+        lock.unlock();
+        return send(request, request.timeout, std::move(caller));
+    }
+    if (waiting_bytes_ + waiting_bytes_of(request) > paused_tell_bytes_max) {
+        group_->node().count("sharding.messages.refused.key_busy");
+        return caller->complete(error_of(request.key, Errc::limit_reached, "64 MiB of tells wait for busy keys"));
+    }
+    waiting_bytes_ += waiting_bytes_of(request);
+    request.sender.reset(); // which owns this object
+    const auto timeout = std::clamp<std::chrono::milliseconds>(request.timeout, {}, setting_duration_max);
+    const std::uint64_t number = ++last_number_;
+    auto timer = group_->node().call_after(timeout, [weak = weak_from_this(), key = request.key, number] {
+        if (const auto self = weak.lock()) self->on_timeout(key, number);
+    });
+    found->second.waiting.emplace(
+        number, Waiting{std::move(request), std::move(caller), now() + timeout, std::move(timer)});
+}
+
+void PausedKeys::on_timeout(const std::string& key, std::uint64_t number) {
+    const std::scoped_lock lock{mutex_};
+    const auto found = keys_.find(key);
+    if (found == keys_.end()) return;
+    const auto waiting = found->second.waiting.extract(number);
+    if (!waiting) return;
+    waiting_bytes_ -= waiting_bytes_of(waiting.mapped().request);
+    waiting.mapped().caller->complete(
+        error_of(key, Errc::timed_out, "too many messages waited for this key, so the tell was not sent"));
+}
+
+void PausedKeys::stop() {
+    const std::scoped_lock lock{mutex_};
+    for (const auto& [key, paused] : std::exchange(keys_, {}))
+        for (const auto& [number, waiting] : paused.waiting)
+            waiting.caller->complete(error_of(key, Errc::closed, "the type was stopped on this node"));
+    waiting_bytes_ = 0;
+    count_ = 0;
+}
+
+} // namespace muster::sharding

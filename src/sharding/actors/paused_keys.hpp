@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// PausedKeys: the keys to which this node sends nothing for now, because their backlog is long.
+#include "../group/group_impl.hpp"
+#include "records.hpp"
+#include <map>
+#include <muster/sharding/actor_base.hpp>
+#include <mutex>
+
+namespace muster::sharding {
+
+/// A key is paused from its host's notice until it answers an ask that has waited behind this node's
+/// messages. That ask moves with the backlog, so no host has to remember its senders. Any thread.
+class PausedKeys : public std::enable_shared_from_this<PausedKeys> {
+public:
+    using Caller = std::shared_ptr<detail::Completable<result<void>>>;
+
+    explicit PausedKeys(std::shared_ptr<ShardGroup::Impl> group) noexcept : group_(std::move(group)) {}
+
+    void pause(const BusyKey& notice);
+    bool refuses(std::string_view key, bool interleaves) const {
+        return count_.load(std::memory_order_acquire) != 0 && is_paused(key, interleaves);
+    }
+    /// Passes the tell to the group once its key is not paused.
+    void tell(detail::ActorRequest request, Caller caller);
+    /// Fails the waiting tells.
+    void stop();
+
+    Error error_of(std::string_view key, Errc code, std::string advice) const;
+
+private:
+    struct Waiting {
+        detail::ActorRequest request;
+        Caller caller;
+        Instant deadline;
+        Registration timeout{};
+    };
+    struct Paused {
+        bool refuses_all = false;
+        std::map<std::uint64_t, Waiting> waiting{}; ///< by number
+    };
+
+    bool is_paused(std::string_view key, bool interleaves) const;
+    Instant now() const;
+    void ask_for_room(const std::string& key);
+    void on_room(const std::string& key, const result<Answer>& answer);
+    void on_timeout(const std::string& key, std::uint64_t number);
+    void send(const detail::ActorRequest& request, std::chrono::milliseconds timeout, Caller caller) const;
+
+    const std::shared_ptr<ShardGroup::Impl> group_;
+    std::atomic<std::size_t> count_{0};
+    mutable std::mutex mutex_;
+    std::map<std::string, Paused, std::less<>> keys_;
+    std::size_t waiting_bytes_ = 0;
+    std::uint64_t last_number_ = 0;
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "records.hpp"
+
+#include "encoded.hpp"
+#include <muster/sharding/actor_ref.hpp>
+
+namespace muster::sharding {
+
+template <class Archive, class Record>
+    requires requires(Record& record) { record.fields(); }
+void serialize(Archive& archive, Record& record, unsigned /*version*/) {
+    std::apply([&archive](auto&... field) { (archive & ... & field); }, record.fields());
+}
+
+template <class Record>
+std::string encode_record(const Record& record) {
+    return Encoded{detail::encodable(record)}.text();
+}
+
+template <class Record>
+result<Record> decode_record(std::string_view bytes) {
+    Record record{};
+    if (auto ok = Serializer<Record>::decode(record, payload_of(bytes)); !ok) return std::move(ok).error();
+    return record;
+}
+
+// NOLINTBEGIN(bugprone-macro-parentheses): a type cannot have them
+#define MUSTER_ACTOR_RECORD(Record)                                                                          \
+    template std::string encode_record(const Record&);                                                       \
+    template result<Record> decode_record(std::string_view)
+// NOLINTEND(bugprone-macro-parentheses)
+MUSTER_ACTOR_RECORD(KeyRecord);
+MUSTER_ACTOR_RECORD(Relay);
+MUSTER_ACTOR_RECORD(RelayReply);
+MUSTER_ACTOR_RECORD(ReturnPart);
+MUSTER_ACTOR_RECORD(ReturnReply);
+MUSTER_ACTOR_RECORD(CensusReply);
+MUSTER_ACTOR_RECORD(BusyKey);
+MUSTER_ACTOR_RECORD(Wake);
+MUSTER_ACTOR_RECORD(ReminderRecord);
+#undef MUSTER_ACTOR_RECORD
+
+} // namespace muster::sharding

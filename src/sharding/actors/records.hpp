@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What the hosts of Actors send to each other and keep in a store, in the evolving format
+/// (internals/actors.md, Messages).
+#include <cstdint>
+#include <muster/error.hpp>
+#include <muster/sharding/fencing_token.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+namespace muster::sharding {
+
+// Routed to a key.
+inline constexpr std::string_view room_manifest = "muster.room";
+inline constexpr std::string_view wake_manifest = "muster.wake";
+inline constexpr std::string_view return_manifest = "muster.return";
+// Sent to a node's control path.
+inline constexpr std::string_view busy_manifest = "busy";
+inline constexpr std::string_view relay_manifest = "relay";
+inline constexpr std::string_view census_manifest = "census";
+inline constexpr std::string_view reply_manifest = "reply";
+
+/// A message that waits for its key.
+struct Letter {
+    std::string manifest{}; ///< or the name of a timer
+    std::string payload{};
+    std::string chain{};
+    std::string trace_context{};
+    std::string asker{}; ///< the text of an ActorAddress; empty for a tell
+
+    // These stay on one host.
+    enum class Source : std::uint8_t { Sender, Timer, SaveInterval };
+    Source source = Source::Sender;
+    std::uint64_t timer = 0; ///< its serial number
+    std::uint64_t position = 0;
+
+    auto fields() { return std::tie(manifest, payload, chain, trace_context, asker); }
+};
+
+struct TimerRecord {
+    std::string name;
+    std::string manifest;
+    std::string payload;
+    std::int64_t left_ns = 0;
+    std::int64_t period_ns = 0; ///< 0: a single one
+    bool keeps_alive = true;
+    auto fields() { return std::tie(name, manifest, payload, left_ns, period_ns, keeps_alive); }
+};
+
+/// What an entity leaves to the next one of its key.
+struct Inheritance {
+    bool has_state = false;
+    std::string state{};
+    std::uint64_t version = 0; ///< of the last write to the store that was attempted
+    bool is_unsaved = false;   ///< ActorOptions::save_interval is owed a write
+    bool is_lost = false;
+    bool starts_at_once = false;
+    std::vector<TimerRecord> timers{};
+    auto fields() { return std::tie(has_state, state, version, is_unsaved, is_lost, starts_at_once, timers); }
+};
+
+/// Names a key's stay on a host that its shard has left.
+struct LoanId {
+    std::string holder; ///< the text of its control path's ActorAddress
+    std::int64_t uid = 0;
+    std::uint64_t number = 0;
+    bool operator==(const LoanId&) const = default;
+    auto fields() { return std::tie(holder, uid, number); }
+};
+
+/// Counts the letters that a holder has taken from the shard's owners. A shard that is created anew counts
+/// from 0 in a higher era.
+struct RelayMark {
+    FencingToken era{};
+    std::uint64_t count = 0;
+    auto fields() { return std::tie(era.epoch, era.counter, count); }
+};
+
+/// A lent key, as its shard knows it.
+struct Borrow {
+    LoanId loan;
+    RelayMark confirmed{};
+    std::uint64_t unconfirmed = 0; ///< how many of the waiting letters the holder may have taken
+    std::uint64_t held = 0;        ///< letters that wait on the holder
+    std::string parcel{};          ///< the parts of the Return so far
+    auto fields() { return std::tie(loan, confirmed, unconfirmed, held, parcel); }
+};
+
+/// One key in the state of a shard, or in a Return.
+struct KeyRecord {
+    std::optional<Inheritance> inheritance{};
+    std::optional<Borrow> borrow{};
+    std::vector<Letter> letters{};
+    RelayMark taken{}; ///< in a Return
+    auto fields() { return std::tie(inheritance, borrow, letters, taken); }
+};
+
+struct Relay {
+    LoanId loan;
+    std::uint32_t shard = 0;
+    RelayMark first; ///< counts the letters before these
+    std::vector<Letter> letters{};
+    auto fields() { return std::tie(loan, shard, first, letters); }
+};
+struct RelayReply {
+    bool is_known = false;
+    bool is_returning = false;
+    RelayMark taken{};
+    std::uint64_t held = 0;
+    auto fields() { return std::tie(is_known, is_returning, taken, held); }
+};
+
+/// A part of an encoded KeyRecord.
+struct ReturnPart {
+    LoanId loan;
+    std::uint64_t offset = 0;
+    std::uint64_t total = 0;
+    std::string bytes;
+    auto fields() { return std::tie(loan, offset, total, bytes); }
+};
+struct ReturnReply {
+    std::uint64_t received = 0; ///< the total once the owner needs no more
+    auto fields() { return std::tie(received); }
+};
+
+struct RunningLoan {
+    LoanId loan;
+    std::uint32_t shard = 0;
+    std::string key;
+    auto fields() { return std::tie(loan, shard, key); }
+};
+struct CensusReply {
+    std::vector<RunningLoan> loans;
+    auto fields() { return std::tie(loans); }
+};
+
+struct BusyKey {
+    std::string key;
+    bool refuses_all = false; ///< also interleaving messages
+    auto fields() { return std::tie(key, refuses_all); }
+};
+
+struct Wake {
+    std::int64_t now_ms = 0;
+    auto fields() { return std::tie(now_ms); }
+};
+
+/// StoredReminder::message.
+struct ReminderRecord {
+    std::string manifest;
+    std::string payload;
+    std::int64_t period_ms = 0; ///< 0: a single one
+    auto fields() { return std::tie(manifest, payload, period_ms); }
+};
+
+/// For the types above that are not only a field of another.
+template <class Record>
+std::string encode_record(const Record& record);
+/// Errors: malformed.
+template <class Record>
+result<Record> decode_record(std::string_view bytes);
+
+} // namespace muster::sharding

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// ReminderPoller: wakes the keys whose reminders are due. It polls the store while this node runs shard 0.
+#include "../group/group_impl.hpp"
+#include "storage.hpp"
+
+namespace muster::sharding {
+
+/// Runs on the node's loop until it is destroyed, which any thread may do.
+class ReminderPoller : public std::enable_shared_from_this<ReminderPoller> {
+public:
+    ReminderPoller(std::shared_ptr<ShardGroup::Impl> group, std::shared_ptr<Storage> storage) noexcept
+        : group_(std::move(group)), storage_(std::move(storage)) {}
+
+    /// Any thread; once.
+    void start() { poll_later(); }
+
+private:
+    void poll_later();
+    void poll();
+    void wake(WallTime now, result<std::vector<std::string>> keys);
+    void on_woken();
+
+    const std::shared_ptr<ShardGroup::Impl> group_;
+    const std::shared_ptr<Storage> storage_;
+    std::size_t waking_ = 0;
+};
+
+} // namespace muster::sharding

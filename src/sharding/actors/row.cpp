@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "row.hpp"
+
+#include "actor_host.hpp"
+#include "base/setting_limits.hpp"
+#include "cell.hpp"
+#include <algorithm>
+#include <muster/hash.hpp>
+
+namespace muster::sharding {
+
+std::uint64_t Row::digest_of(std::string_view state) { return Hasher{"entity state"}.add(state).finish().low | 1U; }
+
+Storage& Row::storage() const noexcept { return *cell_.host().context().storage; }
+
+KeyClaim Row::claim() const { return {storage().scope(), std::string{cell_.key()}, fence_}; }
+
+template <class T>
+T Row::check(result<T> outcome) {
+    if (!outcome && outcome.error() == Errc::fenced) cell_.doom(Cell::Fate::Fenced);
+    return std::move(outcome).value();
+}
+
+boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
+    fence_.generation = storage().known_generation();
+    if (fence_.generation == 0) {
+        auto ask = storage().call<std::uint64_t>(
+            [this](EntityStore&, EntityStore::Done<std::uint64_t> done) { storage().generation(std::move(done)); });
+        auto generation = co_await std::move(ask);
+        fence_.generation = check(std::move(generation));
+    }
+    auto read = storage().call<StoredState>(
+        [this](EntityStore& store, EntityStore::Done<StoredState> done) { store.load(claim(), std::move(done)); });
+    auto outcome = co_await std::move(read);
+    StoredState stored = check(std::move(outcome));
+    version_ = std::max(known_version, stored.version);
+    is_loaded_ = true;
+    co_return stored;
+}
+
+boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
+    const std::uint64_t version = ++version_;
+    is_erased_ = !state;
+    const std::uint64_t digest = saves_by_itself() && state ? digest_of(*state) : 0;
+    digest_ = 0;
+    auto commit = storage().call<void>([&](EntityStore& store, EntityStore::Done<void> done) {
+        if (state)
+            store.save(claim(), version, *std::move(state), std::move(done));
+        else
+            store.erase(claim(), version, std::move(done));
+    });
+    auto outcome = co_await std::move(commit);
+    check(std::move(outcome));
+    if (version == version_) digest_ = digest;
+}
+
+// --- save_interval
+
+bool Row::saves_by_itself() const noexcept {
+    const ActorContext& context = cell_.host().context();
+    return context.options.save_interval && context.type.state_of && !is_erased_;
+}
+
+void Row::note_unchanged() {
+    if (saves_by_itself()) digest_ = digest_of(cell_.encode_state());
+}
+
+void Row::note_turn() {
+    const auto& interval = cell_.host().context().options.save_interval;
+    if (!interval || std::exchange(has_just_saved_, false) || is_save_due_ || !saves_by_itself()) return;
+    is_save_due_ = true;
+    if (!save_alarm_)
+        save_alarm_ = std::make_unique<Alarm>([this] { cell_.on_due({.source = Letter::Source::SaveInterval}, {}); });
+    ActorLoop& loop = cell_.host().loop();
+    loop.set(*save_alarm_, loop.now() + *interval);
+}
+
+boost::asio::awaitable<void> Row::save_if_changed() {
+    is_save_due_ = false;
+    if (!saves_by_itself()) co_return;
+    try {
+        std::string state = cell_.encode_state();
+        if (differs(state)) {
+            auto save = write(std::move(state));
+            co_await std::move(save);
+        }
+        has_just_saved_ = true;
+    } catch (...) {
+        cell_.host().context().report(Trouble::SaveFailed, cell_.key(), "save_interval",
+                                      error_of_thrown(std::current_exception()));
+    }
+}
+
+// --- reminders
+
+boost::asio::awaitable<void> Row::write_reminder(std::string name, WallTime due,
+                                                 std::optional<ReminderRecord> record) {
+    if (changed_) changed_->insert(name);
+    auto commit = storage().call<void>([&](EntityStore& store, EntityStore::Done<void> done) {
+        const std::uint64_t sequence = ++reminder_sequence_;
+        if (record)
+            store.set_reminder(claim(), {{}, name, sequence, due, encode_record(*record)}, std::move(done));
+        else
+            store.clear_reminder(claim(), name, sequence, std::move(done));
+    });
+    auto outcome = co_await std::move(commit);
+    if (changed_) changed_->insert(name);
+    check(std::move(outcome));
+}
+
+/// A reminder stays in the store until its handler has returned, so it is tried again after any failure.
+boost::asio::awaitable<void> Row::run_reminders(Turn& turn, WallTime now) {
+    Responder poller = turn.defer();
+    now = std::max(now, cell_.host().loop().runtime().wall_now());
+    changed_ = std::make_unique<std::set<std::string>>();
+    auto read = storage().call<std::vector<StoredReminder>>(
+        [this](EntityStore& store, EntityStore::Done<std::vector<StoredReminder>> done) {
+            store.reminders_of(claim(), std::move(done));
+        });
+    auto stored = co_await std::move(read);
+    std::vector<StoredReminder> reminders = stored ? *std::move(stored) : std::vector<StoredReminder>{};
+    if (!stored) turn.report(Trouble::TurnFailed, stored.error());
+    std::ranges::sort(reminders, {}, [](const StoredReminder& one) { return std::tie(one.due, one.name); });
+    for (const StoredReminder& reminder : reminders) {
+        if (reminder.due > now || cell_.is_doomed()) break;
+        if (changed_->contains(reminder.name)) continue;
+        auto run = run_reminder(turn, reminder, now);
+        co_await std::move(run);
+    }
+    changed_.reset();
+    poller.reply({.manifest = reply_manifest});
+}
+
+boost::asio::awaitable<void> Row::run_reminder(Turn& turn, const StoredReminder& reminder, WallTime now) {
+    const ActorContext& context = cell_.host().context();
+    auto record = decode_record<ReminderRecord>(reminder.message);
+    const detail::ActorHandler* const handler = record ? context.find(record->manifest) : nullptr;
+    if (!handler) co_return turn.reject(record ? ActorContext::unknown(record->manifest) : record.error());
+    bool has_returned = false;
+    try {
+        turn.take_rejection();
+        auto job = handler->start(*cell_.actor(), payload_of(record->payload), turn);
+        if (job.valid()) co_await std::move(job);
+        if (turn.take_rejection()) co_return;
+        has_returned = true;
+        if (std::string state = saves_by_itself() ? cell_.encode_state() : ""; saves_by_itself() && differs(state)) {
+            auto save = write(std::move(state));
+            co_await std::move(save);
+        }
+        if (changed_->contains(reminder.name)) co_return;
+        const std::int64_t period = std::clamp<std::int64_t>(record->period_ms, 0, setting_duration_max.count());
+        const WallTime next{period == 0 ? 0 : now.ms + period - (now.ms - reminder.due.ms) % period};
+        auto finish =
+            write_reminder(reminder.name, next, period == 0 ? std::nullopt : std::optional{*std::move(record)});
+        co_await std::move(finish);
+    } catch (...) {
+        if (turn.is_overdue) throw;
+        context.report(Trouble::TurnFailed, cell_.key(), "reminder " + reminder.name,
+                       error_of_thrown(std::current_exception()));
+        if (!has_returned) cell_.note_failure();
+    }
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Row: one entity's claim on its key in the store, its saves and its reminders.
+#include "storage.hpp"
+#include "turns.hpp"
+#include <set>
+
+namespace muster::sharding {
+
+/// The coroutines run in turns of the entity, and throw ErrorException. A fenced one dooms the entity.
+class Row {
+public:
+    /// load() adds the generation to `fence`.
+    Row(Cell& cell, KeyFence fence) noexcept : cell_(cell), fence_(fence) {}
+
+    /// `known_version` is that of a handed-over state.
+    boost::asio::awaitable<StoredState> load(std::uint64_t known_version);
+    bool is_loaded() const noexcept { return is_loaded_; }
+    std::uint64_t version() const noexcept { return version_; }
+    /// Without a state it erases.
+    boost::asio::awaitable<void> write(std::optional<std::string> state);
+
+    // ActorOptions::save_interval
+    bool saves_by_itself() const noexcept;
+    bool differs(std::string_view state) const { return digest_of(state) != digest_; }
+    /// The entity's state is the stored one.
+    void note_unchanged();
+    void note_turn();
+    /// Reports a failure, and leaves the state for the next attempt.
+    boost::asio::awaitable<void> save_if_changed();
+
+    /// Without a record it removes the reminder.
+    boost::asio::awaitable<void> write_reminder(std::string name, WallTime due,
+                                                std::optional<ReminderRecord> record);
+    /// Handles those that are due at `now` or by this node's clock, and replies.
+    boost::asio::awaitable<void> run_reminders(Turn& turn, WallTime now);
+
+private:
+    static std::uint64_t digest_of(std::string_view state);
+    Storage& storage() const noexcept;
+    KeyClaim claim() const;
+    template <class T>
+    T check(result<T> outcome);
+    boost::asio::awaitable<void> run_reminder(Turn& turn, const StoredReminder& reminder, WallTime now);
+
+    Cell& cell_;
+    KeyFence fence_;
+    std::uint64_t version_ = 0;
+    std::uint64_t digest_ = 0; ///< of the stored state; 0 if that is unknown
+    std::uint64_t reminder_sequence_ = 0;
+    std::unique_ptr<Alarm> save_alarm_;
+    /// The reminders that were changed since run_reminders() has read them.
+    std::unique_ptr<std::set<std::string>> changed_;
+    bool is_loaded_ = false;
+    bool is_erased_ = false;
+    bool is_save_due_ = false;
+    bool has_just_saved_ = false; ///< the turn that is ending was save_if_changed()
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "turns.hpp"
+
+#include "cell.hpp"
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/this_coro.hpp>
+#include <new>
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::size_t idle_turns_max = 1024;
+/// A cancelled turn has this long to unwind.
+constexpr std::chrono::seconds turn_unwind_time_max{1};
+
+} // namespace
+
+/// Posts everything to the turn's loop, but for the first step of its coroutine.
+class Turns::Executor {
+public:
+    explicit Executor(std::shared_ptr<Turn> turn) noexcept : turn_(std::move(turn)) {}
+
+    boost::asio::execution_context& query(boost::asio::execution::context_t /*property*/) const noexcept {
+        return turn_->loop_->context();
+    }
+    Executor require(boost::asio::execution::blocking_t::never_t /*property*/) const noexcept { return *this; }
+    template <class Function>
+    void execute(Function function) const {
+        if (turn_->is_launching_) {
+            turn_->is_launching_ = false;
+            return function();
+        }
+        turn_->loop_->post([turn = turn_, function = std::move(function)]() mutable {
+            const std::scoped_lock lock{turn->loop_->mutex()};
+            on_ready(turn, std::move(function));
+        });
+    }
+    bool operator==(const Executor&) const noexcept = default;
+
+private:
+    std::shared_ptr<Turn> turn_;
+};
+
+struct Turns::Park {
+    template <class Handler>
+    void operator()(Handler handler) const {
+        static_assert(sizeof(Handler) <= sizeof(turn->parked_.handler));
+        const auto executor = turn->has_ended_ && Call::current() != turn
+                                  ? boost::asio::get_associated_executor(handler)
+                                  : boost::asio::any_io_executor{};
+        ::new (turn->parked_.handler.data()) Handler(std::move(handler));
+        turn->parked_.release = [](void* memory, bool resumes) {
+            Handler* const stored = std::launder(static_cast<Handler*>(memory));
+            Handler taken{std::move(*stored)};
+            std::destroy_at(stored);
+            if (resumes) std::move(taken)();
+        };
+        // An operation has resumed the turn without its executor, so nobody has seen the end yet.
+        if (executor) boost::asio::post(executor, [] {});
+    }
+    Turn* turn;
+};
+
+Turn::Turn(Turns& turns, const ActorContext& context, std::shared_ptr<ActorLoop> loop)
+    : Call(context, {}, {}), turns_(&turns), loop_(std::move(loop)),
+      deadline_([this] { turns_->on_deadline(*this); }) {}
+
+Turns::Turns(const ActorContext& context, std::shared_ptr<ActorLoop> loop)
+    : context_(context), loop_(std::move(loop)) {
+    loop_->runtime().fill_entropy(std::as_writable_bytes(std::span{&last_id_, 1}));
+    last_id_ >>= 1U; // so that no id is 0
+}
+
+Turns::~Turns() {
+    for (const auto& turn : idle_) {
+        turn->turns_ = nullptr;
+        release(*turn, false);
+    }
+}
+
+boost::asio::awaitable<void> Turns::serve(Turn& turn) {
+    const auto forget = [](Turn* served) { served->has_frame_ = false; };
+    const std::unique_ptr<Turn, decltype(forget)> frame{&turn, forget};
+    turn.has_frame_ = true;
+    for (;;) {
+        auto idle = boost::asio::async_initiate<const boost::asio::deferred_t&, void()>(Park{&turn},
+                                                                                        boost::asio::deferred);
+        co_await std::move(idle);
+        try {
+            co_await std::move(turn.job_);
+        } catch (...) {
+            turn.thrown = std::current_exception();
+        }
+        turn.has_ended_ = true;
+        // The next turn inherits neither a cancellation nor what this one has chosen to do about one.
+        if (turn.has_suspended_) co_await boost::asio::this_coro::reset_cancellation_state();
+        co_await boost::asio::this_coro::throw_if_cancelled(true);
+    }
+}
+
+void Turns::release(Turn& turn, bool resumes) {
+    if (const auto call = std::exchange(turn.parked_.release, nullptr))
+        call(turn.parked_.handler.data(), resumes);
+}
+
+std::shared_ptr<Turn> Turns::launch() {
+    auto turn = std::make_shared<Turn>(*this, context_, loop_);
+    turn->is_launching_ = true;
+    boost::asio::co_spawn(
+        boost::asio::any_io_executor{Executor{turn}}, serve(*turn),
+        boost::asio::bind_cancellation_slot(turn->signal_.slot(), [](const std::exception_ptr&) {}));
+    MUSTER_ENSURE(turn->parked_.release != nullptr, "co_spawn dispatches the first step of its coroutine");
+    return turn;
+}
+
+Turn& Turns::open(Cell& cell, Turn::Kind kind, const Incoming& message) {
+    if (idle_.empty()) idle_.push_back(launch());
+    Turn& turn = *idle_.back();
+    turn.self_ = std::move(idle_.back());
+    idle_.pop_back();
+    turn.cell = &cell;
+    turn.kind = kind;
+    turn.id_ = ++last_id_;
+    turn.key_ = cell.key();
+    turn.message_ = message;
+    // The application may keep a view of it across a suspension.
+    if (!message.trace_context.empty()) turn.message_.trace_context = turn.trace_context_ = message.trace_context;
+    return turn;
+}
+
+bool Turns::run(Turn& turn, boost::asio::awaitable<void> job) {
+    std::destroy_at(&turn.job_);
+    std::construct_at(&turn.job_, std::move(job));
+    {
+        const Call::Scope scope{&turn};
+        release(turn, true);
+    }
+    if (turn.has_ended_) [[likely]]
+        return true;
+    Incoming& message = turn.message_;
+    turn.asker_ = message.ask ? std::exchange(message.ask, nullptr)->sender().text() : message.asker;
+    message.asker = turn.asker_;
+    message.chain = turn.chain_ = message.chain;
+    turn.has_suspended_ = true;
+    suspended_.push_back(turn);
+    loop_->set(turn.deadline_, loop_->now() + context_.options.turn_timeout);
+    return false;
+}
+
+void Turns::close(Turn& turn) {
+    if (!turn.turns_) return;
+    if (std::exchange(turn.has_suspended_, false)) {
+        suspended_.erase(suspended_.iterator_to(turn));
+        turn.deadline_.cancel();
+    }
+    turn.cell = nullptr;
+    turn.key_ = {};
+    turn.message_ = {};
+    turn.thrown = nullptr;
+    turn.has_ended_ = turn.is_overdue = turn.is_rejected_ = false;
+    if (idle_.size() < idle_turns_max) return idle_.push_back(std::move(turn.self_));
+    const auto retired = std::move(turn.self_);
+    turn.turns_ = nullptr;
+    release(turn, false);
+}
+
+/// Dropping `function` destroys the coroutine that it would resume.
+template <class Function>
+void Turns::on_ready(const std::shared_ptr<Turn>& turn, Function function) {
+    Turns* const turns = turn->turns_;
+    if (!turns || turn->loop_->is_stopped()) return;
+    if (turns->held_.empty() && turns->loop_->has_lease()) [[likely]]
+        return turns->resume(*turn, function);
+    turns->held_.push_back({turn, std::move(function)});
+    if (!turns->lease_alarm_.is_set()) turns->loop_->set(turns->lease_alarm_, turns->loop_->now());
+}
+
+template <class Function>
+void Turns::resume(Turn& turn, Function& function) {
+    if (turn.cell && turn.cell->is_lent() && context_.is_halted) return;
+    {
+        const Call::Scope scope{turn.cell ? &turn : nullptr};
+        function();
+    }
+    if (turn.cell && turn.has_ended_ && turn.parked_.release) turn.cell->on_resumed_to_end(turn);
+}
+
+void Turns::resume_held() {
+    Held next = std::move(held_.front());
+    held_.pop_front();
+    if (!held_.empty()) loop_->set(lease_alarm_, lease_alarm_.due());
+    if (next.turn->turns_) resume(*next.turn, next.resume);
+}
+
+void Turns::cancel(Turn& turn) {
+    // The handler in the slot may refer to objects in the coroutine.
+    if (turn.has_frame_) turn.signal_.emit(boost::asio::cancellation_type::terminal);
+}
+
+void Turns::on_deadline(Turn& turn) {
+    const std::string timeout = std::to_string(context_.options.turn_timeout.count());
+    if (!std::exchange(turn.is_overdue, true)) {
+        turn.report(Trouble::TurnTimedOut,
+                    {Errc::timed_out, {}, "its turn was cancelled after the turn_timeout of " + timeout + " ms"});
+        loop_->set(turn.deadline_, loop_->now() + turn_unwind_time_max);
+        return cancel(turn);
+    }
+    turn.report(Trouble::TurnAbandoned,
+                {Errc::timed_out, {}, "its turn has ignored the cancellation, and will not resume"});
+    const auto abandoned = abandon(turn);
+    turn.cell->on_resumed_to_end(turn);
+}
+
+std::shared_ptr<Turn> Turns::abandon(Turn& turn) {
+    suspended_.erase(suspended_.iterator_to(turn));
+    turn.deadline_.cancel();
+    turn.turns_ = nullptr;
+    turn.keep_ = turn.cell->actor();
+    release(turn, false);
+    return std::move(turn.self_);
+}
+
+void Turns::abandon(const std::function<bool(const Cell&)>& is_chosen, const Error& why) {
+    for (auto at = suspended_.begin(); at != suspended_.end();) {
+        Turn& turn = *at++;
+        if (!is_chosen(*turn.cell)) continue;
+        turn.report(Trouble::TurnAbandoned, why);
+        loop_->post([abandoned = abandon(turn)] { cancel(*abandoned); });
+    }
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Turns: runs the coroutines of entities on one ActorLoop, with their deadlines.
+#include "actor_loop.hpp"
+#include "call.hpp"
+#include <array>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/intrusive/list.hpp>
+#include <deque>
+
+namespace muster::sharding {
+
+class Turns;
+
+/// A coroutine that serves one call after another. co_spawn costs more than a short turn, and never completes
+/// inside its call.
+class Turn final : public Call, public boost::intrusive::list_base_hook<> {
+public:
+    enum class Kind : std::uint8_t {
+        Message,
+        Background, ///< it does not count as use of the entity
+        Save,       ///< of ActorOptions::save_interval
+        Start,
+        Stop,
+        Seal, ///< captures the state of a stopped entity, and may save it
+    };
+
+    Turn(Turns& turns, const ActorContext& context, std::shared_ptr<ActorLoop> loop);
+
+    Cell* cell = nullptr;
+    Kind kind = Kind::Message;
+    std::exception_ptr thrown;
+    bool is_overdue = false; ///< and reported
+
+private:
+    friend class Turns;
+
+    /// The completion handler of the idle coroutine.
+    struct Parked {
+        alignas(std::max_align_t) std::array<std::byte, 64> handler{};
+        void (*release)(void* handler, bool resumes) = nullptr;
+    };
+
+    Turns* turns_; ///< null once abandoned
+    const std::shared_ptr<ActorLoop> loop_;
+    std::shared_ptr<Turn> self_;      ///< while it is open
+    std::shared_ptr<ActorBase> keep_; ///< for the destructors in an abandoned coroutine
+    boost::asio::awaitable<void> job_;
+    Parked parked_;
+    boost::asio::cancellation_signal signal_;
+    Alarm deadline_;
+    std::string chain_;
+    std::string trace_context_;
+    std::string asker_;
+    bool is_launching_ = false;
+    bool has_frame_ = false;
+    bool has_suspended_ = false;
+    bool has_ended_ = false;
+};
+
+/// Every resumption goes through the loop's mutex, and waits while the node has no lease.
+class Turns {
+public:
+    Turns(const ActorContext& context, std::shared_ptr<ActorLoop> loop);
+    ~Turns();
+    Turns(const Turns&) = delete;
+    Turns& operator=(const Turns&) = delete;
+
+    /// `message.manifest` must outlive the turn, and the rest only run().
+    Turn& open(Cell& cell, Turn::Kind kind, const Incoming& message);
+    /// True if `job` has ended. Otherwise Cell::on_resumed_to_end() follows, unless the turn is abandoned.
+    bool run(Turn& turn, boost::asio::awaitable<void> job);
+    /// After it has ended, or in place of run().
+    void close(Turn& turn);
+    /// The turns of these cells never resume, and their asks fail. The cells must be destroyed next.
+    void abandon(const std::function<bool(const Cell&)>& is_chosen, const Error& why);
+
+private:
+    friend class Turn;
+    class Executor;
+    struct Park;
+    struct Held {
+        std::shared_ptr<Turn> turn;
+        UniqueFunction<void()> resume;
+    };
+
+    static boost::asio::awaitable<void> serve(Turn& turn);
+    static void release(Turn& turn, bool resumes);
+    template <class Function>
+    static void on_ready(const std::shared_ptr<Turn>& turn, Function function);
+    std::shared_ptr<Turn> launch();
+    template <class Function>
+    void resume(Turn& turn, Function& function);
+    void resume_held();
+    void on_deadline(Turn& turn);
+    std::shared_ptr<Turn> abandon(Turn& turn);
+    static void cancel(Turn& turn);
+
+    const ActorContext& context_;
+    const std::shared_ptr<ActorLoop> loop_;
+    std::uint64_t last_id_ = 0;
+    std::vector<std::shared_ptr<Turn>> idle_;
+    boost::intrusive::list<Turn> suspended_;
+    std::deque<Held> held_; ///< until the lease holds again
+    Alarm lease_alarm_{[this] { resume_held(); }};
+};
+
+} // namespace muster::sharding
