@@ -34,6 +34,16 @@ ClusterEventBus::Options bus_options(const std::shared_ptr<RuntimeGate>& gate) {
 /// The most join commands that wait for the lease; more than one is a caller's repetition.
 constexpr std::size_t held_back_max = 16;
 
+/// What a link's evidence that `peer` has ended means for asks. A goodbye may overtake the gossip that its
+/// sender is Exiting. A member that was downed has failed all asks at its removal.
+Asks::End kind_of_end(const Gossip& gossip, const UniqueAddress& peer, LinkEvent event) {
+    const Member* const member = gossip.find(peer);
+    if (!member) return gossip.is_tombstoned(peer) ? Asks::End::Left : Asks::End::Failed;
+    if (member->status() == MemberStatus::Exiting) return Asks::End::Left;
+    if (member->status() != MemberStatus::Leaving) return Asks::End::Failed;
+    return event == LinkEvent::GoodbyeStopping ? Asks::End::Left : Asks::End::FailedUnlessLeft;
+}
+
 } // namespace
 
 Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -83,9 +93,9 @@ bool Daemon::are_removals_settled() {
     return settled;
 }
 
-void Daemon::end_asks_to(const UniqueAddress& node) {
+void Daemon::end_asks_to(const UniqueAddress& node, Asks::End end) {
     const std::optional<Member> there = member_at(*core_.state(), node.address());
-    messaging_.end_asks_to(node, there && there->unique_address() != node);
+    messaging_.end_asks_to(node, there && there->unique_address() != node, end);
 }
 
 RandomSource Daemon::make_random() {
@@ -195,7 +205,7 @@ void Daemon::on_link(const UniqueAddress& peer, LinkEvent event) {
     update_departed();
     const bool has_ended = event == LinkEvent::GoodbyeStopping || event == LinkEvent::ReconnectRefused ||
                            event == LinkEvent::OtherIncarnation || event == LinkEvent::ProcessEnded;
-    if (has_ended) end_asks_to(peer);
+    if (has_ended) end_asks_to(peer, kind_of_end(core_.state()->latest(), peer, event));
 }
 
 void Daemon::on_connect_refused(const Address& peer) {
@@ -353,7 +363,7 @@ void Daemon::carry_out(effect::CancelTimer& e) {
 void Daemon::carry_out(effect::Quarantine& e) {
     transport_->quarantine(e.node, e.harmless);
     // Not at the removal, which overtakes the last replies of a node that leaves gracefully.
-    if (!core_.is_stopped()) end_asks_to(e.node);
+    if (!core_.is_stopped()) end_asks_to(e.node, e.harmless ? Asks::End::Left : Asks::End::Failed);
     if (!core_.is_stopped()) messaging_.watches().on_removed(e.node);
     // A node that left in order is quarantined some time after its removal; by then its successor may be a
     // member, for which an earlier expect() had no effect.

@@ -179,7 +179,7 @@ private:
     void update_snapshot(const effect::Publish& published);
     void update_monitored();
     void expect_newcomers(const std::vector<ClusterEvent>& events);
-    void end_asks_to(const UniqueAddress& node);
+    void end_asks_to(const UniqueAddress& node, Asks::End end);
     RandomSource make_random();
 
     // --- daemon_measures.cpp: metrics of the state

@@ -2,6 +2,7 @@
 #include <muster/node/services.hpp>
 
 #include "daemon_impl.hpp"
+#include "messaging/responder_state.hpp"
 #include "ownership/service.hpp"
 #include <muster/net/runtime.hpp>
 #include <utility>
@@ -73,6 +74,10 @@ void NodeServices::remove_shutdown_task(ShutdownPhase phase, std::string name) c
 
 Delivery NodeServices::delivery(const ReceivedTell& tell, std::string_view path) const noexcept {
     return {tell, path, messaging().port().get()};
+}
+
+Responder NodeServices::responder(const ActorAddress& asker, std::string_view path) const {
+    return Responder::State::of(asker, path, *messaging().port());
 }
 
 void NodeServices::fail_leave(Error why) const {

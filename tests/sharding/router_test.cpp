@@ -18,7 +18,7 @@ TEST_F(RouterAlone, InRoundsAConfirmationThatTheHostFailsDoesNotCountAndIsRepeat
         if (failures_left-- > 0) return message.fail("the inbox is full");
         static_cast<void>(message.reply({}));
     });
-    sharding::Router router{world[1].daemon(), options, "/user/host", 1, [] {}};
+    sharding::Router router{world[1].daemon(), options, "/user/host", 1, false, [] {}};
     router.add_host(world[0].unique_address());
     router.route(0, sharding::id_of(world[0].unique_address()));
     ASSERT_EQ(router.tell(0, "", text("m")), TellResult::Queued);

@@ -23,25 +23,10 @@ result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
     if (tell.manifest != ask_failed_manifest)
         return Answer{std::string{tell.manifest}, tell.retain(),
                       tell.from ? *tell.from : UniqueAddress{to.node(), Uid{}}};
-    const std::string_view text = Slice{tell.payload}.text();
-    if (text.empty()) return Error{Errc::malformed, to.to_string(), "the failure reply is empty", {}};
-    const std::string cause{text.substr(1, 200)};
-    switch (static_cast<AskFailure>(text.front())) {
-    case AskFailure::NoRecipient:
-        return Error{Errc::not_found, to.to_string(), "no handler is registered at this path", {}};
-    case AskFailure::TooLarge: return Error{Errc::too_large, to.to_string(), cause, {}};
-    case AskFailure::LimitReached: return Error{Errc::limit_reached, to.to_string(), cause, {}};
-    case AskFailure::TimedOut: return Error{Errc::timed_out, to.to_string(), cause, {}};
-    case AskFailure::Failed: break;
-    }
-    return Error{Errc::closed, to.to_string(), "the ask failed on the target node: " + cause, {}};
+    return read_ask_failure(Slice{tell.payload}.text(), to.to_string());
 }
 
 } // namespace
-
-std::string ask_failure_payload(AskFailure failure, std::string_view cause) {
-    return std::string(1, static_cast<char>(failure)) + std::string{cause};
-}
 
 Error this_node_stopped(const ActorAddress& asked) {
     return {Errc::closed, asked.to_string(), "this node has stopped", {}};
@@ -93,7 +78,7 @@ Asks::Slot* Asks::free_slot() {
 }
 
 std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> uid, Instant deadline,
-                                     Asker& asker) {
+                                     Asker& asker, Kind kind) {
     std::optional<Question> before; // destroyed without the lock
     const std::scoped_lock lock{mutex_};
     Slot* const slot = closed_ ? nullptr : free_slot();
@@ -105,7 +90,7 @@ std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> 
     std::uint64_t number = 0;
     while (number == 0) number = (sequence_++ << slot_bits | place) % number_limit;
     before = std::move(slot->question);
-    slot->question.emplace(to, uid, std::move(asker));
+    slot->question.emplace(to, uid, std::move(asker), kind);
     slot->number = number;
     if (due_.size() >= 2 * slots_.size() + 64) forget_answered();
     due_.push_back({deadline, number});
@@ -138,25 +123,30 @@ void Asks::fail(std::uint64_t number, Error why) {
     if (ended) ended->asker->complete(std::move(why));
 }
 
-void Asks::answer(std::uint64_t number, const ReceivedTell& tell, From from) {
+void Asks::answer(std::uint64_t number, const ReceivedTell& tell, From from,
+                  const std::function<bool()>& is_member) {
     std::optional<Question> ended;
     {
         const std::scoped_lock lock{mutex_};
         Slot* const slot = find(number);
-        if (slot && (from == From::AnyNode || is_for(*slot->question, tell))) ended = release(*slot);
+        if (slot && (from == From::AnyNode || is_for(*slot->question, tell) ||
+                     (slot->question->kind == Kind::Movable && is_member && is_member())))
+            ended = release(*slot);
     }
     if (!ended || ended->asker->is_over()) return unexpected_.add();
     ended->asker->complete_at_once(read(ended->to, tell));
 }
 
-void Asks::end_of(const UniqueAddress& node, bool has_successor) {
+void Asks::end_of(const UniqueAddress& node, bool has_successor, End end) {
     std::vector<Question> ended;
     {
         const std::scoped_lock lock{mutex_};
         for (Slot& slot : slots_) {
             if (!slot.question || slot.question->to.node() != node.address()) continue;
-            const std::optional<Uid> uid = slot.question->uid;
-            if (uid ? *uid == node.uid() : !has_successor) ended.push_back(release(slot));
+            Question& question = *slot.question;
+            if (question.uid ? *question.uid != node.uid() : has_successor) continue;
+            if (question.kind == Kind::Movable && end == End::Left) question.has_outlasted_leave = true;
+            if (!question.has_outlasted_leave || end == End::Failed) ended.push_back(release(slot));
         }
     }
     for (const Question& question : ended) question.asker->complete(peer_ended(question.to));

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The questions of one node that wait for an answer (wire.md, Questions).
+#include "ask_failure.hpp"
 #include "base/brief_mutex.hpp"
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <muster/actor_address.hpp>
 #include <muster/metrics.hpp>
@@ -18,18 +20,6 @@
 #include <vector>
 
 namespace muster {
-
-/// The manifest of an answer that says why there is none: a byte (AskFailure) and a text.
-inline constexpr std::string_view ask_failed_manifest = "muster.ask.failed";
-enum class AskFailure : std::uint8_t {
-    NoRecipient, ///< no handler has the path
-    Failed,      ///< the handler threw, or said so
-    // Nodes without sessions read the following as Failed.
-    TooLarge,     ///< the reply is too large
-    LimitReached, ///< the mailbox is full, or too many replies wait
-    TimedOut,     ///< the reply found no room before its deadline
-};
-std::string ask_failure_payload(AskFailure failure, std::string_view cause);
 
 Error this_node_stopped(const ActorAddress& asked);
 
@@ -51,20 +41,31 @@ public:
 
     /// Who may answer: after a forward, the caller has checked the peer.
     enum class From : std::uint8_t { AskedNode, AnyNode };
+    /// A Movable ask may be handed to another member, which then answers it.
+    enum class Kind : std::uint8_t { Plain, Movable };
+    /// How a node has ended. A Movable ask outlasts a graceful leave.
+    enum class End : std::uint8_t {
+        Failed,
+        Left,
+        FailedUnlessLeft, ///< it is gone; that is a failure unless Left was reported before
+    };
     struct Added {
         std::uint64_t number = 0;
         bool is_next = false; ///< no earlier deadline is known: call expire() at this one
     };
     /// `uid`: the incarnation that is asked, if known. Nothing, and `asker` is left, when too many wait.
-    std::optional<Added> add(const ActorAddress& to, std::optional<Uid> uid, Instant deadline, Asker& asker);
+    std::optional<Added> add(const ActorAddress& to, std::optional<Uid> uid, Instant deadline, Asker& asker,
+                             Kind kind = Kind::Plain);
     /// Ends a question that was never told.
     void fail(std::uint64_t number, Error why);
     /// An answer has come. It is counted and dropped when nobody waits for it, or another node was asked.
     /// Runtime's thread: who asked may be called back inside this call.
-    void answer(std::uint64_t number, const ReceivedTell& tell, From from = From::AskedNode);
+    /// `is_member` checks the sender of an answer to a Movable ask, if that is not the node that was asked.
+    void answer(std::uint64_t number, const ReceivedTell& tell, From from = From::AskedNode,
+                const std::function<bool()>& is_member = {});
     /// Nobody will answer there any more. `has_successor`: another incarnation lives at the address, so a
     /// question to whoever lives there goes on.
-    void end_of(const UniqueAddress& node, bool has_successor);
+    void end_of(const UniqueAddress& node, bool has_successor, End end = End::Failed);
     /// Ends the questions whose time is up. When to call it again: nothing while none waits.
     std::optional<Instant> expire(Instant now);
     /// Ends all questions; further ones fail.
@@ -78,6 +79,8 @@ private:
         ActorAddress to;
         std::optional<Uid> uid;
         Asker asker;
+        Kind kind = Kind::Plain;
+        bool has_outlasted_leave = false;
     };
     struct Slot {
         std::uint64_t number = 0;

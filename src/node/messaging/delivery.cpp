@@ -8,6 +8,7 @@
 #include "forwarding.hpp"
 #include "handler_mailbox.hpp"
 #include "outlet.hpp"
+#include "responder_state.hpp"
 #include "wire/ask_path.hpp"
 #include <algorithm>
 
@@ -78,6 +79,16 @@ void Delivery::fail(std::string_view why) const {
     if (!is_question()) return;
     const std::string said = ask_failure_payload(AskFailure::Failed, why);
     static_cast<void>(reply(ask_failed_manifest, payload_of(said)));
+}
+
+void Delivery::fail_with(const Error& why) const {
+    if (!is_question()) return;
+    const std::string said = ask_failure_payload(why);
+    static_cast<void>(reply(ask_failed_manifest, payload_of(said)));
+}
+
+Responder Delivery::responder() const {
+    return port_ && is_question() ? Responder::State::of(tell_, path_, *port_) : Responder{};
 }
 
 detail::StartReply Delivery::start_reply() const {

@@ -75,7 +75,8 @@ LoopMessaging::LoopMessaging(net::Runtime& runtime, std::shared_ptr<RuntimeGate>
                              std::uint64_t first_ask)
     : runtime_(runtime), gate_(index == 0 ? node : WorkerGate::of(runtime)), executor_(runtime.executor()),
       context_(&context_of(executor_)), index_(index),
-      inbox_(std::make_shared<mail::Inbox>(gate_, std::move(node))), asks_(runtime.metrics(), first_ask) {}
+      inbox_(std::make_shared<mail::Inbox>(gate_, std::move(node))), futures_(gate_, context_, index),
+      asks_(runtime.metrics(), first_ask) {}
 
 bool LoopMessaging::post(UniqueFunction<void()> action) const {
     return gate_->pass([&](net::Runtime& runtime) { runtime.post(std::move(action)); });
@@ -93,8 +94,8 @@ void LoopMessaging::set_timer(net::TimerId& timer, std::optional<Instant> when,
 // --- asks
 
 std::optional<std::uint64_t> LoopMessaging::add_ask(const ActorAddress& to, const PublishedState& members,
-                                                    Instant deadline, Asks::Asker& asker) {
-    const auto added = asks_.add(to, uids_.find(members, to), deadline, asker);
+                                                    Instant deadline, Asks::Asker& asker, Asks::Kind kind) {
+    const auto added = asks_.add(to, uids_.find(members, to), deadline, asker, kind);
     if (!added) return std::nullopt;
     if (added->is_next)
         post([weak = weak_from_this()] {
@@ -111,14 +112,15 @@ void LoopMessaging::answer(std::uint64_t number, const ReceivedTell& tell, const
     const bool is_forwarded = (number & forwarded_ask_bit) != 0 && tell.from && port.may_forward(*tell.from);
     const std::uint64_t own_bits =
         std::uint64_t{index_} << loop_shift | (is_forwarded ? forwarded_ask_bit : 0);
-    asks_.answer(number ^ own_bits, tell, is_forwarded ? Asks::From::AnyNode : Asks::From::AskedNode);
+    asks_.answer(number ^ own_bits, tell, is_forwarded ? Asks::From::AnyNode : Asks::From::AskedNode,
+                 [&] { return tell.from && port.may_forward(*tell.from); });
 }
 
-void LoopMessaging::end_asks_to(const UniqueAddress& node, bool has_successor) {
+void LoopMessaging::end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end) {
     if (asks_.waiting() == 0) return;
-    if (!answers_) return asks_.end_of(node, has_successor);
-    answers_->put_token(mail::make_token([weak = weak_from_this(), node, has_successor] {
-        if (const auto self = weak.lock()) self->asks_.end_of(node, has_successor);
+    if (!answers_) return asks_.end_of(node, has_successor, end);
+    answers_->put_token(mail::make_token([weak = weak_from_this(), node, has_successor, end] {
+        if (const auto self = weak.lock()) self->asks_.end_of(node, has_successor, end);
     }));
 }
 

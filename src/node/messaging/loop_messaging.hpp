@@ -2,6 +2,7 @@
 #pragma once
 /// LoopMessaging: the mailboxes, asks and timers of one loop. The node's loop and each worker have one.
 #include "asks.hpp"
+#include "future_watch.hpp"
 #include "later_calls.hpp"
 #include "member_uids.hpp"
 #include "node/common/runtime_gate.hpp"
@@ -35,12 +36,12 @@ public:
 
     /// The ask's number; nothing, and `asker` is left, when too many wait.
     std::optional<std::uint64_t> add_ask(const ActorAddress& to, const PublishedState& members,
-                                         Instant deadline, Asks::Asker& asker);
+                                         Instant deadline, Asks::Asker& asker, Asks::Kind kind);
     void fail_ask(std::uint64_t number, Error why);
     /// The loop's thread.
     void answer(std::uint64_t number, const ReceivedTell& tell, const Delivery::Port& port);
     /// As Asks::end_of, after the answers that have arrived. The thread of the node's loop.
-    void end_asks_to(const UniqueAddress& node, bool has_successor);
+    void end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end);
     /// Of a worker: takes the answers to its asks there.
     const std::shared_ptr<mail::Mailbox>& answers() const noexcept { return answers_; }
 
@@ -70,6 +71,7 @@ private:
     const std::size_t index_;
     const std::shared_ptr<mail::Inbox> inbox_;
     std::shared_ptr<mail::Mailbox> answers_; ///< set by make()
+    FutureWatch futures_;
     MemberUids uids_;
     Asks asks_;
     std::atomic<bool> is_stopped_{false};

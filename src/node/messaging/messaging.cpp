@@ -131,15 +131,15 @@ LoopMessaging& Messaging::loop_of(const Asks::Asker& asker, const Outlet* outlet
 }
 
 void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit,
-                    Asks::Asker asker, Send send) const {
+                    Asks::Asker asker, Send send, Asks::Kind kind) const {
     if (to.is_nobody())
         return asker->complete(Error{
             Errc::invalid_argument, "the target of the ask", "give it a path like \"/user/greeter\"", {}});
     Outlet* const outlet = sender_->outlet();
     LoopMessaging& loop = loop_of(asker, outlet);
     const bool runs = port_->node.gate->pass([&](net::Runtime& runtime) {
-        const auto number =
-            loop.add_ask(to, port_->published, runtime.monotonic_now() + within_setting_range(limit), asker);
+        const auto number = loop.add_ask(to, port_->published,
+                                         runtime.monotonic_now() + within_setting_range(limit), asker, kind);
         if (!number) {
             if (loop.is_stopped()) return asker->complete(this_node_stopped(to));
             return asker->complete(
@@ -167,8 +167,8 @@ void Messaging::on_answer(std::uint64_t number, const ReceivedTell& tell) const 
     loops()[loop]->answers()->put_from_loop(tell, port_->origin_of(tell));
 }
 
-void Messaging::end_asks_to(const UniqueAddress& node, bool has_successor) const {
-    for (const auto& loop : loops()) loop->end_asks_to(node, has_successor);
+void Messaging::end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end) const {
+    for (const auto& loop : loops()) loop->end_asks_to(node, has_successor, end);
 }
 
 // --- watches and timers

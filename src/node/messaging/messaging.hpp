@@ -35,7 +35,7 @@ public:
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) const;
     TellRoute route(const Address& to) const;
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asks::Asker asker,
-             Send send) const;
+             Send send, Asks::Kind kind = Asks::Kind::Plain) const;
     Registration watch(const ActorAddress& actor, std::function<void(ActorFate)> callback) const;
     /// On `loop`.
     Registration call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
@@ -55,7 +55,7 @@ public:
     void set_state(std::shared_ptr<const MembershipState> state) { port_->published.set(std::move(state)); }
     WatchService& watches() const noexcept { return *watches_; }
     /// As Asks::end_of.
-    void end_asks_to(const UniqueAddress& node, bool has_successor) const;
+    void end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end) const;
     /// Calls `done`, on any thread, when the workers have handled the tells that wait now, and have sent
     /// what they have gathered.
     void drain_workers(UniqueFunction<void()> done) const;

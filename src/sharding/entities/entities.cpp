@@ -225,6 +225,18 @@ Entities::StartAsk Entities::asks() const {
     return {impl_->services.current_executor(), impl_->shared_from_this()};
 }
 
+Entities::StartTell Entities::tells() const {
+    return {impl_->services.current_executor(), impl_->shared_from_this()};
+}
+
+void Entities::StartTell::start(std::string_view key, const Tell& message, std::chrono::milliseconds timeout,
+                                std::shared_ptr<detail::Completable<result<void>>> caller) const {
+    if (!impl->is_running)
+        return caller->complete(Error{Errc::closed, "entities " + impl->name, "they have been destroyed"});
+    const ShardGroup& group = *impl->group_address;
+    group.tells().start(group.shard_of(key), key, message, timeout, std::move(caller));
+}
+
 void Entities::StartAsk::start(std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
                                std::shared_ptr<detail::Completable<result<Answer>>> asker) const {
     if (!impl->is_running)

@@ -12,6 +12,8 @@ namespace {
 /// For call timeouts, paused senders, an expired lease and the gauge of buffered bytes. An idle group does
 /// not poll.
 constexpr std::chrono::milliseconds group_poll_interval{50};
+/// Hosts and proxies may start in any order within this time.
+constexpr std::chrono::seconds unhosted_warning_after{5};
 
 /// An observer that a third member accuses is no witness. So the last words of a dead one do not count, and
 /// two members with a broken link between them are both accused.
@@ -61,7 +63,7 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
     const auto on_stray = input([](Impl& self, NodeId sender, Shard shard, sharding::Stamp stamp) {
         if (self.core_) self.core_->on_stray(sender, shard, stamp);
     });
-    router_.emplace(node, options_, message_path_, instance_, wake_later);
+    router_.emplace(node, options_, message_path_, instance_, extras_.asks_follow_keys, wake_later);
     hosting_ = std::make_unique<sharding::Hosting>(
         node_, options_, message_path_, is_host() ? *std::move(host) : ShardHost{}, lease_,
         sharding::HostListener{on_handled, on_stray, on_returned, wake_later}, extras_.watches_keys);
@@ -139,6 +141,7 @@ void ShardGroup::Impl::tend() {
     Instant due = core_ ? core_->tend(time) : Instant::max();
     due = std::min(due, router_->tend(time));
     due = std::min(due, tend_leave(time));
+    due = std::min(due, warn_if_unhosted(time));
     if (calls_ > 0 || lacks_lease_ || hosting_->needs_poll() || router_->buffered_bytes() > 0)
         due = std::min(due, polled_at_ + group_poll_interval);
     publish_status();
@@ -152,6 +155,22 @@ void ShardGroup::Impl::poll(Instant now) {
     const Duration elapsed =
         std::min<Duration>(now - std::exchange(polled_at_, now), 2 * group_poll_interval);
     for (const Shard shard : hosting_->poll(elapsed)) core_->on_overdue(shard, now);
+}
+
+/// Catches a misspelt name, or a role that no member has. Returns when it is due.
+Instant ShardGroup::Impl::warn_if_unhosted(Instant now) {
+    if (!may_be_unhosted_ || !core_ || !core_->knows_participants()) return Instant::max();
+    may_be_unhosted_ = !is_host() && !core_->has_host();
+    if (!may_be_unhosted_) return Instant::max();
+    unhosted_warning_at_ = std::min(unhosted_warning_at_, now + unhosted_warning_after);
+    if (now < unhosted_warning_at_) return unhosted_warning_at_;
+    may_be_unhosted_ = false;
+    LogFields fields{{"group", options_.name}};
+    if (!options_.role.empty()) fields.push_back({"role", options_.role});
+    fields.push_back(
+        {"advice", "no member of this data center hosts it, so messages wait; check the name and the role"});
+    node_.log(LogLevel::Warning, "sharding.group.unhosted", std::move(fields));
+    return Instant::max();
 }
 
 void ShardGroup::Impl::set_timer(Instant due) {

@@ -71,6 +71,7 @@ private:
     void wake();
     void tend();
     void poll(Instant now);
+    Instant warn_if_unhosted(Instant now);
     void set_timer(Instant due);
     void update_members();
     void on_control(const Delivery& delivery);
@@ -143,6 +144,8 @@ private:
     Instant polled_at_{};
     std::size_t calls_ = 0; ///< of begin and end that have not returned
     bool lacks_lease_ = false;
+    bool may_be_unhosted_ = true; ///< until a host is known, or the warning is logged
+    Instant unhosted_warning_at_ = Instant::max();
     std::int64_t running_ = 0;
     std::int64_t gauged_running_ = 0;
     std::int64_t gauged_bytes_ = 0;

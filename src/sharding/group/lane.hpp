@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Lane: the way of routed messages to one participant.
+#include "node/messaging/messaging.hpp"
 #include "sent_ask.hpp"
 
 namespace muster::sharding {
@@ -16,7 +17,7 @@ struct Lane {
                           .sender_path = ask ? std::nullopt : tell.sender_path, // an ask gets its own
                           .trace_context = tell.trace_context};
         if (!ask) return route.tell(routed);
-        node.ask(target, routed, timeout, ask);
+        node.messaging().ask(target, routed, timeout, ask, Messaging::Send::AtOnce, ask->kind());
         return ask->finish_sending() ? TellResult::Queued : TellResult::Full;
     }
 

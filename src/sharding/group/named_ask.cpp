@@ -1,26 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "named_ask.hpp"
 
-#include <fmt/format.h>
+#include "message_subject.hpp"
 
 namespace muster::sharding {
-namespace {
-
-constexpr std::size_t key_bytes_shown = 64;
-
-/// Keys are any bytes, and errors end up in terminals and logs.
-std::string quoted_key(std::string_view key) {
-    std::string text = "\"";
-    for (const char byte : key.substr(0, key_bytes_shown)) {
-        if (byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\')
-            text += byte;
-        else
-            text += fmt::format("\\x{:02x}", static_cast<unsigned char>(byte));
-    }
-    return text + (key.size() > key_bytes_shown ? "\"..." : "\"");
-}
-
-} // namespace
 
 NamedAsk::NamedAsk(const std::shared_ptr<ShardGroup::Impl>& group, std::size_t shard, std::string_view key,
                    NodeServices::Asker asker)
@@ -43,8 +26,8 @@ void NamedAsk::note_failure(result<Answer>& answer) const {
     Error error = std::move(answer).error();
     // The subject of an ask that was sent is the group's path on the owner.
     const auto target = ActorAddress::parse(error.subject);
-    error.subject = fmt::format("{}shard {} of {}{}", key_.empty() ? "" : "key " + quoted_key(key_) + " in ",
-                                shard_, name_, target ? " on " + target->node().host_port() : "");
+    error.subject =
+        message_subject(name_, shard_, key_) + (target ? " on " + target->node().host_port() : "");
     answer = std::move(error);
 }
 

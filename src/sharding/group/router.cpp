@@ -23,6 +23,7 @@ constexpr std::size_t bytes_per_receipt_max = std::size_t{64} << 10;
 constexpr std::size_t buffer_share_min = std::size_t{16} << 10;
 /// The size of a smaller message is left to the transport to check.
 constexpr std::size_t unchecked_bytes_max = std::size_t{16} << 10;
+constexpr const char* refused_backlog = "sharding.messages.refused.backlog";
 
 } // namespace
 
@@ -39,11 +40,13 @@ std::size_t Router::bytes_of(std::string_view key, const Tell& tell) noexcept {
 }
 
 Router::Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
-               std::uint64_t instance, std::function<void()> wake)
+               std::uint64_t instance, bool asks_follow_keys, std::function<void()> wake)
     : node_(node), name_(options.name), path_(std::move(path)), buffer_bytes_max_(options.buffer_bytes_max),
       tell_bytes_max_(tell_bytes_max_of(node)),
       receipt_bytes_(std::min(bytes_per_receipt_max, unconfirmed_bytes_max / 4 / options.count)),
-      first_sequence_(instance << sequence_bits), wake_(std::move(wake)), paths_(options.count) {}
+      first_sequence_(instance << sequence_bits),
+      ask_kind_(asks_follow_keys ? Asks::Kind::Movable : Asks::Kind::Plain), wake_(std::move(wake)),
+      paths_(options.count) {}
 
 Error Router::error_of(std::size_t shard, Errc code, std::string advice) const {
     return {code, "shard " + std::to_string(shard) + " of " + name_, std::move(advice)};
@@ -55,54 +58,74 @@ TellResult Router::tell(std::size_t shard, std::string_view key, const Tell& mes
     return submit(static_cast<Shard>(shard), {key, message, nullptr, {}, Instant::max()});
 }
 
+result<void> Router::check(std::size_t shard, std::string_view key) const {
+    if (shard >= paths_.size())
+        return error_of(shard, Errc::invalid_argument,
+                        "the group has " + std::to_string(paths_.size()) + " shards");
+    if (key.size() > ShardGroup::key_bytes_max)
+        return error_of(shard, Errc::too_large,
+                        "the key has " + std::to_string(key.size()) + " bytes; use at most " +
+                            std::to_string(ShardGroup::key_bytes_max));
+    return {};
+}
+
+Error Router::refusal_of(std::size_t shard, TellResult told) const {
+    if (told == TellResult::Full)
+        return error_of(shard, Errc::limit_reached, "too many messages wait for its owner");
+    if (told == TellResult::TooLarge)
+        return error_of(shard, Errc::too_large, "raise tell-bytes-max or send less");
+    const std::scoped_lock lock{mutex_};
+    return closed_by_.value_or(error_of(shard, Errc::closed, "this node has stopped"));
+}
+
 void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
                  std::chrono::milliseconds timeout, const Asker& asker) {
-    const auto fail = [&](Errc code, std::string advice) {
-        asker->complete(error_of(shard, code, std::move(advice)));
-    };
-    if (shard >= paths_.size())
-        return fail(Errc::invalid_argument, "the group has " + std::to_string(paths_.size()) + " shards");
-    if (key.size() > ShardGroup::key_bytes_max)
-        return fail(Errc::too_large, "the key has " + std::to_string(key.size()) + " bytes; use at most " +
-                                         std::to_string(ShardGroup::key_bytes_max));
+    if (auto ok = check(shard, key); !ok) return asker->complete(std::move(ok).error());
     const auto limit = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
     Instant now{};
     node_.with_runtime([&now](net::Runtime& runtime) { now = runtime.monotonic_now(); });
     const TellResult told = submit(static_cast<Shard>(shard), {key, question, asker, now, now + limit});
-    if (told == TellResult::Queued) return;
-    if (told == TellResult::Full) return fail(Errc::limit_reached, "too many messages wait for its owner");
-    if (told == TellResult::TooLarge) return fail(Errc::too_large, "raise tell-bytes-max or send less");
-    std::unique_lock lock{mutex_};
-    Error why = closed_by_.value_or(error_of(shard, Errc::closed, "this node has stopped"));
-    lock.unlock();
-    asker->complete(std::move(why));
+    if (told != TellResult::Queued) asker->complete(refusal_of(shard, told));
 }
 
 TellResult Router::submit(Shard shard, const Outgoing& out) {
-    const auto refuse_size = [this] {
-        node_.count("transport.tells.refused.too_large");
-        return TellResult::TooLarge;
-    };
-    const bool is_large = content_bytes(out.tell) > unchecked_bytes_max ||
-                          out.tell.trace_context.size() > trace_context_bytes_max;
-    if (is_large && is_too_large(out)) return refuse_size();
+    Placed placed{TellResult::TooLarge, refused_too_large};
+    if (!is_clearly_too_large(out)) [[likely]] {
+        const std::scoped_lock lock{mutex_of(shard)};
+        if (is_closed_) return TellResult::NoRoute;
+        Path& path = used_path(shard);
+        placed =
+            path.traffic->tells.empty() ? place(shard, path, out) : Placed{TellResult::Full, refused_backlog};
+    }
+    if (placed.counter) node_.count(placed.counter);
+    return placed.told;
+}
 
-    const std::scoped_lock lock{mutex_of(shard)};
-    if (is_closed_) return TellResult::NoRoute;
+Router::Path& Router::used_path(Shard shard) {
     Path& path = paths_[shard];
     if (!path.traffic) path.traffic = std::make_unique<Traffic>(first_sequence_);
+    return path;
+}
+
+Router::Placed Router::place(Shard shard, Path& path, const Outgoing& out) {
     if (const Peer* const next = path.next(); next && path.traffic->buffer.empty()) [[likely]] {
-        if (has_room(path)) [[likely]]
-            return next->lane.is_congested ? TellResult::Full : send(shard, path, out);
-        if (!path.by_rounds && !path.traffic->is_paused) {
-            node_.count("sharding.messages.refused.backlog");
-            return TellResult::Full;
+        if (has_room(path)) [[likely]] {
+            const TellResult told = next->lane.is_congested ? TellResult::Full : send(shard, path, out);
+            return {told, nullptr, told == TellResult::Full};
         }
+        if (!path.by_rounds && !path.traffic->is_paused) return {TellResult::Full, refused_backlog};
     }
     Instant now{};
     if (!node_.with_runtime([&now](net::Runtime& runtime) { now = runtime.monotonic_now(); }))
-        return TellResult::NoRoute;
-    return is_too_large(out) ? refuse_size() : buffer(shard, *path.traffic, out, now);
+        return {TellResult::NoRoute};
+    if (is_too_large(out)) return {TellResult::TooLarge, refused_too_large};
+    return buffer(shard, *path.traffic, out, now);
+}
+
+bool Router::is_clearly_too_large(const Outgoing& out) const noexcept {
+    const bool is_large = content_bytes(out.tell) > unchecked_bytes_max ||
+                          out.tell.trace_context.size() > trace_context_bytes_max;
+    return is_large && is_too_large(out);
 }
 
 /// Whether the transport would refuse it for every owner.
@@ -128,7 +151,7 @@ bool Router::has_room(const Path& path) const noexcept {
 }
 
 TellResult Router::send(Shard shard, Path& path, const Outgoing& out) {
-    const auto ask = out.asker ? std::make_shared<SentAsk>(out.asker, out.deadline) : nullptr;
+    const auto ask = out.asker ? std::make_shared<SentAsk>(out.asker, out.deadline, ask_kind_) : nullptr;
     const auto timeout = ask ? std::chrono::ceil<std::chrono::milliseconds>(out.deadline - out.now)
                              : std::chrono::milliseconds{};
     Envelope envelope{.shard = shard, .key = out.key, .payload = out.tell.payload};
@@ -159,19 +182,17 @@ void Router::recharge(Traffic& traffic) noexcept {
 }
 
 /// A shard's buffer grows only while it is smaller than the free rest, so it leaves room for the others.
-TellResult Router::buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now) {
+Router::Placed Router::buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now) {
     const std::size_t bytes = bytes_of(out.key, out.tell);
     const std::size_t all = buffered_bytes_ + bytes;
     const bool has_share =
         paths_.size() == 1 || traffic.buffer.empty() ||
         traffic.buffer_bytes + bytes <= std::max(buffer_share_min, buffer_bytes_max_ - all);
-    if (all > buffer_bytes_max_ || !has_share || now >= traffic.closes_at) {
-        node_.count("sharding.messages.refused.full");
-        return TellResult::Full;
-    }
+    if (all > buffer_bytes_max_ || !has_share || now >= traffic.closes_at)
+        return {TellResult::Full, "sharding.messages.refused.full"};
     note_busy(shard, traffic); // first, because the loop forgets the deadlines while no shard is busy
     note_buffered(traffic, traffic.buffer.emplace_back(out));
-    return TellResult::Queued;
+    return {};
 }
 
 void Router::note_buffered(Traffic& traffic, const Waiting& waiting) {
@@ -216,6 +237,7 @@ void Router::close(Error why) {
     if (is_closed_.exchange(true)) return;
     // A message that another thread is submitting is in busy_ afterwards.
     for (const Stripe& stripe : stripes_) const std::scoped_lock submitted{stripe.mutex};
+    fail_tells();
 }
 
 std::size_t Router::drop_buffered() {

@@ -15,19 +15,24 @@ namespace muster::sharding {
 class Router {
 public:
     using Asker = NodeServices::Asker;
+    using Caller = std::shared_ptr<detail::Completable<result<void>>>;
+    /// Of the tells that wait for room, with their overhead. Beyond it async_tell fails.
+    static constexpr std::size_t waiting_bytes_max = std::size_t{64} << 20;
     /// The most unconfirmed messages to one shard. From either limit on, tell() answers Full.
     static constexpr std::size_t window_messages = 4096;
     static constexpr std::size_t window_bytes = std::size_t{8} << 20;
 
     /// `wake` asks for a call of tend(), from any thread.
     Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options, std::string path,
-           std::uint64_t instance, std::function<void()> wake);
+           std::uint64_t instance, bool asks_follow_keys, std::function<void()> wake);
 
     // Any thread.
     TellResult tell(std::size_t shard, std::string_view key, const Tell& message);
     void ask(std::size_t shard, std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
              const Asker& asker);
-    /// Refuses further messages; asks fail with `why`. The first call counts.
+    void tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
+                        std::chrono::milliseconds timeout, Caller caller);
+    /// Refuses further messages; asks and waiting tells fail with `why`. The first call counts.
     void close(Error why);
     /// After close(). Also forgets the unconfirmed messages. Returns how many buffered ones were dropped.
     std::size_t drop_buffered();
@@ -40,7 +45,7 @@ public:
     void remove_host(NodeId node);
     void redirect(Shard shard, const Redirection& to);
     bool confirm(const Receipt& receipt);
-    /// Sends buffered messages and probes, and times out buffered asks. Returns when it is due.
+    /// Sends buffered messages, waiting tells and probes, and times out what waits. Returns when it is due.
     Instant tend(Instant now);
     /// After close(): whether the owners have handled all messages, or with `only_routed` those whose shard
     /// has an owner. Poll it.
@@ -73,10 +78,18 @@ private:
         Asker asker;
         Instant deadline;
     };
-    /// Of a shard that has had messages. The buffered ones are younger than the unconfirmed ones.
+    /// An async_tell that waits for room. Unlike a buffered message, it has not been accepted.
+    struct WaitingTell {
+        WaitingTell(const Outgoing& out, Caller waits) : message(out), caller(std::move(waits)) {}
+        Waiting message;
+        Caller caller;
+    };
+    using WaitingTells = std::list<WaitingTell>;
+    /// Of a shard that has had messages. Its unconfirmed ones are the oldest, then come the buffered ones,
+    /// and then the waiting tells.
     struct Traffic {
         explicit Traffic(std::uint64_t first_sequence) noexcept : sent(first_sequence) {}
-        bool is_empty() const noexcept { return sent.size() == 0 && buffer.empty(); }
+        bool is_empty() const noexcept { return sent.size() == 0 && buffer.empty() && tells.empty(); }
 
         Unconfirmed sent;
         std::size_t unasked_messages = 0; ///< since the last that asked for a receipt
@@ -89,6 +102,8 @@ private:
         std::list<Waiting> buffer;
         std::size_t buffer_bytes = 0;
         Instant closes_at = Instant::max(); ///< of a buffer that waits for room
+        WaitingTells tells;
+        std::size_t tells_bytes = 0;
     };
     struct Path {
         /// Where new messages go.
@@ -104,11 +119,22 @@ private:
         mutable std::mutex mutex;
     };
     enum class Flushed : std::uint8_t { All, UntilWindow, UntilLane };
+    /// What became of a message.
+    struct Placed {
+        TellResult told = TellResult::Queued;
+        const char* counter = nullptr; ///< of a refusal, unless the transport has counted it
+        bool is_lane_full = false;
+    };
+    static constexpr const char* refused_too_large = "transport.tells.refused.too_large";
 
     std::mutex& mutex_of(std::size_t shard) const noexcept { return stripes_[shard % stripes_.size()].mutex; }
     Error error_of(std::size_t shard, Errc code, std::string advice) const;
+    /// Errors for a shard or a key outside its range.
+    result<void> check(std::size_t shard, std::string_view key) const;
+    Error refusal_of(std::size_t shard, TellResult told) const;
     TellResult submit(Shard shard, const Outgoing& out);
     bool is_too_large(const Outgoing& out) const noexcept;
+    bool is_clearly_too_large(const Outgoing& out) const noexcept;
     static std::size_t bytes_of(std::string_view key, const Tell& tell) noexcept;
     Peer* resolve(NodeId node);
     std::vector<Shard> busy_shards() const;
@@ -117,10 +143,26 @@ private:
     void expire(Instant now);
     void scan();
 
+    // Waiting tells (router_tells.cpp). Their callers are completed without a lock.
+    void fail_tell(std::size_t shard, std::string_view key, const Caller& caller, Error error) const;
+    Error no_room(Shard shard) const;
+    std::vector<Shard> waiting_shards() const;
+    /// Says whether some were left for the next loop iteration.
+    bool admit_all(Instant now);
+    bool admit(Shard shard, Instant now, std::size_t budget);
+    /// Drops those that have timed out or were cancelled. Returns the next deadline.
+    Instant expire_tells(Instant now);
+    void fail_tells();
+    // The shard's mutex is held for these two. enlist() takes `caller`, unless too many tells wait.
+    bool enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller);
+    void delist(Shard shard, Traffic& traffic, WaitingTells::iterator tell, WaitingTells& to);
+
     // The shard's mutex is held.
+    Path& used_path(Shard shard);
+    Placed place(Shard shard, Path& path, const Outgoing& out);
     bool has_room(const Path& path) const noexcept;
     TellResult send(Shard shard, Path& path, const Outgoing& out);
-    TellResult buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now);
+    Placed buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now);
     void note_buffered(Traffic& traffic, const Waiting& waiting);
     void release(Traffic& traffic, const Waiting& waiting) noexcept;
     void note_busy(Shard shard, Traffic& traffic);
@@ -138,16 +180,19 @@ private:
     const std::size_t tell_bytes_max_; ///< of this node; an owner may have a lower one
     const std::size_t receipt_bytes_;  ///< a receipt is asked for after so many
     const std::uint64_t first_sequence_;
+    const Asks::Kind ask_kind_;
     const std::function<void()> wake_;
     std::atomic<bool> is_closed_{false};
     std::atomic<std::size_t> buffered_bytes_{0};
+    std::atomic<std::size_t> waiting_bytes_{0};
     std::atomic<std::size_t> unconfirmed_bytes_{0}; ///< updated with each receipt and request for one
 
     std::array<Stripe, 32> stripes_;
     std::vector<Path> paths_; ///< each under mutex_of() its shard
 
-    mutable std::mutex mutex_; ///< of the next three; taken after a shard's
+    mutable std::mutex mutex_; ///< of the next four; taken after a shard's
     std::set<Shard> busy_;     ///< includes all that have buffered or unconfirmed messages
+    std::set<Shard> waiting_;  ///< those that have waiting tells
     Instant next_deadline_ = Instant::max();
     std::optional<Error> closed_by_;
 

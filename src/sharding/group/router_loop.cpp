@@ -168,7 +168,7 @@ void Router::expire(Instant now) {
     lock.unlock();
     expire_not_before_ = now + expiry_interval_min;
     std::vector<std::pair<Shard, Asker>> expired;
-    Instant next = Instant::max();
+    Instant next = expire_tells(now);
     for (const Shard shard : busy_shards()) {
         const std::scoped_lock shard_lock{mutex_of(shard)};
         Traffic& traffic = *paths_[shard].traffic;
@@ -224,13 +224,16 @@ void Router::scan() {
 Instant Router::tend(Instant now) {
     expire(now);
     flush_all(now);
+    const bool admits_more = admit_all(now);
     if (now >= scan_at_) {
         scan_at_ = Instant::max();
+        expire_tells(now); // frees the room of cancelled ones
         scan();
     }
     const std::scoped_lock lock{mutex_};
     if (busy_.empty()) next_deadline_ = Instant::max();
     if (!busy_.empty()) scan_at_ = std::min(scan_at_, now + scan_interval);
+    if (admits_more) return now;
     if (!congested_.empty()) return now + congestion_retry_after;
     if (!flushing_.empty()) return now;
     return std::min(scan_at_, std::max(next_deadline_, expire_not_before_));

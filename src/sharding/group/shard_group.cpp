@@ -129,4 +129,16 @@ void ShardGroup::StartAsk::start(std::size_t shard, std::string_view key, const 
                        std::make_shared<sharding::NamedAsk>(impl, shard, key, std::move(asker)));
 }
 
+ShardGroup::StartTell ShardGroup::tells() const {
+    if (!impl_) return {boost::asio::system_executor{}, nullptr};
+    return {impl_->node().current_executor(), impl_};
+}
+
+void ShardGroup::StartTell::start(std::size_t shard, std::string_view key, const Tell& message,
+                                  std::chrono::milliseconds timeout,
+                                  std::shared_ptr<detail::Completable<result<void>>> caller) const {
+    if (!impl) return caller->complete(Error{Errc::closed, "shard group", "it was moved from"});
+    impl->router().tell_when_room(shard, key, message, timeout, std::move(caller));
+}
+
 } // namespace muster

@@ -57,6 +57,9 @@ public:
     /// and for a while if another member does, since that may be about to leave as well.
     bool expects_owners(Instant now) const;
     bool has_accused_host() const;
+    /// Whether every member has said if it takes part.
+    bool knows_participants() const noexcept { return roster_.is_ready(); }
+    bool has_host() const { return !roster_.hosts().empty(); }
     /// After halt(): whether every other member was leaving too.
     bool has_stopped_with_cluster() const noexcept { return is_halted_ && !was_cut_short_; }
     /// After halt(), when the node waits no longer: what the leave has lost, if anything.

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The Router's tells that wait for room. Whatever frees room ends in tend(), which admits them: a receipt, a
+/// new owner, or a buffer that was flushed.
+#include "base/setting_limits.hpp"
+#include "message_subject.hpp"
+#include "router.hpp"
+#include <algorithm>
+#include <muster/net/runtime.hpp>
+
+namespace muster::sharding {
+namespace {
+
+/// Per loop iteration. The shards share it equally, but each gets at least admitted_per_shard_min.
+constexpr std::size_t admitted_tells_max = 4096;
+constexpr std::size_t admitted_per_shard_min = 16;
+
+} // namespace
+
+void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
+                            std::chrono::milliseconds timeout, Caller caller) {
+    if (auto ok = check(shard, key); !ok) return fail_tell(shard, key, caller, std::move(ok).error());
+    const Asker none;
+    Outgoing out{key, message, none, {}, Instant::max()};
+    const Placed too_large{TellResult::TooLarge, refused_too_large};
+    const auto attempt = [&](Shard number) -> std::optional<Placed> {
+        if (is_clearly_too_large(out)) return too_large;
+        const std::scoped_lock lock{mutex_of(number)};
+        if (is_closed_) return Placed{TellResult::NoRoute};
+        Path& path = used_path(number);
+        if (path.traffic->tells.empty()) [[likely]] {
+            if (const Placed placed = place(number, path, out); placed.told != TellResult::Full)
+                return placed;
+        }
+        if (is_too_large(out)) return too_large;
+        if (!node_.with_runtime([&out](net::Runtime& runtime) { out.now = runtime.monotonic_now(); }))
+            return Placed{TellResult::NoRoute};
+        out.deadline = out.now + std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
+        if (enlist(number, *path.traffic, out, caller)) return std::nullopt;
+        return Placed{TellResult::Full};
+    };
+    const std::optional<Placed> placed = attempt(static_cast<Shard>(shard));
+    if (!placed) return node_.count("sharding.tells.waited");
+    if (placed->told == TellResult::Queued) return caller->complete({});
+    if (placed->counter) node_.count(placed->counter);
+    fail_tell(shard, key, caller, refusal_of(shard, placed->told));
+}
+
+void Router::fail_tell(std::size_t shard, std::string_view key, const Caller& caller, Error error) const {
+    if (caller->is_over()) return;
+    node_.count("sharding.tells.failed");
+    error.subject = message_subject(name_, shard, key);
+    caller->complete(std::move(error));
+}
+
+/// As with the buffer, a shard takes no more than it leaves for the others.
+bool Router::enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& caller) {
+    const std::size_t bytes = bytes_of(out.key, out.tell);
+    const std::size_t all = waiting_bytes_ + bytes;
+    const std::size_t share = paths_.size() == 1 || traffic.tells.empty() ? 0 : traffic.tells_bytes + bytes;
+    if (all > bytes && all + share > waiting_bytes_max) return false; // a single tell may have any size
+    note_busy(shard, traffic); // first, because the loop forgets the deadlines while no shard is busy
+    traffic.tells.emplace_back(out, std::move(caller));
+    traffic.tells_bytes += bytes;
+    waiting_bytes_ += bytes;
+    std::unique_lock lock{mutex_};
+    const bool wakes = waiting_.insert(shard).second || out.deadline < next_deadline_;
+    next_deadline_ = std::min(next_deadline_, out.deadline);
+    lock.unlock();
+    if (wakes) wake_();
+    return true;
+}
+
+void Router::delist(Shard shard, Traffic& traffic, WaitingTells::iterator tell, WaitingTells& to) {
+    const std::size_t bytes = bytes_of(tell->message.key, tell->message.tell.view());
+    traffic.tells_bytes -= bytes;
+    waiting_bytes_ -= bytes;
+    to.splice(to.end(), traffic.tells, tell);
+    if (!traffic.tells.empty()) return;
+    const std::scoped_lock lock{mutex_};
+    waiting_.erase(shard);
+}
+
+std::vector<Shard> Router::waiting_shards() const {
+    const std::scoped_lock lock{mutex_};
+    return {waiting_.begin(), waiting_.end()};
+}
+
+bool Router::admit_all(Instant now) {
+    const std::vector<Shard> shards = waiting_shards();
+    bool has_more = false;
+    for (const Shard shard : shards)
+        has_more |= admit(shard, now, std::max(admitted_per_shard_min, admitted_tells_max / shards.size()));
+    return has_more;
+}
+
+bool Router::admit(Shard shard, Instant now, std::size_t budget) {
+    WaitingTells ended;
+    std::vector<Placed> outcomes; // Full: it has timed out, or was cancelled
+    {
+        const std::scoped_lock lock{mutex_of(shard)};
+        Path& path = paths_[shard];
+        Traffic& traffic = *path.traffic;
+        while (!is_closed_ && !traffic.tells.empty() && ended.size() < budget) {
+            const WaitingTell& next = traffic.tells.front();
+            Placed placed{TellResult::Full};
+            if (!next.caller->is_over() && next.message.deadline > now) {
+                const Outgoing out{next.message.key, next.message.tell.view(), nullptr, now, Instant::max()};
+                placed = place(shard, path, out);
+                if (placed.is_lane_full) { // only buffers get their share of a congested lane
+                    placed = buffer(shard, traffic, out, now);
+                    if (placed.told == TellResult::Queued) flushing_.insert(shard);
+                }
+                if (placed.told == TellResult::Full) break;
+            }
+            outcomes.push_back(placed);
+            delist(shard, traffic, traffic.tells.begin(), ended);
+        }
+    }
+    auto outcome = outcomes.begin();
+    for (const WaitingTell& tell : ended) {
+        const Placed& placed = *outcome++;
+        if (placed.counter) node_.count(placed.counter);
+        if (placed.told == TellResult::Queued)
+            tell.caller->complete({});
+        else
+            fail_tell(shard, tell.message.key, tell.caller,
+                      placed.told == TellResult::Full ? no_room(shard) : refusal_of(shard, placed.told));
+    }
+    return ended.size() == budget;
+}
+
+Error Router::no_room(Shard shard) const {
+    const std::scoped_lock lock{mutex_of(shard)};
+    return error_of(shard, Errc::timed_out,
+                    paths_[shard].next()
+                        ? "its owner had no room before the timeout, so the tell was not sent"
+                        : "it had no running owner and the buffer was full, so the tell was not sent");
+}
+
+Instant Router::expire_tells(Instant now) {
+    Instant next = Instant::max();
+    for (const Shard shard : waiting_shards()) {
+        WaitingTells ended;
+        {
+            const std::scoped_lock lock{mutex_of(shard)};
+            Traffic& traffic = *paths_[shard].traffic;
+            for (auto at = traffic.tells.begin(); at != traffic.tells.end();) {
+                const auto tell = at++;
+                if (tell->message.deadline <= now || tell->caller->is_over())
+                    delist(shard, traffic, tell, ended);
+                else
+                    next = std::min(next, tell->message.deadline);
+            }
+        }
+        for (const WaitingTell& tell : ended) fail_tell(shard, tell.message.key, tell.caller, no_room(shard));
+    }
+    return next;
+}
+
+void Router::fail_tells() {
+    for (const Shard shard : waiting_shards()) {
+        WaitingTells ended;
+        {
+            const std::scoped_lock lock{mutex_of(shard)};
+            Traffic& traffic = *paths_[shard].traffic;
+            while (!traffic.tells.empty()) delist(shard, traffic, traffic.tells.begin(), ended);
+        }
+        for (const WaitingTell& tell : ended)
+            fail_tell(shard, tell.message.key, tell.caller, refusal_of(shard, TellResult::NoRoute));
+    }
+}
+
+} // namespace muster::sharding
