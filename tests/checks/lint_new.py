@@ -116,6 +116,8 @@ def main():
         print(f'not run: lint (the git history lacks {options.baseline}; use a full clone)')
         return 0
     files = files or added_files(root, options.baseline)
+    # It includes what protoc generates, so the stage protobuf lints it.
+    files = [file for file in files if file != root / 'tests/protobuf/protobuf_test.cpp']
     for peer in unbuilt_peers(root, options.build.resolve(), files):
         print(f'not run: clang-tidy {peer.relative_to(root)} (its library is missing; run src/tools/setup peers)')
         files.remove(peer)

@@ -61,7 +61,7 @@ class Stages(unittest.TestCase):
     def test_each_tier_installs_only_its_groups(self):
         self.assertIn('groups: unit.', self.output('--only', 'setup'))
         self.assertIn('groups: test.', self.output('--ci', '--only', 'setup'))
-        self.assertIn('groups: test bench docs roots.', self.output('--ci', '--full', '--only', 'setup'))
+        self.assertIn('groups: test bench docs roots protobuf.', self.output('--ci', '--full', '--only', 'setup'))
 
     def test_released_stage_names_remain(self):
         released = ('setup checks headers sanitizers worlds fuzz release bench simulation symbols consumer threads '

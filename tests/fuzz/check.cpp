@@ -10,6 +10,7 @@
 #include <muster/wire/archive.hpp>
 #include <muster/wire/envelope.hpp>
 #include <muster/wire/frame.hpp>
+#include <muster/wire/serializer.hpp>
 
 namespace muster::wire::fuzz {
 namespace {
@@ -97,6 +98,26 @@ void check_extensions(const std::vector<std::byte>& extensions) {
     check(is_elsewhere(extensions));
 }
 
+std::vector<std::byte> evolving_bytes(const Everything& value) {
+    PayloadSink sink;
+    MUSTER_ENSURE(Serializer<Everything>::encode(value, sink).has_value(), "what was decoded can be encoded");
+    const Slice encoded = sink.finish();
+    return {encoded.bytes().begin(), encoded.bytes().end()};
+}
+
+void check_evolving(std::span<const std::byte> bytes) {
+    Everything value;
+    if (const auto done = Serializer<Everything>::decode(value, bytes); !done) {
+        MUSTER_ENSURE(!done.error().subject.empty(), "an error names its subject");
+        return;
+    }
+    const auto encoded = evolving_bytes(value);
+    Everything again;
+    MUSTER_ENSURE(Serializer<Everything>::decode(again, encoded).has_value() &&
+                      evolving_bytes(again) == encoded,
+                  "encoding is a fixed point");
+}
+
 } // namespace
 
 void check_frame_body(std::span<const std::byte> body) {
@@ -122,6 +143,7 @@ void check_frame_body(std::span<const std::byte> body) {
 }
 
 void check_archive(std::span<const std::byte> bytes) {
+    check_evolving(bytes);
     const auto value = decode<Everything>(bytes);
     if (!value) {
         MUSTER_ENSURE(!value.error().subject.empty(), "an error names its subject");
@@ -158,6 +180,10 @@ std::vector<std::byte> sample_archive() {
     const auto encoded = encode(all);
     MUSTER_ENSURE(encoded.has_value(), "the sample can be encoded");
     return {encoded->bytes().begin(), encoded->bytes().end()};
+}
+
+std::vector<std::byte> sample_evolving_archive() {
+    return evolving_bytes(decode<Everything>(sample_archive()).value());
 }
 
 } // namespace muster::wire::fuzz

@@ -185,7 +185,7 @@ int main(int argc, char** argv) {
               texts({"listen = 'a:1'\nseed = ['a:1', \"b\\u00e9:2\"]\n[management]\nwrites = true\n",
                      "stabel-after = \"\"\"\n2s\"\"\" # no\n", "seed.a.b = {c = 1979-05-27T07:32:00Z}\n"}));
 
-        const std::vector<Bytes> archives{fuzz::sample_archive()};
+        const std::vector<Bytes> archives{fuzz::sample_archive(), fuzz::sample_evolving_archive()};
         write(out / "fuzz_archive", archives);
     } catch (const std::exception& problem) {
         std::cerr << "fuzz_seeds: " << problem.what() << '\n';

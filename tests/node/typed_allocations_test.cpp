@@ -30,6 +30,8 @@ struct Payment {
 class TypedAllocations : public testing::Test {
 protected:
     static constexpr std::uint64_t round_trips = 20;
+    /// Under ASan every received value is new. A Payment then takes three allocations, and a number one.
+    static constexpr std::uint64_t new_values = detail::has_address_sanitizer ? round_trips : 0;
 
     void SetUp() override {
         net::RuntimeOptions options;
@@ -81,7 +83,7 @@ TEST_F(TypedAllocations, AreNoneForATellAndItsReply) {
     const auto replies =
         client->receive<std::uint64_t>("/user/client", [&](std::uint64_t) { on_reply(); }).value();
     send = [&] { client->tell(to, payment, sender).value(); };
-    EXPECT_LE(least(1), 1U);
+    EXPECT_LE(least(4 * new_values + 1), 4 * new_values + 1);
 }
 
 TEST_F(TypedAllocations, AreNoneForEncodingALargeValue) {
@@ -106,7 +108,22 @@ TEST_F(TypedAllocations, AreOneForAnAskWithACallback) {
             on_reply();
         });
     };
-    EXPECT_LE(least(round_trips + 1), round_trips + 1);
+    const std::uint64_t expected = round_trips + 3 * new_values + 1;
+    EXPECT_LE(least(expected), expected);
+}
+
+TEST(SerializerAllocations, AreNoneForAFlatStruct) {
+    wire::PayloadSink sink;
+    sink.append(1); // takes the sink's buffer
+    sink.truncate(0);
+    const Payment sent{1250, "rent", {}};
+    Payment received;
+    const std::uint64_t before = bench::allocations();
+    Serializer<Payment>::encode(sent, sink).value();
+    const Slice payload = sink.finish();
+    Serializer<Payment>::decode(received, payload.bytes()).value();
+    EXPECT_EQ(bench::allocations(), before);
+    EXPECT_EQ(received.note, "rent");
 }
 
 TEST(DispatchAllocations, AreNoneForPathsThatNeverRepeat) {

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /// TypedNode: several types on a path, trace contexts and reused memory. Also async_tell to an ActorAddress.
+#include "../wire/evolving_types.hpp"
 #include "node_pair.hpp"
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/deferred.hpp>
 #include <gmock/gmock.h>
+#ifdef MUSTER_ADDRESS_SANITIZER
+#include <sanitizer/asan_interface.h>
+#endif
 
 namespace muster::test {
 namespace {
@@ -99,6 +103,46 @@ TEST_F(TypedTells, AValueHoldsNothingOfTheOneBefore) {
         values(0).tell(worker(1), value).value();
     ASSERT_TRUE(received(3));
     EXPECT_EQ(got, (Texts{"secret", "none", large}));
+}
+
+#ifdef MUSTER_ADDRESS_SANITIZER
+TEST_F(TypedTells, AReferenceThatOutlivesItsHandlerIsReportedByAsan) {
+    start();
+    std::vector<const void*> kept;
+    const auto keep = [&](const auto& value) { kept.push_back(&value); };
+    const auto actor =
+        node(1).receive(path, values(1).handler_for<TextValue, int>(keep, keep).value()).value();
+    values(0).tell(worker(1), TextValue{"text"}).value();
+    values(0).tell(worker(1), 1).value();
+    ASSERT_TRUE(world.run_until([&] { return kept.size() == 2; }));
+    for (const void* value : kept) EXPECT_TRUE(__asan_address_is_poisoned(value));
+}
+#endif
+
+TEST_F(TypedTells, NodesOfTwoReleasesAskEachOtherWithAnAppendedField) {
+    using Old = evolving::Item<0>;
+    using New = evolving::Item<1>;
+    start();
+    const auto old_types = std::make_shared<wire::Codec>();
+    const auto new_types = std::make_shared<wire::Codec>();
+    old_types->add<Old>("item").value();
+    new_types->add<New>("item").value();
+    TypedNode old_node{node(0), old_types};
+    TypedNode new_node{node(1), new_types};
+    const auto note = [&](const auto& item) {
+        got.push_back(std::to_string(item.id) + " " + item.name);
+        return item;
+    };
+    const auto old_actor = old_node.receive<Old>(path, note).value();
+    const auto new_actor = new_node.receive<New>(path, note).value();
+
+    new_node.async_ask<New>(worker(0), New{1, "axe"}, 1s, [&](const result<New>& r) { note(r.value()); });
+    ASSERT_TRUE(received(2));
+    new_node.tell(worker(1), New{2, "bow"}).value();
+    ASSERT_TRUE(received(3));
+    old_node.async_ask<Old>(worker(1), Old{3}, 1s, [&](const result<Old>& r) { note(r.value()); });
+    ASSERT_TRUE(received(5));
+    EXPECT_EQ(got, (Texts{"1 unnamed", "1 unnamed", "2 bow", "3 unnamed", "3 unnamed"}));
 }
 
 TEST_F(TypedTells, ADeferredAskKeepsItsValueAndCompletesOnTheTokensExecutor) {

@@ -54,6 +54,17 @@ stage_compat() {
     CXX=$clangxx counted compat tests/compat/run --prefix "$root/build-test/prefix" --out "$root/build-compat"
 }
 
+# muster::Serializer, specialised for Protocol Buffers as guide/evolution.md shows.
+stage_protobuf() {
+    need default || return
+    local installed=$root/build-test/prefix out=$root/build-protobuf
+    local -x PKG_CONFIG_PATH=$installed/lib/pkgconfig LD_LIBRARY_PATH=$installed/lib
+    rm -rf "$out" && mkdir -p "$out"
+    check "a program with Protocol Buffers builds and passes clang-tidy" "$logs/protobuf.build" \
+        make -C tests/protobuf BUILD="$out" CXX="$clangxx" -j "$jobs" all lint || return
+    counted protobuf "$out/protobuf_test"
+}
+
 prefix=$root/build-release/prefix
 
 stage_symbols() {

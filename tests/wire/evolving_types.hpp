@@ -3,6 +3,7 @@
 /// The types of an application in three releases, and what the tests of Serializer do with them.
 #include <boost/optional.hpp>
 #include <boost/variant.hpp>
+#include <muster/wire/codec.hpp>
 #include <muster/wire/serializer.hpp>
 
 namespace muster::evolving {
@@ -67,6 +68,9 @@ result<T> decoded(std::span<const std::byte> bytes, const wire::ArchiveLimits& l
 }
 
 } // namespace muster::evolving
+
+template <int release>
+inline constexpr bool muster::wire::use_serializer<muster::evolving::Item<release>> = true;
 
 BOOST_CLASS_VERSION(muster::evolving::Item<1>, 1)
 BOOST_CLASS_VERSION(muster::evolving::Item<2>, 2)

@@ -102,7 +102,8 @@ TEST(Mutation, NoBytesMakeTheFrameDecoderFailOtherThanWithAnError) {
 }
 
 TEST(Mutation, NoBytesMakeTheArchiveFailOtherThanWithAnError) {
-    const std::vector<Bytes> seeds{Bytes(48, std::byte{0}), Bytes(64, std::byte{1}), fuzz::sample_archive()};
+    const std::vector<Bytes> seeds{Bytes(48, std::byte{0}), Bytes(64, std::byte{1}), fuzz::sample_archive(),
+                                   fuzz::sample_evolving_archive()};
     mutate_all(seeds, 3000, fuzz::check_archive);
 }
 

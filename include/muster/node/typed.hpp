@@ -23,6 +23,19 @@ namespace muster::detail {
 /// A thread keeps the memory of received values up to this encoded size for the next one.
 inline constexpr std::size_t reused_bytes_max = std::size_t{64} << 10;
 
+#if defined(__SANITIZE_ADDRESS__)
+inline constexpr bool has_address_sanitizer = true;
+#elif defined(__has_feature)
+inline constexpr bool has_address_sanitizer = __has_feature(address_sanitizer);
+#else
+inline constexpr bool has_address_sanitizer = false;
+#endif
+
+/// Asio's awaitable, or the task type of another coroutine library.
+template <class T>
+concept Awaitable =
+    requires(T value) { value.await_ready(); } || requires(T value) { std::move(value).operator co_await(); };
+
 /// Borrows the calling thread's T. Empty in a nested call, and once the thread has destroyed its T.
 template <class T>
 class ThreadSpare {
@@ -297,7 +310,13 @@ private:
     template <class T, class Handler>
     static bool handle(const wire::Codec& codec, const Delivery& delivery, const Handler& handler,
                        bool priority) {
-        if constexpr (detail::PlainValue<T>::value && !std::is_trivially_copyable_v<T>) {
+        if constexpr (detail::has_address_sanitizer) {
+            // On the heap, where a reference that outlives the call is reported without further options.
+            const auto value =
+                std::make_unique<const result<T>>(codec.decode<T>(delivery.manifest(), delivery.payload()));
+            answer(codec, delivery, handler, value->value(), priority);
+            return true;
+        } else if constexpr (detail::PlainValue<T>::value && !std::is_trivially_copyable_v<T>) {
             const detail::ThreadSpare<detail::ReusedValue<T>> spare;
             if (spare.get() && delivery.payload().size() <= detail::reused_bytes_max) {
                 T& value = spare.get()->value;
@@ -320,9 +339,12 @@ private:
             else
                 return handler(value);
         };
+        constexpr bool is_coroutine = detail::Awaitable<decltype(call())>;
+        static_assert(!is_coroutine, "muster: a typed handler cannot return an awaitable; for handlers that "
+                                     "co_await, use muster::Actor (guide/entities.md)");
         if constexpr (std::is_void_v<decltype(call())>) {
             call();
-        } else {
+        } else if constexpr (!is_coroutine) {
             detail::TypedTell reply{codec, call(), {.priority = priority}};
             if (!reply) throw ErrorException{reply.error()};
             // reply() counts a failure, and reports it to an asker.

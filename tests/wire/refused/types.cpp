@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What must not compile, and with which words. tests/wire/refused/run compiles this file once per case, with
 // -DCASE=name, and looks for the text behind `expect:` among the compiler's errors. CASE=none compiles.
+// With `expect only:` there must be no other error.
 #define CASE_none 1
 #define CASE_raw_pointer 2
 #define CASE_register_type 3
@@ -22,6 +23,9 @@
 #define CASE_bitset 19
 #define CASE_sparse_enum 20
 #define CASE_unfixed_enum 21
+#define CASE_no_serializer 22
+#define CASE_awaiting_handler 23
+#define CASE_awaiting_entity 24
 #define JOIN(a, b) a##b
 #define VALUE_OF(name) JOIN(CASE_, name)
 #define IS(name) (VALUE_OF(CASE) == CASE_##name)
@@ -109,6 +113,29 @@ struct Subject : Polymorphic {
         ar& value& field;
     }
 };
+
+#if IS(no_serializer) // expect only: this type has no serialize(); add template
+#include <muster/wire/serializer.hpp>
+struct Bare {
+    int value = 0;
+};
+bool send(muster::wire::PayloadSink& sink) { return muster::Serializer<Bare>::encode({}, sink).has_value(); }
+#elif IS(awaiting_handler) // expect only: use muster::Actor (guide/entities.md)
+#include <boost/asio/awaitable.hpp>
+#include <muster/node/typed.hpp>
+bool serve(muster::TypedNode& node) {
+    const auto handler = [](const Pod&) -> boost::asio::awaitable<void> { co_return; };
+    return node.receive<Pod>("/user/pod", handler).has_value();
+}
+#elif IS(awaiting_entity) // expect only: use muster::Actor (guide/entities.md)
+#include <boost/asio/awaitable.hpp>
+#include <muster/sharding/typed.hpp>
+struct Waiter : muster::TypedEntity<Waiter, Pod> {
+    using TypedEntity::TypedEntity;
+    boost::asio::awaitable<int> on(Pod pod) { co_return pod.value; }
+};
+void serve(const wire::Codec& codec, const muster::Delivery& message) { Waiter{codec}.receive(message); }
+#endif
 
 int main() {
     Subject subject;
