@@ -192,6 +192,11 @@ TEST(EvolvingBytes, AValueThatIsNoClassIsBincodeBehindTheMarker) {
     expect_bytes(std::monostate{}, "ff");
 }
 
+TEST(EvolvingBytes, AStringHoldsAnyBytes) {
+    expect_bytes(std::string{"\xff\0\xc0", 3}, "ff03ff00c0");
+    EXPECT_FALSE(wire::encode(std::string{"\xff"}));
+}
+
 TEST(EvolvingBytes, AnObjectHasItsLengthAndAnyVersionAboveZero) {
     expect_bytes(Item<0>{.id = 3}, "ff0206");
     expect_bytes(Item<1>{.id = 3, .name = "a"}, "ff0901060161");
@@ -283,7 +288,7 @@ TEST(Serializer, AppendsToTheSinkAndLeavesNothingOfAFailure) {
     wire::PayloadSink sink;
     sink.append(1)[0] = std::byte{0xaa};
     ASSERT_TRUE(Serializer<Item<0>>::encode({.id = 3}, sink));
-    const auto failed = Serializer<Item<1>>::encode({.name = "\xff"}, sink);
+    const auto failed = Serializer<char32_t>::encode(char32_t{0xd800}, sink);
     ASSERT_FALSE(failed);
     EXPECT_EQ(failed.error().code, Errc::invalid_argument);
     const Slice payload = sink.finish();
@@ -312,6 +317,16 @@ TEST(Serializer, KeepsTheLimitsOfTheArchive) {
     EXPECT_FALSE(Serializer<Chain>::encode(chain, sink));
     expect_refused<std::vector<Item<2>>>(encoded(std::vector<Item<0>>(100)), "more memory",
                                          {.memory_base = 0, .memory_factor = 8});
+}
+
+TEST(Serializer, TheLimitsGrowWithTheValue) {
+    // More than ArchiveLimits::empty_elements_max, and with no fixed allowance of memory.
+    const std::vector<Ping> pings(70'000);
+    EXPECT_EQ(decoded<std::vector<Ping>>(encoded(pings), {.memory_base = 0}).value().size(), pings.size());
+    using Table = std::map<int, Item<1>>;
+    Table table;
+    for (int key = 0; key < 1000; ++key) table[key].name.clear();
+    EXPECT_EQ(decoded<Table>(encoded(table), {.memory_base = 0}).value().size(), table.size());
 }
 
 TEST(Serializer, EveryTruncationIsRefusedEvenWithinSkippedFields) {

@@ -143,9 +143,10 @@ public:
         cursor_ = put_raw(room(sizeof value), value);
     }
     void put_bytes(std::span<const std::byte> bytes) { cursor_ = wire::put_bytes(room(bytes.size()), bytes); }
-    /// Length and bytes; refused when it is not UTF-8, which the peer would refuse.
+    /// Length and bytes; refused when it is not UTF-8, which the peer would refuse. The evolving format takes
+    /// any bytes.
     void put_text(std::string_view text) {
-        if (!is_utf8(text))
+        if (evolving_ == nullptr && !is_utf8(text))
             detail::refuse_save("a string that is not UTF-8", "use std::vector<std::uint8_t> for bytes");
         put_varint(text.size());
         put_bytes(std::as_bytes(std::span{text}));
@@ -303,7 +304,7 @@ public:
         const auto at = offset();
         const auto bytes = get_bytes(get_length());
         const std::string_view text{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-        if (!is_utf8(text)) [[unlikely]]
+        if (!is_evolving_ && !is_utf8(text)) [[unlikely]]
             detail::refuse(at, "this string is not UTF-8");
         return text;
     }

@@ -120,7 +120,7 @@ public:
     result<void> decode_into(T& value, std::string_view manifest, std::span<const std::byte> payload) const {
         try {
             if constexpr (use_serializer<T>) {
-                if (auto done = deserialize(value, payload, limits_); !done)
+                if (auto done = detail::decode_with_serializer(value, payload, limits_); !done)
                     return about(manifest, std::move(done).error());
             } else {
                 IArchive archive{payload, limits_};
@@ -169,13 +169,10 @@ private:
         if constexpr (!use_serializer<T>) {
             return wire::encode(value, sink, limits_);
         } else if constexpr (std::same_as<AnySink, PayloadSink>) {
-            const std::size_t before = sink.size();
-            auto done = serialize(value, sink);
-            if (!done) sink.truncate(before);
-            return done;
+            return detail::encode_with_serializer(value, sink, limits_);
         } else {
             PayloadSink payload;
-            if (auto done = serialize(value, payload); !done) return done;
+            if (auto done = detail::encode_with_serializer(value, payload, limits_); !done) return done;
             return copy(payload, sink);
         }
     }
@@ -183,33 +180,11 @@ private:
     static result<T> load(std::span<const std::byte> bytes, const ArchiveLimits& limits) {
         if constexpr (use_serializer<T>) {
             result<T> value{boost::system::in_place_value};
-            if (auto done = deserialize(*value, bytes, limits); !done) return std::move(done).error();
+            if (auto done = detail::decode_with_serializer(*value, bytes, limits); !done)
+                return std::move(done).error();
             return value;
         } else {
             return wire::decode<T>(bytes, limits);
-        }
-    }
-    // A specialisation of Serializer may throw, and need not take limits.
-    template <class T>
-    result<void> serialize(const T& value, PayloadSink& sink) const {
-        try {
-            if constexpr (requires { Serializer<T>::encode(value, sink, limits_); })
-                return Serializer<T>::encode(value, sink, limits_);
-            else
-                return Serializer<T>::encode(value, sink);
-        } catch (...) {
-            return detail::error_of_current_exception(Errc::invalid_argument, "a value to be encoded");
-        }
-    }
-    template <class T>
-    static result<void> deserialize(T& fresh, std::span<const std::byte> bytes, const ArchiveLimits& limits) {
-        try {
-            if constexpr (requires { Serializer<T>::decode(fresh, bytes, limits); })
-                return Serializer<T>::decode(fresh, bytes, limits);
-            else
-                return Serializer<T>::decode(fresh, bytes);
-        } catch (...) {
-            return detail::error_of_current_exception(Errc::malformed, "a value to be decoded");
         }
     }
     static result<void> copy(PayloadSink& from, Sink& to);

@@ -49,6 +49,7 @@ namespace muster {
 /// This template writes the evolving format (reference/wire.md) for every type that wire::OArchive takes.
 /// Each object of a class carries its BOOST_CLASS_VERSION and its length. A reader skips what a later version
 /// has appended, and its serialize() gets the lower of the writer's version and its own (guide/evolution.md).
+/// A string may hold any bytes.
 ///
 /// To use another serializer, specialise it for a type or a concept. A specialisation needs both functions,
 /// without `limits`. It does not apply to a T that is a field of another type.
@@ -89,3 +90,39 @@ struct Serializer {
 };
 
 } // namespace muster
+
+namespace muster::wire::detail {
+
+// These call Serializer<T> and give a specialisation the manners of the primary template: an exception
+// becomes an error, and a failure leaves the sink as it was. `limits` go to a Serializer that takes them.
+
+template <class T>
+result<void> encode_with_serializer(const T& value, PayloadSink& sink, const ArchiveLimits& limits = {}) {
+    const std::size_t before = sink.size();
+    result<void> done;
+    try {
+        if constexpr (requires { Serializer<T>::encode(value, sink, limits); })
+            done = Serializer<T>::encode(value, sink, limits);
+        else
+            done = Serializer<T>::encode(value, sink);
+    } catch (...) {
+        done = error_of_current_exception(Errc::invalid_argument, "a value to be encoded");
+    }
+    if (!done) sink.truncate(before);
+    return done;
+}
+
+template <class T>
+result<void> decode_with_serializer(T& fresh, std::span<const std::byte> bytes,
+                                    const ArchiveLimits& limits = {}) {
+    try {
+        if constexpr (requires { Serializer<T>::decode(fresh, bytes, limits); })
+            return Serializer<T>::decode(fresh, bytes, limits);
+        else
+            return Serializer<T>::decode(fresh, bytes);
+    } catch (...) {
+        return error_of_current_exception(Errc::malformed, "a value to be decoded");
+    }
+}
+
+} // namespace muster::wire::detail
