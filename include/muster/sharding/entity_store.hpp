@@ -58,8 +58,8 @@ struct StoredReminder {
 /// Errc::closed; it may run on any thread, also inside a `done`.
 ///
 /// Errors of all functions: limit_reached (too many calls wait), timed_out or unreachable (the database is
-/// slow or absent), permission_denied, mismatch (a newer schema), too_large, io. After timed_out or
-/// unreachable a write may still take effect; after any other error it has not.
+/// slow or absent), permission_denied, mismatch (a newer schema), too_large, io. After timed_out,
+/// unreachable or closed a write may still take effect; after any other error it has not.
 class EntityStore {
 public:
     template <class T>

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// An EntityStore in memory, with faults and delays, for tests and simulations.
+#include <functional>
+#include <muster/sharding/entity_store.hpp>
+#include <string_view>
+
+namespace muster {
+
+/// A client of a database in memory. Nodes may share one client, or have one each, with hooks of its own.
+/// Thread-safe and deterministic: it has no thread and reads no clock. Without hooks, every call completes
+/// before it returns.
+class MemoryEntityStore final : public EntityStore {
+public:
+    enum class CallKind : std::uint8_t {
+        Generation,
+        Load,
+        Save,
+        Erase,
+        SetReminder,
+        ClearReminder,
+        RemindersOf,
+        TakeDue
+    };
+    /// `claim` has only a scope for TakeDue, and only the scope's cluster for Generation.
+    struct Call {
+        CallKind kind{};
+        KeyClaim claim;
+    };
+    enum class Fault : std::uint8_t {
+        None,
+        Unreachable, ///< the call has no effect, and fails with that code
+        DiskFull,    ///< the call has no effect, and fails with Errc::io
+        TimedOut,    ///< the call takes effect, and fails with that code
+    };
+    /// The halves of a call: the way to the database, and the way back.
+    enum class Step : std::uint8_t { Effect, Completion };
+
+    /// Each hook is optional. It runs without a lock, on the thread of the call or of the previous step.
+    struct Hooks {
+        /// Asked once per call, when the call is made.
+        std::function<Fault(const Call&)> fault{};
+        /// Gets each step, to run it once on any thread, now or later. A call whose step is dropped waits
+        /// until the client is destroyed. An effect may run after that, like the write of a crashed process.
+        std::function<void(const Call&, Step, UniqueFunction<void()>)> schedule{};
+    };
+
+    struct Row {
+        KeyFence fence;
+        StoredState stored;
+        std::vector<StoredReminder> reminders; ///< by name
+    };
+
+    /// The first client of an empty database.
+    MemoryEntityStore();
+    ~MemoryEntityStore() override;
+    /// A further client of this database, without hooks.
+    std::shared_ptr<MemoryEntityStore> another_client() const;
+    /// For the calls that this client makes from now on.
+    void set_hooks(Hooks hooks);
+
+    /// Absent if the key was never claimed.
+    std::optional<Row> row(const StoreScope& scope, std::string_view key) const;
+    /// The calls of all clients that the fence has refused.
+    std::uint64_t fenced_calls() const;
+
+    void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override;
+    void load(KeyClaim claim, Done<StoredState> done) override;
+    void save(KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override;
+    void erase(KeyClaim claim, std::uint64_t version, Done<void> done) override;
+    void set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) override;
+    void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override;
+    void reminders_of(KeyClaim claim, Done<std::vector<StoredReminder>> done) override;
+    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
+                  std::size_t count_max, Done<std::vector<std::string>> done) override;
+
+private:
+    struct Database;
+    class Client;
+    explicit MemoryEntityStore(std::shared_ptr<Database> database);
+
+    std::shared_ptr<Client> client_;
+};
+
+} // namespace muster

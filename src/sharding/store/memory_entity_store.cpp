@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/sharding/memory_entity_store.hpp>
+
+#include "memory_tables.hpp"
+#include <mutex>
+
+namespace muster {
+
+struct MemoryEntityStore::Database {
+    std::mutex mutex;
+    store::MemoryTables tables;
+};
+
+/// The scheduled steps share it, so it may outlive the store.
+class MemoryEntityStore::Client : public std::enable_shared_from_this<Client> {
+public:
+    explicit Client(std::shared_ptr<Database> shared) : database(std::move(shared)) {}
+
+    void set_hooks(Hooks hooks) {
+        auto replacement = std::make_shared<const Hooks>(std::move(hooks));
+        const std::scoped_lock lock{mutex_};
+        hooks_.swap(replacement);
+    }
+
+    void start(CallKind kind, store::Call call) {
+        if (auto ok = store::check_limits(call.request); !ok) return call.done(ok.error());
+        std::unique_lock lock{mutex_};
+        if (is_closed_ || pending_.size() >= store::pending_calls_max) {
+            const Error error = is_closed_ ? store::closed_error() : store::backlog_error();
+            lock.unlock();
+            return call.done(error);
+        }
+        const auto flight = std::make_shared<Flight>(
+            Flight{next_id_++, shared_from_this(), hooks_, {kind, call.request.claim}});
+        pending_.emplace(flight->id, std::move(call.done));
+        lock.unlock();
+        const Fault fault = flight->hooks->fault ? flight->hooks->fault(flight->call) : Fault::None;
+        flight->run(Step::Effect, [flight, fault, request = std::move(call.request)]() mutable {
+            store::Outcome outcome = flight->client->take_effect(std::move(request), fault);
+            flight->run(Step::Completion, [flight, outcome = std::move(outcome)]() mutable {
+                flight->client->complete(flight->id, std::move(outcome));
+            });
+        });
+    }
+
+    void close() {
+        std::unique_lock lock{mutex_};
+        is_closed_ = true;
+        auto abandoned = std::exchange(pending_, {});
+        const auto hooks = std::exchange(hooks_, nullptr);
+        lock.unlock();
+        for (auto& waiting : abandoned) waiting.second(store::closed_error());
+    }
+
+    const std::shared_ptr<Database> database;
+
+private:
+    struct Flight {
+        void run(Step step, UniqueFunction<void()> work) const {
+            if (hooks->schedule) return hooks->schedule(call, step, std::move(work));
+            work();
+        }
+
+        std::uint64_t id;
+        std::shared_ptr<Client> client;
+        std::shared_ptr<const Hooks> hooks;
+        Call call;
+    };
+
+    store::Outcome take_effect(store::Request request, Fault fault) const {
+        constexpr const char* subject = "entity store in memory";
+        if (fault == Fault::Unreachable) return Error{Errc::unreachable, subject, {}};
+        if (fault == Fault::DiskFull) return Error{Errc::io, subject, "the disk is full"};
+        const std::scoped_lock lock{database->mutex};
+        store::Outcome outcome = database->tables.apply(std::move(request));
+        if (fault == Fault::TimedOut) return Error{Errc::timed_out, subject, {}};
+        return outcome;
+    }
+
+    void complete(std::uint64_t id, store::Outcome outcome) {
+        std::unique_lock lock{mutex_};
+        auto waiting = pending_.extract(id);
+        lock.unlock();
+        if (waiting) waiting.mapped()(std::move(outcome));
+    }
+
+    std::mutex mutex_;
+    std::shared_ptr<const Hooks> hooks_ = std::make_shared<const Hooks>();
+    std::map<std::uint64_t, UniqueFunction<void(store::Outcome)>> pending_;
+    std::uint64_t next_id_ = 0;
+    bool is_closed_ = false;
+};
+
+MemoryEntityStore::MemoryEntityStore() : MemoryEntityStore(std::make_shared<Database>()) {}
+
+MemoryEntityStore::MemoryEntityStore(std::shared_ptr<Database> database)
+    : client_(std::make_shared<Client>(std::move(database))) {}
+
+MemoryEntityStore::~MemoryEntityStore() { client_->close(); }
+
+std::shared_ptr<MemoryEntityStore> MemoryEntityStore::another_client() const {
+    return std::shared_ptr<MemoryEntityStore>{new MemoryEntityStore{client_->database}};
+}
+
+void MemoryEntityStore::set_hooks(Hooks hooks) { client_->set_hooks(std::move(hooks)); }
+
+std::optional<MemoryEntityStore::Row> MemoryEntityStore::row(const StoreScope& scope,
+                                                             std::string_view key) const {
+    const std::scoped_lock lock{client_->database->mutex};
+    return client_->database->tables.row(scope, key);
+}
+
+std::uint64_t MemoryEntityStore::fenced_calls() const {
+    const std::scoped_lock lock{client_->database->mutex};
+    return client_->database->tables.fenced_calls();
+}
+
+void MemoryEntityStore::generation(std::string cluster, std::string identity, Done<std::uint64_t> done) {
+    client_->start(CallKind::Generation,
+                   store::generation(std::move(cluster), std::move(identity), std::move(done)));
+}
+
+void MemoryEntityStore::load(KeyClaim claim, Done<StoredState> done) {
+    client_->start(CallKind::Load, store::load(std::move(claim), std::move(done)));
+}
+
+void MemoryEntityStore::save(KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) {
+    client_->start(CallKind::Save, store::save(std::move(claim), version, std::move(state), std::move(done)));
+}
+
+void MemoryEntityStore::erase(KeyClaim claim, std::uint64_t version, Done<void> done) {
+    client_->start(CallKind::Erase, store::erase(std::move(claim), version, std::move(done)));
+}
+
+void MemoryEntityStore::set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) {
+    client_->start(CallKind::SetReminder,
+                   store::set_reminder(std::move(claim), std::move(reminder), std::move(done)));
+}
+
+void MemoryEntityStore::clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence,
+                                       Done<void> done) {
+    client_->start(CallKind::ClearReminder,
+                   store::clear_reminder(std::move(claim), std::move(name), sequence, std::move(done)));
+}
+
+void MemoryEntityStore::reminders_of(KeyClaim claim, Done<std::vector<StoredReminder>> done) {
+    client_->start(CallKind::RemindersOf, store::reminders_of(std::move(claim), std::move(done)));
+}
+
+void MemoryEntityStore::take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
+                                 std::size_t count_max, Done<std::vector<std::string>> done) {
+    client_->start(CallKind::TakeDue,
+                   store::take_due(std::move(scope), now, retry_at, count_max, std::move(done)));
+}
+
+} // namespace muster

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The rows of a MemoryEntityStore, and what each call does to them.
+#include "call.hpp"
+#include <map>
+#include <muster/sharding/memory_entity_store.hpp>
+#include <set>
+#include <tuple>
+
+namespace muster::store {
+
+/// Not thread-safe.
+class MemoryTables {
+public:
+    Outcome apply(Request request);
+    std::optional<MemoryEntityStore::Row> row(const StoreScope& scope, std::string_view key) const;
+    std::uint64_t fenced_calls() const noexcept { return fenced_calls_; }
+
+private:
+    struct Reminder {
+        StoredReminder stored;
+        KeyFence fence;
+        WallTime wake_at; ///< its due time, until take_due() postpones it
+    };
+    struct Entity {
+        KeyFence fence;
+        StoredState stored;
+        std::map<std::string, Reminder> reminders;
+    };
+    struct Scope {
+        std::map<std::string, Entity, std::less<>> entities;
+        std::set<std::tuple<WallTime, std::string, std::string>> wakes; ///< wake_at, key and name
+    };
+
+    Outcome load(const KeyClaim& claim);
+    Outcome write(Request request);
+    static void change_reminder(Scope& scope, Entity& entity, Request request);
+    std::vector<std::string> take_due(const Request& request);
+    Error refuse();
+
+    std::map<std::string, std::map<std::string, std::uint64_t>> generations_; ///< by cluster and identity
+    std::map<StoreScope, Scope> scopes_;
+    std::uint64_t fenced_calls_ = 0;
+};
+
+} // namespace muster::store
