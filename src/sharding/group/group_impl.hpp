@@ -20,13 +20,15 @@ public:
         std::optional<std::string> placed_as{}; ///< replaces the group's name in the keys of the placement
         bool watches_keys = false;              ///< for Hosting::may_have_message()
         bool moves_directly = true;             ///< as GroupSettings::moves_directly
+        /// Any member may reply to this node's asks, and they stay pending when their host leaves gracefully.
+        bool asks_follow_keys = false;
     };
 
     Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras);
 
-    /// As ShardGroup::start.
+    /// As ShardGroup::start, or without `host` as ShardGroup::start_proxy.
     static result<ShardGroup> start_with(Extras extras, ClusterDaemonHandle& node, ShardGroupOptions options,
-                                         ShardHost host);
+                                         std::optional<ShardHost> host);
     /// ShardGroup::post for the library's own actions: never refused, and ahead of waiting messages.
     static void post_own(const ShardGroup& group, std::size_t shard, UniqueFunction<void()> action);
     static bool may_have_message(const ShardGroup& group, std::string_view key) noexcept {
@@ -69,6 +71,7 @@ private:
     void wake();
     void tend();
     void poll(Instant now);
+    Instant warn_if_unhosted(Instant now);
     void set_timer(Instant due);
     void update_members();
     void on_control(const Delivery& delivery);
@@ -141,6 +144,8 @@ private:
     Instant polled_at_{};
     std::size_t calls_ = 0; ///< of begin and end that have not returned
     bool lacks_lease_ = false;
+    bool may_be_unhosted_ = true; ///< until a host is known, or the warning is logged
+    Instant unhosted_warning_at_ = Instant::max();
     std::int64_t running_ = 0;
     std::int64_t gauged_running_ = 0;
     std::int64_t gauged_bytes_ = 0;

@@ -61,7 +61,7 @@ result<ShardGroup> ShardGroup::start(ClusterDaemonHandle& node, ShardGroupOption
 }
 
 result<ShardGroup> ShardGroup::Impl::start_with(Extras extras, ClusterDaemonHandle& node,
-                                                ShardGroupOptions options, ShardHost host) {
+                                                ShardGroupOptions options, std::optional<ShardHost> host) {
     auto impl = start_group(node, std::move(options), std::move(host), std::move(extras));
     if (!impl) return std::move(impl).error();
     return ShardGroup{*std::move(impl)};
@@ -127,6 +127,18 @@ void ShardGroup::StartAsk::start(std::size_t shard, std::string_view key, const 
     if (!impl) return asker->complete(Error{Errc::closed, "shard group", "it was moved from"});
     impl->router().ask(shard, key, question, timeout,
                        std::make_shared<sharding::NamedAsk>(impl, shard, key, std::move(asker)));
+}
+
+ShardGroup::StartTell ShardGroup::tells() const {
+    if (!impl_) return {boost::asio::system_executor{}, nullptr};
+    return {impl_->node().current_executor(), impl_};
+}
+
+void ShardGroup::StartTell::start(std::size_t shard, std::string_view key, const Tell& message,
+                                  std::chrono::milliseconds timeout,
+                                  std::shared_ptr<detail::Completable<result<void>>> caller) const {
+    if (!impl) return caller->complete(Error{Errc::closed, "shard group", "it was moved from"});
+    impl->router().tell_when_room(shard, key, message, timeout, std::move(caller));
 }
 
 } // namespace muster
