@@ -27,6 +27,7 @@ from muster_process import Timeout, free_ports  # noqa: E402
 
 # Where `src/tools/setup` unpacks the programs that are not installed.
 UNPACKED = pathlib.Path(os.environ.get("MUSTER_TEST_SERVERS", ROOT / "build-servers"))
+INSIDE = "IN_TEST_NAMESPACE"  # as in tests/platform/servers.py, whose enter_namespace() sets it
 NOBODY = 65534
 USER, PASSWORD, DATABASE = "muster", "correct-horse", "muster"
 
@@ -207,7 +208,7 @@ class Postgres(Server):
 
     def cut_off(self, only_replies=False):
         """Drops the TCP packets to or from the server. Needs root, and a network namespace that the test has made."""
-        assert os.readlink("/proc/self/ns/net") != os.readlink("/proc/1/ns/net"), "enter a network namespace first"
+        assert INSIDE in os.environ, f"enter a network namespace first, and set {INSIDE}"
         rule = ["OUTPUT", "-p", "tcp", "--sport"] if only_replies else ["INPUT", "-p", "tcp", "--dport"]
         rule += [self.port, "-j", "DROP"]
         run("iptables", "-w", "-A", *rule)
