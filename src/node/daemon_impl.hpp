@@ -77,6 +77,8 @@ public:
     boost::asio::any_io_executor executor() const noexcept { return executor_; }
     Messaging& messaging() noexcept { return messaging_; }
     const std::shared_ptr<Replies>& replies() const noexcept { return messaging_.port()->replies; }
+    /// The Runtime's thread.
+    std::optional<ClusterId> cluster_id() const noexcept { return core_.cluster_id(); }
     const std::shared_ptr<ownership::Service>& ownership() const noexcept { return ownership_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }

@@ -47,6 +47,8 @@ bool NodeServices::runs_older_release(const UniqueAddress& member) const {
     return daemon_->ownership()->is_older(member);
 }
 
+std::optional<ClusterId> NodeServices::cluster_id() const { return daemon_->cluster_id(); }
+
 DaemonSnapshot NodeServices::snapshot() const { return daemon_->snapshot(); }
 
 TellResult NodeServices::tell(const Address& to, const Tell& message) const {

@@ -12,6 +12,7 @@
 namespace muster {
 
 class Messaging;
+struct ClusterId;
 
 /// A reference to a node. Copyable, for any thread. It may outlive the node, its handle and its Runtime, and
 /// does not keep the node running.
@@ -40,6 +41,8 @@ public:
     /// Whether `member` runs 5f064bc, which has no services and may never answer. That is known from the
     /// first connection with it. On the Runtime's thread only.
     bool runs_older_release(const UniqueAddress& member) const;
+    /// Absent until the node has learned it. On the Runtime's thread only.
+    std::optional<ClusterId> cluster_id() const;
 
     // As the functions of ClusterDaemonHandle. On a worker they send at once, and keep no order with the
     // tells that it has gathered.

@@ -45,6 +45,8 @@ private:
 
 } // namespace
 
+std::shared_ptr<RuntimeGate> context_gate(net::Runtime& runtime) { return WorkerGate::of(runtime); }
+
 class LoopMessaging::Answers final : public mail::Mailbox {
 public:
     explicit Answers(const std::shared_ptr<LoopMessaging>& loop)

@@ -82,6 +82,9 @@ private:
     net::TimerId later_timer_ = net::TimerId::None;
 };
 
+/// Open until the execution context of `runtime` shuts down. An application's context may outlive `runtime`.
+std::shared_ptr<RuntimeGate> context_gate(net::Runtime& runtime);
+
 /// By LoopMessaging::index().
 using Loops = std::vector<std::shared_ptr<LoopMessaging>>;
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "actor_context.hpp"
 
-#include "../group/named_ask.hpp"
+#include "../group/message_subject.hpp"
 #include "base/what_of.hpp"
 #include "node/common/service_path.hpp"
 #include <muster/net/runtime.hpp>

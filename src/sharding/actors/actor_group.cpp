@@ -164,6 +164,9 @@ private:
     static boost::asio::awaitable<std::string> end(std::shared_ptr<ActorGroup> self, Shard shard) {
         if (!self->context_.is_halted)
             co_return self->with_host(shard, [shard](ActorHost& host) { return host.end(shard); });
+        // The group reports a leave that drops a state.
+        const bool drops_states = self->context_.type.state_of && !self->context_.storage &&
+                                  self->with_host(shard, [shard](ActorHost& host) { return host.has_keys(shard); });
         auto closing = detail::initiate<result<void>>(
             self->context_.node.executor(), boost::asio::use_awaitable, [&self, shard](auto done) {
                 Part& part = self->part_of(shard);
@@ -172,12 +175,11 @@ private:
                 });
             });
         const result<void> closed = co_await std::move(closing);
-        const bool had_keys = self->with_host(shard, [shard](ActorHost& host) {
-            return host.discard(shard, {Errc::closed, {}, "its host has stopped"});
+        self->with_host(shard, [shard](ActorHost& host) {
+            host.discard(shard, {Errc::closed, {}, "its host has stopped"});
         });
         closed.value();
-        // The group reports a leave that drops a state.
-        co_return had_keys ? "dropped" : "";
+        co_return std::string{drops_states ? "dropped" : ""};
     }
 
     void on_running(Shard shard) {

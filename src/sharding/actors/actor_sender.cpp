@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "actor_sender.hpp"
 
-#include "../group/named_ask.hpp"
+#include "../group/message_subject.hpp"
 #include "call.hpp"
 #include "call_chain.hpp"
 #include "encoded.hpp"

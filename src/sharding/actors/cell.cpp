@@ -29,7 +29,9 @@ Cell::Cell(ActorHost& host) noexcept : host_(host) {}
 
 Cell::~Cell() { destroy_entity(); }
 
-Shard Cell::shard() const noexcept { return shard_of_key(key(), host_.context().options.count); }
+Shard Cell::shard() const noexcept {
+    return static_cast<Shard>(shard_of_key(key(), host_.context().options.count));
+}
 
 Cell::Pending& Cell::pending() {
     if (!pending_) pending_ = std::make_unique<Pending>(*this);
@@ -127,7 +129,9 @@ void Cell::notify_if_busy(const UniqueAddress& sender, const detail::ActorHandle
 void Cell::advance() {
     for (ActorLoop::Slice slice{host_.loop()}; step();)
         if (slice.is_over()) return drive_at(host_.loop().now());
-    if (pending_ && pending_->backlog.empty() && !pending_->inheritance && !is_lent()) pending_.reset();
+    if (pending_ && pending_->backlog.empty() && !pending_->inheritance && !is_lent() &&
+        !pending_->alarm.is_set())
+        pending_.reset();
 }
 
 bool Cell::step() {
@@ -140,8 +144,9 @@ bool Cell::step() {
     if (phase_ == Phase::Starting || phase_ == Phase::Sealing) return false;
     const bool ends = turns_ == 0 && phase_ != Phase::Absent && must_end();
     if (!ends && !has_letters() && (phase_ != Phase::Absent || !pending_)) return false;
-    if (!host_.loop().has_lease() || (is_lent() && host_.context().is_halted)) {
-        if (!host_.context().is_halted) drive_at(host_.loop().now()); // the alarm waits for the lease
+    if (is_lent() && host_.context().is_halted) return false;
+    if (!host_.loop().has_lease()) {
+        drive_at(host_.loop().now()); // the alarm waits for the lease
         return false;
     }
     if (phase_ == Phase::Absent) return start_if_due();

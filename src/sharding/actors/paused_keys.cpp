@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "paused_keys.hpp"
 
-#include "../group/named_ask.hpp"
+#include "../group/message_subject.hpp"
 #include "base/setting_limits.hpp"
 #include "callback_asker.hpp"
 #include <muster/net/runtime.hpp>

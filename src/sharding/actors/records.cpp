@@ -6,12 +6,6 @@
 
 namespace muster::sharding {
 
-template <class Archive, class Record>
-    requires requires(Record& record) { record.fields(); }
-void serialize(Archive& archive, Record& record, unsigned /*version*/) {
-    std::apply([&archive](auto&... field) { (archive & ... & field); }, record.fields());
-}
-
 template <class Record>
 std::string encode_record(const Record& record) {
     return Encoded{detail::encodable(record)}.text();

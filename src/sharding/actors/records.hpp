@@ -8,10 +8,19 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 namespace muster::sharding {
+
+template <class Archive, class... Fields>
+void serialize_fields(Archive& archive, Fields&... fields) {
+    (archive & ... & fields);
+}
+#define MUSTER_RECORD_FIELDS(...)                                                                            \
+    template <class Archive>                                                                                 \
+    void serialize(Archive& archive, unsigned /*version*/) {                                                 \
+        serialize_fields(archive, __VA_ARGS__);                                                              \
+    }
 
 // Routed to a key.
 inline constexpr std::string_view room_manifest = "muster.room";
@@ -37,7 +46,7 @@ struct Letter {
     std::uint64_t timer = 0; ///< its serial number
     std::uint64_t position = 0;
 
-    auto fields() { return std::tie(manifest, payload, chain, trace_context, asker); }
+    MUSTER_RECORD_FIELDS(manifest, payload, chain, trace_context, asker)
 };
 
 struct TimerRecord {
@@ -47,7 +56,7 @@ struct TimerRecord {
     std::int64_t left_ns = 0;
     std::int64_t period_ns = 0; ///< 0: a single one
     bool keeps_alive = true;
-    auto fields() { return std::tie(name, manifest, payload, left_ns, period_ns, keeps_alive); }
+    MUSTER_RECORD_FIELDS(name, manifest, payload, left_ns, period_ns, keeps_alive)
 };
 
 /// What an entity leaves to the next one of its key.
@@ -59,7 +68,7 @@ struct Inheritance {
     bool is_lost = false;
     bool starts_at_once = false;
     std::vector<TimerRecord> timers{};
-    auto fields() { return std::tie(has_state, state, version, is_unsaved, is_lost, starts_at_once, timers); }
+    MUSTER_RECORD_FIELDS(has_state, state, version, is_unsaved, is_lost, starts_at_once, timers)
 };
 
 /// Names a key's stay on a host that its shard has left.
@@ -68,7 +77,7 @@ struct LoanId {
     std::int64_t uid = 0;
     std::uint64_t number = 0;
     bool operator==(const LoanId&) const = default;
-    auto fields() { return std::tie(holder, uid, number); }
+    MUSTER_RECORD_FIELDS(holder, uid, number)
 };
 
 /// Counts the letters that a holder has taken from the shard's owners. A shard that is created anew counts
@@ -76,7 +85,7 @@ struct LoanId {
 struct RelayMark {
     FencingToken era{};
     std::uint64_t count = 0;
-    auto fields() { return std::tie(era.epoch, era.counter, count); }
+    MUSTER_RECORD_FIELDS(era.epoch, era.counter, count)
 };
 
 /// A lent key, as its shard knows it.
@@ -86,7 +95,7 @@ struct Borrow {
     std::uint64_t unconfirmed = 0; ///< how many of the waiting letters the holder may have taken
     std::uint64_t held = 0;        ///< letters that wait on the holder
     std::string parcel{};          ///< the parts of the Return so far
-    auto fields() { return std::tie(loan, confirmed, unconfirmed, held, parcel); }
+    MUSTER_RECORD_FIELDS(loan, confirmed, unconfirmed, held, parcel)
 };
 
 /// One key in the state of a shard, or in a Return.
@@ -95,7 +104,7 @@ struct KeyRecord {
     std::optional<Borrow> borrow{};
     std::vector<Letter> letters{};
     RelayMark taken{}; ///< in a Return
-    auto fields() { return std::tie(inheritance, borrow, letters, taken); }
+    MUSTER_RECORD_FIELDS(inheritance, borrow, letters, taken)
 };
 
 struct Relay {
@@ -103,14 +112,14 @@ struct Relay {
     std::uint32_t shard = 0;
     RelayMark first; ///< counts the letters before these
     std::vector<Letter> letters{};
-    auto fields() { return std::tie(loan, shard, first, letters); }
+    MUSTER_RECORD_FIELDS(loan, shard, first, letters)
 };
 struct RelayReply {
     bool is_known = false;
     bool is_returning = false;
     RelayMark taken{};
     std::uint64_t held = 0;
-    auto fields() { return std::tie(is_known, is_returning, taken, held); }
+    MUSTER_RECORD_FIELDS(is_known, is_returning, taken, held)
 };
 
 /// A part of an encoded KeyRecord.
@@ -119,33 +128,33 @@ struct ReturnPart {
     std::uint64_t offset = 0;
     std::uint64_t total = 0;
     std::string bytes;
-    auto fields() { return std::tie(loan, offset, total, bytes); }
+    MUSTER_RECORD_FIELDS(loan, offset, total, bytes)
 };
 struct ReturnReply {
     std::uint64_t received = 0; ///< the total once the owner needs no more
-    auto fields() { return std::tie(received); }
+    MUSTER_RECORD_FIELDS(received)
 };
 
 struct RunningLoan {
     LoanId loan;
     std::uint32_t shard = 0;
     std::string key;
-    auto fields() { return std::tie(loan, shard, key); }
+    MUSTER_RECORD_FIELDS(loan, shard, key)
 };
 struct CensusReply {
     std::vector<RunningLoan> loans;
-    auto fields() { return std::tie(loans); }
+    MUSTER_RECORD_FIELDS(loans)
 };
 
 struct BusyKey {
     std::string key;
     bool refuses_all = false; ///< also interleaving messages
-    auto fields() { return std::tie(key, refuses_all); }
+    MUSTER_RECORD_FIELDS(key, refuses_all)
 };
 
 struct Wake {
     std::int64_t now_ms = 0;
-    auto fields() { return std::tie(now_ms); }
+    MUSTER_RECORD_FIELDS(now_ms)
 };
 
 /// StoredReminder::message.
@@ -153,8 +162,10 @@ struct ReminderRecord {
     std::string manifest;
     std::string payload;
     std::int64_t period_ms = 0; ///< 0: a single one
-    auto fields() { return std::tie(manifest, payload, period_ms); }
+    MUSTER_RECORD_FIELDS(manifest, payload, period_ms)
 };
+
+#undef MUSTER_RECORD_FIELDS
 
 /// For the types above that are not only a field of another.
 template <class Record>

@@ -120,6 +120,7 @@ EntityTable::Slot& EntityTable::insert(std::string_view key, std::unique_ptr<Ent
 /// Backward-shift deletion leaves no tombstones, so passivation does not lengthen the probes.
 void EntityTable::erase(Slot& slot) noexcept {
     auto gap = static_cast<std::size_t>(&slot - slots_.data());
+    if (!slot.entity && --dormant_ == 0) std::string{}.swap(records_);
     slot = {};
     for (std::size_t at = home(gap + 1); slots_[at].is_used(); at = home(at + 1))
         if (home(at - slots_[at].hash) >= home(at - gap))
@@ -132,6 +133,11 @@ void EntityTable::wake(Slot& slot, std::unique_ptr<Entity> entity) {
     slot.entity = std::move(entity);
     slot.mark = 0;
     if (--dormant_ == 0) std::string{}.swap(records_);
+}
+
+std::unique_ptr<Entity> EntityTable::replace(Slot& slot, std::unique_ptr<Entity> entity) {
+    entity->key_ = slot.entity->key_;
+    return std::exchange(slot.entity, std::move(entity));
 }
 
 std::string_view EntityTable::key_of(const Slot& slot) const noexcept {

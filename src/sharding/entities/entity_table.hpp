@@ -48,6 +48,8 @@ public:
     void erase(Slot& slot) noexcept;
     /// Gives a dormant slot its entity.
     void wake(Slot& slot, std::unique_ptr<Entity> entity);
+    /// Gives the key to another entity, and returns the previous one.
+    static std::unique_ptr<Entity> replace(Slot& slot, std::unique_ptr<Entity> entity);
     std::string_view key_of(const Slot& slot) const noexcept;
     std::string_view state_of(const Slot& dormant) const noexcept;
     static bool is_passivating(const Entity& entity) noexcept { return entity.is_passivating_; }

@@ -138,6 +138,7 @@ void ShardGroup::Impl::tend() {
     update_members();
     const Instant time = now();
     poll(time);
+    note_halt();
     Instant due = core_ ? core_->tend(time) : Instant::max();
     due = std::min(due, router_->tend(time));
     due = std::min(due, tend_leave(time));

@@ -22,6 +22,13 @@ public:
         bool moves_directly = true;             ///< as GroupSettings::moves_directly
         /// Any member may reply to this node's asks, and they stay pending when their host leaves gracefully.
         bool asks_follow_keys = false;
+
+        // Optional; called on the Runtime's thread.
+        std::function<void(sharding::Shard)> on_running{};
+        /// Once, before the shards end for good. `is_missed`: other members stay.
+        std::function<void(bool is_missed)> on_halted{};
+        /// Whether a leave must wait for keys that have not followed their shards.
+        std::function<bool(bool expects_owners)> holds_keys{};
     };
 
     Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Extras extras);
@@ -85,6 +92,7 @@ private:
     void on_shutdown(ShutdownPhase phase, UniqueFunction<void()> done);
     Instant tend_leave(Instant now);
     bool is_handing_over(Instant now) const;
+    void note_halt();
     void finish();
 
     // group_port.cpp: sharding::Port
@@ -152,6 +160,7 @@ private:
     std::vector<UniqueFunction<void()>> shutdown_waiters_;
     std::optional<Instant> flush_deadline_; ///< of a leave that has handed over
     bool is_confirmed_ = false;             ///< the owners have handled its last messages
+    bool has_noted_halt_ = false;
     bool is_finished_ = false;
 };
 

@@ -90,7 +90,13 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
 }
 
 bool ShardGroup::Impl::is_handing_over(Instant now) const {
-    return !shutdown_waiters_.empty() && core_ && !core_->is_halted() && !core_->has_handed_over(now);
+    if (shutdown_waiters_.empty() || !core_ || core_->is_halted()) return false;
+    return !core_->has_handed_over(now) || (extras_.holds_keys && extras_.holds_keys(core_->expects_owners(now)));
+}
+
+void ShardGroup::Impl::note_halt() {
+    if (!extras_.on_halted || !core_ || !core_->is_halted() || std::exchange(has_noted_halt_, true)) return;
+    extras_.on_halted(!core_->has_stopped_with_cluster());
 }
 
 void ShardGroup::Impl::finish() {
@@ -109,6 +115,7 @@ void ShardGroup::Impl::finish() {
         if (leaves) core_->leave();
         core_->halt();
     }
+    note_halt();
     if (auto failure = core_ ? core_->leave_failure() : std::nullopt) report(*std::move(failure));
     const bool is_unconfirmed = !is_confirmed_ && (flush_deadline_ || router_->has_unconfirmed());
     const std::size_t dropped = router_->drop_buffered();

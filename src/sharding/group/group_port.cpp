@@ -152,12 +152,14 @@ void ShardGroup::Impl::call_begin(ShardStart start) {
 
 void ShardGroup::Impl::call_end(Shard shard) {
     ++calls_;
+    note_halt();
     hosting_->queue_of(shard).call_end(shard);
 }
 
 void ShardGroup::Impl::set_running(Shard shard, std::optional<FencingToken> token) {
     running_ += (token ? 1 : 0) - (hosting_->table().has(shard) ? 1 : 0);
     hosting_->set_running(shard, token);
+    if (token && extras_.on_running) extras_.on_running(shard);
 }
 
 void ShardGroup::Impl::announce(const sharding::Outage& outage) {

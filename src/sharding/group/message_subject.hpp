@@ -9,6 +9,8 @@ namespace muster::sharding {
 
 inline constexpr std::size_t key_bytes_shown = 64;
 
+/// Keys are any bytes, and errors end up in terminals and logs.
+std::string quoted_key(std::string_view key);
 /// `key "alice" in shard 3 of accounts`, without the key if that is empty.
 std::string message_subject(std::string_view group, std::size_t shard, std::string_view key);
 

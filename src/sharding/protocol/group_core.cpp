@@ -285,6 +285,13 @@ bool GroupCore::expects_owners(Instant now) const {
            now < successor_deadline_.value_or(now);
 }
 
+std::vector<UniqueAddress> GroupCore::hosts() const {
+    std::vector<UniqueAddress> all;
+    for (const auto& [id, entry] : roster_.entries())
+        if (entry.is_host()) all.push_back(entry.member.unique_address());
+    return all;
+}
+
 bool GroupCore::has_accused_host() const {
     return std::ranges::any_of(standings_.accused(), [this](NodeId node) {
         const Roster::Entry* const entry = roster_.participant(node);

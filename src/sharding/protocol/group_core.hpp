@@ -69,6 +69,8 @@ public:
     bool is_failing() const noexcept { return holdings_.failures().is_failing(); }
     bool follows_rounds() const noexcept { return follower_.is_active(); }
     std::optional<UniqueAddress> owner(Shard shard) const { return outages_.owner(shard); }
+    /// The participants that may run shards, including this node.
+    std::vector<UniqueAddress> hosts() const;
     Epoch epoch() const noexcept { return standings_.epoch(); }
 
 private:

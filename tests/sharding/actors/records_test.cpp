@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The bytes that hosts of Actors exchange and store.
+#include "sharding/actors/call_chain.hpp"
+#include "sharding/actors/records.hpp"
+#include <gtest/gtest.h>
+#include <muster/sim/random.hpp>
+
+namespace muster::sharding {
+namespace {
+
+TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
+    const std::string bytes{"\xff\x00\x09\x04tick\x02hi\x78", 12};
+    EXPECT_EQ(encode_record(ReminderRecord{"tick", "hi", 60}), bytes);
+    const ReminderRecord read = decode_record<ReminderRecord>(bytes).value();
+    EXPECT_EQ(read.manifest, "tick");
+    EXPECT_EQ(read.payload, "hi");
+    EXPECT_EQ(read.period_ms, 60);
+}
+
+TEST(ActorRecords, ADamagedKeyRecordIsRefusedOrReadsAsItIsWrittenAgain) {
+    KeyRecord record{Inheritance{true, "state", 7}, Borrow{{"holder", 1, 2}}, {{"m", "payload", "", "", "asker"}}};
+    record.inheritance->timers.push_back({"t", "m", "p", 5, 6});
+    const std::string bytes = encode_record(record);
+    ASSERT_EQ(encode_record(decode_record<KeyRecord>(bytes).value()), bytes);
+    sim::Random random{1};
+    int refused = 0;
+    for (int round = 0; round < 2000; ++round) {
+        std::string damaged = bytes.substr(0, round % 4 == 0 ? random.below(bytes.size()) + 1 : bytes.size());
+        damaged[random.below(damaged.size())] = static_cast<char>(random.below(256));
+        const auto read = decode_record<KeyRecord>(damaged);
+        refused += read ? 0 : 1;
+        if (!read) continue;
+        const std::string again = encode_record(*read);
+        EXPECT_EQ(encode_record(decode_record<KeyRecord>(again).value()), again);
+    }
+    EXPECT_GT(refused, 500);
+}
+
+TEST(CallChain, ALongOneKeepsItsNewestTurns) {
+    std::string bytes = "payload" + chain_trailer({}, 0, {});
+    for (std::uint64_t id = 1; id <= 1000; ++id)
+        bytes = "payload" + chain_trailer(split_chain(bytes).value().chain, id, "turn " + std::to_string(id));
+    const ChainedPayload parts = split_chain(bytes).value();
+    EXPECT_EQ(parts.payload, "payload");
+    EXPECT_LT(parts.chain.size(), 5000U);
+    EXPECT_EQ(cycle_in(parts.chain, 999), "turn 999 -> turn 1000 -> turn 999");
+    EXPECT_EQ(cycle_in(parts.chain, 1), std::nullopt);
+}
+
+TEST(CallChain, RandomBytesAreSplitWithoutLossOrRefused) {
+    sim::Random random{2};
+    for (int round = 0; round < 5000; ++round) {
+        std::string bytes(random.below(40), '\0');
+        for (char& byte : bytes) byte = static_cast<char>(random.below(2) * random.below(30));
+        const auto parts = split_chain(bytes);
+        if (!parts) continue;
+        EXPECT_EQ(parts->payload.size() + parts->chain.size() + 2, bytes.size());
+        EXPECT_LE(cycle_in(parts->chain, 0).value_or("").size(), 2 * bytes.size());
+    }
+}
+
+} // namespace
+} // namespace muster::sharding

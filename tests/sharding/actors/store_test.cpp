@@ -1,0 +1,313 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Entities with a store: loads, saves, fences and reminders.
+#include "probe_nodes.hpp"
+#include <muster/sharding/memory_entity_store.hpp>
+
+namespace muster::test {
+namespace {
+
+class Stored : public ProbeNodes {
+protected:
+    using Kind = MemoryEntityStore::CallKind;
+    using Fault = MemoryEntityStore::Fault;
+
+    Stored() {
+        options.store = store;
+        store->set_hooks({.fault = [this](const MemoryEntityStore::Call& call) {
+            ++calls[call.kind];
+            return faults[call.kind];
+        }});
+        scripts.by_name["save"] = [](Probe& self) -> awaitable<result<std::string>> {
+            self.state += 's';
+            co_await self.save();
+            co_return self.state;
+        };
+    }
+    ~Stored() override { types.clear(); }
+
+    std::optional<MemoryEntityStore::Row> row(std::string_view key) const {
+        return store->row({"test", "default", "probes"}, key);
+    }
+    std::optional<std::string> stored(std::string_view key) const {
+        const auto found = row(key);
+        if (!found || !found->stored.state) return std::nullopt;
+        std::string state;
+        Serializer<std::string>::decode(state, payload_of(*found->stored.state)).value();
+        return state;
+    }
+    /// As a later owner would.
+    void overwrite(const std::string& key, std::string bytes, std::uint64_t later_by) {
+        KeyClaim claim{std::make_shared<const StoreScope>(StoreScope{"test", "default", "probes"}), key,
+                       row(key).value().fence};
+        claim.fence.generation += later_by;
+        store->load(claim, [](const result<StoredState>& loaded) { loaded.value(); });
+        store->save(claim, 100, std::move(bytes), [](const result<void>& saved) { saved.value(); });
+    }
+    void restart_cluster() {
+        for (std::size_t node = 0; node < world.nodes.size(); ++node)
+            if (types.contains(node)) crash(node);
+        const std::size_t node = add_host();
+        ASSERT_TRUE(settle());
+        types.emplace(0, std::move(types.extract(node).mapped()));
+    }
+
+    std::map<Kind, Fault> faults;
+    std::map<Kind, int> calls;
+    const std::shared_ptr<MemoryEntityStore> store = std::make_shared<MemoryEntityStore>();
+};
+
+TEST_F(Stored, ASavedStateSurvivesACrashAndARestartOfTheCluster) {
+    form(3);
+    const std::string key = key_on(3);
+    EXPECT_EQ(run(key, "save").value(), "s");
+    ASSERT_TRUE(add(key, "unsaved"));
+    crash(3);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(run(key, "save").value(), "ss");
+    const std::uint64_t generation = row(key).value().fence.generation;
+    restart_cluster();
+    EXPECT_EQ(run(key, "save").value(), "sss");
+    EXPECT_GT(row(key).value().fence.generation, generation);
+    EXPECT_THAT(scripts.starts[key], ElementsAre(StartReason::New, StartReason::Loaded, StartReason::Loaded));
+}
+
+TEST_F(Stored, AReplyWaitsForTheCommit) {
+    std::vector<UniqueFunction<void()>> steps;
+    form(1);
+    ASSERT_TRUE(add("a", ""));
+    store->set_hooks({.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
+        call.kind == Kind::Save ? steps.push_back(std::move(step)) : step();
+    }});
+    const auto saved = send("a", with<Do>("save"));
+    for (std::size_t step = 0; step < 2; ++step) {
+        run_for(1s);
+        EXPECT_FALSE(saved->has_value());
+        std::exchange(steps.at(step), {})();
+    }
+    EXPECT_EQ(await(saved).value(), "s");
+}
+
+TEST_F(Stored, AFailedLoadFailsTheAsksKeepsTheTellsAndStartsNothing) {
+    define("quit", [](Probe& self) { self.passivate(); });
+    form(1);
+    ASSERT_TRUE(run("a", "save") && run("a", "quit"));
+    faults[Kind::Load] = Fault::Unreachable;
+    ASSERT_TRUE(types.at(0).tell("a", with<Add>("t")));
+    EXPECT_THAT(add("a", "x"), FailsWith(Errc::unreachable, AllOf(HasSubstr("did not start"), HasSubstr(R"("a")"))));
+    run_for(20s);
+    EXPECT_EQ(scripts.living["a"], 0);
+    EXPECT_LT(calls[Kind::Load], 15);
+    faults.clear();
+    EXPECT_EQ(state_of("a"), "st");
+}
+
+TEST_F(Stored, AStateThatDoesNotDecodeStaysAsItIs) {
+    options.save_interval = 10ms;
+    options.idle_timeout = 100ms;
+    form(1);
+    ASSERT_TRUE(run("a", "save"));
+    run_for(1s);
+    overwrite("a", "garbage", 0);
+    EXPECT_THAT(run("a", "save"), FailsWith(Errc::malformed, AllOf(HasSubstr("state"), HasSubstr(R"("a")"))));
+    run_for(10s);
+    EXPECT_EQ(row("a").value().stored.state, "garbage");
+}
+
+TEST_F(Stored, AfterAFailedSaveTheEntityStartsWithWhatTheStoreHasAndKeepsItsTimers) {
+    define("tick", [](Probe& self) { self.start_timer("t", with<Add>("t"), 1s); });
+    form(1);
+    ASSERT_TRUE(run("a", "save") && run("a", "tick"));
+    faults[Kind::Save] = Fault::DiskFull;
+    EXPECT_THAT(run("a", "save"), FailsWith(Errc::io, HasSubstr(R"("a")")));
+    EXPECT_EQ(state_of("a"), "s");
+    faults[Kind::Save] = Fault::TimedOut; // but committed
+    EXPECT_THAT(run("a", "save"), FailsWith(Errc::timed_out, testing::_));
+    run_for(2s);
+    EXPECT_EQ(state_of("a"), "sst");
+}
+
+TEST_F(Stored, AFencedEntityStopsAndItsAsksFail) {
+    form(1);
+    ASSERT_TRUE(run("a", "save"));
+    overwrite("a", "theirs", 1);
+    const auto saving = send("a", with<Do>("save"));
+    const auto waiting = send("a", with<Add>("x"));
+    EXPECT_THAT(await(saving), FailsWith(Errc::fenced, HasSubstr(R"("a")")));
+    EXPECT_THAT(await(waiting), FailsWith(Errc::fenced, HasSubstr(R"("a")")));
+    EXPECT_THAT(add("a", "x"), FailsWith(Errc::fenced, testing::_));
+    EXPECT_EQ(scripts.living["a"], 0);
+    EXPECT_EQ(row("a").value().stored.state, "theirs");
+}
+
+TEST_F(Stored, ALateWriteOfACrashedOwnerIsRefusedAlsoForAKeyWithoutAState) {
+    std::vector<UniqueFunction<void()>> late;
+    form(3);
+    const std::string key = key_on(3);
+    store->set_hooks({.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
+        call.kind == Kind::Save && late.empty() ? late.push_back(std::move(step)) : step();
+    }});
+    send(key, with<Do>("save"));
+    run_for(100ms);
+    crash(3);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(state_of(key), "");
+    late.at(0)();
+    EXPECT_EQ(stored(key), std::nullopt);
+    EXPECT_EQ(store->fenced_calls(), 1U);
+}
+
+TEST_F(Stored, ALentTurnSavesAndTheNextOwnerClaimsBeforeItsFirstTurn) {
+    scripts.by_name["slow save"] = [](Probe& self) -> awaitable<result<std::string>> {
+        co_await self.sleep(3s);
+        self.state = "saved";
+        co_await self.save();
+        co_return self.state += " and more";
+    };
+    form(2);
+    const std::string key = key_on(1);
+    const auto saved = send(key, with<Do>("slow save"));
+    run_for(10ms);
+    const KeyFence before = row(key).value().fence;
+    ASSERT_TRUE(leave(1));
+    EXPECT_TRUE(await(saved));
+    EXPECT_EQ(state_of(key), "saved and more");
+    EXPECT_GT(row(key).value().fence, before);
+    EXPECT_EQ(run(key, "save").value(), stored(key));
+}
+
+TEST_F(Stored, AHandedOverStateSurvivesAFailedClaim) {
+    form(2);
+    const std::string key = key_on(1);
+    ASSERT_TRUE(add(key, "unsaved"));
+    ASSERT_TRUE(leave(1));
+    faults[Kind::Load] = Fault::Unreachable;
+    EXPECT_FALSE(add(key, "x"));
+    faults.clear();
+    EXPECT_EQ(state_of(key), "unsaved");
+}
+
+TEST_F(Stored, WithAnIntervalOnlyAChangedStateIsSavedAndAlsoAtEveryStop) {
+    options.save_interval = 5s;
+    define("quit", [](Probe& self) { self.passivate(); });
+    add_host();
+    add_host();
+    ASSERT_TRUE(settle());
+    const std::string key = key_on(1);
+    ASSERT_TRUE(add(key, "1") && add("only read", ""));
+    run_for(4s);
+    EXPECT_EQ(stored(key), std::nullopt);
+    run_for(20s);
+    EXPECT_EQ(stored(key), "1");
+    EXPECT_EQ(calls[Kind::Save], 1);
+    ASSERT_TRUE(add(key, "2") && run(key, "quit"));
+    EXPECT_EQ(stored(key), "12");
+    ASSERT_TRUE(add(key, "3") && leave(1));
+    EXPECT_EQ(stored(key), "123");
+    ASSERT_TRUE(add(key, "4") && leave(0));
+    EXPECT_EQ(stored(key), "1234");
+    EXPECT_EQ(calls[Kind::Save], 4);
+}
+
+TEST_F(Stored, AStateThatCannotBeSavedAtAStopIsKeptUntilItCan) {
+    options.save_interval = 1s;
+    options.idle_timeout = 100ms;
+    form(2);
+    faults[Kind::Save] = Fault::Unreachable;
+    const std::string key = key_on(1);
+    ASSERT_TRUE(add(key, "x"));
+    run_for(5s);
+    ASSERT_TRUE(leave(1));
+    faults.clear();
+    run_for(5s);
+    EXPECT_EQ(stored(key), "x");
+    EXPECT_EQ(types.at(2).group().status().entities, 0U);
+    faults[Kind::Save] = Fault::Unreachable;
+    ASSERT_TRUE(add(key, "y"));
+    EXPECT_THAT(leave(2), FailsWith(Errc::unreachable, HasSubstr("not saved")));
+}
+
+TEST_F(Stored, AnErasedStateStaysErased) {
+    options.save_interval = 10ms;
+    scripts.by_name["erase"] = [](Probe& self) -> awaitable<result<std::string>> {
+        co_await self.erase();
+        co_return self.state += "late";
+    };
+    form(1);
+    ASSERT_TRUE(run("a", "save") && run("a", "erase"));
+    run_for(1s);
+    EXPECT_EQ(stored("a"), std::nullopt);
+    EXPECT_EQ(state_of("a"), "");
+}
+
+TEST_F(Stored, WithoutAStoreSaveSaysSo) {
+    options.store.reset();
+    form(1);
+    EXPECT_THAT(run("a", "save"), FailsWith(Errc::invalid_argument, HasSubstr("ActorOptions::store")));
+    EXPECT_EQ(state_of("a"), "s");
+}
+
+TEST_F(Stored, AReminderWakesItsEntityOnceAfterARestartOfTheCluster) {
+    scripts.by_name["remind"] = [](Probe& self) -> awaitable<result<std::string>> {
+        const auto message = with<Do>("save");
+        co_await self.remind("kept", message, 30s);
+        co_await self.remind("cancelled", message, 30s);
+        co_await self.cancel_reminder("cancelled");
+        co_return "";
+    };
+    form(2);
+    ASSERT_TRUE(run("a", "remind"));
+    const Instant start = world.network.now();
+    restart_cluster();
+    world.network.run_until([] { return false; }, start + 29s);
+    EXPECT_EQ(stored("a"), std::nullopt);
+    run_for(1500ms);
+    EXPECT_EQ(stored("a"), "s");
+    run_for(20s);
+    EXPECT_EQ(stored("a"), "s");
+    EXPECT_THAT(row("a").value().reminders, ElementsAre());
+}
+
+TEST_F(Stored, AReminderIsRepeatedUntilItsHandlerReturnsAndMaySetItselfAgain) {
+    int runs = 0;
+    scripts.by_name["again"] = [&runs](Probe& self) -> awaitable<result<std::string>> {
+        const auto message = with<Do>("again");
+        if (++runs == 2) throw std::runtime_error{"once"};
+        if (runs < 5) co_await self.remind("r", message, 1s);
+        co_return "";
+    };
+    form(1);
+    ASSERT_TRUE(run("a", "again"));
+    run_for(30s);
+    EXPECT_EQ(runs, 5);
+    EXPECT_THAT(logged("sharding.turn.failed"), HasSubstr("during=reminder r"));
+}
+
+TEST_F(Stored, APeriodicReminderOutlivesPassivation) {
+    options.idle_timeout = 100ms;
+    options.save_interval = 1h;
+    scripts.by_name["every"] = [](Probe& self) -> awaitable<result<std::string>> {
+        const auto message = with<Add>(".");
+        co_await self.remind_every("r", message, 2s);
+        co_return "";
+    };
+    form(1);
+    ASSERT_TRUE(run("a", "every"));
+    run_for(11s);
+    EXPECT_EQ(stored("a"), ".....");
+    EXPECT_EQ(scripts.starts["a"].size(), 6U);
+}
+
+TEST_F(Stored, MoreDueRemindersThanAPageAreAllHandledPromptly) {
+    scripts.by_name["remind"] = [](Probe& self) -> awaitable<result<std::string>> {
+        const auto message = with<Do>("save");
+        co_await self.remind("r", message, 1s);
+        co_return "";
+    };
+    form(1);
+    for (int key = 0; key < 5000; ++key) ASSERT_TRUE(types.at(0).tell(std::to_string(key), with<Do>("remind")));
+    run_for(1400ms);
+    EXPECT_EQ(calls[Kind::Save], 5000);
+}
+
+} // namespace
+} // namespace muster::test
