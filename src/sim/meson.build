@@ -6,6 +6,12 @@ muster_sim = declare_dependency(link_with: muster_sim_lib, include_directories: 
 
 # The layer over node: worlds of whole nodes.
 sim_world_sources = files(
+  'world/actors/actor_history.cpp',
+  'world/actors/actor_process.cpp',
+  'world/actors/actor_stage.cpp',
+  'world/actors/actor_workload.cpp',
+  'world/actors/observed_actor.cpp',
+  'world/actors/slow_store.cpp',
   'world/aim.cpp',
   'world/checker/accusations.cpp',
   'world/checker/agreement.cpp',

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs a Scenario: the faults, the application's tells, and an operator who restarts downed nodes.
+#include "actors/actor_workload.hpp"
 #include "aim.hpp"
 #include "discovery_scenario.hpp"
 #include "hiccup_scenario.hpp"
@@ -123,7 +124,8 @@ public:
         steps_.emplace(*world_);
         if (s_.discovery) discovery_ = simulated_discovery(*world_, s_);
         load_.emplace(*world_, s_);
-        if (s_.shards != 0) shards_.emplace(*world_, s_);
+        if (s_.shards != 0)
+            shards_ = s_.actors ? make_actor_workload(*world_, s_) : make_counter_workload(*world_, s_);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
         if (s_.large_tells) world_->checker().slow_sinks(kept_for_max);
@@ -986,7 +988,7 @@ private:
     bool can_split_;
     std::shared_ptr<InMemoryLeaseStore> leases_;
     std::optional<Load> load_;
-    std::optional<ShardWorkload> shards_; // before the World, whose processes refer to it
+    std::unique_ptr<ShardWorkload> shards_; // before the World, whose processes refer to it
     std::optional<World> world_;
     std::optional<Strangers> strangers_;
     std::optional<HostFaults> hosts_;

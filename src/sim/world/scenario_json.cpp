@@ -80,6 +80,15 @@ json::object to_object(const Scenario& s) {
                                       {"omitted_permille", s.discovery->omitted_permille},
                                       {"failed_permille", s.discovery->failed_permille},
                                       {"from_ms", to_ms(s.discovery->from)}};
+    if (s.actors)
+        o["actors"] = json::object{{"turn_max_ms", to_ms(s.actors->turn_max)},
+                                   {"turn_timeout_ms", to_ms(s.actors->turn_timeout)},
+                                   {"restarts", s.actors->restarts},
+                                   {"idle_timeout_ms", to_ms(s.actors->idle_timeout)},
+                                   {"store", s.actors->has_store},
+                                   {"store_delay_max_ms", to_ms(s.actors->store_delay_max)},
+                                   {"store_failed_permille", s.actors->store_failed_permille},
+                                   {"save_interval_ms", to_ms(s.actors->save_interval)}};
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -224,6 +233,21 @@ Scenario::DiscoveryFaults discovery_from(const json::value& value) {
     return faults;
 }
 
+Scenario::ActorSettings actors_from(const json::value& value) {
+    Scenario::ActorSettings actors;
+    Fields fields(value, "actors");
+    fields.duration("turn_max_ms", actors.turn_max);
+    fields.duration("turn_timeout_ms", actors.turn_timeout);
+    fields.boolean("restarts", actors.restarts);
+    fields.duration("idle_timeout_ms", actors.idle_timeout);
+    fields.boolean("store", actors.has_store);
+    fields.duration("store_delay_max_ms", actors.store_delay_max);
+    fields.integer("store_failed_permille", actors.store_failed_permille);
+    fields.duration("save_interval_ms", actors.save_interval);
+    fields.done();
+    return actors;
+}
+
 Scenario scenario_from(const json::value& value) {
     Scenario s;
     std::string distance = "lan";
@@ -263,6 +287,7 @@ Scenario scenario_from(const json::value& value) {
     fields.duration("supervisor_ms", s.supervisor);
     fields.integer("bootstrap_expect", s.bootstrap_expect);
     if (const json::value* discovery = fields.take("discovery")) s.discovery = discovery_from(*discovery);
+    if (const json::value* actors = fields.take("actors")) s.actors = actors_from(*actors);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

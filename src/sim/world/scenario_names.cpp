@@ -138,6 +138,7 @@ constexpr std::array named_scenarios = {
               draw_shards(s);
               add_workers(s);
           }},
+    Named{"actors", draw_actors},
 };
 
 // --- faults in words

@@ -58,6 +58,13 @@ namespace muster::sim {
 /// - shard-stalled: beside one failed node, an ask or a hand-over between healthy nodes took over 5 s
 /// - entity-order: a message reached its entity twice, or after a later one from the same sender
 /// - entity-lost: a tell is missing or an ask failed, although nodes only joined and left
+/// - actor-two-owners: an entity runs after its key has started again, or starts beside a healthy one
+/// - actor-turn: ordinary turns or hooks of an entity overlap, or a turn runs during a hook that forbids it
+/// - actor-state: a state is stale or damaged; or, without a failure, it is lost or passivated early
+/// - actor-reply: an ask gets the reply to another
+/// - actor-timer: a timer rings early or twice, or never although nothing has failed; the singleton is absent
+/// - actor-save-lost: an entity starts without a save that was acknowledged, or overwrites one
+/// - actor-reminder-lost: a reminder was committed and is never handled
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its
 ///   limit
 /// - no-agreement: at rest, the running nodes do not agree [3, 13]

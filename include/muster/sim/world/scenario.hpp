@@ -85,7 +85,8 @@ struct Fault {
     /// shutdown, or not at all if it never does.
     std::optional<ShutdownPhase> in_phase{};
     /// With `after_hand_over`: its time counts from this step of a move instead of a shard's end. One of
-    /// "offer", "accept", "commit", "arrival", "resend", "abort" and "survey".
+    /// "offer", "accept", "commit", "arrival", "resend", "abort" and "survey", or with Scenario::actors
+    /// also "loan", "relay", "return" and "census".
     std::string step{};
     bool hits_actor = false; ///< the node that takes `step` replaces `nodes`, which must be one node
     bool operator==(const Fault&) const = default;
@@ -114,6 +115,20 @@ struct Scenario {
         std::uint32_t failed_permille = 0;  ///< the chance that the lookup fails
         Duration from{};
         bool operator==(const DiscoveryFaults&) const = default;
+    };
+
+    /// Entities that await each other, and their store.
+    struct ActorSettings {
+        Duration turn_max = std::chrono::seconds(1); ///< a turn sleeps up to that long; at most 3 s
+        /// ActorOptions::turn_timeout. A shorter one counts as a fault.
+        Duration turn_timeout = std::chrono::seconds(30);
+        bool restarts = false;   ///< OnFailure::Restart, which counts as a fault
+        Duration idle_timeout{}; ///< ActorOptions::idle_timeout; 0: none
+        bool has_store = false;
+        Duration store_delay_max{};              ///< of a call's way there, and of its way back; at most 200 ms
+        std::uint32_t store_failed_permille = 0; ///< the chance that a call fails; at most 500
+        Duration save_interval{};                ///< ActorOptions::save_interval; 0: none
+        bool operator==(const ActorSettings&) const = default;
     };
 
     std::string name; ///< of a named one
@@ -159,6 +174,8 @@ struct Scenario {
     /// ShardPlacement::Balanced. Each process draws a weight and one of two app versions.
     bool balanced_shards = false;
     std::uint32_t failing_begins_permille = 0; ///< the chance that a shard's begin throws; at most 500
+    /// If set, the shards hold Actors, and shard_hooks is the longest sleep of their on_start and on_stop.
+    std::optional<ActorSettings> actors{};
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

@@ -59,6 +59,31 @@ public:
         if (random_.chance(1, 4)) add_workers(s_);
     }
 
+    void draw_actors() {
+        draw_settings();
+        s_.balanced_shards = !s_.sticky_shards && random_.chance(1, 4);
+        s_.shards = std::min<std::size_t>(s_.shards, 8);
+        s_.entity_state_bytes = std::min<std::size_t>(s_.entity_state_bytes, 70'000);
+        draw_actor_settings(s_.actors.emplace());
+        const auto plan = random_.below(100);
+        if (plan < 20)
+            draw_graceful_changes();
+        else if (plan < 35)
+            draw_second_move();
+        else if (plan < 78)
+            draw_interrupted_loans();
+        else if (plan < 90)
+            draw_outage(random_.chance(1, 2) ? cut(minority()) : freeze());
+        else if (plan < 94)
+            draw_down();
+        else
+            draw_mixture();
+        for (Fault& fault : s_.faults)
+            if (fault.after_hand_over && fault.step.empty()) fault.step = "loan";
+        finish();
+        if (random_.chance(1, 3)) add_workers(s_);
+    }
+
 private:
     void finish() {
         std::ranges::stable_sort(s_.faults, {}, &Fault::at);
@@ -219,6 +244,54 @@ private:
         at_ += 10s;
     }
 
+    void draw_actor_settings(Scenario::ActorSettings& actors) {
+        actors.turn_max = one_of<Duration>({100ms, 1s, 3s, 3s});
+        if (random_.chance(1, 8)) {
+            actors.turn_timeout = actors.turn_max / 2 + 500ms;
+            actors.restarts = random_.chance(1, 2);
+        }
+        if (random_.chance(1, 2)) actors.idle_timeout = one_of<Duration>({100ms, 1s});
+        actors.has_store = random_.chance(1, 2);
+        if (!actors.has_store) return;
+        actors.store_delay_max = one_of<Duration>({1ms, 20ms, 100ms});
+        if (random_.chance(1, 3)) actors.store_failed_permille = one_of({20U, 200U});
+        if (random_.chance(1, 2)) actors.save_interval = one_of<Duration>({200ms, 2s});
+    }
+
+    /// The holder takes the steps "loan" and "return", and the shard's new owner "relay" and "census".
+    void aim_at_loan(Fault& fault, std::string_view step) {
+        aim_at_step(fault, step);
+        if (random_.chance(1, 3)) fault.after_hand_over = between(0s, s_.actors->turn_max / 2);
+        fault.hits_actor = fault.nodes.size() == 1 && fault.others.empty() && random_.chance(5, 6);
+    }
+
+    void add_leave_of_new_owner() {
+        Fault leave{at_, Kind::Leave, {any_node()}, {}, between(100ms, 4s), 0};
+        aim_at_loan(leave, one_of<std::string_view>({"relay", "arrival"}));
+        s_.faults.push_back(std::move(leave));
+    }
+
+    void draw_second_move() {
+        add_membership_change(at_);
+        add_leave_of_new_owner();
+        at_ += 4s;
+    }
+
+    /// A census finds a loan only if the takeover is quicker than the turn.
+    void draw_interrupted_loans() {
+        if (s_.strategy == "keep-majority") s_.fast_failover = random_.chance(2, 3);
+        add_membership_change(at_);
+        if (random_.chance(1, 5)) add_leave_of_new_owner();
+        for (std::uint64_t i = 0, faults = one_of<std::uint64_t>({1, 1, 2}); i < faults; ++i) {
+            const auto kind = random_.below(10);
+            Fault fault = kind < 6 ? death(some_nodes(1)) : kind < 8 ? cut(some_nodes(1)) : freeze();
+            aim_at_loan(fault, i == 0 ? one_of<std::string_view>({"loan", "relay", "relay", "return"})
+                                      : loan_steps.at(random_.below(loan_steps.size())).name);
+            s_.faults.push_back(std::move(fault));
+        }
+        at_ += 8s;
+    }
+
     /// With default settings the failed node stays a member for 20 s, which nothing else may wait for.
     void draw_change_beside_a_failure() {
         s_.strategy = "keep-majority";
@@ -302,5 +375,7 @@ private:
 void draw_shards(Scenario& scenario) { ShardDrawing(scenario).draw(); }
 
 void draw_shard_moves(Scenario& scenario) { ShardDrawing(scenario).draw_moves(); }
+
+void draw_actors(Scenario& scenario) { ShardDrawing(scenario).draw_actors(); }
 
 } // namespace muster::sim

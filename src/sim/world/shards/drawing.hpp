@@ -9,5 +9,7 @@ namespace muster::sim {
 void draw_shards(Scenario& scenario);
 /// The same for "shard-moves", which has at least five nodes in the runs that check availability.
 void draw_shard_moves(Scenario& scenario);
+/// The same for "actors".
+void draw_actors(Scenario& scenario);
 
 } // namespace muster::sim

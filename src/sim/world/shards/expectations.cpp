@@ -39,6 +39,23 @@ bool has_quick_hand_overs(const Scenario& s) {
            s.distance != Scenario::Distance::HeavyTail;
 }
 
+/// The field that is wrong, and the advice.
+std::optional<std::pair<const char*, const char*>> wrong_actor_setting(const Scenario& s,
+                                                                       const Scenario::ActorSettings& a) {
+    const auto is_within = [](Duration time, Duration low, Duration high) { return time >= low && time <= high; };
+    if (s.shards == 0) return {{"actors", "it needs shards"}};
+    if (s.failing_begins_permille != 0) return {{"failing_begins_permille", "remove it or actors"}};
+    if (!is_within(a.turn_max, 0s, 3s)) return {{"actors.turn_max_ms", "use 0 to 3000"}};
+    if (!is_within(a.turn_timeout, 1ms, 60s)) return {{"actors.turn_timeout_ms", "use 1 to 60000"}};
+    if (a.idle_timeout != 0s && !is_within(a.idle_timeout, 4ms, 60s))
+        return {{"actors.idle_timeout_ms", "use 0, or 4 to 60000"}};
+    if (!is_within(a.store_delay_max, 0s, 200ms)) return {{"actors.store_delay_max_ms", "use 0 to 200"}};
+    if (a.store_failed_permille > 500) return {{"actors.store_failed_permille", "use 0 to 500"}};
+    if (a.save_interval != 0s && (!a.has_store || !is_within(a.save_interval, 1ms, 60s)))
+        return {{"actors.save_interval_ms", "use 0, or 1 to 60000 with a store"}};
+    return std::nullopt;
+}
+
 } // namespace
 
 ShardExpectations ShardExpectations::of(const Scenario& s) {
@@ -71,16 +88,20 @@ result<void> validate_shards(const Scenario& s) {
     if (s.shard_hooks < 0s || s.shard_hooks > 1s) return wrong("shard_hooks", "use 0 to 1000 milliseconds");
     if (s.balanced_shards && s.sticky_shards) return wrong("balanced_shards", "remove it or sticky_shards");
     if (s.failing_begins_permille > 500) return wrong("failing_begins_permille", "use 0 to 500");
+    if (const auto setting = s.actors ? wrong_actor_setting(s, *s.actors) : std::nullopt)
+        return wrong(setting->first, setting->second);
     for (std::size_t i = 0; i < s.faults.size(); ++i) {
         const Fault& fault = s.faults[i];
         if (!fault.step.empty() && (find_move_step(fault.step) == nullptr || !fault.after_hand_over))
             return wrong(fmt::format("faults[{}].step", i),
-                         "use offer, accept, commit, arrival, resend, abort or survey, with after_hand_over");
+                         "use offer, accept, commit, arrival, resend, abort, survey, loan, relay, return or "
+                         "census, with after_hand_over");
         if (fault.hits_actor && (fault.step.empty() || fault.nodes.size() != 1))
             return wrong(fmt::format("faults[{}].hits_actor", i), "it needs a step, and a fault of one node");
         if (!fault.after_hand_over) continue;
         const auto subject = fmt::format("faults[{}].after_hand_over", i);
         if (s.shards == 0) return wrong(subject, "it needs shards");
+        if (s.actors && fault.step.empty()) return wrong(subject, "with actors it needs a step");
         if (fault.lead) return wrong(subject, "remove it or the lead");
         if (*fault.after_hand_over < 0s || *fault.after_hand_over > 60s)
             return wrong(subject, "use 0 to 60 seconds");

@@ -2,12 +2,15 @@
 #include "move_steps.hpp"
 
 #include <algorithm>
+#include <span>
 
 namespace muster::sim {
 
 const MoveStep* find_move_step(std::string_view name) noexcept {
-    const auto* const found = std::ranges::find(move_steps, name, &MoveStep::name);
-    return found == move_steps.end() ? nullptr : found;
+    for (const auto steps : {std::span<const MoveStep>{move_steps}, std::span<const MoveStep>{loan_steps}})
+        if (const auto found = std::ranges::find(steps, name, &MoveStep::name); found != steps.end())
+            return &*found;
+    return nullptr;
 }
 
 void StepWatch::on_next(const MoveStep& step, std::function<void(std::size_t)> callback) {

@@ -18,6 +18,13 @@ inline constexpr std::array move_steps = {
     MoveStep{"resend", "sharding.messages.resent"}, MoveStep{"abort", "sharding.offers.aborted"},
     MoveStep{"survey", "sharding.surveys"},
 };
+/// Those of a key that follows its shard later (internals/actors.md, Loans).
+inline constexpr std::array loan_steps = {
+    MoveStep{"loan", "sharding.keys.lent"},
+    MoveStep{"relay", "sharding.relays"},
+    MoveStep{"return", "sharding.keys.returned"},
+    MoveStep{"census", "sharding.censuses"},
+};
 /// Null for an unknown name.
 const MoveStep* find_move_step(std::string_view name) noexcept;
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "workload.hpp"
 
+#include "cluster_trace.hpp"
 #include "expectations.hpp"
 #include "host.hpp"
 #include <algorithm>
@@ -9,18 +10,19 @@
 #include <set>
 
 namespace muster::sim {
+namespace {
 
 using namespace std::chrono_literals;
 
-class ShardWorkload::Impl final : public SimulatedHost::Observer {
+class CounterWorkload final : public ShardWorkload, public SimulatedHost::Observer {
 public:
-    Impl(World& world, const Scenario& scenario)
+    CounterWorkload(World& world, const Scenario& scenario)
         : world_(world), s_(scenario), expected_(ShardExpectations::of(scenario)),
           random_(scenario.seed ^ 0x656e74697479ULL) {
         tick();
     }
 
-    std::shared_ptr<void> start(std::size_t node) {
+    std::shared_ptr<void> start(std::size_t node) override {
         // In half of the runs the application reads a floor from its store.
         const FencingToken floor = s_.seed % 4 < 2 ? highest_token_ : FencingToken{};
         auto host = std::make_shared<SimulatedHost>(*this, world_, node, s_, floor);
@@ -29,7 +31,7 @@ public:
         return host;
     }
 
-    void leaves(std::size_t node) {
+    void leaves(std::size_t node) override {
         const SimulatedHost& host = *hosts_.at(node);
         const ShardHistory::Process process = host.process();
         if (!leaving_.insert(process).second || !host.node().snapshot().joined) return;
@@ -56,7 +58,7 @@ public:
     }
 
     /// A shard that is moving when the node fails may have been accepted by it.
-    void meet(const Fault& fault) {
+    void meet(const Fault& fault) override {
         burst();
         if (!expected_.is_available || !is_failure(fault)) return;
         victim_ = fault.nodes.front();
@@ -72,9 +74,9 @@ public:
         if (std::exchange(burst_left_, burst_rounds) == 0) continue_burst();
     }
 
-    void on_next_end(std::function<void()> callback) { at_next_end_.push_back(std::move(callback)); }
+    void on_next_end(std::function<void()> callback) override { at_next_end_.push_back(std::move(callback)); }
 
-    void finish() {
+    void finish() override {
         is_sending_ = false;
         // The first round waits out a takeover, in which asks may fail.
         const Instant deadline = world_.now() + recovery_max;
@@ -83,7 +85,7 @@ public:
         // An ask follows its sender's tells, but the tells of a node that has left may still be buffered.
         world_.run_for(1s);
         if (expected_.is_graceful)
-            for (auto& [bootstrap, history] : histories_) history.expect_all_delivered();
+            for (auto& [cluster, history] : histories_) history.expect_all_delivered();
         is_finished_ = true;
     }
 
@@ -110,24 +112,12 @@ private:
                fmt::format("an ask of node {} to shard {} took {} ms", asker.node, shard, took / 1ms));
     }
 
-    /// A cluster is traced through its members. A new cluster starts a new history.
+    /// A new cluster starts a new history.
     ShardHistory& history_of(const SimulatedHost& host) override {
-        auto cluster = cluster_of_.find(host.process());
-        if (cluster == cluster_of_.end()) cluster = cluster_of_.emplace(host.process(), trace(host)).first;
         const auto reporter = [this](std::string invariant, std::string detail) {
             report(std::move(invariant), std::move(detail));
         };
-        return histories_.try_emplace(cluster->second, reporter).first->second;
-    }
-
-    UniqueAddress trace(const SimulatedHost& host) {
-        const auto snapshot = host.node().snapshot();
-        UniqueAddress cluster = snapshot.self();
-        for (const Member& member : snapshot.members())
-            if (const auto known = members_.find(member.unique_address()); known != members_.end())
-                cluster = known->second;
-        for (const Member& member : snapshot.members()) members_.emplace(member.unique_address(), cluster);
-        return cluster;
+        return histories_.try_emplace(clusters_.of(host.node()), reporter).first->second;
     }
 
     void begins(const SimulatedHost& host, std::size_t shard, FencingToken token) override {
@@ -137,7 +127,7 @@ private:
             const UniqueAddress identity = other->node().daemon().unique_address();
             const Member* const member = snapshot.state->latest().find(identity);
             const bool is_out =
-                member == nullptr ? members_.contains(identity) : member->status() == MemberStatus::Down;
+                member == nullptr ? clusters_.was_member(identity) : member->status() == MemberStatus::Down;
             if (is_out && !expected_.is_graceful) history.failed(other->process());
         }
         if (host.process().node == victim_) excused_.insert(shard);
@@ -165,7 +155,7 @@ private:
         const auto& heirs = heirs_[host.process()];
         const auto is_heir = [&](const auto& one) { return heirs.contains(one.second->process()); };
         const bool is_safe = has_left && std::ranges::any_of(hosts_, is_heir);
-        if (!is_safe && cluster_of_.contains(host.process())) history_of(host).failed(host.process());
+        if (!is_safe && clusters_.has_traced(node)) history_of(host).failed(host.process());
     }
 
     void report(std::string invariant, std::string detail) {
@@ -262,9 +252,8 @@ private:
     /// By leaver, the hosts that stayed when its leave began.
     std::map<ShardHistory::Process, std::set<ShardHistory::Process>> heirs_;
     std::map<std::size_t, SimulatedHost*> hosts_;     ///< of the running processes, by node
-    std::map<UniqueAddress, ShardHistory> histories_; ///< by cluster, which one of its members names
-    std::map<UniqueAddress, UniqueAddress> members_;  ///< the cluster of each member seen
-    std::map<ShardHistory::Process, UniqueAddress> cluster_of_;
+    std::map<std::size_t, ShardHistory> histories_; ///< by cluster
+    ClusterTrace clusters_;
     std::set<ShardHistory::Process> leaving_;
     std::vector<std::function<void()>> at_next_end_;
     std::optional<std::size_t> victim_; ///< the one node that has failed
@@ -275,19 +264,10 @@ private:
     bool is_finished_ = false;
 };
 
-ShardWorkload::ShardWorkload(World& world, const Scenario& scenario)
-    : impl_(std::make_unique<Impl>(world, scenario)) {}
+} // namespace
 
-ShardWorkload::~ShardWorkload() = default;
-
-std::shared_ptr<void> ShardWorkload::start(std::size_t node) { return impl_->start(node); }
-
-void ShardWorkload::leaves(std::size_t node) { impl_->leaves(node); }
-
-void ShardWorkload::meet(const Fault& fault) { impl_->meet(fault); }
-
-void ShardWorkload::on_next_end(std::function<void()> callback) { impl_->on_next_end(std::move(callback)); }
-
-void ShardWorkload::finish() { impl_->finish(); }
+std::unique_ptr<ShardWorkload> make_counter_workload(World& world, const Scenario& scenario) {
+    return std::make_unique<CounterWorkload>(world, scenario);
+}
 
 } // namespace muster::sim

@@ -11,23 +11,24 @@ namespace muster::sim {
 /// It must outlive the World, which must not run afterwards.
 class ShardWorkload {
 public:
-    ShardWorkload(World& world, const Scenario& scenario);
-    ~ShardWorkload();
+    ShardWorkload() = default;
+    ShardWorkload(const ShardWorkload&) = delete;
+    ShardWorkload& operator=(const ShardWorkload&) = delete;
+    virtual ~ShardWorkload() = default;
 
     /// For WorldOptions::application.
-    std::shared_ptr<void> start(std::size_t node);
+    virtual std::shared_ptr<void> start(std::size_t node) = 0;
     /// The node was told to leave. The result of its leave is checked.
-    void leaves(std::size_t node);
+    virtual void leaves(std::size_t node) = 0;
     /// The fault is about to begin. The message rate rises for some round trips, so that it meets messages.
-    void meet(const Fault& fault);
+    virtual void meet(const Fault& fault) = 0;
     /// Calls back once, inside the process that next ends a shard.
-    void on_next_end(std::function<void()> callback);
+    virtual void on_next_end(std::function<void()> callback) = 0;
     /// Stops the traffic, and runs the World until every entity has answered every node. Throws Violation.
-    void finish();
-
-private:
-    class Impl;
-    std::unique_ptr<Impl> impl_;
+    virtual void finish() = 0;
 };
+
+/// With Entities that count their messages.
+std::unique_ptr<ShardWorkload> make_counter_workload(World& world, const Scenario& scenario);
 
 } // namespace muster::sim
