@@ -31,11 +31,18 @@ TEST(Error, MessageLeavesOutWhatIsEmpty) {
 
 TEST(Error, EveryCodeHasItsOwnText) {
     std::set<std::string> texts;
-    for (int code = static_cast<int>(Errc::end_of_stream); code <= static_cast<int>(Errc::io); ++code)
+    for (int code = static_cast<int>(Errc::end_of_stream); code <= static_cast<int>(Errc::fenced); ++code)
         texts.insert(muster::muster_category().message(code));
-    EXPECT_EQ(texts.size(), static_cast<std::size_t>(Errc::io));
+    EXPECT_EQ(texts.size(), static_cast<std::size_t>(Errc::fenced));
     EXPECT_FALSE(texts.contains("unknown muster error"));
     EXPECT_EQ(muster::muster_category().message(0), "unknown muster error");
+}
+
+TEST(Error, OnlyAnApplicationsErrorHasAnApplicationCode) {
+    EXPECT_EQ(muster::application_error(0, "why").application_code(), 0);
+    EXPECT_EQ(muster::application_error(0, "why").message(), "application error (code 0); why");
+    EXPECT_EQ(muster::from_errno(EIO, "read").application_code(), std::nullopt);
+    EXPECT_EQ(Error{Errc::application}.application_code(), std::nullopt);
 }
 
 struct ErrnoCase {

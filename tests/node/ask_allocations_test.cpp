@@ -9,6 +9,7 @@
 #include <limits>
 #include <muster/log.hpp>
 #include <muster/node/remote_adapter.hpp>
+#include <muster/node/services.hpp>
 #include <muster/runtime.hpp>
 #include <string>
 
@@ -54,6 +55,15 @@ protected:
     std::array<std::byte, 1000> payload{};
     int left = 0;
 };
+
+TEST_F(AskAllocations, AreNoneForTheResponderOfATell) {
+    const NodeServices node{there->daemon()};
+    const UniqueAddress from = here->daemon().unique_address();
+    const ReceivedTell tell{.sender_path = "/user/a/sender/whose/path/is/long", .from = &from};
+    const std::uint64_t before = bench::allocations();
+    EXPECT_FALSE(node.delivery(tell, "/user/echo").responder());
+    EXPECT_EQ(bench::allocations(), before);
+}
 
 TEST_F(AskAllocations, AreOneForAQuestionWithACallback) {
     // Heartbeats and gossip take some of their own, but not all the time. The first question is put outside

@@ -17,6 +17,9 @@ ask_allocation_tests = executable('muster-ask-allocation-tests',
   cpp_args: test_args, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
+test('responders', executable('muster-responder-tests', files('futures_test.cpp', 'responder_test.cpp'), cpp_args: test_args,
+    override_options: test_units, dependencies: [muster_node, muster_runtime, muster_sim, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'node')
 # Tests of the ownership lease: its values, and whole nodes in the simulated world.
 ownership_tests = executable('muster-ownership-tests', files('ownership/lease_test.cpp', 'ownership/values_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, threads])

@@ -48,6 +48,40 @@ TEST_F(TypedSharding, EntitiesReceiveAndAnswerValues) {
     EXPECT_EQ(wait().value(), 110);
 }
 
+TEST_F(TypedSharding, TellsThatWaitForRoomCarryValues) {
+    constexpr int tells = 5000; // more than a shard's window
+    int queued = 0;
+    std::vector<Errc> errors;
+    const auto note = [&](const result<void>& outcome) {
+        if (outcome) ++queued;
+        if (!outcome) errors.push_back(outcome.error().code);
+    };
+    const Typed typed{types.at(0), codec};
+    auto later = typed.async_tell(std::string{"alice"}, std::string(100, 'w'), 5s, boost::asio::deferred);
+    for (int i = 0; i < tells; ++i) typed.async_tell("alice", 1, 5s, note);
+    std::move(later)(note);
+    typed.async_tell("alice", 'c', 5s, note);
+    types.at(0).async_tell("bob", {}, 5s, note);
+    ASSERT_TRUE(world.run_until([&] { return queued == tells + 2; }));
+    EXPECT_EQ(errors, std::vector{Errc::not_found});
+    run_for(100ms);
+    typed.async_ask<int>("alice", 0, 5s, keep());
+    EXPECT_EQ(wait().value(), tells + 100);
+
+    std::vector<std::string> manifests;
+    const auto single =
+        Singleton::start(
+            world[0].daemon(), {.name = "single"},
+            {.begin = [](const ShardStart&) {},
+             .end = [] { return std::string{}; },
+             .receive = [&](const Delivery& message) { manifests.emplace_back(message.manifest()); }})
+            .value();
+    Typed{single, codec}.async_tell(1, 5s, note);
+    single.async_tell(text("plain"), 5s, note);
+    ASSERT_TRUE(world.run_until([&] { return manifests.size() == 2 && queued == tells + 4; }));
+    EXPECT_EQ(manifests, (std::vector<std::string>{"number", "text"}));
+}
+
 TEST_F(TypedSharding, AWrongTypeFailsTheAsk) {
     const Typed typed{types.at(0), codec};
     EXPECT_EQ(typed.tell("alice", 'c').error(), Errc::not_found);
