@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Entities and topics on real threads.
 #include "running_node.hpp"
+#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -70,6 +71,60 @@ TEST_F(EntityThreads, MayBeDestroyedWhileEntitiesSendAndArePassivated) {
         }
         EXPECT_EQ(living, 0);
     }
+}
+
+/// Replies how many messages have come in the order of their numbers.
+class SequenceEntity final : public Entity {
+public:
+    void receive(const Delivery& message) override {
+        if (message.is_question()) message.reply(text(std::to_string(next_)));
+        if (message.text() == std::to_string(next_)) ++next_;
+    }
+
+private:
+    int next_ = 0;
+};
+
+/// Returns the entity's count, or the error of a tell.
+net::Task<std::string> flood_entity(const Entities& entities, std::string key, int tells) {
+    constexpr std::chrono::minutes timeout{1};
+    for (int number = 0; number < tells; ++number) {
+        const std::string payload = std::to_string(number);
+        const Tell message = text(payload);
+        const auto queued = co_await entities.async_tell(key, message, timeout, boost::asio::use_awaitable);
+        if (!queued) co_return queued.error().message();
+    }
+    const Tell question;
+    for (;;) { // the last tell may have filled the window
+        const auto count = co_await entities.async_ask(key, question, timeout, boost::asio::use_awaitable);
+        if (count || count.error() != Errc::limit_reached)
+            co_return std::string{count.value().payload.text()};
+    }
+}
+
+TEST_F(EntityThreads, AFloodFromSeveralThreadsWaitsForRoomAndLosesNothing) {
+    constexpr int tells = 6000; // more than a shard's window
+    std::promise<void> resume;
+    const std::shared_future<void> resumed = resume.get_future();
+    const auto create = [resumed](const EntityStart& start) {
+        if (start.key != "first") resumed.wait();
+        return std::make_unique<SequenceEntity>();
+    };
+    const auto entities = Entities::start(*running.node, {.name = "flooded", .count = 1},
+                                          {.create = create, .executor = pool.get_executor()})
+                              .value();
+    ASSERT_TRUE(entities.async_ask("first", {}, std::chrono::minutes{1}, boost::asio::use_future).get());
+    boost::asio::thread_pool senders{2};
+    auto alice =
+        boost::asio::co_spawn(senders, flood_entity(entities, "alice", tells), boost::asio::use_future);
+    auto bob = boost::asio::co_spawn(senders, flood_entity(entities, "bob", tells), boost::asio::use_future);
+    while (running.runtime->metrics().value("sharding.tells.waited") < 2 &&
+           alice.wait_for(std::chrono::milliseconds{1}) != std::future_status::ready) {
+    }
+    resume.set_value();
+    EXPECT_EQ(alice.get(), std::to_string(tells));
+    EXPECT_EQ(bob.get(), std::to_string(tells));
+    senders.join();
 }
 
 TEST_F(EntityThreads, TopicsKeepTheOrderWhileAnotherThreadSubscribes) {
