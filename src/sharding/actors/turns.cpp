@@ -82,9 +82,9 @@ Turns::~Turns() {
 }
 
 boost::asio::awaitable<void> Turns::serve(Turn& turn) {
-    const auto forget = [](Turn* served) { served->has_frame_ = false; };
+    // The handler in the slot owns the turn, and may refer to objects in this coroutine.
+    const auto forget = [](Turn* served) { served->signal_.slot().clear(); };
     const std::unique_ptr<Turn, decltype(forget)> frame{&turn, forget};
-    turn.has_frame_ = true;
     for (;;) {
         auto idle = boost::asio::async_initiate<const boost::asio::deferred_t&, void()>(Park{&turn},
                                                                                         boost::asio::deferred);
@@ -196,8 +196,7 @@ void Turns::resume_held() {
 }
 
 void Turns::cancel(Turn& turn) {
-    // The handler in the slot may refer to objects in the coroutine.
-    if (turn.has_frame_) turn.signal_.emit(boost::asio::cancellation_type::terminal);
+    turn.signal_.emit(boost::asio::cancellation_type::terminal);
 }
 
 void Turns::on_deadline(Turn& turn) {

@@ -53,7 +53,6 @@ private:
     std::string trace_context_;
     std::string asker_;
     bool is_launching_ = false;
-    bool has_frame_ = false;
     bool has_suspended_ = false;
     bool has_ended_ = false;
 };

@@ -6,6 +6,15 @@
 #include <map>
 #include <muster/sharding/actors.hpp>
 
+namespace muster {
+
+template <class T>
+void PrintTo(const result<T>& outcome, std::ostream* out) { // NOLINT(readability-identifier-naming): GoogleTest's
+    *out << (outcome ? "success" : outcome.error().message());
+}
+
+} // namespace muster
+
 namespace muster::test {
 
 using boost::asio::awaitable;
@@ -234,9 +243,7 @@ protected:
 };
 
 MATCHER_P2(FailsWith, code, text, "") {
-    if (arg) return false;
-    *result_listener << arg.error().message();
-    return arg.error() == code && testing::Matches(text)(arg.error().message());
+    return !arg && arg.error() == code && testing::Matches(text)(arg.error().message());
 }
 
 } // namespace muster::test

@@ -9,7 +9,7 @@ namespace muster::sharding {
 namespace {
 
 TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
-    const std::string bytes{"\xff\x00\x09\x04tick\x02hi\x78", 12};
+    const std::string bytes{"\xff\x12\x04tick\x02hi\x78"};
     EXPECT_EQ(encode_record(ReminderRecord{"tick", "hi", 60}), bytes);
     const ReminderRecord read = decode_record<ReminderRecord>(bytes).value();
     EXPECT_EQ(read.manifest, "tick");
