@@ -44,7 +44,8 @@ Encodable encodable(const T& value) noexcept {
 template <class Message>
 constexpr std::string_view manifest_of() noexcept {
     constexpr bool has_one = requires { std::string_view{Message::manifest}; };
-    static_assert(has_one, "muster::Actor: give the message a name: static constexpr auto manifest = \"..\";");
+    static_assert(has_one,
+                  "muster::Actor: give the message a name: static constexpr auto manifest = \"..\";");
     if constexpr (has_one)
         return Message::manifest;
     else
@@ -57,7 +58,8 @@ inline constexpr bool interleaves = requires { requires Message::interleaves; };
 template <class Self, class Message>
 ActorMessage message_for(const Message& message) noexcept {
     constexpr bool is_handled = Self::template handles<Message>;
-    static_assert(is_handled, "muster::Actor: the entity does not handle this message; list it in Actor<Self, ..>");
+    static_assert(is_handled,
+                  "muster::Actor: the entity does not handle this message; list it in Actor<Self, ..>");
     if constexpr (is_handled)
         return {manifest_of<Message>(), interleaves<Message>, encodable(message)};
     else
@@ -123,8 +125,9 @@ struct StartActorTell {
 
 /// False for a callback, whose caller goes on without the result.
 template <class Token, class Reply = void>
-inline constexpr bool is_awaited = !std::is_void_v<decltype(boost::asio::async_initiate<Token, void(result<Reply>)>(
-    StartActorAsk<Reply>{}, std::declval<Token&>(), std::declval<ActorRequest>()))>;
+inline constexpr bool is_awaited =
+    !std::is_void_v<decltype(boost::asio::async_initiate<Token, void(result<Reply>)>(
+        StartActorAsk<Reply>{}, std::declval<Token&>(), std::declval<ActorRequest>()))>;
 
 } // namespace detail
 

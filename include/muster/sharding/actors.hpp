@@ -118,8 +118,10 @@ public:
             using Outcome = Awaited<decltype(std::declval<Self&>().on(std::declval<Message>()))>;
             constexpr bool fits = std::is_same_v<typename Outcome::type, Reply> ||
                                   std::is_same_v<typename Outcome::type, result<Reply>>;
-            static_assert(fits, "muster::Actor: on(Message) must return the message's Reply or result<Reply>");
-            if constexpr (fits) return {manifest, interleaves<Message>, Outcome::is_coroutine, &start<Outcome>};
+            static_assert(fits,
+                          "muster::Actor: on(Message) must return the message's Reply or result<Reply>");
+            if constexpr (fits)
+                return {manifest, interleaves<Message>, Outcome::is_coroutine, &start<Outcome>};
         } else if constexpr (replies_later) {
             static_assert(
                 std::is_void_v<decltype(std::declval<Self&>().on(std::declval<Message>(), ReplyTo<Reply>{}))>,

@@ -26,7 +26,8 @@ boost::asio::awaitable<void> write_or_reload(sharding::Cell& cell, bool erases) 
     sharding::Row& row = cell.row();
     try {
         if (cell.is_doomed())
-            throw ErrorException{{Errc::closed, {}, "an earlier turn has failed, so this entity is discarded"}};
+            throw ErrorException{
+                {Errc::closed, {}, "an earlier turn has failed, so this entity is discarded"}};
         auto write = row.write(erases ? std::nullopt : std::optional{cell.encode_state()});
         co_await std::move(write);
     } catch (...) {
@@ -71,9 +72,9 @@ void ActorBase::set_timer(std::string_view name, const detail::ActorMessage& mes
                           std::chrono::milliseconds after, std::optional<std::chrono::milliseconds> period,
                           TimerOptions options) {
     check_times(name, after, period);
-    cell().timers().set({std::string{name}, std::string{message.manifest}, sharding::Encoded{message.body}.text(),
-                         Duration{std::max(after, {})}.count(), period ? Duration{*period}.count() : 0,
-                         options.keeps_alive});
+    cell().timers().set({std::string{name}, std::string{message.manifest},
+                         sharding::Encoded{message.body}.text(), Duration{std::max(after, {})}.count(),
+                         period ? Duration{*period}.count() : 0, options.keeps_alive});
 }
 
 bool ActorBase::cancel_timer(std::string_view name) noexcept { return cell_ && cell_->cancel_timer(name); }
@@ -82,7 +83,8 @@ boost::asio::awaitable<void> ActorBase::save() { return write_or_reload(cell(), 
 
 boost::asio::awaitable<void> ActorBase::erase() { return write_or_reload(cell(), true); }
 
-boost::asio::awaitable<void> ActorBase::set_reminder(std::string_view name, const detail::ActorMessage& message,
+boost::asio::awaitable<void> ActorBase::set_reminder(std::string_view name,
+                                                     const detail::ActorMessage& message,
                                                      std::chrono::milliseconds after,
                                                      std::optional<std::chrono::milliseconds> period) {
     check_times(name, after, period);

@@ -56,9 +56,10 @@ public:
         context_.registry = ActorRegistry::of(context_.node);
         context_.registry->add(context_.sender);
         if (context_.group->is_host()) start_hosting(node, store);
-        auto control = node.receive(context_.control_path, [weak = weak_from_this()](const Delivery& message) {
-            if (const auto self = weak.lock()) self->on_control(message);
-        });
+        auto control =
+            node.receive(context_.control_path, [weak = weak_from_this()](const Delivery& message) {
+                if (const auto self = weak.lock()) self->on_control(message);
+            });
         if (!control) return std::move(control).error();
         control_ = *std::move(control);
         return {};
@@ -87,7 +88,9 @@ private:
     };
 
     /// As Hosting distributes the shards.
-    Part& part_of(std::size_t shard) noexcept { return parts_[parts_.size() == 1 ? 0 : shard % parts_.size()]; }
+    Part& part_of(std::size_t shard) noexcept {
+        return parts_[parts_.size() == 1 ? 0 : shard % parts_.size()];
+    }
 
     void make_hosts() {
         context_.node.with_runtime([this](net::Runtime& own) {
@@ -95,7 +98,8 @@ private:
             std::vector<net::Runtime*> runtimes{workers.begin(), workers.end()};
             runtimes.resize(std::clamp<std::size_t>(workers.size(), 1, context_.options.count), &own);
             for (net::Runtime* const runtime : runtimes) {
-                auto loop = std::make_shared<ActorLoop>(*runtime, [this] { return context_.group->hosting().has_lease(); });
+                auto loop = std::make_shared<ActorLoop>(
+                    *runtime, [this] { return context_.group->hosting().has_lease(); });
                 parts_.push_back({loop, std::make_unique<ActorHost>(context_, loop)});
             }
         });
@@ -129,14 +133,16 @@ private:
 
     /// The group makes no call after its destructor, but its coroutines may resume.
     ShardHost shard_host() {
-        return {.async_begin = [this](ShardStart start) { return begin(shared_from_this(), std::move(start)); },
-                .async_end = [this](std::size_t shard) { return end(shared_from_this(), static_cast<Shard>(shard)); },
-                .receive =
-                    [this](std::size_t shard, std::string_view key, const Delivery& message) {
-                        part_of(shard).host->receive(static_cast<Shard>(shard), key, message);
-                    },
-                .entities = [this] { return context_.entities.load(); },
-                .on_workers = true};
+        return {
+            .async_begin = [this](ShardStart start) { return begin(shared_from_this(), std::move(start)); },
+            .async_end =
+                [this](std::size_t shard) { return end(shared_from_this(), static_cast<Shard>(shard)); },
+            .receive =
+                [this](std::size_t shard, std::string_view key, const Delivery& message) {
+                    part_of(shard).host->receive(static_cast<Shard>(shard), key, message);
+                },
+            .entities = [this] { return context_.entities.load(); },
+            .on_workers = true};
     }
 
     /// Calls `use(host)` under the loop's mutex. Throws after stop().
@@ -144,7 +150,8 @@ private:
     auto with_host(std::size_t shard, Use use) {
         Part& part = part_of(shard);
         const std::scoped_lock lock{part.loop->mutex()};
-        if (part.loop->is_stopped()) throw ErrorException{{Errc::closed, context_.options.name, "it has stopped"}};
+        if (part.loop->is_stopped())
+            throw ErrorException{{Errc::closed, context_.options.name, "it has stopped"}};
         return use(*part.host);
     }
 
@@ -165,8 +172,9 @@ private:
         if (!self->context_.is_halted)
             co_return self->with_host(shard, [shard](ActorHost& host) { return host.end(shard); });
         // The group reports a leave that drops a state.
-        const bool drops_states = self->context_.type.state_of && !self->context_.storage &&
-                                  self->with_host(shard, [shard](ActorHost& host) { return host.has_keys(shard); });
+        const bool drops_states =
+            self->context_.type.state_of && !self->context_.storage &&
+            self->with_host(shard, [shard](ActorHost& host) { return host.has_keys(shard); });
         auto closing = detail::initiate<result<void>>(
             self->context_.node.executor(), boost::asio::use_awaitable, [&self, shard](auto done) {
                 Part& part = self->part_of(shard);
@@ -206,7 +214,8 @@ private:
             const std::string reply = encode_record(CensusReply{context_.loans.running()});
             message.reply(reply_manifest, payload_of(reply));
             return;
-        } else if (auto relay = decode_record<Relay>(message.text()); relay && message.manifest() == relay_manifest) {
+        } else if (auto relay = decode_record<Relay>(message.text());
+                   relay && message.manifest() == relay_manifest) {
             return on_relay(*std::move(relay), message.responder());
         }
         context_.node.count("sharding.messages.dropped.malformed");
@@ -238,7 +247,8 @@ private:
 
 namespace detail {
 
-StartedActors::StartedActors(std::shared_ptr<sharding::ActorGroup> group) noexcept : group_(std::move(group)) {}
+StartedActors::StartedActors(std::shared_ptr<sharding::ActorGroup> group) noexcept
+    : group_(std::move(group)) {}
 
 result<StartedActors> StartedActors::start(ClusterDaemonHandle& node, ActorOptions options, ActorType type) {
     if (type.is_singleton) {
@@ -246,7 +256,8 @@ result<StartedActors> StartedActors::start(ClusterDaemonHandle& node, ActorOptio
         options.placement = ShardPlacement::Sticky;
         options.idle_timeout.reset();
     }
-    if (auto ok = sharding::check_actor_options(options, type.create != nullptr); !ok) return std::move(ok).error();
+    if (auto ok = sharding::check_actor_options(options, type.create != nullptr); !ok)
+        return std::move(ok).error();
     const std::shared_ptr<EntityStore> store = std::move(options.store);
     StartedActors started{std::make_shared<sharding::ActorGroup>(node, std::move(options), std::move(type))};
     if (auto ok = started.group_->start(node, store); !ok) return std::move(ok).error();

@@ -136,7 +136,8 @@ void ActorHost::activate(Shard shard) {
         add_cell(hosted, {}).restore(std::move(record));
     }
     for (EntityTable::Slot& slot : hosted.table->slots()) {
-        if (!slot.entity && slot.is_used() && hosted.table->state_of(slot).starts_with('\1')) wake(hosted, slot);
+        if (!slot.entity && slot.is_used() && hosted.table->state_of(slot).starts_with('\1'))
+            wake(hosted, slot);
         if (slot.entity) cell_in(slot).drive_at(loop_->now());
     }
     // A cluster that the store knows is older than the next one, even if it has written nothing.
@@ -154,7 +155,8 @@ std::string ActorHost::end(Shard shard) {
         cell.advance();
         if (cell.is_absent()) continue;
         KeyRecord record;
-        record.borrow = Borrow{lender_.lend(shard, EntityTable::replace(slot, std::make_unique<Cell>(*this)))};
+        record.borrow =
+            Borrow{lender_.lend(shard, EntityTable::replace(slot, std::make_unique<Cell>(*this)))};
         record.borrow->held = cell.pending().backlog.size();
         cell_in(slot).restore(std::move(record));
     }
@@ -196,7 +198,8 @@ void ActorHost::sweep_some() {
         Hosted& hosted = shards_[swept_shard_];
         if (hosted.is_active && !hosted.on_closed && swept_slot_ < hosted.table->slots().size()) {
             if (!sweep(hosted, hosted.table->slots()[swept_slot_])) ++swept_slot_;
-            if (swept_slot_ % 16 == 0 && slice.is_over()) return loop_->set(sweep_alarm_, loop_->now() + Duration{1});
+            if (swept_slot_ % 16 == 0 && slice.is_over())
+                return loop_->set(sweep_alarm_, loop_->now() + Duration{1});
             continue;
         }
         if (hosted.table) hosted.table->shrink();

@@ -43,9 +43,13 @@ public:
     Turns& turns() noexcept { return turns_; }
     Lender& lender() noexcept { return lender_; }
     std::size_t& backlog_bytes() noexcept { return backlog_bytes_; }
-    bool has_keys(Shard shard) const { return shards_.at(shard).table && shards_.at(shard).table->size() > 0; }
+    bool has_keys(Shard shard) const {
+        return shards_.at(shard).table && shards_.at(shard).table->size() > 0;
+    }
     bool has_lost_states(Shard shard) const { return shards_.at(shard).table->has_lost_states(); }
-    KeyFence next_fence(Shard shard) { return {.token = shards_.at(shard).token, .activation = ++activations_}; }
+    KeyFence next_fence(Shard shard) {
+        return {.token = shards_.at(shard).token, .activation = ++activations_};
+    }
     /// Null if this node has not started the type.
     std::shared_ptr<ActorSender> sender_for(const std::type_info& tag);
 

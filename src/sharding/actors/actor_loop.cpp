@@ -33,7 +33,8 @@ void ActorLoop::call(UniqueFunction<void()> action) {
 
 NodeServices::Asker ActorLoop::asker(UniqueFunction<void(result<Answer>)> done) {
     return callback_asker([loop = shared_from_this(), done = std::move(done)](result<Answer> answer) mutable {
-        loop->call([done = std::move(done), answer = std::move(answer)]() mutable { done(std::move(answer)); });
+        loop->call(
+            [done = std::move(done), answer = std::move(answer)]() mutable { done(std::move(answer)); });
     });
 }
 

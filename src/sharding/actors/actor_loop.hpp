@@ -12,7 +12,8 @@
 namespace muster::sharding {
 
 /// Rings once per ActorLoop::set(). Its destructor cancels it.
-class Alarm : public boost::intrusive::set_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
+class Alarm
+    : public boost::intrusive::set_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
 public:
     /// `ring` may destroy the alarm.
     explicit Alarm(std::function<void()> ring) noexcept : ring_(std::move(ring)) {}

@@ -21,7 +21,8 @@ std::size_t Backlog::bytes_of(const Letter& letter) noexcept {
 
 void Backlog::push(Letter letter, bool interleaves) {
     letter.position = pushed_++;
-    const std::size_t bytes = bytes_of((interleaves ? interleaving_ : exclusive_).emplace_back(std::move(letter)));
+    const std::size_t bytes =
+        bytes_of((interleaves ? interleaving_ : exclusive_).emplace_back(std::move(letter)));
     bytes_ += bytes;
     loop_bytes_ += bytes;
 }
@@ -33,8 +34,9 @@ void Backlog::forget(const Letter& letter) noexcept {
 
 const Letter* Backlog::first() const noexcept {
     const Letter* const other = first_interleaving();
-    return exclusive_.empty() || (other && other->position < exclusive_.front().position) ? other
-                                                                                          : &exclusive_.front();
+    return exclusive_.empty() || (other && other->position < exclusive_.front().position)
+               ? other
+               : &exclusive_.front();
 }
 
 Letter Backlog::take(const Letter& letter) {

@@ -68,7 +68,8 @@ void Borrower::on_relay_reply(const Handle& handle, const result<Answer>& answer
     if (!cell) return;
     const auto reply = answer ? decode_record<RelayReply>(answer->payload.text()) : answer.error();
     // Another process at the holder's address says nothing about the holder, which may be frozen.
-    const bool is_holder = answer ? answer->from.uid().value == handle.loan.uid : answer.error() == Errc::not_found;
+    const bool is_holder =
+        answer ? answer->from.uid().value == handle.loan.uid : answer.error() == Errc::not_found;
     if ((is_holder && !(reply && reply->is_known)) || !is_member(handle.loan)) {
         // The turn may run on until the holder's lease has expired.
         return host_.context().takeovers->after_next([loop = host_.loop().shared_from_this(), this, handle] {
@@ -85,7 +86,8 @@ void Borrower::on_relay_reply(const Handle& handle, const result<Answer>& answer
     }
     const bool is_stuck = !is_known || borrow.unconfirmed > 0;
     pending.attempts = is_stuck || reply->is_returning ? 1 : 0;
-    pending.not_before = host_.loop().now() + (is_stuck ? Duration{relay_retry_after} : holder_check_interval);
+    pending.not_before =
+        host_.loop().now() + (is_stuck ? Duration{relay_retry_after} : holder_check_interval);
     host_.drive(*cell);
 }
 
@@ -105,7 +107,8 @@ void Borrower::lose(const Handle& handle) {
     context.report(Trouble::KeyLost, handle.key, "move", why);
     Cell::Pending& pending = cell->pending();
     // They may have been handled.
-    for (std::uint64_t left = pending.borrow.value().unconfirmed; left > 0 && !pending.backlog.empty(); --left)
+    for (std::uint64_t left = pending.borrow.value().unconfirmed; left > 0 && !pending.backlog.empty();
+         --left)
         context.drop(handle.key, pending.backlog.take(*pending.backlog.first()), why);
     KeyRecord record;
     record.inheritance = Inheritance{.is_lost = true, .starts_at_once = context.type.is_singleton};

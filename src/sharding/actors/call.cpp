@@ -49,8 +49,9 @@ void Call::fail(const Error& why) {
 void Call::reject(const Error& why) {
     is_rejected_ = true;
     if (why == Errc::mismatch) return report(Trouble::Rejected, why);
-    report(Trouble::Rejected,
-           {why.code, {}, "message " + quoted_key(message_.manifest) + " cannot be decoded: " + why.message()});
+    report(
+        Trouble::Rejected,
+        {why.code, {}, "message " + quoted_key(message_.manifest) + " cannot be decoded: " + why.message()});
 }
 
 Responder Call::defer() {

@@ -74,7 +74,8 @@ void Cell::receive(const Delivery& message) {
 }
 
 void Cell::take_relayed(Letter letter) {
-    if (!closes_cycle(Incoming::of(letter), host_.context().find(letter.manifest))) enqueue(std::move(letter));
+    if (!closes_cycle(Incoming::of(letter), host_.context().find(letter.manifest)))
+        enqueue(std::move(letter));
 }
 
 bool Cell::may_run_at_once(const detail::ActorHandler& handler) const noexcept {
@@ -85,21 +86,23 @@ bool Cell::may_run_at_once(const detail::ActorHandler& handler) const noexcept {
 
 bool Cell::closes_cycle(const Incoming& message, const detail::ActorHandler* handler) {
     if (!exclusive_ || message.chain.empty()) return false;
-    const bool lets_it_in = phase_ == Phase::Running || (phase_ == Phase::Stopping && stop_reason_ == StopReason::Moved);
+    const bool lets_it_in =
+        phase_ == Phase::Running || (phase_ == Phase::Stopping && stop_reason_ == StopReason::Moved);
     if (handler && handler->interleaves && lets_it_in) return false;
     const auto cycle = cycle_in(message.chain, exclusive_->id());
     if (!cycle) return false;
     host_.context().node.count("sharding.asks.refused.cycle");
-    Call{host_.context(), key(), message}.fail(
-        {Errc::invalid_argument,
-         {},
-         "the ask would wait for its own call chain, " + *cycle + "; send a tell, or let the message interleave"});
+    Call{host_.context(), key(), message}.fail({Errc::invalid_argument,
+                                                {},
+                                                "the ask would wait for its own call chain, " + *cycle +
+                                                    "; send a tell, or let the message interleave"});
     return true;
 }
 
 void Cell::enqueue(Letter letter) {
     // The holder of a borrowed key decides what interleaves.
-    const detail::ActorHandler* const handler = is_borrowed() ? nullptr : host_.context().find(letter.manifest);
+    const detail::ActorHandler* const handler =
+        is_borrowed() ? nullptr : host_.context().find(letter.manifest);
     pending().backlog.push(std::move(letter), handler && handler->interleaves);
 }
 
@@ -220,8 +223,9 @@ void Cell::run(Letter letter) {
 
 void Cell::run(const detail::ActorHandler& handler, const Incoming& message, Turn::Kind kind) {
     if (handler.is_coroutine)
-        return run_turn(kind, !handler.interleaves, message,
-                        [&](Turn& turn) { return handler.start(*actor_, payload_of(message.payload), turn); });
+        return run_turn(kind, !handler.interleaves, message, [&](Turn& turn) {
+            return handler.start(*actor_, payload_of(message.payload), turn);
+        });
     Call call{host_.context(), key(), message};
     bool has_failed = false;
     try {

@@ -64,7 +64,8 @@ void Cell::move_to(Place place) {
 
 void Cell::back_off(Duration first, Duration longest) {
     Pending& state = pending();
-    state.not_before = host_.loop().now() + std::min(longest, first * (1U << std::min(state.attempts++, 16U)));
+    state.not_before =
+        host_.loop().now() + std::min(longest, first * (1U << std::min(state.attempts++, 16U)));
 }
 
 // --- records
@@ -79,8 +80,8 @@ KeyRecord Cell::take_record() {
 std::optional<std::string> Cell::save() {
     const KeyRecord record = take_record();
     if (!record.inheritance && !record.borrow && record.letters.empty()) return std::nullopt;
-    const bool is_eager =
-        record.borrow || !record.letters.empty() || (record.inheritance && record.inheritance->starts_at_once);
+    const bool is_eager = record.borrow || !record.letters.empty() ||
+                          (record.inheritance && record.inheritance->starts_at_once);
     return static_cast<char>(is_eager) + encode_record(record);
 }
 
@@ -133,7 +134,8 @@ boost::asio::awaitable<void> Cell::starting() {
     // A release without a `state` has left no bytes.
     if (has_state && context.type.decode_state && !(state.empty() && reason == StartReason::Moved))
         if (const auto ok = context.type.decode_state(*actor_, payload_of(state)); !ok)
-            throw ErrorException{{Errc::malformed, {}, "its state cannot be decoded: " + ok.error().message()}};
+            throw ErrorException{
+                {Errc::malformed, {}, "its state cannot be decoded: " + ok.error().message()}};
     if (row_ && !(reason == StartReason::Moved && heir.is_unsaved)) row_->note_unchanged();
     for (const TimerRecord& timer : heir.timers) timers().set(timer);
     auto hook = context.type.on_start(*actor_, reason);

@@ -58,8 +58,9 @@ void Census::ask(const UniqueAddress& host) {
     if (std::ranges::find(all, host) == all.end()) return on_host_done();
     node.ask(ActorAddress::of(host.address(), control_path_).value(), {.manifest = census_manifest},
              census_timeout,
-             node_loop_asker(node, weak_from_this(),
-                             [host](Census& self, const result<Answer>& answer) { self.on_reply(host, answer); }));
+             node_loop_asker(node, weak_from_this(), [host](Census& self, const result<Answer>& answer) {
+                 self.on_reply(host, answer);
+             }));
 }
 
 void Census::on_reply(const UniqueAddress& host, const result<Answer>& answer) {

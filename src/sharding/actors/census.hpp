@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What a host does before it runs keys that another host may still be running (internals/actors.md, Crashes).
+/// What a host does before it runs keys that another host may still be running (internals/actors.md,
+/// Crashes).
 #include "../group/group_impl.hpp"
 #include "records.hpp"
 
@@ -30,7 +31,8 @@ class Census : public std::enable_shared_from_this<Census> {
 public:
     using Loans = std::shared_ptr<const std::vector<RunningLoan>>;
 
-    Census(std::shared_ptr<ShardGroup::Impl> group, std::string control_path, std::shared_ptr<Takeovers> takeovers);
+    Census(std::shared_ptr<ShardGroup::Impl> group, std::string control_path,
+           std::shared_ptr<Takeovers> takeovers);
 
     /// Calls `done` on the node's loop, with a result that was gathered after this call. Any thread.
     void take(UniqueFunction<void(result<Loans>)> done);

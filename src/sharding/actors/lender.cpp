@@ -67,13 +67,15 @@ void Lender::send_returns(Shard shard) {
          outbox.waiting.pop_front()) {
         const std::uint64_t number = outbox.waiting.front();
         const Loan& loan = loans_.at(number);
-        const std::string part = encode_record(ReturnPart{loan.name.loan, loan.received, loan.parcel.size(),
-                                                          loan.parcel.substr(loan.received, return_part_bytes)});
+        const std::string part =
+            encode_record(ReturnPart{loan.name.loan, loan.received, loan.parcel.size(),
+                                     loan.parcel.substr(loan.received, return_part_bytes)});
         ++outbox.under_way;
         host_.context().group->router().ask(
             shard, loan.name.key, {.manifest = return_manifest, .payload = payload_of(part)}, return_timeout,
-            host_.loop().asker(
-                [this, shard, number](const result<Answer>& answer) { on_return_reply(shard, number, answer); }));
+            host_.loop().asker([this, shard, number](const result<Answer>& answer) {
+                on_return_reply(shard, number, answer);
+            }));
     }
     if (outbox.waiting.empty() && outbox.under_way == 0) outboxes_.erase(shard);
 }

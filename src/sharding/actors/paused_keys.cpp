@@ -100,7 +100,8 @@ void PausedKeys::tell(detail::ActorRequest request, Caller caller) {
     }
     if (waiting_bytes_ + waiting_bytes_of(request) > paused_tell_bytes_max) {
         group_->node().count("sharding.messages.refused.key_busy");
-        return caller->complete(error_of(request.key, Errc::limit_reached, "64 MiB of tells wait for busy keys"));
+        return caller->complete(
+            error_of(request.key, Errc::limit_reached, "64 MiB of tells wait for busy keys"));
     }
     waiting_bytes_ += waiting_bytes_of(request);
     request.sender.reset(); // which owns this object

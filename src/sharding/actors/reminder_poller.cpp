@@ -30,12 +30,13 @@ void ReminderPoller::poll() {
     if (!store || !group_->hosting().runs(0)) return poll_later();
     WallTime now;
     group_->node().with_runtime([&now](net::Runtime& runtime) { now = runtime.wall_now(); });
-    store->take_due(storage_->scope(), now, now + reminder_retry_after, reminders_per_poll_max,
-                    [node = group_->node(), weak = weak_from_this(), now](result<std::vector<std::string>> keys) {
-                        node.post([weak, now, keys = std::move(keys)]() mutable {
-                            if (const auto self = weak.lock()) self->wake(now, std::move(keys));
-                        });
-                    });
+    store->take_due(
+        storage_->scope(), now, now + reminder_retry_after, reminders_per_poll_max,
+        [node = group_->node(), weak = weak_from_this(), now](result<std::vector<std::string>> keys) {
+            node.post([weak, now, keys = std::move(keys)]() mutable {
+                if (const auto self = weak.lock()) self->wake(now, std::move(keys));
+            });
+        });
 }
 
 void ReminderPoller::wake(WallTime now, result<std::vector<std::string>> keys) {

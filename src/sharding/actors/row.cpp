@@ -9,7 +9,9 @@
 
 namespace muster::sharding {
 
-std::uint64_t Row::digest_of(std::string_view state) { return Hasher{"entity state"}.add(state).finish().low | 1U; }
+std::uint64_t Row::digest_of(std::string_view state) {
+    return Hasher{"entity state"}.add(state).finish().low | 1U;
+}
 
 Storage& Row::storage() const noexcept { return *cell_.host().context().storage; }
 
@@ -24,13 +26,15 @@ T Row::check(result<T> outcome) {
 boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
     fence_.generation = storage().known_generation();
     if (fence_.generation == 0) {
-        auto ask = storage().call<std::uint64_t>(
-            [this](EntityStore&, EntityStore::Done<std::uint64_t> done) { storage().generation(std::move(done)); });
+        auto ask = storage().call<std::uint64_t>([this](EntityStore&, EntityStore::Done<std::uint64_t> done) {
+            storage().generation(std::move(done));
+        });
         auto generation = co_await std::move(ask);
         fence_.generation = check(std::move(generation));
     }
-    auto read = storage().call<StoredState>(
-        [this](EntityStore& store, EntityStore::Done<StoredState> done) { store.load(claim(), std::move(done)); });
+    auto read = storage().call<StoredState>([this](EntityStore& store, EntityStore::Done<StoredState> done) {
+        store.load(claim(), std::move(done));
+    });
     auto outcome = co_await std::move(read);
     StoredState stored = check(std::move(outcome));
     version_ = std::max(known_version, stored.version);
@@ -70,7 +74,8 @@ void Row::note_turn() {
     if (!interval || std::exchange(has_just_saved_, false) || is_save_due_ || !saves_by_itself()) return;
     is_save_due_ = true;
     if (!save_alarm_)
-        save_alarm_ = std::make_unique<Alarm>([this] { cell_.on_due({.source = Letter::Source::SaveInterval}, {}); });
+        save_alarm_ =
+            std::make_unique<Alarm>([this] { cell_.on_due({.source = Letter::Source::SaveInterval}, {}); });
     ActorLoop& loop = cell_.host().loop();
     loop.set(*save_alarm_, loop.now() + *interval);
 }
@@ -143,15 +148,17 @@ boost::asio::awaitable<void> Row::run_reminder(Turn& turn, const StoredReminder&
         if (job.valid()) co_await std::move(job);
         if (turn.take_rejection()) co_return;
         has_returned = true;
-        if (std::string state = saves_by_itself() ? cell_.encode_state() : ""; saves_by_itself() && differs(state)) {
+        if (std::string state = saves_by_itself() ? cell_.encode_state() : "";
+            saves_by_itself() && differs(state)) {
             auto save = write(std::move(state));
             co_await std::move(save);
         }
         if (changed_->contains(reminder.name)) co_return;
-        const std::int64_t period = std::clamp<std::int64_t>(record->period_ms, 0, setting_duration_max.count());
+        const std::int64_t period =
+            std::clamp<std::int64_t>(record->period_ms, 0, setting_duration_max.count());
         const WallTime next{period == 0 ? 0 : now.ms + period - (now.ms - reminder.due.ms) % period};
-        auto finish =
-            write_reminder(reminder.name, next, period == 0 ? std::nullopt : std::optional{*std::move(record)});
+        auto finish = write_reminder(reminder.name, next,
+                                     period == 0 ? std::nullopt : std::optional{*std::move(record)});
         co_await std::move(finish);
     } catch (...) {
         if (turn.is_overdue) throw;

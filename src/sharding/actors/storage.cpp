@@ -49,7 +49,8 @@ void Storage::ask_for_generation() {
     if (!open) return;
     const std::optional<ClusterId> id = node_.cluster_id();
     if (!id)
-        return node_.call_after(identity_poll_interval, [self = shared_from_this()] { self->ask_for_generation(); })
+        return node_
+            .call_after(identity_poll_interval, [self = shared_from_this()] { self->ask_for_generation(); })
             .detach();
     open->generation(scope_->cluster, std::to_string(id->formed_at_ms) + '/' + std::to_string(id->number),
                      [weak = weak_from_this()](const result<std::uint64_t>& generation) {

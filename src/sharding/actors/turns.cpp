@@ -26,7 +26,9 @@ public:
     boost::asio::execution_context& query(boost::asio::execution::context_t /*property*/) const noexcept {
         return turn_->loop_->context();
     }
-    Executor require(boost::asio::execution::blocking_t::never_t /*property*/) const noexcept { return *this; }
+    Executor require(boost::asio::execution::blocking_t::never_t /*property*/) const noexcept {
+        return *this;
+    }
     template <class Function>
     void execute(Function function) const {
         if (turn_->is_launching_) {
@@ -86,8 +88,8 @@ boost::asio::awaitable<void> Turns::serve(Turn& turn) {
     const auto forget = [](Turn* served) { served->signal_.slot().clear(); };
     const std::unique_ptr<Turn, decltype(forget)> frame{&turn, forget};
     for (;;) {
-        auto idle = boost::asio::async_initiate<const boost::asio::deferred_t&, void()>(Park{&turn},
-                                                                                        boost::asio::deferred);
+        auto idle = boost::asio::async_initiate<const boost::asio::deferred_t&, void()>(
+            Park{&turn}, boost::asio::deferred);
         co_await std::move(idle);
         try {
             co_await std::move(turn.job_);
@@ -127,7 +129,8 @@ Turn& Turns::open(Cell& cell, Turn::Kind kind, const Incoming& message) {
     turn.key_ = cell.key();
     turn.message_ = message;
     // The application may keep a view of it across a suspension.
-    if (!message.trace_context.empty()) turn.message_.trace_context = turn.trace_context_ = message.trace_context;
+    if (!message.trace_context.empty())
+        turn.message_.trace_context = turn.trace_context_ = message.trace_context;
     return turn;
 }
 
@@ -195,15 +198,14 @@ void Turns::resume_held() {
     if (next.turn->turns_) resume(*next.turn, next.resume);
 }
 
-void Turns::cancel(Turn& turn) {
-    turn.signal_.emit(boost::asio::cancellation_type::terminal);
-}
+void Turns::cancel(Turn& turn) { turn.signal_.emit(boost::asio::cancellation_type::terminal); }
 
 void Turns::on_deadline(Turn& turn) {
     const std::string timeout = std::to_string(context_.options.turn_timeout.count());
     if (!std::exchange(turn.is_overdue, true)) {
-        turn.report(Trouble::TurnTimedOut,
-                    {Errc::timed_out, {}, "its turn was cancelled after the turn_timeout of " + timeout + " ms"});
+        turn.report(
+            Trouble::TurnTimedOut,
+            {Errc::timed_out, {}, "its turn was cancelled after the turn_timeout of " + timeout + " ms"});
         loop_->set(turn.deadline_, loop_->now() + turn_unwind_time_max);
         return cancel(turn);
     }

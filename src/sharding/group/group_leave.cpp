@@ -91,7 +91,8 @@ Instant ShardGroup::Impl::tend_leave(Instant now) {
 
 bool ShardGroup::Impl::is_handing_over(Instant now) const {
     if (shutdown_waiters_.empty() || !core_ || core_->is_halted()) return false;
-    return !core_->has_handed_over(now) || (extras_.holds_keys && extras_.holds_keys(core_->expects_owners(now)));
+    return !core_->has_handed_over(now) ||
+           (extras_.holds_keys && extras_.holds_keys(core_->expects_owners(now)));
 }
 
 void ShardGroup::Impl::note_halt() {

@@ -32,7 +32,8 @@ TEST_F(Life, AStartHookThatThrowsOrHangsFailsTheWaitingAsksOfItsKeyOnly) {
     };
     form(1);
     ASSERT_TRUE(types.at(0).tell("throws", with<Add>("x")));
-    EXPECT_THAT(add("throws", "x"), FailsWith(Errc::closed, AllOf(HasSubstr("no such user"), HasSubstr("throws"))));
+    EXPECT_THAT(add("throws", "x"),
+                FailsWith(Errc::closed, AllOf(HasSubstr("no such user"), HasSubstr("throws"))));
     EXPECT_THAT(add("hangs", "x"), FailsWith(Errc::timed_out, HasSubstr("did not start")));
     EXPECT_EQ(add("fine", "x").value(), "x");
     EXPECT_EQ(total("sharding.key.dropped_message"), 1);
@@ -51,7 +52,9 @@ TEST_F(Life, AnEntityWithATurnOrATimerThatKeepsItAliveIsNotIdle) {
     options.idle_timeout = 1s;
     define_nap(5s);
     define("strong", [](Probe& self) { self.start_timer("t", with<Add>("t"), 5s); });
-    define("weak", [](Probe& self) { self.start_periodic_timer("t", with<Add>("t"), 100ms, {.keeps_alive = false}); });
+    define("weak", [](Probe& self) {
+        self.start_periodic_timer("t", with<Add>("t"), 100ms, {.keeps_alive = false});
+    });
     form(1);
     for (const char* name : {"nap", "strong", "weak"}) send(name, with<Do>(name));
     send("plain", with<Add>("x"));
@@ -144,7 +147,8 @@ TEST_F(Life, ASingletonStartsWithoutAMessageMovesWithItsTimersAndRestartsAfterAC
     std::map<std::size_t, SingletonActor<Probe>> singletons;
     for (std::size_t node = 0; node < 4; ++node)
         singletons.emplace(
-            node, SingletonActor<Probe>::start(world[add_node()].daemon(), options, std::ref(scripts), node).value());
+            node, SingletonActor<Probe>::start(world[add_node()].daemon(), options, std::ref(scripts), node)
+                      .value());
     const auto state = [&] {
         std::optional<result<std::string>> reply;
         singletons.at(3).async_ask(with<Add>(""), 30s, [&](result<std::string> r) { reply = std::move(r); });

@@ -301,11 +301,12 @@ TEST_F(Moves, AThousandAccountsPayEachOtherThroughTwentyJoinsAndLeaves) {
         const std::uint64_t range = random.below(2) == 0 ? 4 : keys;
         const std::string from = std::to_string(random.below(range));
         ++paying;
-        accounts.at(0).async_ask(from, Pay{std::to_string(random.below(range)), 3}, 10s, [&](result<void> paid) {
-            EXPECT_TRUE(paid) << paid.error().message();
-            --paying;
-            if (pays) pay();
-        });
+        accounts.at(0).async_ask(from, Pay{std::to_string(random.below(range)), 3}, 10s,
+                                 [&](result<void> paid) {
+                                     EXPECT_TRUE(paid) << paid.error().message();
+                                     --paying;
+                                     if (pays) pay();
+                                 });
     };
     const auto under_load = [&](const std::function<void()>& change) {
         pays = true;
@@ -317,7 +318,8 @@ TEST_F(Moves, AThousandAccountsPayEachOtherThroughTwentyJoinsAndLeaves) {
     };
     for (std::size_t oldest = 1; oldest <= 10; ++oldest) {
         const std::size_t node = add_node();
-        under_load([&] { accounts.emplace(node, Actors<Account>::start(world[node].daemon(), options).value()); });
+        under_load(
+            [&] { accounts.emplace(node, Actors<Account>::start(world[node].daemon(), options).value()); });
         under_load([&] { world[oldest].daemon().leave(); });
         ASSERT_TRUE(world.run_until([&] { return world[oldest].stopped.has_value(); }));
     }

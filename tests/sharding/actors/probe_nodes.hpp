@@ -9,7 +9,8 @@
 namespace muster {
 
 template <class T>
-void PrintTo(const result<T>& outcome, std::ostream* out) { // NOLINT(readability-identifier-naming): GoogleTest's
+void PrintTo(const result<T>& outcome,
+             std::ostream* out) { // NOLINT(readability-identifier-naming): GoogleTest's
     *out << (outcome ? "success" : outcome.error().message());
 }
 
@@ -83,7 +84,9 @@ public:
         if (scripts_.on_stop) co_await scripts_.on_stop(*this, reason);
     }
     awaitable<result<std::string>> on(const Do& message) { return scripts_.by_name.at(message.text)(*this); }
-    awaitable<result<std::string>> on(const DoBeside& message) { return scripts_.by_name.at(message.text)(*this); }
+    awaitable<result<std::string>> on(const DoBeside& message) {
+        return scripts_.by_name.at(message.text)(*this);
+    }
     std::string on(const Add& message) {
         if (message.text == "throw") throw std::runtime_error{"told to throw"};
         state += message.text;
@@ -123,15 +126,18 @@ protected:
         RemoteAdapterConfig config = world.config(node);
         config.daemon.workers = workers;
         config.daemon.sbr->stable_after = stable_after;
-        const auto seed = std::ranges::find_if(world.nodes, [](const auto& one) { return one->node && !one->stopped; });
-        config.daemon.cluster.seed_nodes = {seed == world.nodes.end() ? world.address_of(node) : (*seed)->address()};
+        const auto seed =
+            std::ranges::find_if(world.nodes, [](const auto& one) { return one->node && !one->stopped; });
+        config.daemon.cluster.seed_nodes = {seed == world.nodes.end() ? world.address_of(node)
+                                                                      : (*seed)->address()};
         const SimNode& started = world.start(node, std::move(config));
         EXPECT_TRUE(world.run_until([&] { return started.snapshot().self_status() == MemberStatus::Up; }));
         return node;
     }
     std::size_t add_host() {
         const std::size_t node = add_node();
-        types.emplace(node, Actors<Probe>::start(world[node].daemon(), options, std::ref(scripts), node).value());
+        types.emplace(node,
+                      Actors<Probe>::start(world[node].daemon(), options, std::ref(scripts), node).value());
         return node;
     }
     std::size_t add_proxy() {
@@ -179,7 +185,8 @@ protected:
     template <class Message>
     Outcome send(std::string_view key, const Message& message, std::size_t from = 0) {
         auto outcome = std::make_shared<Outcome::element_type>();
-        types.at(from).async_ask(key, message, 60s, [outcome](result<std::string> reply) { *outcome = std::move(reply); });
+        types.at(from).async_ask(key, message, 60s,
+                                 [outcome](result<std::string> reply) { *outcome = std::move(reply); });
         return outcome;
     }
     result<std::string> await(const Outcome& outcome) {
@@ -221,7 +228,8 @@ protected:
     }
     std::int64_t total(std::string_view metric) const {
         std::int64_t sum = 0;
-        for (const SimNode* node : world.all()) sum += node->runtime ? node->runtime->metrics().value(metric) : 0;
+        for (const SimNode* node : world.all())
+            sum += node->runtime ? node->runtime->metrics().value(metric) : 0;
         return sum;
     }
     /// The fields of all records with that code.

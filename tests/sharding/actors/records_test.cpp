@@ -18,7 +18,8 @@ TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
 }
 
 TEST(ActorRecords, ADamagedKeyRecordIsRefusedOrReadsAsItIsWrittenAgain) {
-    KeyRecord record{Inheritance{true, "state", 7}, Borrow{{"holder", 1, 2}}, {{"m", "payload", "", "", "asker"}}};
+    KeyRecord record{
+        Inheritance{true, "state", 7}, Borrow{{"holder", 1, 2}}, {{"m", "payload", "", "", "asker"}}};
     record.inheritance->timers.push_back({"t", "m", "p", 5, 6});
     const std::string bytes = encode_record(record);
     ASSERT_EQ(encode_record(decode_record<KeyRecord>(bytes).value()), bytes);

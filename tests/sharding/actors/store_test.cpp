@@ -75,9 +75,10 @@ TEST_F(Stored, AReplyWaitsForTheCommit) {
     std::vector<UniqueFunction<void()>> steps;
     form(1);
     ASSERT_TRUE(add("a", ""));
-    store->set_hooks({.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
-        call.kind == Kind::Save ? steps.push_back(std::move(step)) : step();
-    }});
+    store->set_hooks(
+        {.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
+            call.kind == Kind::Save ? steps.push_back(std::move(step)) : step();
+        }});
     const auto saved = send("a", with<Do>("save"));
     for (std::size_t step = 0; step < 2; ++step) {
         run_for(1s);
@@ -93,7 +94,8 @@ TEST_F(Stored, AFailedLoadFailsTheAsksKeepsTheTellsAndStartsNothing) {
     ASSERT_TRUE(run("a", "save") && run("a", "quit"));
     faults[Kind::Load] = Fault::Unreachable;
     ASSERT_TRUE(types.at(0).tell("a", with<Add>("t")));
-    EXPECT_THAT(add("a", "x"), FailsWith(Errc::unreachable, AllOf(HasSubstr("did not start"), HasSubstr(R"("a")"))));
+    EXPECT_THAT(add("a", "x"),
+                FailsWith(Errc::unreachable, AllOf(HasSubstr("did not start"), HasSubstr(R"("a")"))));
     run_for(20s);
     EXPECT_EQ(scripts.living["a"], 0);
     EXPECT_LT(calls[Kind::Load], 15);
@@ -143,9 +145,10 @@ TEST_F(Stored, ALateWriteOfACrashedOwnerIsRefusedAlsoForAKeyWithoutAState) {
     std::vector<UniqueFunction<void()>> late;
     form(3);
     const std::string key = key_on(3);
-    store->set_hooks({.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
-        call.kind == Kind::Save && late.empty() ? late.push_back(std::move(step)) : step();
-    }});
+    store->set_hooks(
+        {.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
+            call.kind == Kind::Save&& late.empty() ? late.push_back(std::move(step)) : step();
+        }});
     send(key, with<Do>("save"));
     run_for(100ms);
     crash(3);
@@ -304,7 +307,8 @@ TEST_F(Stored, MoreDueRemindersThanAPageAreAllHandledPromptly) {
         co_return "";
     };
     form(1);
-    for (int key = 0; key < 5000; ++key) ASSERT_TRUE(types.at(0).tell(std::to_string(key), with<Do>("remind")));
+    for (int key = 0; key < 5000; ++key)
+        ASSERT_TRUE(types.at(0).tell(std::to_string(key), with<Do>("remind")));
     run_for(1400ms);
     EXPECT_EQ(calls[Kind::Save], 5000);
 }

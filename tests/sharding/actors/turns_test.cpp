@@ -44,7 +44,8 @@ TEST_F(Turns, RunAndResumeOnTheWorkerOfTheirShard) {
         co_return reply;
     };
     form(1);
-    for (std::size_t key = 1; key <= 20; ++key) EXPECT_EQ(run(std::to_string(key), "where").value().size(), key);
+    for (std::size_t key = 1; key <= 20; ++key)
+        EXPECT_EQ(run(std::to_string(key), "where").value().size(), key);
 }
 
 TEST_F(Turns, OneTurnAwaitsTwoAsksAtOnce) {
@@ -74,15 +75,17 @@ TEST_F(Turns, AnAskIntoItsOwnCallChainFailsAtOnceAndNamesTheChain) {
     scripts.by_name["to a"] = pass_to("a", "to b");
     form(3);
     const Instant start = world.network.now();
-    EXPECT_THAT(run("a", "to b"), FailsWith(Errc::invalid_argument,
-                                            HasSubstr(R"(probes "a" -> probes "b" -> probes "c" -> probes "a")")));
+    EXPECT_THAT(run("a", "to b"),
+                FailsWith(Errc::invalid_argument,
+                          HasSubstr(R"(probes "a" -> probes "b" -> probes "c" -> probes "a")")));
     EXPECT_LT(world.network.now() - start, 100ms);
 }
 
 TEST_F(Turns, AChainMayComeBackWithAnInterleavingMessageOrACallback) {
     std::optional<result<std::string>> called_back;
     scripts.by_name["self"] = [&](Probe& self) -> awaitable<result<std::string>> {
-        self.actors().async_ask("a", with<Add>("c"), 5s, [&](result<std::string> reply) { called_back = reply; });
+        self.actors().async_ask("a", with<Add>("c"), 5s,
+                                [&](result<std::string> reply) { called_back = reply; });
         const auto beside = with<AddBeside>("i");
         co_return co_await self.actors().ask("a", beside);
     };
@@ -96,7 +99,8 @@ TEST_F(Turns, TwoChainsThatWaitForEachOtherEndAtTheTimeout) {
     scripts.by_name["cross"] = [](Probe& self) -> awaitable<result<std::string>> {
         co_await self.sleep(100ms);
         const auto message = with<Add>("x");
-        co_return co_await self.actors().ask(self.key() == "a" ? "b" : "a", message, self.key() == "a" ? 1s : 3s);
+        co_return co_await self.actors().ask(self.key() == "a" ? "b" : "a", message,
+                                             self.key() == "a" ? 1s : 3s);
     };
     form(1);
     const auto a = send("a", with<Do>("cross"));
@@ -127,8 +131,8 @@ TEST_F(Turns, AnExceptionFailsTheAskWithItsTextAndTheEntityResumes) {
     };
     form(1);
     ASSERT_TRUE(add("a", "x"));
-    EXPECT_THAT(add("a", "throw"),
-                FailsWith(Errc::closed, AllOf(HasSubstr("told to throw"), HasSubstr(R"("a")"), HasSubstr("probes"))));
+    EXPECT_THAT(add("a", "throw"), FailsWith(Errc::closed, AllOf(HasSubstr("told to throw"),
+                                                                 HasSubstr(R"("a")"), HasSubstr("probes"))));
     EXPECT_THAT(run("a", "throw"), FailsWith(Errc::closed, HasSubstr("thrown late")));
     EXPECT_EQ(state_of("a"), "x");
     EXPECT_THAT(logged("sharding.turn.failed"), HasSubstr("name=probes key=a during=do"));
@@ -151,7 +155,8 @@ TEST_F(Turns, ATurnIsCancelledAtItsDeadline) {
     form(1);
     const auto nap = send("a", with<Do>("nap"));
     const auto next = send("a", with<Add>("x"));
-    EXPECT_THAT(await(nap), FailsWith(Errc::timed_out, AllOf(HasSubstr("turn_timeout"), HasSubstr(R"("a")"))));
+    EXPECT_THAT(await(nap),
+                FailsWith(Errc::timed_out, AllOf(HasSubstr("turn_timeout"), HasSubstr(R"("a")"))));
     EXPECT_EQ(await(next).value(), "(x");
     EXPECT_EQ(total("sharding.turn.timed_out"), 1);
     EXPECT_EQ(total("sharding.turn.abandoned"), 0);
@@ -223,8 +228,10 @@ TEST_F(Turns, TheTraceContextPassesThroughASuspendedTurnAndAWaitingMessage) {
     form(2);
     std::vector<std::string> seen;
     for (const std::string context : {"first", "", "third"})
-        types.at(0).with_trace_context(payload_of(context))
-            .async_ask("a", with<Do>("trace"), 5s, [&](result<std::string> reply) { seen.push_back(reply.value()); });
+        types.at(0)
+            .with_trace_context(payload_of(context))
+            .async_ask("a", with<Do>("trace"), 5s,
+                       [&](result<std::string> reply) { seen.push_back(reply.value()); });
     run_for(1s);
     EXPECT_THAT(seen, ElementsAre("first", "", "third"));
 }
@@ -245,7 +252,8 @@ TEST_F(Turns, AnUnknownOrUndecodableMessageIsRefusedByName) {
     const auto names_them = AllOf(HasSubstr(R"(key "a")"), HasSubstr("probes"));
     EXPECT_THAT(ask("bogus", garbage), FailsWith(Errc::mismatch, AllOf(names_them, HasSubstr("bogus"))));
     for (const char* manifest : {"add", "do"}) {
-        EXPECT_THAT(ask(manifest, garbage), FailsWith(Errc::malformed, AllOf(names_them, HasSubstr("decoded"))));
+        EXPECT_THAT(ask(manifest, garbage),
+                    FailsWith(Errc::malformed, AllOf(names_them, HasSubstr("decoded"))));
         EXPECT_THAT(ask(manifest, "\xff\xff"), FailsWith(Errc::malformed, names_them));
     }
     EXPECT_EQ(state_of("a"), "x");
@@ -300,7 +308,8 @@ TEST_F(Turns, OptionsOutsideTheirRangeAreRefused) {
                                                              {.name = "a", .turn_timeout = 0ms},
                                                              {.name = "a", .entities_max = 0},
                                                              {.name = "a", .save_interval = 1s}})
-        EXPECT_THAT(Actors<Unstarted>::start(world[node].daemon(), bad), FailsWith(Errc::invalid_argument, testing::_));
+        EXPECT_THAT(Actors<Unstarted>::start(world[node].daemon(), bad),
+                    FailsWith(Errc::invalid_argument, testing::_));
 }
 
 } // namespace
