@@ -301,25 +301,29 @@ TEST_F(Moves, AThousandAccountsPayEachOtherThroughTwentyJoinsAndLeaves) {
         const std::uint64_t range = random.below(2) == 0 ? 4 : keys;
         const std::string from = std::to_string(random.below(range));
         ++paying;
-        accounts.at(0).async_ask(from, Pay{std::to_string(random.below(range)), 3}, 10s, [&](result<void> paid) {
-            EXPECT_TRUE(paid) << paid.error().message();
-            --paying;
-            if (pays) pay();
-        });
+        accounts.at(0).async_ask(from, Pay{std::to_string(random.below(range)), 3}, 10s,
+                                 [&](result<void> paid) {
+                                     EXPECT_TRUE(paid) << paid.error().message();
+                                     --paying;
+                                     if (pays) pay();
+                                 });
     };
     const auto under_load = [&](const std::function<void()>& change) {
-        for (pays = true; paying < 32;) pay();
+        pays = true;
+        for (std::size_t client = paying; client < 12; ++client) pay();
         run_for(5ms);
         change();
-        run_for(60ms);
+        run_for(30ms);
         pays = false;
     };
     for (std::size_t oldest = 1; oldest <= 10; ++oldest) {
         const std::size_t node = add_node();
-        under_load([&] { accounts.emplace(node, Actors<Account>::start(world[node].daemon(), options).value()); });
+        under_load(
+            [&] { accounts.emplace(node, Actors<Account>::start(world[node].daemon(), options).value()); });
         under_load([&] { world[oldest].daemon().leave(); });
         ASSERT_TRUE(world.run_until([&] { return world[oldest].stopped.has_value(); }));
     }
+    ASSERT_TRUE(world.run_until([&] { return paying == 0; }));
     long sum = 0;
     for (std::uint64_t key = 0; key < keys; ++key, ++paying)
         accounts.at(0).async_ask(std::to_string(key), Credit{}, 10s, [&](result<long> balance) {

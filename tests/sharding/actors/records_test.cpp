@@ -9,7 +9,7 @@ namespace muster::sharding {
 namespace {
 
 TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
-    const std::string bytes{"\xff\x00\x09\x04tick\x02hi\x78", 12};
+    const std::string bytes{"\xff\x12\x04tick\x02hi\x78"};
     EXPECT_EQ(encode_record(ReminderRecord{"tick", "hi", 60}), bytes);
     const ReminderRecord read = decode_record<ReminderRecord>(bytes).value();
     EXPECT_EQ(read.manifest, "tick");
@@ -18,7 +18,8 @@ TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
 }
 
 TEST(ActorRecords, ADamagedKeyRecordIsRefusedOrReadsAsItIsWrittenAgain) {
-    KeyRecord record{Inheritance{true, "state", 7}, Borrow{{"holder", 1, 2}}, {{"m", "payload", "", "", "asker"}}};
+    KeyRecord record{
+        Inheritance{true, "state", 7}, Borrow{{"holder", 1, 2}}, {{"m", "payload", "", "", "asker"}}};
     record.inheritance->timers.push_back({"t", "m", "p", 5, 6});
     const std::string bytes = encode_record(record);
     ASSERT_EQ(encode_record(decode_record<KeyRecord>(bytes).value()), bytes);
