@@ -48,6 +48,7 @@ void Borrower::relay(Cell& cell) {
     }
     borrow.unconfirmed = std::max<std::uint64_t>(borrow.unconfirmed, relay.letters.size());
     pending.is_relaying = true;
+    if (!relay.letters.empty()) host_.context().node.count("sharding.relays");
     const Handle handle{relay.shard, std::string{cell.key()}, borrow.loan};
     const auto holder = ActorAddress::parse(borrow.loan.holder);
     const std::string payload = encode_record(relay);

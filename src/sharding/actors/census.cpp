@@ -45,6 +45,7 @@ std::vector<UniqueAddress> Census::hosts() const {
 }
 
 void Census::start() {
+    group_->node().count("sharding.censuses");
     current_ = std::exchange(next_, {});
     const std::vector<UniqueAddress> all = hosts();
     hosts_left_ = all.size() + 1;

@@ -54,6 +54,7 @@ void Lender::give_back(Cell& cell) {
     loan.parcel = encode_record(record);
     loan.cell.reset();
     host_.context().loans.note_returning(loan.name.loan.number);
+    host_.context().node.count("sharding.keys.returned");
     const Shard shard = loan.name.shard;
     outboxes_.try_emplace(shard, *this, shard).first->second.waiting.push_back(loan.name.loan.number);
     send_returns(shard);

@@ -64,7 +64,7 @@ public:
         s_.balanced_shards = !s_.sticky_shards && random_.chance(1, 4);
         s_.shards = std::min<std::size_t>(s_.shards, 8);
         s_.entity_state_bytes = std::min<std::size_t>(s_.entity_state_bytes, 70'000);
-        draw_actor_settings(s_.actors.emplace());
+        s_.actors = draw_actor_settings();
         const auto plan = random_.below(100);
         if (plan < 20)
             draw_graceful_changes();
@@ -244,7 +244,8 @@ private:
         at_ += 10s;
     }
 
-    void draw_actor_settings(Scenario::ActorSettings& actors) {
+    Scenario::ActorSettings draw_actor_settings() {
+        Scenario::ActorSettings actors;
         actors.turn_max = one_of<Duration>({100ms, 1s, 3s, 3s});
         if (random_.chance(1, 8)) {
             actors.turn_timeout = actors.turn_max / 2 + 500ms;
@@ -252,10 +253,11 @@ private:
         }
         if (random_.chance(1, 2)) actors.idle_timeout = one_of<Duration>({100ms, 1s});
         actors.has_store = random_.chance(1, 2);
-        if (!actors.has_store) return;
+        if (!actors.has_store) return actors;
         actors.store_delay_max = one_of<Duration>({1ms, 20ms, 100ms});
         if (random_.chance(1, 3)) actors.store_failed_permille = one_of({20U, 200U});
         if (random_.chance(1, 2)) actors.save_interval = one_of<Duration>({200ms, 2s});
+        return actors;
     }
 
     /// The holder takes the steps "loan" and "return", and the shard's new owner "relay" and "census".
