@@ -24,6 +24,7 @@ executable('actor_workloads', files('actor_workloads.cpp'), dependencies: [muste
 executable('local_tells', files('local_tells.cpp'), dependencies: [muster_dep, fmt])
 # Sharded entities, also through the installed headers: the cost of a tell, and of moves and failovers.
 executable('entity_tells', files('entity_tells.cpp'), dependencies: [muster_dep, fmt])
+executable('entity_costs', files('entity_costs.cpp', 'allocations.cpp'), dependencies: [muster_dep, fmt])
 executable('entity_moves', files('entity_moves.cpp'), dependencies: [muster_dep, fmt])
 # Three processes and the delay of a heartbeat: prints a line like the one above.
 executable('flood_delay', files('flood_delay.cpp'),

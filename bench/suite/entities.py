@@ -11,7 +11,7 @@ from .programs import RUN_SECONDS_MAX, machine, told_by
 
 NAME = "entities"
 TITLE = "Sharded entities: tells, a rolling restart, failover, and the number of shards"
-TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves")
+TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves", "bench/entity_costs")
 # These cases only wait for a timeout, so one trial is enough.
 ONCE = ("silent",)
 
@@ -21,10 +21,18 @@ Result = dict[str, Any]
 def _commands(method: Method) -> dict[str, list[str]]:
     """The program and arguments of each case. A quick run is small, and waits less for the resolver."""
     window = method.window_words
-    actors, tells, moves = TARGETS
+    actors, tells, moves, costs = TARGETS
+    many = 10_000 if method.quick else 1_000_000
     return {
         "actor-100k": [actors, f"actors={1000 if method.quick else 100_000}", *window],
         "entity-1m": [tells, f"actors={1000 if method.quick else 1_000_000}", *window],
+        **{api: [tells, f"api={api}", "actors=1000", *window] for api in ("entities", "plain", "coroutine")},
+        "turns": [costs, "mode=turns", f"count={many}"],
+        "idle": [costs, "mode=idle", f"count={many}"],
+        "timers-few": [costs, "mode=timers", f"count={many // 10}"],
+        "timers": [costs, "mode=timers", f"count={many}"],
+        "suspended-few": [costs, "mode=suspended", f"count={many // 100}"],
+        "suspended": [costs, "mode=suspended", f"count={many // 10}"],
         "rolling": [moves, "mode=rolling", f"rate={1000 if method.quick else 100_000}"],
         "killed": [moves, "mode=kill"],
         "silent": [moves, "mode=freeze", f"stable_after_ms={2000 if method.quick else 20_000}"],
@@ -63,6 +71,17 @@ def details(result: Result) -> str:
     rows = [
         row("CPU per tell, a million entities", values("entity-1m", "cpu_ns_per_msg"), "ns"),
         row("The same, relative to `actor-100k`", ratios("entity-1m", "actor-100k", "cpu_ns_per_msg")),
+        row("CPU per tell to `Entities`, 1 000 keys", values("entities", "cpu_ns_per_msg"), "ns"),
+        row("A plain turn of an `Actor`, relative to that", ratios("plain", "entities", "cpu_ns_per_msg")),
+        row("A coroutine turn, relative to that", ratios("coroutine", "entities", "cpu_ns_per_msg")),
+        row("Allocations per 1 000 plain turns, with sending", [1000 * n for n in values("turns", "plain_allocations")]),
+        row("The same for coroutine turns", [1000 * n for n in values("turns", "turn_allocations")]),
+        row("An idle `Actor` beyond its fields, of a million", values("idle", "bytes_per_key"), "B"),
+        row("A million timers: CPU per timer, with its entity's start", values("timers", "cpu_ns_per_key"), "ns"),
+        row("The same, relative to 100 000", ratios("timers", "timers-few", "cpu_ns_per_key")),
+        row("100 000 suspended turns: CPU per turn, with its entity's start", values("suspended", "cpu_ns_per_key"), "ns"),
+        row("The same, relative to 10 000", ratios("suspended", "suspended-few", "cpu_ns_per_key")),
+        row("Memory per suspended turn, with its entity", values("suspended", "bytes_per_key"), "B"),
         row("Rolling restart: longest delay of a message", values("rolling", "delay_ms_max"), "ms"),
         row("The same before the restart begins", values("rolling", "calm_delay_ms_max"), "ms"),
         row("Rolling restart: messages lost", values("rolling", "lost")),
