@@ -308,11 +308,12 @@ TEST(Serializer, BadBytesGetAnErrorThatNamesTheCause) {
 
 TEST(Serializer, KeepsTheLimitsOfTheArchive) {
     Chain chain;
-    for (int depth = 1; depth < 128; ++depth) chain.next = std::make_unique<Chain>(std::move(chain));
+    const auto lengthen = [&chain] { chain.next = std::make_unique<Chain>(std::exchange(chain, {})); };
+    for (int depth = 1; depth < 128; ++depth) lengthen();
     const Bytes deepest = encoded(chain);
     EXPECT_TRUE(decoded<Chain>(deepest));
     expect_refused<Chain>(deepest, "depth_max", {.depth_max = 127});
-    chain.next = std::make_unique<Chain>(std::move(chain));
+    lengthen();
     wire::PayloadSink sink;
     EXPECT_FALSE(Serializer<Chain>::encode(chain, sink));
     expect_refused<std::vector<Item<2>>>(encoded(std::vector<Item<0>>(100)), "more memory",
