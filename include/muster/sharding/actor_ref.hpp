@@ -37,7 +37,7 @@ namespace detail {
 template <class T>
 Encodable encodable(const T& value) noexcept {
     return {&value, [](const void* erased, wire::PayloadSink& sink) -> result<void> {
-                return Serializer<T>::encode(*static_cast<const T*>(erased), sink);
+                return wire::detail::encode_with_serializer(*static_cast<const T*>(erased), sink);
             }};
 }
 
@@ -94,7 +94,7 @@ private:
             return {};
         } else {
             Reply reply{};
-            auto decoded = Serializer<Reply>::decode(reply, answer->payload.bytes());
+            auto decoded = wire::detail::decode_with_serializer(reply, answer->payload.bytes());
             if (!decoded) return ActorRequest::bad_reply(type_, key_, std::move(decoded).error());
             return reply;
         }

@@ -142,7 +142,7 @@ private:
                                               TurnReply& turn) {
         Self& self = static_cast<Self&>(base);
         Message message{};
-        if (const auto decoded = Serializer<Message>::decode(message, bytes); !decoded) [[unlikely]] {
+        if (const auto decoded = wire::detail::decode_with_serializer(message, bytes); !decoded) [[unlikely]] {
             turn.reject(decoded.error());
         } else if constexpr (!replies_now) {
             self.on(std::move(message), ReplyTo<Reply>{turn.defer()});
@@ -221,7 +221,9 @@ ActorType host_type(MessageList<Messages...> /*messages*/, Arguments... argument
         type.state_of = [](const ActorBase& base) { return encodable(static_cast<const Self&>(base).state); };
         type.decode_state = [](ActorBase& base, std::span<const std::byte> bytes) -> result<void> {
             State state{};
-            auto decoded = Serializer<State>::decode(state, bytes);
+            // A state has been in memory before, however sparse it is.
+            constexpr wire::ArchiveLimits limits{.empty_elements_max = 1U << 30U, .memory_factor = 65'536};
+            auto decoded = wire::detail::decode_with_serializer(state, bytes, limits);
             if (decoded) static_cast<Self&>(base).state = std::move(state);
             return decoded;
         };
@@ -255,6 +257,8 @@ public:
         return start_as(node, std::move(options), {.tag = &typeid(Self)});
     }
 
+    /// A copy for sending, which does not own the entities.
+    ActorsRef<Self> ref() const noexcept { return ActorsRef<Self>{started_.link()}; }
     /// For shard_of(), runs() and status().
     const ShardGroup& group() const noexcept { return started_.group(); }
 
@@ -285,6 +289,7 @@ public:
         return start_as(node, std::move(options), {.tag = &typeid(Self)});
     }
 
+    SingletonRef<Self> ref() const noexcept { return SingletonRef<Self>{ActorsRef<Self>{started_.link()}}; }
     const ShardGroup& group() const noexcept { return started_.group(); }
 
 private:

@@ -196,7 +196,7 @@ TEST_F(Turns, NoTurnResumesAfterTheDestructor) {
     const auto running = send("a", with<Do>("wait"));
     const auto waiting = send("a", with<Add>("x"));
     run_for(100ms);
-    const ActorsRef<Probe> kept = types.at(1);
+    const ActorsRef<Probe> kept = types.at(1).ref();
     types.erase(1);
     EXPECT_THAT(await(running), FailsWith(Errc::closed, HasSubstr("its host has stopped")));
     EXPECT_THAT(await(waiting), FailsWith(Errc::closed, HasSubstr("its host has stopped")));
