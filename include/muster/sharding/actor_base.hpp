@@ -201,7 +201,8 @@ protected:
     /// Writes `state` to the store, and returns after the commit. On a failure it throws ErrorException, and
     /// the entity is destroyed when its turns have ended. The next one starts with what the store has.
     boost::asio::awaitable<void> save();
-    /// Removes the stored state and passivates the entity. Its reminders stay. Fails as save().
+    /// Removes the stored state and passivates the entity. Its reminders stay. Fails as save(), and in
+    /// on_start. Later calls of save() throw.
     boost::asio::awaitable<void> erase();
     /// Removes the reminder from the store, if there is one. Throws ErrorException.
     boost::asio::awaitable<void> cancel_reminder(std::string_view name);

@@ -134,7 +134,8 @@ inline constexpr bool is_awaited =
 /// Sends to the entities of the type `Self`. Copyable; any thread. Once the Actors are destroyed, all
 /// functions fail with Errc::closed. Errors name the type and the key.
 ///
-/// The messages of one node to one key keep their order, except that an interleaving one may overtake.
+/// The messages of one node to one key keep their order, the interleaving ones and the others each among
+/// themselves.
 template <class Self>
 class ActorsRef {
 public:

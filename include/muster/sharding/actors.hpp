@@ -142,7 +142,8 @@ private:
                                               TurnReply& turn) {
         Self& self = static_cast<Self&>(base);
         Message message{};
-        if (const auto decoded = wire::detail::decode_with_serializer(message, bytes); !decoded) [[unlikely]] {
+        if (const auto decoded = wire::detail::decode_with_serializer(message, bytes); !decoded)
+            [[unlikely]] {
             turn.reject(decoded.error());
         } else if constexpr (!replies_now) {
             self.on(std::move(message), ReplyTo<Reply>{turn.defer()});

@@ -23,18 +23,21 @@ void check_times(std::string_view name, std::chrono::milliseconds after,
 /// After a failure nobody knows what the store has, and the entity has changes that its caller takes for
 /// failed.
 boost::asio::awaitable<void> write_or_reload(sharding::Cell& cell, bool erases) {
+    using Fate = sharding::Cell::Fate;
     sharding::Row& row = cell.row();
+    if (cell.fate() >= Fate::Erased)
+        throw ErrorException{{Errc::closed, {}, "this entity was erased, or is discarded after a failure"}};
+    if (erases && cell.is_starting())
+        throw ErrorException{
+            {Errc::invalid_argument, {}, "on_start cannot erase; reset the state and save it"}};
+    if (erases) cell.doom(Fate::Erased);
     try {
-        if (cell.is_doomed())
-            throw ErrorException{
-                {Errc::closed, {}, "an earlier turn has failed, so this entity is discarded"}};
         auto write = row.write(erases ? std::nullopt : std::optional{cell.encode_state()});
         co_await std::move(write);
     } catch (...) {
-        cell.doom(sharding::Cell::Fate::Reload);
+        cell.doom(Fate::Reload);
         throw;
     }
-    if (erases) cell.doom(sharding::Cell::Fate::Idle);
 }
 
 } // namespace

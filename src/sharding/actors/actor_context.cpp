@@ -90,6 +90,11 @@ void ActorContext::drop(std::string_view key, const Letter& letter, const Error&
     responder(letter.asker).fail(for_asker(why));
 }
 
+void ActorContext::note_unsaved(const Error& cause) const {
+    node.fail_leave(
+        {cause.code, "entities " + options.name, "a changed state was not saved: " + cause.message()});
+}
+
 void ActorContext::add_entities(std::int64_t keys) noexcept {
     entities.fetch_add(static_cast<std::size_t>(keys), std::memory_order_relaxed);
     node.with_runtime([this, keys](net::Runtime&) { held_->add(keys); });

@@ -59,6 +59,8 @@ struct ActorContext {
     Responder responder(std::string_view asker) const;
     /// Counts a letter that will not be handled, and fails its ask.
     void drop(std::string_view key, const Letter& letter, const Error& why) const;
+    /// Fails the node's leave.
+    void note_unsaved(const Error& cause) const;
     void add_entities(std::int64_t keys) noexcept;
     void count_start() const;
 

@@ -169,7 +169,10 @@ std::string ActorHost::end(Shard shard) {
 
 void ActorHost::close(Shard shard, UniqueFunction<void()> done) {
     Hosted& hosted = shards_[shard];
-    if (!hosted.is_active || !loop_->has_lease()) return done();
+    const bool has_lease = loop_->has_lease();
+    if (!has_lease && hosted.cells > 0 && context_.options.save_interval)
+        context_.note_unsaved({Errc::timed_out, {}, "the node's lease has expired"});
+    if (!hosted.is_active || !has_lease) return done();
     for (Cell* const cell : cells_of(hosted)) {
         if (cell->is_borrowed()) {
             cell->drop_letters({Errc::closed, {}, "its host has stopped"});

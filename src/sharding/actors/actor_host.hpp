@@ -43,6 +43,8 @@ public:
     Turns& turns() noexcept { return turns_; }
     Lender& lender() noexcept { return lender_; }
     std::size_t& backlog_bytes() noexcept { return backlog_bytes_; }
+    /// By key, the reminder that runs or whose last run has ended the turn or the entity.
+    std::map<std::string, std::string>& unfinished_reminders() noexcept { return unfinished_reminders_; }
     bool has_keys(Shard shard) const {
         return shards_.at(shard).table && shards_.at(shard).table->size() > 0;
     }
@@ -77,6 +79,7 @@ private:
     std::uint64_t seed_ = 0;
     std::uint64_t activations_ = 0;
     std::size_t backlog_bytes_ = 0;
+    std::map<std::string, std::string> unfinished_reminders_;
     Turns turns_;
     std::vector<Hosted> shards_;
     Lender lender_;

@@ -21,6 +21,7 @@ std::size_t Backlog::bytes_of(const Letter& letter) noexcept {
 
 void Backlog::push(Letter letter, bool interleaves) {
     letter.position = pushed_++;
+    if (letter.manifest == wake_manifest) ++wakes_;
     const std::size_t bytes =
         bytes_of((interleaves ? interleaving_ : exclusive_).emplace_back(std::move(letter)));
     bytes_ += bytes;
@@ -28,6 +29,7 @@ void Backlog::push(Letter letter, bool interleaves) {
 }
 
 void Backlog::forget(const Letter& letter) noexcept {
+    if (letter.manifest == wake_manifest) --wakes_;
     bytes_ -= bytes_of(letter);
     loop_bytes_ -= bytes_of(letter);
 }

@@ -36,6 +36,7 @@ public:
 
     std::size_t size() const noexcept { return exclusive_.size() + interleaving_.size(); }
     bool empty() const noexcept { return size() == 0; }
+    bool has_wake() const noexcept { return wakes_ > 0; }
     /// `elsewhere` letters wait for the key on another host.
     bool is_busy(std::size_t elsewhere) const noexcept;
     /// Only senders that do not wait, or very many, get this far. Further letters are dropped.
@@ -50,6 +51,7 @@ private:
 
     std::size_t& loop_bytes_;
     std::size_t bytes_ = 0;
+    std::size_t wakes_ = 0;
     std::uint64_t pushed_ = 0;
     std::list<Letter> exclusive_;
     std::list<Letter> interleaving_;

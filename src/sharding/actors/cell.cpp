@@ -14,7 +14,6 @@ namespace {
 constexpr std::size_t turns_per_key_max = 16'384;
 /// An entity that is to end waits this long for its turns before it lets more letters in. The time doubles.
 constexpr std::chrono::milliseconds admission_pause_min{10};
-constexpr std::chrono::milliseconds admission_pause_max{1000};
 
 bool is_own_manifest(std::string_view manifest) noexcept {
     return manifest == room_manifest || manifest == wake_manifest;
@@ -64,6 +63,8 @@ void Cell::receive(const Delivery& message) {
     if (handler && may_run_at_once(*handler)) [[likely]]
         return run(*handler, incoming, Turn::Kind::Message);
     if (closes_cycle(incoming, handler)) return;
+    if (incoming.manifest == wake_manifest && pending().backlog.has_wake())
+        return Call{context, key(), incoming}.reply({});
     if (pending().backlog.is_full())
         return context.drop(key(), incoming.keep(),
                             {Errc::limit_reached, {}, "too many messages wait for this key"});
@@ -162,28 +163,35 @@ bool Cell::step() {
     return next != nullptr;
 }
 
-/// An entity that is to end needs a moment without turns, so it holds letters back. But its turns may await
-/// them, so it never does that for long.
 const Letter* Cell::next_letter() {
-    if (is_doomed() || turns_ >= turns_per_key_max) return nullptr;
+    if (fate_ >= Fate::Erased || turns_ >= turns_per_key_max) return nullptr;
     if (phase_ != Phase::Running && stop_reason_ != StopReason::Moved) return nullptr;
-    const bool is_ending = must_end();
-    const Letter* const interleaving = pending_->backlog.first_interleaving();
-    if (exclusive_) return interleaving;
-    const Letter* const next = phase_ == Phase::Running ? pending_->backlog.first() : interleaving;
-    if (!is_ending || !next) return next;
-    if (interleaving && interleaving->source == Letter::Source::Sender &&
-        !host_.context().find(interleaving->manifest)->is_coroutine)
-        return interleaving;
-    return is_admitted() ? next : nullptr;
+    const Backlog& backlog = pending_->backlog;
+    if (!must_end()) return exclusive_ ? backlog.first_interleaving() : backlog.first();
+    if (fate_ == Fate::Idle) return exclusive_ ? backlog.first_interleaving() : nullptr;
+    return next_before_move();
+}
+
+/// The entity needs a moment without turns, but its turns may await its letters. Only interleaving coroutines
+/// can keep that moment away, so only those are held back, and not for ever.
+const Letter* Cell::next_before_move() {
+    const Backlog& backlog = pending_->backlog;
+    if (const Letter* const letter = backlog.first_interleaving()) {
+        const bool is_plain =
+            letter->source == Letter::Source::Sender && !host_.context().find(letter->manifest)->is_coroutine;
+        if (is_plain || (exclusive_ && !pending_->is_prolonged) || is_admitted()) return letter;
+    }
+    if (exclusive_ || phase_ != Phase::Running || backlog.exclusive().empty()) return nullptr;
+    pending_->is_prolonged = true;
+    return &backlog.exclusive().front();
 }
 
 bool Cell::is_admitted() {
     Pending& state = *pending_;
     if (state.admitted == 0 && state.not_before == Instant{})
-        back_off(admission_pause_min, admission_pause_max);
+        back_off(admission_pause_min, 2 * host_.context().options.turn_timeout + std::chrono::seconds{2});
     if (state.admitted == 0 && host_.loop().now() >= state.not_before) {
-        state.admitted = state.backlog.size();
+        state.admitted = state.backlog.size() - state.backlog.exclusive().size();
         state.not_before = {};
     }
     if (state.admitted == 0) {

@@ -21,6 +21,7 @@ public:
         None,
         Drained, ///< as Idle, once no letter waits
         Idle,
+        Erased, ///< as Idle, but it handles and saves nothing more
         Reload, ///< a save has failed; the timers stay
         Restart,
         Fenced,
@@ -43,7 +44,8 @@ public:
         Alarm alarm;                  ///< calls ActorHost::drive()
         Instant not_before{};         ///< of the next start, relay or admission
         unsigned attempts = 0;        ///< of those
-        std::size_t admitted = 0;     ///< letters that may run although the entity is to end
+        std::size_t admitted = 0;     ///< interleaving letters that may run although the entity is to move
+        bool is_prolonged = false;    ///< the exclusive turn began although the entity is to move
     };
 
     explicit Cell(ActorHost& host) noexcept;
@@ -78,6 +80,8 @@ public:
     void doom(Fate fate) noexcept;
     /// It will be destroyed without on_stop, and handles nothing more.
     bool is_doomed() const noexcept { return fate_ >= Fate::Reload; }
+    Fate fate() const noexcept { return fate_; }
+    bool is_starting() const noexcept { return phase_ == Phase::Starting; }
     /// A handler has thrown or timed out.
     void note_failure() noexcept;
     void drop_letters(const Error& why);
@@ -111,6 +115,7 @@ private:
     void notify_if_busy(const UniqueAddress& sender, const detail::ActorHandler* handler);
     bool step();
     const Letter* next_letter();
+    const Letter* next_before_move();
     bool is_admitted();
     void run(Letter letter);
     void run(const detail::ActorHandler& handler, const Incoming& message, Turn::Kind kind);
@@ -130,7 +135,7 @@ private:
     boost::asio::awaitable<void> stopping();
     boost::asio::awaitable<void> sealing();
     void on_sealed(const std::optional<Error>& failure);
-    void retire(std::optional<Inheritance> next);
+    void retire(std::optional<Inheritance> next, const std::optional<Error>& failure = {});
     void destroy_entity() noexcept;
     void back_off(Duration first, Duration longest);
 

@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::chrono::milliseconds start_pause_min{100};
 constexpr std::chrono::milliseconds start_pause_max{5000};
+constexpr std::chrono::milliseconds save_pause{1000};
 
 thread_local Cell* constructing_cell = nullptr;
 
@@ -114,7 +115,9 @@ boost::asio::awaitable<void> Cell::starting() {
     if (!pending_->inheritance) pending_->inheritance.emplace().is_lost = host_.has_lost_states(shard());
     const Inheritance& heir = *pending_->inheritance;
     const StartReason without_state = heir.is_lost ? StartReason::Lost : StartReason::New;
-    StartReason reason = heir.has_state ? StartReason::Moved : without_state;
+    const StartReason inherited = heir.is_passivated ? StartReason::Loaded : StartReason::Moved;
+    StartReason reason = heir.has_state ? inherited : without_state;
+    bool is_inherited = heir.has_state;
     std::string_view state = heir.state;
     StoredState stored;
     if (context.storage) {
@@ -123,6 +126,7 @@ boost::asio::awaitable<void> Cell::starting() {
         stored = co_await std::move(load);
         // A write that the previous entity did not make is newer than what it has handed over.
         if (!heir.has_state || stored.version > heir.version) {
+            is_inherited = false;
             reason = stored.state ? StartReason::Loaded : without_state;
             state = stored.state ? std::string_view{*stored.state} : std::string_view{};
         }
@@ -132,11 +136,11 @@ boost::asio::awaitable<void> Cell::starting() {
     if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget}) actor_ = context.type.create();
     const bool has_state = reason == StartReason::Moved || reason == StartReason::Loaded;
     // A release without a `state` has left no bytes.
-    if (has_state && context.type.decode_state && !(state.empty() && reason == StartReason::Moved))
+    if (has_state && context.type.decode_state && !(state.empty() && is_inherited))
         if (const auto ok = context.type.decode_state(*actor_, payload_of(state)); !ok)
             throw ErrorException{
                 {Errc::malformed, {}, "its state cannot be decoded: " + ok.error().message()}};
-    if (row_ && !(reason == StartReason::Moved && heir.is_unsaved)) row_->note_unchanged();
+    if (row_ && !(is_inherited && heir.is_unsaved)) row_->note_unchanged();
     for (const TimerRecord& timer : heir.timers) timers().set(timer);
     auto hook = context.type.on_start(*actor_, reason);
     if (hook.valid()) co_await std::move(hook);
@@ -146,6 +150,9 @@ void Cell::on_started(const std::optional<Error>& failure) {
     const ActorContext& context = host_.context();
     if (!failure && !is_doomed()) {
         phase_ = Phase::Running;
+        // It was started only to repeat its last save.
+        if (pending_->inheritance && pending_->inheritance->is_passivated && !has_letters())
+            doom(Fate::Drained);
         pending_->inheritance.reset();
         pending_->not_before = {};
         pending_->attempts = 0;
@@ -161,7 +168,7 @@ void Cell::on_started(const std::optional<Error>& failure) {
     std::optional<Inheritance> heir = std::move(pending_->inheritance);
     if (heir) heir->starts_at_once = heir->starts_at_once && (is_passing || heir->has_state);
     if (fate_ == Fate::Fenced || (heir && !heir->has_state && !heir->starts_at_once)) heir.reset();
-    retire(std::move(heir));
+    retire(std::move(heir), why);
     pending_->backlog.remove_if([&](const Letter& letter) {
         if (letter.manifest == room_manifest || (is_passing && letter.asker.empty())) return false;
         context.drop(key(), letter, why);
@@ -189,7 +196,8 @@ void Cell::end_entity() {
     } else if (phase_ == Phase::Running) {
         phase_ = Phase::Stopping;
         stop_reason_ = place_ == Place::Leaving ? StopReason::Moved : StopReason::Shutdown;
-        if (fate_ == Fate::Idle || place_ == Place::Home) stop_reason_ = StopReason::Idle;
+        if (fate_ >= Fate::Idle || place_ == Place::Home) stop_reason_ = StopReason::Idle;
+        if (pending_) pending_->is_prolonged = false;
         run_hook(Turn::Kind::Stop, "on_stop", stopping());
     } else {
         phase_ = Phase::Sealing;
@@ -204,7 +212,7 @@ boost::asio::awaitable<void> Cell::stopping() {
 
 boost::asio::awaitable<void> Cell::sealing() {
     // An interleaving turn, or on_stop itself, has passivated it.
-    if (fate_ == Fate::Idle) stop_reason_ = StopReason::Idle;
+    if (fate_ >= Fate::Idle) stop_reason_ = StopReason::Idle;
     const bool saves = row_ && row_->saves_by_itself();
     if (stop_reason_ != StopReason::Moved && !saves) co_return;
     std::string state = encode_state();
@@ -223,19 +231,20 @@ void Cell::on_sealed(const std::optional<Error>& failure) {
     std::optional<Inheritance> next = std::exchange(pending().inheritance, std::nullopt);
     if (failure) context.report(next ? Trouble::SaveFailed : Trouble::KeyLost, key(), "stop", *failure);
     if (fate_ == Fate::Fenced) return end_entity();
-    if (failure && place_ == Place::Closing)
-        context.node.fail_leave({failure->code, "entities " + context.options.name,
-                                 "a changed state was not saved: " + failure->message()});
+    if (failure && !next && place_ == Place::Closing) context.note_unsaved(*failure);
     if (stop_reason_ != StopReason::Moved && !(next && next->is_unsaved)) return retire(std::nullopt);
     if (!next) next.emplace().is_lost = true;
     if (row_) next->version = row_->version();
     if (timers_ && stop_reason_ == StopReason::Moved) next->timers = timers_->records();
     next->starts_at_once = next->is_unsaved || !next->timers.empty();
-    retire(std::move(next));
+    next->is_passivated = stop_reason_ != StopReason::Moved;
+    retire(std::move(next), failure);
+    if (failure && place_ == Place::Home) back_off(save_pause, save_pause);
 }
 
-void Cell::retire(std::optional<Inheritance> next) {
+void Cell::retire(std::optional<Inheritance> next, const std::optional<Error>& failure) {
     const ActorContext& context = host_.context();
+    if (failure && place_ == Place::Closing && next && next->is_unsaved) context.note_unsaved(*failure);
     if (phase_ == Phase::Sealing && stop_reason_ == StopReason::Idle)
         context.node.count("sharding.entities.passivated");
     destroy_entity();

@@ -68,7 +68,9 @@ struct Inheritance {
     bool is_lost = false;
     bool starts_at_once = false;
     std::vector<TimerRecord> timers{};
-    MUSTER_RECORD_FIELDS(has_state, state, version, is_unsaved, is_lost, starts_at_once, timers)
+    bool is_passivated = false; ///< the state is only kept because its save has failed
+    MUSTER_RECORD_FIELDS(has_state, state, version, is_unsaved, is_lost, starts_at_once, timers,
+                         is_passivated)
 };
 
 /// Names a key's stay on a host that its shard has left.

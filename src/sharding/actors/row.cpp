@@ -8,6 +8,12 @@
 #include <muster/hash.hpp>
 
 namespace muster::sharding {
+namespace {
+
+/// Per loop. Beyond it some are forgotten.
+constexpr std::size_t unfinished_reminders_max = 65'536;
+
+} // namespace
 
 std::uint64_t Row::digest_of(std::string_view state) {
     return Hasher{"entity state"}.add(state).finish().low | 1U;
@@ -44,7 +50,6 @@ boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
 
 boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
     const std::uint64_t version = ++version_;
-    is_erased_ = !state;
     const std::uint64_t digest = saves_by_itself() && state ? digest_of(*state) : 0;
     digest_ = 0;
     auto commit = storage().call<void>([&](EntityStore& store, EntityStore::Done<void> done) {
@@ -62,7 +67,7 @@ boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
 
 bool Row::saves_by_itself() const noexcept {
     const ActorContext& context = cell_.host().context();
-    return context.options.save_interval && context.type.state_of && !is_erased_;
+    return context.options.save_interval && context.type.state_of && cell_.fate() != Cell::Fate::Erased;
 }
 
 void Row::note_unchanged() {
@@ -125,12 +130,23 @@ boost::asio::awaitable<void> Row::run_reminders(Turn& turn, WallTime now) {
     auto stored = co_await std::move(read);
     std::vector<StoredReminder> reminders = stored ? *std::move(stored) : std::vector<StoredReminder>{};
     if (!stored) turn.report(Trouble::TurnFailed, stored.error());
+    std::erase_if(reminders, [now](const StoredReminder& one) { return one.due > now; });
     std::ranges::sort(reminders, {}, [](const StoredReminder& one) { return std::tie(one.due, one.name); });
+    // One that ends its turn or its entity comes last next time, so that it starves no other.
+    auto& unfinished = cell_.host().unfinished_reminders();
+    const std::string key{cell_.key()};
+    if (const auto last = unfinished.extract(key))
+        if (const auto at = std::ranges::find(reminders, last.mapped(), &StoredReminder::name);
+            at != reminders.end())
+            std::ranges::rotate(reminders, std::next(at));
     for (const StoredReminder& reminder : reminders) {
-        if (reminder.due > now || cell_.is_doomed()) break;
+        if (cell_.fate() >= Cell::Fate::Erased) break;
         if (changed_->contains(reminder.name)) continue;
+        if (unfinished.size() == unfinished_reminders_max) unfinished.erase(unfinished.begin());
+        unfinished[key] = reminder.name;
         auto run = run_reminder(turn, reminder, now);
         co_await std::move(run);
+        if (!cell_.is_doomed()) unfinished.erase(key);
     }
     changed_.reset();
     poller.reply({.manifest = reply_manifest});
@@ -146,7 +162,7 @@ boost::asio::awaitable<void> Row::run_reminder(Turn& turn, const StoredReminder&
         turn.take_rejection();
         auto job = handler->start(*cell_.actor(), payload_of(record->payload), turn);
         if (job.valid()) co_await std::move(job);
-        if (turn.take_rejection()) co_return;
+        if (turn.take_rejection() || cell_.is_doomed()) co_return;
         has_returned = true;
         if (std::string state = saves_by_itself() ? cell_.encode_state() : "";
             saves_by_itself() && differs(state)) {

@@ -52,7 +52,6 @@ private:
     /// The reminders that were changed since run_reminders() has read them.
     std::unique_ptr<std::set<std::string>> changed_;
     bool is_loaded_ = false;
-    bool is_erased_ = false;
     bool is_save_due_ = false;
     bool has_just_saved_ = false; ///< the turn that is ending was save_if_changed()
 };

@@ -120,11 +120,11 @@ TEST_F(Moves, AnInterleavedTurnOfALentKeyMayAwaitAnOrdinaryMessageToThatKey) {
 }
 
 TEST_F(Moves, AKeyFollowsAlthoughItsInterleavedTurnsAlwaysOverlap) {
-    define_nap(50ms);
+    define_nap(2s);
     form(2);
     const std::string key = key_on(1);
     std::vector<Outcome> naps;
-    for (int i = 0; i < 200; ++i, run_for(10ms)) {
+    for (int i = 0; i < 200; ++i, run_for(50ms)) {
         if (i == 10) world[1].daemon().leave();
         naps.push_back(send(key, with<DoBeside>("nap")));
     }

@@ -16,8 +16,8 @@ template <class Greeters>
 boost::asio::awaitable<void> use(Greeters greeters) {
     const Greet named{"Ada"};
     if constexpr (IS(temporary)) // expect only: pass a named message
-        (co_await greeters.ask("a", Greet{"Ada"})).value();
+        co_await greeters.ask("a", Greet{"Ada"});
     else
-        (co_await greeters.ask("a", named)).value();
+        co_await greeters.ask("a", named);
 }
 template boost::asio::awaitable<void> use(muster::ActorsRef<Greeter>);

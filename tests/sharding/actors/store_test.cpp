@@ -242,6 +242,78 @@ TEST_F(Stored, AnErasedStateStaysErased) {
     EXPECT_EQ(state_of("a"), "");
 }
 
+TEST_F(Stored, NothingBringsAnErasedStateBack) {
+    scripts.by_name["erase"] = [](Probe& self) -> awaitable<result<std::string>> {
+        co_await self.erase();
+        co_return "";
+    };
+    scripts.by_name["remind"] = [](Probe& self) -> awaitable<result<std::string>> {
+        const auto erase = with<Do>("erase");
+        const auto save = with<Do>("save");
+        co_await self.remind("1", erase, 1s);
+        co_await self.remind("2", save, 1s);
+        co_return "";
+    };
+    scripts.by_name["late save"] = [](Probe& self) -> awaitable<result<std::string>> {
+        co_await self.sleep(1s);
+        co_await self.save();
+        co_return "";
+    };
+    form(1);
+    ASSERT_TRUE(add("a", "old") && run("a", "save") && run("a", "remind"));
+    run_for(10s);
+    EXPECT_EQ(stored("a"), "s");
+    const auto late = send("a", with<DoBeside>("late save"));
+    ASSERT_TRUE(run("a", "erase"));
+    EXPECT_EQ(run("a", "save").value(), "s");
+    EXPECT_THAT(await(late), FailsWith(Errc::closed, HasSubstr("erased")));
+}
+
+TEST_F(Stored, ALeaveFailsIfAStateThatCouldNotBeSavedCannotEvenStart) {
+    options.save_interval = 1h;
+    define("quit", [](Probe& self) { self.passivate(); });
+    add_host();
+    ASSERT_TRUE(settle() && add("a", "x"));
+    faults[Kind::Save] = faults[Kind::Load] = Fault::Unreachable;
+    ASSERT_TRUE(run("a", "quit"));
+    EXPECT_THAT(leave(0), FailsWith(Errc::unreachable, HasSubstr("not saved")));
+}
+
+TEST_F(Stored, APassivatedEntityWhoseSaveFailedIsLoadedAndStopsAgain) {
+    options.save_interval = 1h;
+    define("quit", [](Probe& self) { self.passivate(); });
+    form(1);
+    faults[Kind::Save] = Fault::DiskFull;
+    ASSERT_TRUE(add("a", "x") && run("a", "quit"));
+    faults.clear();
+    run_for(2s);
+    EXPECT_EQ(stored("a"), "x");
+    EXPECT_THAT(scripts.starts["a"], ElementsAre(StartReason::New, StartReason::Loaded));
+    EXPECT_EQ(scripts.living["a"], 0);
+}
+
+TEST_F(Stored, AReminderThatHangsOrRestartsItsEntityStarvesNoOther) {
+    options.on_failure = OnFailure::Restart;
+    define_nap(1h);
+    scripts.by_name["remind"] = [](Probe& self) -> awaitable<result<std::string>> {
+        const auto nap = with<Do>("nap");
+        const auto fail = with<Add>("throw");
+        const auto save = with<Do>("save");
+        co_await self.remind("1", nap, 1s);
+        co_await self.remind("2", fail, 1s);
+        co_await self.remind("3", save, 1s);
+        co_return "";
+    };
+    form(1);
+    ASSERT_TRUE(run("a", "remind"));
+    run_for(60s);
+    EXPECT_EQ(stored("a"), "s");
+    EXPECT_EQ(row("a").value().reminders.size(), 2U);
+    const Instant start = world.network.now();
+    EXPECT_TRUE(add("a", ""));
+    EXPECT_LT(world.network.now() - start, 21s);
+}
+
 TEST_F(Stored, WithoutAStoreSaveSaysSo) {
     options.store.reset();
     form(1);
