@@ -55,6 +55,28 @@ TEST_F(Moves, TheShardMovesAtOnceAndAKeyFollowsWithItsMessagesWhenItsTurnEnds) {
     EXPECT_EQ(total("sharding.keys.lent"), 1);
 }
 
+TEST_F(Moves, AMessageIsHandledOnceIfItsRelayIsRepeatedOrOvertakenByTheReturn) {
+    stable_after = 1min;
+    define_nap(6s);
+    form(2);
+    const std::string key = key_on(1);
+    send(key, with<Do>("nap"));
+    move_away(key);
+    const auto stall = [this](std::size_t node, Duration time) {
+        world[node].runtime->pause();
+        run_for(time);
+        world[node].runtime->resume();
+    };
+    send(key, with<AddBeside>("1"));
+    stall(1, 2500ms);
+    run_for(1s);
+    send(key, with<AddBeside>("2"));
+    stall(1, 10ms);
+    stall(2, 3s);
+    run_for(2s);
+    EXPECT_EQ(state_of(key), "(12)");
+}
+
 TEST_F(Moves, AWaitingAskOutlivesTheHostThatItWasSentTo) {
     define_nap(8s);
     form(2);
