@@ -71,7 +71,7 @@ TEST_F(ActorChecker, ReportsATurnDuringTheStartOrAfterTheStop) {
     expect_only("actor-turn");
 }
 
-TEST_F(ActorChecker, LetsOnlyAnInterleavingMessageOvertake) {
+TEST_F(ActorChecker, OrdersInterleavingAndOrdinaryMessagesApart) {
     history.delivered(first, sender, 102, true);
     history.delivered(first, sender, 101, false);
     EXPECT_THAT(broken, testing::IsEmpty());
@@ -79,7 +79,7 @@ TEST_F(ActorChecker, LetsOnlyAnInterleavingMessageOvertake) {
     expect_only("entity-order");
     history.delivered(first, sender, 101, false);
     expect_only("entity-order");
-    history.delivered(first, sender, 104, false);
+    history.delivered(first, sender, 104, true);
     history.delivered(first, sender, 103, true);
     expect_only("entity-order");
 }

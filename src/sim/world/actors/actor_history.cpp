@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "actor_history.hpp"
 
-#include <algorithm>
 #include <fmt/format.h>
 
 namespace muster::sim {
@@ -68,9 +67,11 @@ void ActorHistory::stops(Id id, StopReason reason) {
     entity.stop = reason;
     key.is_dormant = reason == StopReason::Moved;
     if (reason != StopReason::Idle) return;
-    if (entity.passivates)
+    if (entity.passivates) {
         key.timers.clear();
-    else if (rules_.is_graceful && !may_be_idle(key))
+        key.was_passivated = true;
+    }
+    if (rules_.is_graceful && !key.was_passivated && !may_be_idle(key))
         report_("actor-state", name_of(entity) + " is passivated although it is not idle");
 }
 
@@ -121,15 +122,13 @@ ActorHistory::Stamp ActorHistory::changed(Id entity, Stamp state) {
 void ActorHistory::delivered(Id id, Id sender, Id message, bool interleaves) {
     const EntityState& entity = entities_.at(id);
     entity.key->second.used_at = now_();
+    entity.key->second.was_passivated = false;
     owed_tells_.erase(message);
-    Stream& stream = streams_[{sender, entity.key->first.name}];
-    // Only an interleaving message may overtake, and only ordinary ones.
-    const Id before = interleaves ? stream.last : stream.last_ordinary;
+    // Interleaving messages keep their order only among themselves.
+    const Id before = std::exchange(last_messages_[{sender, entity.key->first.name, interleaves}], message);
     if (message <= before)
         report_("entity-order", fmt::format("{} handles message {} of sender {} after its message {}",
                                             name_of(entity), message, sender, before));
-    stream.last = std::max(stream.last, message);
-    if (!interleaves) stream.last_ordinary = message;
 }
 
 // --- timers

@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -88,6 +89,8 @@ private:
         Instant used_at{};
         bool may_revert = false; ///< to the stored state, or to none without a store
         bool is_dormant = false; ///< it has moved, and may be passivated without a call
+        /// By its own call, and no message since. Further entities may start only to repeat a failed save.
+        bool was_passivated = false;
         std::set<Id> timers;     ///< that are owed
     };
     struct EntityState {
@@ -98,10 +101,6 @@ private:
         std::optional<StopReason> stop{};
         bool passivates = false;
         bool is_alive = true;
-    };
-    struct Stream {
-        Id last_ordinary = 0;
-        Id last = 0;
     };
     struct Commit {
         Stamp state = 0;
@@ -120,7 +119,8 @@ private:
     std::map<Key, KeyState> keys_;
     std::map<Id, EntityState> entities_;
     std::vector<Stamp> parents_{0};                      ///< by stamp
-    std::map<std::pair<Id, std::string>, Stream> streams_; ///< by sender and key
+    /// By sender, key, and whether it interleaves.
+    std::map<std::tuple<Id, std::string, bool>, Id> last_messages_;
     std::map<Id, std::string> owed_tells_;
     std::map<Id, Instant> unrung_timers_;   ///< their earliest times
     std::map<std::string, Commit> commits_; ///< the latest that was acknowledged, by key
