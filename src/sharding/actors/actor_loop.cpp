@@ -41,6 +41,11 @@ NodeServices::Asker ActorLoop::asker(UniqueFunction<void(result<Answer>)> done) 
 void ActorLoop::stop() noexcept {
     is_stopped_ = true;
     const std::scoped_lock lock{mutex_};
+    if (timer_ == net::TimerId::None) return;
+    post([loop = shared_from_this()] {
+        const std::scoped_lock on_loop{loop->mutex_};
+        loop->runtime_.cancel(std::exchange(loop->timer_, net::TimerId::None));
+    });
 }
 
 void ActorLoop::set(Alarm& alarm, Instant due) {

@@ -168,5 +168,13 @@ TEST_F(Life, ASingletonStartsWithoutAMessageMovesWithItsTimersAndRestartsAfterAC
     EXPECT_EQ(state(), "2");
 }
 
+TEST_F(Life, ATypeThatHasStoppedLeavesNoTimerInTheRuntime) {
+    options.idle_timeout = 1h;
+    form(2);
+    ASSERT_TRUE(leave(1));
+    run_for(1s);
+    EXPECT_EQ(world[1].runtime->leak_counter()->balance().timers, 0U);
+}
+
 } // namespace
 } // namespace muster::test
