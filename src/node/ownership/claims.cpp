@@ -20,6 +20,15 @@ std::uint64_t rank_in(const View& view) {
         peers, [&](const Member& peer) { return peer.unique_address() < view.self(); }));
 }
 
+/// The first refusal is the usual answer to a stale epoch. Further ones come from members that claim too, and
+/// would overtake each other for ever if all retried at once. So each waits for a time of its own.
+Duration pause_after(unsigned refusals, const UniqueAddress& self, std::uint64_t epoch) {
+    if (refusals == 0) return {};
+    const Duration longest = std::chrono::milliseconds{1U << std::min(refusals, 11U)};
+    const std::uint64_t drawn = Hasher{"claim pause"}.add(self.key()).add(epoch).finish().low;
+    return Duration{static_cast<Duration::rep>(drawn % static_cast<std::uint64_t>(longest.count()))};
+}
+
 } // namespace
 
 void Claims::cancel(std::uint64_t call) {
@@ -98,6 +107,11 @@ std::optional<Claims::Progress> Claims::advance(const View& view, const Ledger& 
         return round_ ? one.id == round_->call : one.not_before <= now.monotonic;
     });
     if (call == calls_.end()) return std::nullopt;
+    if (round_ && round_->is_refused) {
+        if (!round_->retry_at)
+            round_->retry_at = now.monotonic + pause_after(refusals_++, view.self(), round_->epoch);
+        if (now.monotonic < *round_->retry_at) return std::nullopt;
+    }
     // Two members that refuse each other's claim would otherwise do so again.
     if (!round_ || round_->is_refused) start_round(*call, round_ ? rank_in(view) : 0, view, now.wall);
     if (!round_->missing.empty()) {
@@ -108,6 +122,7 @@ std::optional<Claims::Progress> Claims::advance(const View& view, const Ledger& 
             out.push_back({node, {.kind = Message::Kind::Claim, .epoch = round_->epoch, .members = members}});
         return std::nullopt;
     }
+    refusals_ = 0;
     Progress progress{.call = call->id};
     if (call->takes_over) round_->add(ledger.former_leases(view, now.monotonic));
     for (const auto& [node, former] : round_->formers)
@@ -124,6 +139,7 @@ std::optional<Claims::Progress> Claims::advance(const View& view, const Ledger& 
 
 Instant Claims::due(const View& view) const noexcept {
     if (calls_.empty() || !view.has_self_joined()) return Instant::max();
+    if (round_ && round_->retry_at) return *round_->retry_at;
     if (round_) return round_->missing.empty() ? Instant::min() : round_->repeat_at;
     return std::ranges::min(calls_, {}, &Call::not_before).not_before;
 }

@@ -45,6 +45,7 @@ private:
         std::uint64_t epoch = 0;
         Instant repeat_at = Instant::min();
         bool is_refused = false;
+        std::optional<Instant> retry_at{}; ///< after a refusal
         std::set<UniqueAddress> missing{};
         std::map<Hash128, FormerLease> formers{};
 
@@ -59,6 +60,7 @@ private:
     void answer_waiting(const View& view, const Ledger& ledger, Instant now, Outbox& out);
 
     std::uint64_t epoch_max_ = 0;
+    unsigned refusals_ = 0; ///< of rounds in a row
     std::list<Call> calls_;
     std::optional<Round> round_;
     std::map<UniqueAddress, Accepted> accepted_;

@@ -165,6 +165,15 @@ TEST(OwnershipLease, SurvivesTheDeathOfBothRelaysBeforeItIsDetected) {
     EXPECT_TRUE(cluster.stay_valid({2, 3, 4}, 40s));
 }
 
+TEST(OwnershipLease, TakeoversOfManyNodesAtOnceAllComplete) {
+    LeaseCluster cluster{5};
+    cluster.hold_all();
+    // Less than a round trip apart, so that each claim meets the others.
+    for (std::size_t node = 0; node < 5; ++node, cluster.run_for(30us))
+        for (int call = 0; call < 3; ++call) cluster.start_takeover(node);
+    EXPECT_TRUE(cluster.run_until([&] { return cluster.epochs.size() == 15; }, 1s));
+}
+
 TEST(OwnershipLease, ExpiresWhileTheNodeIsFrozenAndComesBack) {
     LeaseCluster cluster{3, with_slow_resolver};
     cluster.hold_all();
