@@ -69,10 +69,10 @@ TEST_F(Moves, AMessageIsHandledOnceIfItsRelayIsRepeatedOrOvertakenByTheReturn) {
     };
     send(key, with<AddBeside>("1"));
     stall(1, 2500ms);
-    run_for(1s);
+    run_for(700ms);
     send(key, with<AddBeside>("2"));
     stall(1, 10ms);
-    stall(2, 3s);
+    stall(2, 3500ms);
     run_for(2s);
     EXPECT_EQ(state_of(key), "(12)");
 }
