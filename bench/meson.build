@@ -25,6 +25,8 @@ executable('local_tells', files('local_tells.cpp'), dependencies: [muster_dep, f
 # Sharded entities, also through the installed headers: the cost of a tell, and of moves and failovers.
 executable('entity_tells', files('entity_tells.cpp'), dependencies: [muster_dep, fmt])
 executable('entity_moves', files('entity_moves.cpp'), dependencies: [muster_dep, fmt])
+# Durable updates on the PostgreSQL that bench/run starts: one line of JSON.
+executable('store_writes', files('store_writes.cpp'), dependencies: [muster_store_dep, store_dependencies, fmt])
 # Three processes and the delay of a heartbeat: prints a line like the one above.
 executable('flood_delay', files('flood_delay.cpp'),
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_node, muster_uring, fmt, threads])

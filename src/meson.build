@@ -35,6 +35,13 @@ subdir('sim')
 subdir('runtime')
 subdir('management')
 subdir('platform')
+needs_store = get_option('tests') or get_option('bench') ? true : get_option('store')
+store_dependencies = [dependency('sqlite3', version: '>= 3.24', required: needs_store),
+                      dependency('libpq', version: '>= 12', required: needs_store)]
+with_store = store_dependencies[0].found() and store_dependencies[1].found()
+if with_store
+  subdir('store')
+endif
 with_tools = not get_option('tools').disabled() and (get_option('tools').enabled() or not meson.is_subproject())
 toml = dependency('tomlplusplus', version: '>= 3.0', required: with_tools or works_on_it ? true : get_option('config'))
 if toml.found()
@@ -166,6 +173,27 @@ if toml.found()
     version: meson.project_version(),
     requires: ['muster-management = ' + meson.project_version(), 'muster-platform = ' + meson.project_version()],
     libraries: ['-L${libraries_at}', '-lmuster-config'], libraries_private: [toml], kwargs: pc_places)
+endif
+if with_store
+  muster_store_objects = muster_store_lib.extract_all_objects(recursive: false)
+  if with_shared
+    muster_store_shared = shared_library('muster-store', objects: muster_store_objects, link_with: muster_shared,
+      dependencies: [boost, fmt, threads, store_dependencies], soversion: soversion, link_args: link_script,
+      link_depends: version_script, install: true)
+  endif
+  if with_static
+    muster_store_static = static_library('muster-store', objects: muster_store_objects, install: true)
+  endif
+  muster_store_dep = declare_dependency(version: meson.project_version(),
+    link_with: with_shared ? muster_store_shared : muster_store_static,
+    dependencies: with_shared ? muster_dep : [muster_dep, store_dependencies])
+  meson.override_dependency('muster-store', muster_store_dep)
+  # By name: libpq.pc would add what only libpq.a needs, whose development packages are seldom installed.
+  pkgconfig.generate(name: 'muster-store', filebase: 'muster-store',
+    description: 'Stores the states and reminders of muster entities in SQLite or PostgreSQL',
+    version: meson.project_version(),
+    requires: ['muster = ' + meson.project_version()],
+    libraries: ['-L${libraries_at}', '-lmuster-store'], libraries_private: ['-lsqlite3', '-lpq'], kwargs: pc_places)
 endif
 subdir('cmake')
 

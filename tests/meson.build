@@ -15,7 +15,7 @@ is_sanitized = get_option('b_sanitize') != 'none'
 if get_option('b_sanitize').contains('address')
   test_args += ['-DMUSTER_ADDRESS_SANITIZER']
 endif
-foreach layer : ['base', 'cluster', 'wire', 'net', 'tls', 'transport', 'node', 'sharding', 'management', 'platform', 'config', 'tools', 'sim', 'threads', 'conformance']
+foreach layer : ['base', 'cluster', 'wire', 'net', 'tls', 'transport', 'node', 'sharding', 'management', 'platform', 'store', 'config', 'tools', 'sim', 'threads', 'conformance']
   subdir(layer)
 endforeach
 subdir('faults')

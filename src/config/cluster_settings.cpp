@@ -408,6 +408,7 @@ void add_cluster_settings(Settings& settings, Draft& draft) {
     add_strategies(settings, draft);
     add_lease(settings, draft);
     add_store_settings(settings, draft);
+    add_entity_store_settings(settings, draft);
 }
 
 } // namespace muster::config

@@ -2,6 +2,7 @@
 #include "command_line.hpp"
 
 #include "base/ascii.hpp"
+#include "sharding/store/location.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/config/values.hpp>
@@ -43,7 +44,8 @@ private:
 
     result<void> other(const std::string& argument) {
         if (!takes_arguments_)
-            return Error{Errc::invalid_argument, fmt::format("unexpected argument '{}'", argument),
+            return Error{Errc::invalid_argument,
+                         fmt::format("unexpected argument '{}'", store::without_passwords(argument)),
                          "see --help"};
         line_.arguments.push_back(argument);
         return {};

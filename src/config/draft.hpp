@@ -38,6 +38,7 @@ struct Draft {
 // The descriptors refer to `draft`, which must stay where it is.
 void add_cluster_settings(Settings& settings, Draft& draft);
 void add_store_settings(Settings& settings, Draft& draft);
+void add_entity_store_settings(Settings& settings, Draft& draft);
 void add_discovery_settings(Settings& settings, Draft& draft);
 void add_transport_settings(Settings& settings, Draft& draft);
 void add_security_settings(Settings& settings, Draft& draft);

@@ -77,6 +77,7 @@ ALLOWED = {
                                    'node/common', 'node/mailbox', 'node/messaging', 'node/daemon'},
     'management': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'node/common'},
     'platform': BELOW_TRANSPORT | {'tls', 'transport', 'node', 'node/lease', 'net/asio'},
+    'store': {'base'} | SHARDING,
     'config': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'transport/common', 'node', 'management', 'platform', 'runtime'},
     'sim/world': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'node/common', 'sim/runtime'},
     'testing': {'base'},
@@ -97,6 +98,7 @@ RULES = {
     'layers': 'a layer includes only what is below it',
     'liburing': 'liburing.h appears only under src/uring',
     'openssl': 'OpenSSL appears only under src/tls and src/platform',
+    'databases': 'SQLite and libpq appear in no layer but store',
     'asio': 'base, cluster, wire and transport/link include no Asio',
     'private': 'an installed header includes no private header of src/',
     'pure': 'cluster, transport/link and sim read no clock and use no distribution of the standard library',
@@ -178,6 +180,8 @@ def breaches_of(root, path):
             yield 'liburing', f'{at(match)}: includes {name}'
         if name.startswith('openssl/') and path.parts[:2] != ('src', 'tls') and layer not in ('user', 'platform'):
             yield 'openssl', f'{at(match)}: includes {name}'
+        if name.startswith(('sqlite3', 'libpq')) and layer not in ('user', 'store'):
+            yield 'databases', f'{at(match)}: includes {name}'
         if layer in WITHOUT_ASIO and name.startswith('boost/asio'):
             yield 'asio', f'{at(match)}: {layer} includes {name}'
         target = resolve(root, root / path, kind, name)
@@ -232,6 +236,7 @@ SELF_TEST = [
     ('include/muster/cluster/core/core.hpp', '#include <muster/wire/frame.hpp>', 'layers'),
     ('include/muster/cluster/core/core.hpp', '#include <boost/asio/awaitable.hpp>', 'asio'),
     ('src/wire/frame.cpp', '#include <muster/net/runtime.hpp>', 'layers'),
+    ('src/config/load.cpp', '#include <libpq-fe.h>', 'databases'),
     ('src/transport/tcp.cpp', '#include <muster/wire/frame.hpp>\n#include <muster/net/runtime.hpp>', None),
     ('src/transport/tcp.cpp', '#include "uring/ring.hpp"', 'layers'),
     ('src/transport/link/link.cpp', '#include <muster/wire/frame.hpp>', None),

@@ -23,7 +23,8 @@ fresh_machine() {
     stand_in dpkg-query "grep -qx -- \"\${@: -1}\" '$scratch/installed-packages' && echo installed"
     stand_in apt-get "echo \"apt-get as \${RUN_BY:-root}: \$*\" >>'$scratch/calls'
 for word; do case \$word in install) found=1 ;; *) [ -n \"\${found:-}\" ] && echo \"\$word\" >>'$scratch/installed-packages' ;; esac; done; true"
-    stand_in dpkg-deb 'mkdir -p "$3/usr/bin" && : >"$3/usr/bin/etcd" && chmod +x "$3/usr/bin/etcd"'
+    stand_in dpkg-deb '[ "$1" != -f ] || { echo "postgresql-common, libicu72 (>= 72), libllvm14, libxml2"; exit; }
+mkdir -p "$3/usr/bin" && : >"$3/usr/bin/etcd" && chmod +x "$3/usr/bin/etcd"'
     stand_in sudo 'RUN_BY=sudo exec "$@"'
     stand_in id 'echo 0'
     for tool in bash sed grep env true cat mkdir rm mv chmod; do ln -sf "$(command -v $tool)" "$scratch/bin/$tool"; done
@@ -53,6 +54,10 @@ expect "it calls apt-get as root" called '^apt-get as root: .*install.* clang-16
 expect "it installs the formatter that tests/checks/tidy.py asks for" called 'install.* clang-format-16'
 expect "it installs what tests/run's stage lint asks for" called 'install.* clang-tidy-16'
 expect "it unpacks etcd and does not install its service" eval 'called "download etcd-server" && ! called "install.*etcd"'
+expect "it does the same with PostgreSQL and PgBouncer" \
+    eval 'called "download postgresql-15 postgresql-client-15" && called "download pgbouncer" && ! called " install .*\(postgres\|bouncer\)"'
+expect "it installs libpq, and only the libraries that these servers need" \
+    eval 'called "install.* libpq-dev" && called "satisfy libicu72 (>= 72), libxml2$"'
 expect "it never asks for Boost 1.74" eval '! called "libboost-dev\|1\.74"'
 : >"$scratch/calls"
 expect "it succeeds a second time" run_setup
@@ -62,7 +67,7 @@ sed -i /ccache/d "$scratch/installed-packages"
 expect "--check fails when something is missing" eval '! run_setup --check'
 expect "--check names what is missing" says 'missing: ccache$'
 expect "--check installs nothing" silent
-echo ccache >>"$scratch/installed-packages" && rm -r "$scratch/servers"
+echo ccache >>"$scratch/installed-packages" && rm -r "$scratch/servers/etcd"
 expect "--check notices that only etcd is missing" eval '! run_setup --check && says "missing: etcd-server"'
 expect "it then unpacks etcd alone" eval 'run_setup && called download && ! called install && run_setup --check'
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 config_tests = executable('muster-config-tests',
-  files('config_file_test.cpp', 'credential_reloader_test.cpp', 'load_test.cpp', 'log_output_test.cpp', 'service_test.cpp',
+  files('config_file_test.cpp', 'credential_reloader_test.cpp', 'entity_store_test.cpp', 'load_test.cpp', 'log_output_test.cpp', 'service_test.cpp',
         'values_test.cpp', '../tls/pki.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_config, boost_json, openssl, gtest, gmock, threads])
 test('config', config_tests, protocol: 'gtest', timeout: 60)

@@ -19,12 +19,13 @@ SIM_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-sim) $(shell $(PKG_CONF
 
 MANAGEMENT_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-management)
 PLATFORM_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-platform)
+STORE_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-store)
 CONFIG_LIBS = $(shell $(PKG_CONFIG) $(STATIC) --libs muster-config)
 
 # Programs of some thirty lines, and their test, which finds them beside itself.
 PROGRAMS = chat own_loop registry shards
 
-all: $(BUILD)/consumer $(BUILD)/singleton_test $(BUILD)/management $(BUILD)/platform $(BUILD)/greeter $(PROGRAMS:%=$(BUILD)/%) $(BUILD)/programs_test
+all: $(BUILD)/consumer $(BUILD)/singleton_test $(BUILD)/management $(BUILD)/platform $(BUILD)/store $(BUILD)/greeter $(PROGRAMS:%=$(BUILD)/%) $(BUILD)/programs_test
 
 objects = $(BUILD)/main.o $(BUILD)/runtime_unit.o $(BUILD)/scraps_unit.o $(BUILD)/second_unit.o
 
@@ -48,6 +49,9 @@ $(BUILD)/management: $(BUILD)/management.o
 
 $(BUILD)/platform: $(BUILD)/platform.o
 	$(CXX) $(LDFLAGS) $^ $(PLATFORM_LIBS) -o $@
+
+$(BUILD)/store: $(BUILD)/store.o
+	$(CXX) $(LDFLAGS) $^ $(STORE_LIBS) -o $@
 
 $(BUILD)/greeter: $(EXAMPLES)/programs/greeter.cpp
 	@mkdir -p $(BUILD)

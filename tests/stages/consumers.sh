@@ -60,7 +60,11 @@ stage_symbols() {
     need release || return
     counted exported-symbols-self-test "$checks/exported_symbols.py" --self-test
     counted exported-symbols "$checks/exported_symbols.py" "$prefix/lib/libmuster.so" "$prefix/lib/libmuster-sim.so" \
-        "$prefix/lib/libmuster-management.so" "$prefix/lib/libmuster-platform.so" "$prefix/lib/libmuster-config.so"
+        "$prefix/lib/libmuster-management.so" "$prefix/lib/libmuster-platform.so" "$prefix/lib/libmuster-config.so" \
+        "$prefix/lib/libmuster-store.so"
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    check "only libmuster-store links a database" "$logs/database-libraries" \
+        sh -c '! ldd "$1/libmuster-config.so" "$1/libmuster-sim.so" | grep "libsqlite3\|libpq"' _ "$prefix/lib"
     # Another minor version of Boost is another ABI: it must be in the name that programs are linked to.
     local boost soname
     boost=$(sed -n 's/#define BOOST_LIB_VERSION "\(.*\)_\(.*\)"/\1.\2/p' /usr/include/boost/version.hpp 2>/dev/null)
@@ -92,6 +96,7 @@ stage_consumer() {
         counted "consumer-$kind-programs" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/programs_test"
         counted "consumer-$kind-management" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/management"
         counted "consumer-$kind-platform" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/platform"
+        counted "consumer-$kind-store" env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/store" "$build/store.db"
         check "consumer $kind loads a configuration" "$logs/consumer-$kind.config" \
             env LD_LIBRARY_PATH="$root/build-consumer/prefix-$kind/lib" "$build/greeter" --greeting hi --check-config
         needs=$(objdump -p "$build/consumer" | grep -c 'NEEDED *libmuster\.so')

@@ -7,6 +7,7 @@ stage_stores() {
     counted leases-file tests/platform/leases.py --build "$root/build-test" --group file
     counted leases-etcd tests/platform/leases.py --build "$root/build-test" --group etcd
     counted discovery-dns tests/platform/discovery.py --build "$root/build-test" --group dns
+    counted postgres tests/store/postgres.py "$root/build-test/tests/store/muster-postgres-tests"
 }
 
 stage_kubernetes() {

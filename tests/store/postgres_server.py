@@ -8,6 +8,7 @@
         print(server.sql("SELECT count(*) FROM muster_entities"))
 
 No system service is involved. Under root the servers run as `nobody`. They end with the thread that started them.
+As a program, `postgres_server.py COMMAND..` runs a command with the URL of a new server in MUSTER_ENTITY_STORE.
 """
 
 import os
@@ -255,3 +256,9 @@ server_reset_query_always = 1
         self.give_away(users)
         self.give_away(settings)
         self.launch(self.command("pgbouncer", settings), is_ready)
+
+
+if __name__ == "__main__":
+    with Postgres() as private:
+        status = subprocess.call(sys.argv[1:], env={**clean_environment(), "MUSTER_ENTITY_STORE": private.url})
+    sys.exit(status)

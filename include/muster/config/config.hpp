@@ -89,6 +89,8 @@ struct Config {
     bool management_port_is_default = false; ///< if that port is taken, the system chooses another
     CredentialFiles files;
     std::chrono::milliseconds exit_deadline{0}; ///< the longest graceful stop; 0: no limit
+    /// For open_entity_store() of libmuster-store; empty if it is not set. It may contain a password.
+    std::string entity_store;
 
     std::vector<std::string> arguments; ///< see Program::takes_arguments; without argv[0]
     std::vector<EffectiveSetting> settings;

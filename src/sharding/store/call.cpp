@@ -88,7 +88,7 @@ result<void> check_limits(const Request& request) {
     return {};
 }
 
-Error fenced_error() { return {Errc::fenced, "entity store", "another activation has claimed the key"}; }
+Error fenced_error() { return {Errc::fenced, "entity store", {}}; }
 
 Error closed_error() { return {Errc::closed, "entity store", {}}; }
 

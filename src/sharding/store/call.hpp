@@ -14,6 +14,7 @@ inline constexpr std::size_t value_bytes_max = std::size_t{64} << 20; ///< of a 
 /// Per store. Further calls fail with limit_reached.
 inline constexpr std::size_t pending_calls_max = 65'536;
 
+/// The procedure in PostgreSQL knows the kinds by their numbers.
 enum class Kind : std::uint8_t {
     Generation,
     Load,

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The benchmark `store`: durable updates through the entity store and through libpq alone, on a private PostgreSQL."""
+
+import statistics
+import sys
+from pathlib import Path
+from typing import Any, Callable
+
+from .actors import Method
+from .markdown import figure, table
+from .programs import RUN_SECONDS_MAX, machine, told_by
+
+NAME = "store"
+TITLE = "Durable updates of 100 bytes in PostgreSQL"
+
+Result = dict[str, Any]
+
+_PROGRAM = "bench/store_writes"
+TARGETS = (_PROGRAM,)
+_WITH_SERVER = Path(__file__).resolve().parents[2] / "tests/store/postgres_server.py"
+
+CASES = {
+    "batched": "entity store, all keys active",
+    "plain-8": "one transaction per update, 8 connections",
+    "single": "entity store, one save at a time",
+    "plain-1": "one transaction per update, 1 connection",
+}
+# The label, and the cases above and below the line.
+RATIOS = (
+    ("Rate: entity store to 8 connections", "batched", "plain-8"),
+    ("Time: a single save to a plain commit", "plain-1", "single"),
+)
+
+
+def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
+    """Returns the content of store.json. Each round runs every case once, on one server. Raises rounds.Failed."""
+    say("the database is in the temporary directory; TMPDIR chooses another disk")
+    hardware = machine()
+    words = [f"keys={1000 if method.quick else 10_000}", f"rounds={method.rounds}", f"window_ms={method.window_ms}"]
+    seconds = RUN_SECONDS_MAX + method.rounds * len(CASES) * method.window_ms // 1000
+    rates = told_by([sys.executable, "-B", str(_WITH_SERVER), str(build / _PROGRAM), *words], seconds)
+    return {"question": NAME, "title": TITLE, "machine": hardware, "method": vars(method), "rates": rates}
+
+
+def details(result: Result) -> str:
+    rates, method = result["rates"], result["method"]
+
+    def spread(above: str, below: str) -> list[str]:
+        ratios = [one / other for one, other in zip(rates[above], rates[below])]
+        return [figure(ratio) for ratio in (statistics.median(ratios), min(ratios), max(ratios))]
+
+    return "\n\n".join([
+        f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, with {figure(rates['keys'])} keys.",
+        table(["Case", "Updates"], ([label, f"{figure(statistics.median(rates[name]))}/s"] for name, label in CASES.items())),
+        table(["Ratio within a round", "Median", "Lowest", "Highest"],
+              ([label, *spread(above, below)] for label, above, below in RATIOS))])

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Entity stores in SQLite and PostgreSQL (operations/entity-store.md). Part of libmuster-store.
+#include <muster/sharding/entity_store.hpp>
+#include <string_view>
+
+namespace muster {
+
+/// Opens `sqlite:PATH`, or a `postgresql://` or `postgres://` URL of libpq. One store serves all entity types
+/// of a process. It runs on two threads of its own, and reaches the database with its first call; so opening
+/// neither blocks nor fails while the database is away. No error contains a password.
+///
+/// Errors: invalid_argument for an empty, unknown or malformed location; those of starting a thread.
+result<std::shared_ptr<EntityStore>> open_entity_store(std::string_view location);
+
+} // namespace muster

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The location of the entity store. Only Config::entity_store gets its password.
+#include "draft.hpp"
+
+#include "sharding/store/location.hpp"
+#include "value_parts.hpp"
+
+namespace muster::config {
+
+void add_entity_store_settings(Settings& s, Draft& d) {
+    std::string& field = d.config.entity_store;
+    const auto parse = [&field](const std::string& location) -> result<Parsed> {
+        if (const auto engine = store::engine_of(location); !engine)
+            return Error{Errc::invalid_argument, engine.error().advice, {}};
+        return Parsed{{store::without_passwords(location)}, [&field, location] { field = location; }};
+    };
+    const auto print = [&field] { return field.empty() ? Items{} : Items{store::without_passwords(field)}; };
+    s.group("Entities", Level::Expert);
+    s.add("entity-store", single(Value::Kind::Text, "LOCATION", parse, print),
+          "Database of a program that stores entities: sqlite:PATH or a postgresql:// URL. Passwords are not "
+          "shown.");
+}
+
+} // namespace muster::config

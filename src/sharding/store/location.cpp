@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "location.hpp"
+
+#include "base/ascii.hpp"
+#include <algorithm>
+
+namespace muster::store {
+namespace {
+
+constexpr auto nowhere = std::string_view::npos;
+
+Error bad_location(std::string advice) { return {Errc::invalid_argument, "entity store", std::move(advice)}; }
+
+/// `hosts` is "HOST[:PORT],..", with IPv6 addresses in brackets.
+bool has_numeric_ports(std::string_view hosts) {
+    bool in_brackets = false;
+    bool in_port = false;
+    for (const char c : hosts) {
+        if (in_port && c != ',' && !ascii::is_digit(c)) return false;
+        if (c == '[' || c == ']') in_brackets = c == '[';
+        if (!in_brackets && (c == ':' || c == ',')) in_port = c == ':';
+    }
+    return true;
+}
+
+result<Engine> check_url(std::string_view rest) {
+    const std::size_t at = rest.rfind('@');
+    if (at != nowhere && rest.find_first_of("@/?") != at)
+        return bad_location("in the URL, write @ as %40, / as %2F and ? as %3F within a name or a password");
+    if (at != nowhere) rest.remove_prefix(at + 1);
+    if (!has_numeric_ports(rest.substr(0, rest.find_first_of("/?"))))
+        return bad_location(
+            "the URL's port is not a number; use postgresql://USER:PASSWORD@HOST:PORT/DATABASE");
+    return Engine::Postgres;
+}
+
+/// Where the value of the first secret parameter begins. libpq decodes names, so an encoded one counts, too.
+std::size_t first_secret_parameter(std::string_view text) {
+    for (std::size_t equals = text.find('='); equals != nowhere; equals = text.find('=', equals + 1)) {
+        const std::size_t before = equals == 0 ? nowhere : text.find_last_of("?&=", equals - 1);
+        const std::size_t begin = before == nowhere ? 0 : before + 1;
+        const std::string name = ascii::lower(text.substr(begin, equals - begin));
+        for (const std::string_view part : {"pass", "secret", "scram", "%"})
+            if (name.find(part) != nowhere) return equals + 1;
+    }
+    return nowhere;
+}
+
+} // namespace
+
+result<Engine> engine_of(std::string_view location) {
+    if (location.find('\0') != nowhere) return bad_location("the location contains a NUL byte");
+    if (location.starts_with(sqlite_prefix)) {
+        const std::string_view path = location.substr(sqlite_prefix.size());
+        if (path.empty() || path == ":memory:") return bad_location("sqlite: needs the path of a file");
+        return Engine::Sqlite;
+    }
+    for (const std::string_view scheme : {"postgresql://", "postgres://"})
+        if (location.starts_with(scheme)) return check_url(location.substr(scheme.size()));
+    return bad_location(
+        std::string{location.empty() ? "the location is empty" : "the location is of no known kind"} +
+        "; use sqlite:PATH or postgresql://USER:PASSWORD@HOST:PORT/DATABASE");
+}
+
+std::string without_passwords(std::string_view text) {
+    if (text.starts_with(sqlite_prefix)) return std::string{text};
+    // A password may contain any separator, so both kinds extend as far as they can.
+    const std::size_t tail = first_secret_parameter(text);
+    const std::size_t scheme = text.find("://");
+    const std::size_t colon = text.find(':', scheme == nowhere ? 0 : scheme + 3);
+    const std::size_t at = text.rfind('@');
+    std::string shown{text.substr(0, tail)};
+    if (at != nowhere && colon < std::min(at, tail)) {
+        if (at >= tail) return shown.substr(0, colon + 1) + "***";
+        shown.replace(colon + 1, at - colon - 1, "***");
+    }
+    return tail == nowhere ? shown : shown + "***";
+}
+
+} // namespace muster::store

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "batch_runner.hpp"
+
+#include <algorithm>
+
+namespace muster::store {
+namespace {
+
+/// All nodes lock rows in this order, so their batches cannot deadlock. TakeDue locks reminders of any key.
+/// It never waits for one, and comes last so that nothing waits while it holds them.
+std::strong_ordering lock_order(const Request& a, const Request& b) {
+    const auto stage = [](Kind kind) {
+        return kind == Kind::Generation ? 0 : (kind == Kind::TakeDue ? 2 : 1);
+    };
+    if (stage(a.kind) != stage(b.kind)) return stage(a.kind) <=> stage(b.kind);
+    if (a.claim.scope != b.claim.scope && *a.claim.scope != *b.claim.scope)
+        return *a.claim.scope <=> *b.claim.scope;
+    return a.claim.key <=> b.claim.key;
+}
+
+/// The first retry is immediate, since the server may only have closed an idle connection.
+std::chrono::milliseconds pause_after(int failures) {
+    return std::chrono::milliseconds{failures < 2 ? 0 : std::min(5 << std::min(failures, 7), 500)};
+}
+
+} // namespace
+
+BatchRunner::BatchRunner(CallQueue& queue, Database& database)
+    : queue_(queue), database_(database), stop_(queue.stop_token()) {}
+
+void BatchRunner::run() {
+    while (queue_.take(jobs_, pause_after(failures_in_a_row_))) {
+        // Stable, so that the calls of one key keep their order.
+        std::stable_sort(jobs_.begin(), jobs_.end(), [](const auto& a, const auto& b) {
+            return std::is_lt(lock_order(a->request, b->request));
+        });
+        run_round();
+        jobs_.insert(jobs_.begin(), deferred_.begin(), deferred_.end());
+        deferred_.clear();
+        if (jobs_.empty()) queue_.set_problem(std::nullopt);
+    }
+}
+
+void BatchRunner::run_round() {
+    while (!jobs_.empty() && !stop_.stop_requested()) {
+        if (const auto failure = database_.connect(stop_)) {
+            recover(*failure, 0);
+            return;
+        }
+        std::erase_if(jobs_, [](const auto& job) { return job->is_completed.load(); });
+        std::vector<const Request*> batch;
+        for (const auto& job : std::span{jobs_}.first(std::min(jobs_.size(), calls_max_))) {
+            job->was_sent = true;
+            batch.push_back(&job->request);
+        }
+        if (batch.empty()) return;
+        BatchResult attempt = database_.run(batch, stop_);
+        if (auto* const committed = std::get_if<Committed>(&attempt))
+            finish(std::move(*committed));
+        else if (!recover(std::get<Failure>(attempt), batch.size()))
+            return;
+    }
+}
+
+void BatchRunner::finish(Committed committed) {
+    failures_in_a_row_ = 0;
+    calls_max_ = std::min(2 * calls_max_, batch_calls_max);
+    std::vector<std::pair<std::uint64_t, Outcome>> outcomes;
+    outcomes.reserve(committed.calls);
+    auto next = committed.rows.begin();
+    for (std::size_t call = 0; call < committed.calls; ++call) {
+        const auto first = next;
+        while (next != committed.rows.end() && next->call == call) ++next;
+        const Job& job = *jobs_[call];
+        outcomes.emplace_back(job.id, outcome_of(job.request, {first, next}, job.is_repeated));
+    }
+    jobs_.erase(jobs_.begin(), jobs_.begin() + static_cast<std::ptrdiff_t>(committed.calls));
+    queue_.complete(std::move(outcomes));
+}
+
+bool BatchRunner::recover(const Failure& failure, std::size_t calls_sent) {
+    queue_.set_problem(failure.error);
+    switch (failure.cause) {
+    case Failure::Cause::Locked: defer_key_of(failure.call.value_or(0)); return true;
+    case Failure::Cause::BadCall: {
+        calls_max_ = std::max<std::size_t>(1, failure.call.value_or(calls_sent / 2));
+        if (!failure.call && calls_sent > 1) return true;
+        const auto bad = jobs_.begin() + static_cast<std::ptrdiff_t>(failure.call.value_or(0));
+        Error error = failure.error;
+        if ((*bad)->is_repeated) error.code = Errc::timed_out; // any other code would deny the first attempt
+        const std::uint64_t id = (*bad)->id;
+        jobs_.erase(bad);
+        queue_.complete({{id, std::move(error)}});
+        return true;
+    }
+    case Failure::Cause::Unknown:
+        for (const auto& job : std::span{jobs_}.first(calls_sent)) job->is_repeated = true;
+        calls_max_ = std::max<std::size_t>(1, calls_sent / 2); // it may have been too slow for its size
+        break;
+    case Failure::Cause::Refused: refuse_all(failure.error); break;
+    case Failure::Cause::Unavailable: break;
+    }
+    failures_in_a_row_ = std::min(failures_in_a_row_ + 1, 100);
+    return false;
+}
+
+/// Calls that may have been committed stay, to learn their outcome or to time out.
+void BatchRunner::refuse_all(const Error& error) {
+    std::vector<std::pair<std::uint64_t, Outcome>> outcomes;
+    for (const auto& job : jobs_)
+        if (!job->is_repeated) outcomes.emplace_back(job->id, error);
+    std::erase_if(jobs_, [](const auto& job) { return !job->is_repeated; });
+    queue_.complete(std::move(outcomes));
+}
+
+/// The later calls of the key wait with it, to keep their order.
+void BatchRunner::defer_key_of(std::size_t call) {
+    const auto first = jobs_.begin() + static_cast<std::ptrdiff_t>(call);
+    const auto last = std::find_if(first, jobs_.end(), [&first](const auto& job) {
+        return std::is_neq(lock_order(job->request, (*first)->request));
+    });
+    // In front: an earlier call of this key, which has been rolled back, may follow them here.
+    deferred_.insert(deferred_.begin(), first, last);
+    jobs_.erase(first, last);
+}
+
+} // namespace muster::store

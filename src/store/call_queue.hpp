@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The calls of a store from their start to their completion, with the limits of their number, size and time.
+#include "sharding/store/call.hpp"
+#include <atomic>
+#include <condition_variable>
+#include <map>
+#include <mutex>
+#include <stop_token>
+
+namespace muster::store {
+
+/// Per store, of keys, states and messages. Further calls fail with limit_reached.
+inline constexpr std::size_t pending_bytes_max = std::size_t{256} << 20;
+/// A batch ends with the call that reaches one of these.
+inline constexpr std::size_t batch_calls_max = 1024;
+inline constexpr std::size_t batch_bytes_max = std::size_t{8} << 20;
+
+/// A call as the database's thread holds it. The call may time out meanwhile.
+struct Job {
+    std::size_t bytes() const noexcept;
+
+    std::uint64_t id = 0;
+    Request request;
+    std::atomic<bool> is_completed = false;
+    std::atomic<bool> was_sent = false;
+    bool is_repeated = false; ///< an earlier attempt may have been committed
+};
+using Jobs = std::vector<std::shared_ptr<Job>>;
+
+/// Thread-safe. It completes each call once, without holding its lock.
+class CallQueue {
+public:
+    /// `name` is the subject of errors.
+    CallQueue(std::string name, std::chrono::milliseconds timeout);
+
+    void push(Call call);
+    /// Waits for `pause`, and then until there is a job. Fills `jobs` up to a batch with the oldest calls
+    /// that it has not yet given out. False once the queue is closed.
+    bool take(Jobs& jobs, std::chrono::milliseconds pause);
+    /// Pairs of a job's id and its outcome. Calls that are already completed are skipped.
+    void complete(std::vector<std::pair<std::uint64_t, Outcome>> outcomes);
+    /// The cause that calls report if they time out.
+    void set_problem(std::optional<Error> problem);
+    /// Fails the calls that are overdue, until close(). With a thread of its own for this, timeouts hold
+    /// wherever the database's thread is stuck: in a name lookup, or on a disk.
+    void keep_time();
+    /// Fails all calls, now and from now on.
+    void close();
+    std::stop_token stop_token() const noexcept { return stop_.get_token(); }
+
+private:
+    struct Waiting {
+        std::shared_ptr<Job> job;
+        UniqueFunction<void(Outcome)> done;
+        std::uint64_t last_tick = 0;
+    };
+    using Table = std::map<std::uint64_t, Waiting>;
+    using Completions = std::vector<std::pair<UniqueFunction<void(Outcome)>, Outcome>>;
+
+    void remove(Table::iterator entry, Outcome outcome, Completions& completions);
+    Error timeout_of(const Job& job) const;
+    static void deliver(Completions completions);
+
+    const std::string name_;
+    const std::chrono::milliseconds timeout_;
+    std::stop_source stop_;
+    std::mutex mutex_;
+    std::condition_variable has_work_;
+    std::condition_variable needs_clock_;
+    Table waiting_; ///< by id, which is also the order of the deadlines
+    std::size_t bytes_ = 0;
+    std::uint64_t next_id_ = 0;
+    std::uint64_t next_to_take_ = 0;
+    /// Time is counted in ticks of keep_time(), so a freeze of this process does not use up a timeout. Its
+    /// calls can still learn their outcome afterwards.
+    std::uint64_t tick_ = 0;
+    bool is_clock_idle_ = false;
+    std::optional<Error> problem_;
+};
+
+} // namespace muster::store

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What SQLite and PostgreSQL have in common: a connection that runs batches of calls.
+#include "rows.hpp"
+#include <span>
+#include <stop_token>
+
+namespace muster::store {
+
+inline constexpr std::int64_t schema_version = 1;
+
+struct Timeouts {
+    /// For a call, including its time in the queue and all attempts.
+    std::chrono::milliseconds call{10'000};
+    /// A connection to PostgreSQL is replaced if it moves no byte for this long while a reply is due.
+    std::chrono::milliseconds silence{4'000};
+};
+
+/// The first `calls` calls of a batch are durable. The others have not run, because the rows grew too large.
+struct Committed {
+    std::size_t calls = 0;
+    std::vector<Row> rows; ///< in the order of the calls
+};
+
+/// Why a batch is not known to be committed. Only after Unknown may it have had an effect.
+struct Failure {
+    enum class Cause : std::uint8_t {
+        Unknown,     ///< the commit was neither confirmed nor refused
+        Unavailable, ///< waiting may help
+        Refused,     ///< no call can succeed until an operator acts
+        BadCall,     ///< the other calls may succeed without it
+        Locked,      ///< another session holds the row of `call`
+    };
+    Cause cause{};
+    Error error;
+    std::optional<std::size_t> call{}; ///< the index of the call that failed, if known
+};
+
+using BatchResult = std::variant<Committed, Failure>;
+
+/// Belongs to one thread, and blocks it. A stop request ends a wait for the network.
+class Database {
+public:
+    Database() = default;
+    Database(const Database&) = delete;
+    Database& operator=(const Database&) = delete;
+    virtual ~Database() = default;
+
+    /// The subject of errors, without a password.
+    virtual const std::string& name() const noexcept = 0;
+    /// Connects unless it is connected, and creates or checks the schema.
+    virtual std::optional<Failure> connect(const std::stop_token& stop) = 0;
+    /// Runs the calls in order, in one transaction. connect() has succeeded.
+    virtual BatchResult run(std::span<const Request* const> batch, const std::stop_token& stop) = 0;
+};
+
+/// `location` has passed engine_of(). Neither function reaches the database.
+result<std::unique_ptr<Database>> make_sqlite_database(std::string_view location);
+result<std::unique_ptr<Database>> make_postgres_database(std::string_view location, Timeouts timeouts);
+
+inline Failure schema_mismatch(const std::string& name, const std::string& found) {
+    return {Failure::Cause::Refused,
+            {Errc::mismatch, name,
+             "its muster_schema has version " + found + ", and this release knows only version " +
+                 std::to_string(schema_version) + "; upgrade muster"}};
+}
+
+/// A new, empty schema would start every entity without its state.
+inline Failure schema_lost(const std::string& name) {
+    return {
+        Failure::Cause::Refused,
+        {Errc::io, name, "its tables have disappeared; restore them, or restart the cluster to begin anew"}};
+}
+
+} // namespace muster::store

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "database_store.hpp"
+
+#include "base/own_thread.hpp"
+#include "batch_runner.hpp"
+#include <future>
+
+namespace muster::store {
+namespace {
+
+/// A thread that owns all it uses. It is joined if it ends promptly, and otherwise left to end by itself.
+class StoreThread {
+public:
+    StoreThread() = default;
+    StoreThread(const StoreThread&) = delete;
+    StoreThread& operator=(const StoreThread&) = delete;
+    ~StoreThread() {
+        if (!thread_.joinable()) return;
+        if (thread_.get_id() != std::this_thread::get_id() &&
+            ended_.wait_for(std::chrono::milliseconds{250}) == std::future_status::ready)
+            thread_.join();
+        else
+            thread_.detach();
+    }
+
+    template <class Body>
+    void start(std::string name, Body body) {
+        std::promise<void> ended;
+        ended_ = ended.get_future();
+        thread_ = own_thread(std::move(name), [body = std::move(body), ended = std::move(ended)]() mutable {
+            body();
+            ended.set_value();
+        });
+    }
+
+private:
+    std::future<void> ended_;
+    std::thread thread_;
+};
+
+class DatabaseStore final : public EntityStore {
+public:
+    explicit DatabaseStore(std::shared_ptr<CallQueue> queue) : queue_(std::move(queue)) {}
+    ~DatabaseStore() override { queue_->close(); }
+
+    void start(std::unique_ptr<Database> database) {
+        clock_.start("muster-store-t", [queue = queue_] { queue->keep_time(); });
+        runner_.start("muster-store", [queue = queue_, database = std::move(database)]() mutable {
+            BatchRunner{*queue, *database}.run();
+            database.reset(); // closing may block, too
+        });
+    }
+
+    void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
+        queue_->push(store::generation(std::move(cluster), std::move(identity), std::move(done)));
+    }
+    void load(KeyClaim claim, Done<StoredState> done) override {
+        queue_->push(store::load(std::move(claim), std::move(done)));
+    }
+    void save(KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override {
+        queue_->push(store::save(std::move(claim), version, std::move(state), std::move(done)));
+    }
+    void erase(KeyClaim claim, std::uint64_t version, Done<void> done) override {
+        queue_->push(store::erase(std::move(claim), version, std::move(done)));
+    }
+    void set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) override {
+        queue_->push(store::set_reminder(std::move(claim), std::move(reminder), std::move(done)));
+    }
+    void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override {
+        queue_->push(store::clear_reminder(std::move(claim), std::move(name), sequence, std::move(done)));
+    }
+    void reminders_of(KeyClaim claim, Done<std::vector<StoredReminder>> done) override {
+        queue_->push(store::reminders_of(std::move(claim), std::move(done)));
+    }
+    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
+                  std::size_t count_max, Done<std::vector<std::string>> done) override {
+        queue_->push(store::take_due(std::move(scope), now, retry_at, count_max, std::move(done)));
+    }
+
+private:
+    const std::shared_ptr<CallQueue> queue_;
+    StoreThread clock_;
+    StoreThread runner_;
+};
+
+} // namespace
+
+result<std::shared_ptr<EntityStore>> start_store(std::unique_ptr<Database> database, Timeouts timeouts) {
+    auto started =
+        std::make_shared<DatabaseStore>(std::make_shared<CallQueue>(database->name(), timeouts.call));
+    try {
+        started->start(std::move(database));
+    } catch (const std::system_error& why) {
+        return no_thread(why, "muster-store");
+    }
+    return std::shared_ptr<EntityStore>{std::move(started)};
+}
+
+} // namespace muster::store

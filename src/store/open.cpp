@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <muster/store/open.hpp>
+
+#include "database_store.hpp"
+#include "sharding/store/location.hpp"
+
+namespace muster {
+
+result<std::unique_ptr<store::Database>> store::make_database(std::string_view location, Timeouts timeouts) {
+    const auto engine = engine_of(location);
+    if (!engine) return engine.error();
+    return *engine == Engine::Sqlite ? make_sqlite_database(location)
+                                     : make_postgres_database(location, timeouts);
+}
+
+result<std::shared_ptr<EntityStore>> open_entity_store(std::string_view location) {
+    auto database = store::make_database(location, {});
+    if (!database) return database.error();
+    return store::start_store(std::move(*database), {});
+}
+
+} // namespace muster

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "postgres_arrays.hpp"
+
+namespace muster::store {
+namespace {
+
+constexpr std::uint32_t bigint_oid = 20;
+constexpr std::uint32_t bytea_oid = 17;
+constexpr std::uint32_t null_length = 0xffffffff;
+
+/// Dimensions, whether an element may be null, their type, their count, and the first index.
+std::string array_header(std::uint32_t element_oid, std::size_t count) {
+    std::string bytes;
+    for (const std::uint64_t field : std::initializer_list<std::uint64_t>{1, 1, element_oid, count, 1})
+        append_big_endian(bytes, field, 4);
+    return bytes;
+}
+
+void append_element(std::string& array, std::string_view element) {
+    append_big_endian(array, element.size(), 4);
+    array += element;
+}
+
+/// Reads nothing beyond the end, and remembers having been asked to.
+class ArrayReader {
+public:
+    explicit ArrayReader(std::string_view bytes) : rest_(bytes) {}
+
+    std::string_view bytes(std::size_t count) {
+        is_short_ = is_short_ || count > rest_.size();
+        const std::string_view taken = rest_.substr(0, count);
+        rest_.remove_prefix(taken.size());
+        return taken;
+    }
+    std::uint64_t number(std::size_t size) { return read_big_endian(bytes(size)); }
+    std::optional<std::string_view> element() {
+        const std::uint64_t length = number(4);
+        if (length == null_length) return std::nullopt;
+        return bytes(length);
+    }
+    std::string_view rest() const noexcept { return rest_; }
+    bool is_short() const noexcept { return is_short_; }
+
+private:
+    std::string_view rest_;
+    bool is_short_ = false;
+};
+
+} // namespace
+
+BatchArrays encode_batch(std::span<const Request* const> batch) {
+    BatchArrays arrays{array_header(bigint_oid, 4 * batch.size()), array_header(bytea_oid, 7 * batch.size())};
+    for (const Request* request : batch) {
+        for (const auto number : {static_cast<std::uint64_t>(request->kind), request->number,
+                                  static_cast<std::uint64_t>(request->time.ms),
+                                  static_cast<std::uint64_t>(request->retry_at.ms)}) {
+            append_big_endian(arrays.numbers, 8, 4);
+            append_big_endian(arrays.numbers, number, 8);
+        }
+        const auto& [scope, key, fence] = request->claim;
+        for (const std::string* text : {&scope->cluster, &scope->data_center, &scope->type, &key})
+            append_element(arrays.texts, *text);
+        append_element(arrays.texts, fence_bytes(fence));
+        append_element(arrays.texts, request->name);
+        if (request->kind == Kind::Erase)
+            append_big_endian(arrays.texts, null_length, 4);
+        else
+            append_element(arrays.texts, request->value);
+    }
+    return arrays;
+}
+
+std::optional<std::vector<Row>> decode_rows(std::string_view array) {
+    ArrayReader reader{array};
+    const std::uint64_t dimensions = reader.number(4);
+    reader.bytes(8);
+    const std::uint64_t count = dimensions == 0 ? 0 : reader.number(8) >> 32;
+    std::vector<Row> rows;
+    while (!reader.rest().empty()) {
+        ArrayReader head{reader.element().value_or("")};
+        // The index of a fenced call is negated, as -1 - index.
+        const auto call = static_cast<std::int64_t>(head.number(8));
+        Row& row = rows.emplace_back(Row{static_cast<std::size_t>(call < 0 ? ~call : call), call < 0});
+        row.number = static_cast<std::int64_t>(head.number(8));
+        row.time = static_cast<std::int64_t>(head.number(8));
+        row.name = head.rest();
+        if (const auto value = reader.element()) row.value.emplace(*value);
+        if (head.is_short()) return std::nullopt;
+    }
+    if (dimensions > 1 || reader.is_short() || 2 * rows.size() != count) return std::nullopt;
+    return rows;
+}
+
+} // namespace muster::store

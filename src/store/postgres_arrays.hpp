@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Batches and their rows as the arrays of muster_apply_1, in PostgreSQL's binary format.
+#include "rows.hpp"
+
+namespace muster::store {
+
+inline constexpr unsigned bigint_array_oid = 1016;
+inline constexpr unsigned bytea_array_oid = 1001;
+
+struct BatchArrays {
+    std::string numbers; ///< bigint[]
+    std::string texts;   ///< bytea[]
+};
+BatchArrays encode_batch(std::span<const Request* const> batch);
+
+/// `array` is a bytea[] with two elements per row. Absent if it is malformed.
+std::optional<std::vector<Row>> decode_rows(std::string_view array);
+
+} // namespace muster::store

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "postgres_connection.hpp"
+
+#include <array>
+#include <fmt/format.h>
+#include <poll.h>
+#include <vector>
+
+namespace muster::store {
+namespace {
+
+/// How often a wait looks for a stop request.
+constexpr std::chrono::milliseconds poll_slice{50};
+
+std::string single_line(const char* message) {
+    std::string line;
+    for (const char c : std::string_view{message == nullptr ? "" : message})
+        if (static_cast<unsigned char>(c) > ' ')
+            line += c;
+        else if (!line.empty() && line.back() != ' ')
+            line += ' ';
+    if (line.ends_with(' ')) line.pop_back();
+    return line.empty() ? "libpq names no cause" : line;
+}
+
+} // namespace
+
+std::optional<std::string_view> QueryResult::column(int index) const {
+    if (PQntuples(rows.get()) < 1 || index >= PQnfields(rows.get()) || PQgetisnull(rows.get(), 0, index) != 0)
+        return std::nullopt;
+    return std::string_view{PQgetvalue(rows.get(), 0, index),
+                            static_cast<std::size_t>(PQgetlength(rows.get(), 0, index))};
+}
+
+bool PostgresConnection::is_valid(const std::string& url) {
+    PQconninfoOption* const options = PQconninfoParse(url.c_str(), nullptr);
+    const bool is_parsed = options != nullptr;
+    PQconninfoFree(options);
+    return is_parsed;
+}
+
+std::optional<std::string> PostgresConnection::open(const std::string& url) {
+    // The URL comes last, and so overrides the others. None of them is a startup parameter that PgBouncer
+    // would refuse.
+    const std::array<const char*, 5> names{"connect_timeout", "target_session_attrs",
+                                           "fallback_application_name", "dbname", nullptr};
+    const std::array<const char*, 5> values{"3", "read-write", "muster", url.c_str(), nullptr};
+    connection_.reset(PQconnectdbParams(names.data(), values.data(), 1));
+    if (PQstatus(connection_.get()) != CONNECTION_OK || PQsetnonblocking(connection_.get(), 1) != 0)
+        return broken(single_line(PQerrorMessage(connection_.get()))).error;
+    PQsetNoticeReceiver(connection_.get(), on_notice, this);
+    return std::nullopt;
+}
+
+/// Also keeps libpq from printing notices. A cancelled wait for a synchronous standby, as by
+/// statement_timeout, is only a warning, and has no SQLSTATE of its own.
+void PostgresConnection::on_notice(void* self, const PGresult* notice) {
+    const char* const function = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
+    if (function != nullptr && std::string_view{function} == "SyncRepWaitForLSN")
+        static_cast<PostgresConnection*>(self)->is_unreplicated_ = true;
+}
+
+QueryResult PostgresConnection::query(const char* sql, std::span<const Parameter> parameters,
+                                      const std::stop_token& stop) {
+    is_unreplicated_ = false;
+    if (!send(sql, parameters)) return broken(single_line(PQerrorMessage(connection_.get())));
+    QueryResult reply;
+    while (true) {
+        if (auto problem = await_result(stop)) return broken(reply.has_failed() ? reply.error : *problem);
+        PGresult* const next = PQgetResult(connection_.get());
+        if (next == nullptr) break;
+        reply.rows.reset(next);
+        const ExecStatusType status = PQresultStatus(next);
+        if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK) continue;
+        const char* const sqlstate = PQresultErrorField(next, PG_DIAG_SQLSTATE);
+        if (sqlstate == nullptr) return broken(single_line(PQresultErrorMessage(next)));
+        reply.sqlstate = sqlstate;
+        reply.error = single_line(PQresultErrorField(next, PG_DIAG_MESSAGE_PRIMARY));
+    }
+    if (is_unreplicated_) return broken("no synchronous standby has confirmed the commit");
+    return reply;
+}
+
+bool PostgresConnection::send(const char* sql, std::span<const Parameter> parameters) {
+    if (parameters.empty()) return PQsendQuery(connection_.get(), sql) == 1;
+    std::vector<Oid> types;
+    std::vector<const char*> values;
+    std::vector<int> lengths;
+    for (const Parameter& parameter : parameters) {
+        types.push_back(parameter.type);
+        values.push_back(parameter.bytes.data());
+        lengths.push_back(static_cast<int>(parameter.bytes.size()));
+    }
+    const std::vector<int> binary(parameters.size(), 1);
+    return PQsendQueryParams(connection_.get(), sql, static_cast<int>(parameters.size()), types.data(),
+                             values.data(), lengths.data(), binary.data(), 1) == 1;
+}
+
+std::optional<std::string> PostgresConnection::await_result(const std::stop_token& stop) {
+    PGconn* const connection = connection_.get();
+    for (std::chrono::milliseconds silent{0}; silent < silence_ && !stop.stop_requested();) {
+        const int unsent = PQflush(connection);
+        if (unsent < 0) return single_line(PQerrorMessage(connection));
+        if (PQisBusy(connection) == 0) return std::nullopt;
+        pollfd socket{PQsocket(connection), static_cast<short>(unsent == 0 ? POLLIN : POLLIN | POLLOUT), 0};
+        const bool has_moved = poll(&socket, 1, static_cast<int>(poll_slice.count())) > 0;
+        silent = has_moved ? std::chrono::milliseconds{0} : silent + poll_slice;
+        if (has_moved && PQconsumeInput(connection) == 0) return single_line(PQerrorMessage(connection));
+    }
+    return fmt::format("the server was silent for {} ms", silence_.count());
+}
+
+QueryResult PostgresConnection::broken(std::string problem) {
+    close();
+    return {.error = std::move(problem)};
+}
+
+} // namespace muster::store

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Batches on PostgreSQL: one call of the stored procedure each.
+#include "database.hpp"
+#include "postgres_arrays.hpp"
+#include "postgres_connection.hpp"
+#include "postgres_schema.hpp"
+#include "sharding/store/location.hpp"
+#include <algorithm>
+#include <array>
+
+namespace muster::store {
+namespace {
+
+// SQLSTATEs and their classes, from the appendix "PostgreSQL Error Codes".
+constexpr std::string_view insufficient_privilege = "42501";
+constexpr std::string_view undefined_table = "42P01";
+constexpr std::string_view read_only_transaction = "25006";
+constexpr std::string_view lock_not_available = "55P03";
+constexpr std::string_view class_rollback = "40";
+constexpr std::string_view class_access_rule = "42";
+constexpr std::string_view class_program_limit = "54";
+constexpr std::size_t sqlstate_size = 5;
+
+bool is_any_of(std::string_view sqlstate, std::initializer_list<std::string_view> prefixes) {
+    return std::ranges::any_of(prefixes, [sqlstate](auto prefix) { return sqlstate.starts_with(prefix); });
+}
+
+Errc code_of_sqlstate(std::string_view sqlstate) {
+    if (sqlstate == insufficient_privilege) return Errc::permission_denied;
+    return sqlstate.starts_with(class_program_limit) ? Errc::too_large : Errc::io;
+}
+
+class PostgresDatabase final : public Database {
+public:
+    PostgresDatabase(std::string url, Timeouts timeouts)
+        : url_(std::move(url)), name_("entity store " + without_passwords(url_)),
+          connection_(timeouts.silence) {}
+
+    const std::string& name() const noexcept override { return name_; }
+
+    std::optional<Failure> connect(const std::stop_token& stop) override {
+        if (connection_.is_open()) return std::nullopt;
+        if (auto message = connection_.open(url_)) return connect_failure(std::move(*message));
+        auto problem = check_schema(stop);
+        if (problem) connection_.close();
+        return problem;
+    }
+
+    BatchResult run(std::span<const Request* const> batch, const std::stop_token& stop) override {
+        const BatchArrays arrays = encode_batch(batch);
+        const std::array<PostgresConnection::Parameter, 2> parameters{
+            {{bigint_array_oid, arrays.numbers}, {bytea_array_oid, arrays.texts}}};
+        const QueryResult reply =
+            connection_.query("CALL muster_apply_1($1, $2, NULL, NULL, NULL)", parameters, stop);
+        if (reply.has_failed()) return statement_failure(reply, stop);
+        const std::size_t calls = read_big_endian(reply.column(0).value_or(""));
+        if (const auto problem = reply.column(2);
+            problem && problem->size() >= sqlstate_size && calls < batch.size())
+            return call_failure(problem->substr(0, sqlstate_size),
+                                std::string{problem->substr(sqlstate_size)}, calls);
+        auto rows = decode_rows(reply.column(1).value_or(""));
+        if (!rows || calls == 0 || calls > batch.size())
+            return disconnect(Cause::Unknown, Errc::io, "the reply of muster_apply_1 is malformed");
+        return Committed{calls, std::move(*rows)};
+    }
+
+private:
+    using Cause = Failure::Cause;
+
+    Failure disconnect(Cause cause, Errc code, std::string message) {
+        connection_.close();
+        return {cause, {code, name_, std::move(message)}};
+    }
+
+    /// libpq gives no SQLSTATE for a failed connection. A server that replies in another language is
+    /// therefore tried until the call's timeout, which then reports its text.
+    Failure connect_failure(std::string message) {
+        const auto has = [&message](std::string_view part) {
+            return message.find(part) != std::string::npos;
+        };
+        for (const std::string_view part : {"authentication failed", "no password supplied", "pg_hba.conf",
+                                            "permission denied", "not permitted to log in"})
+            if (has(part)) return disconnect(Cause::Refused, Errc::permission_denied, std::move(message));
+        if (has("does not exist") || has("no such database"))
+            return disconnect(Cause::Refused, Errc::io, std::move(message));
+        return disconnect(Cause::Unavailable, Errc::unreachable, std::move(message));
+    }
+
+    std::optional<Failure> check_schema(const std::stop_token& stop) {
+        constexpr const char* check = "SELECT max(version), current_setting('fsync') FROM muster_schema";
+        QueryResult found = connection_.query(check, {}, stop);
+        if (found.sqlstate == undefined_table) {
+            if (has_seen_schema_) return schema_lost(name_);
+            QueryResult created = connection_.query(postgres_schema, {}, stop);
+            if (!connection_.is_open()) return schema_failure(created);
+            // If another node was faster, the schema is there although this one has failed.
+            found = connection_.query(check, {}, stop);
+            if (found.sqlstate == undefined_table && created.has_failed()) {
+                created.error = "cannot create the tables: " + created.error;
+                return schema_failure(created);
+            }
+        }
+        if (found.has_failed()) return schema_failure(found);
+        const std::string version{found.column(0).value_or("none")};
+        if (version != std::to_string(schema_version)) return schema_mismatch(name_, version);
+        if (found.column(1) != "on")
+            return disconnect(Cause::Refused, Errc::io,
+                              "the server runs with fsync = off, so no commit is durable");
+        has_seen_schema_ = true;
+        return std::nullopt;
+    }
+
+    Failure schema_failure(const QueryResult& reply) {
+        // 3F: no schema to create in. 53100: the disk is full.
+        if (is_any_of(reply.sqlstate, {class_access_rule, "3F", "53100"}))
+            return disconnect(Cause::Refused, code_of_sqlstate(reply.sqlstate), reply.error);
+        return disconnect(Cause::Unavailable, Errc::unreachable, reply.error);
+    }
+
+    /// The procedure has not returned. Most such errors can also come after its commit.
+    Failure statement_failure(const QueryResult& reply, const std::stop_token& stop) {
+        // A deferred constraint (23) or trigger (P0) has refused the commit.
+        if (is_any_of(reply.sqlstate, {"23", "P0"})) return {Cause::BadCall, {Errc::io, name_, reply.error}};
+        if (!reply.sqlstate.starts_with(class_access_rule))
+            return disconnect(Cause::Unknown, Errc::timed_out, reply.error);
+        // A newer schema has dropped the procedure, or this user may not call it.
+        const auto problem = check_schema(stop);
+        connection_.close();
+        return problem ? *problem : schema_failure(reply);
+    }
+
+    /// The procedure has rolled the batch back.
+    Failure call_failure(std::string_view sqlstate, std::string message, std::size_t call) {
+        if (sqlstate == read_only_transaction) // the next connection looks for the new primary
+            return disconnect(Cause::Unavailable, Errc::unreachable, std::move(message));
+        if (is_any_of(sqlstate, {lock_not_available, class_rollback}))
+            return {Cause::Locked, {Errc::timed_out, name_, "another session holds a lock on the row"}, call};
+        return {Cause::BadCall, {code_of_sqlstate(sqlstate), name_, std::move(message)}, call};
+    }
+
+    const std::string url_;
+    const std::string name_;
+    PostgresConnection connection_;
+    bool has_seen_schema_ = false;
+};
+
+} // namespace
+
+result<std::unique_ptr<Database>> make_postgres_database(std::string_view location, Timeouts timeouts) {
+    std::string url{location};
+    if (!PostgresConnection::is_valid(url))
+        return Error{Errc::invalid_argument, "entity store " + without_passwords(url),
+                     "libpq cannot parse the URL; check its parameters, and write % as %25 and & as %26"};
+    return std::unique_ptr<Database>{std::make_unique<PostgresDatabase>(std::move(url), timeouts)};
+}
+
+} // namespace muster::store

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What a database returns for a call, and the outcome that follows from it.
+#include "sharding/store/call.hpp"
+#include <span>
+
+namespace muster::store {
+
+/// | Call          | Rows         | number                          | time | name        | value   |
+/// |---------------|--------------|---------------------------------|------|-------------|---------|
+/// | Generation    | 1            | generation                      |      |             |         |
+/// | Load          | 1            | version                         |      |             | state   |
+/// | RemindersOf   | per reminder | sequence                        | due  | name        | message |
+/// | TakeDue       | per reminder |                                 |      | key         |         |
+/// | a write       | 0            |                                 |      |             |         |
+/// | a fenced call | 1            | prior_version or prior_sequence |      | prior_fence |         |
+struct Row {
+    std::size_t call = 0; ///< its index in the batch
+    bool is_fenced = false;
+    std::int64_t number = 0;
+    std::int64_t time = 0;
+    std::string name{};
+    std::optional<std::string> value{};
+};
+
+void append_big_endian(std::string& bytes, std::uint64_t number, std::size_t size);
+std::uint64_t read_big_endian(std::string_view bytes);
+
+/// A fence as it is stored: four big-endian numbers of 8 bytes, which compare as the fence does.
+std::string fence_bytes(const KeyFence& fence);
+
+/// Moves from `rows`, which are those of this call. `is_repeated`: an earlier attempt may have been
+/// committed.
+Outcome outcome_of(const Request& request, std::span<Row> rows, bool is_repeated);
+
+} // namespace muster::store

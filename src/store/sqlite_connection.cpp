@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "sqlite_connection.hpp"
+
+#include <chrono>
+#include <thread>
+
+namespace muster::store {
+namespace {
+
+/// sqlite3_busy_timeout() backs off to pauses of 100 ms, in which a busy process takes the lock again.
+int retry_every_millisecond(void* /*context*/, int attempts) {
+    if (attempts >= 100) return 0;
+    std::this_thread::sleep_for(std::chrono::milliseconds{1});
+    return 1;
+}
+
+} // namespace
+
+SqliteError::SqliteError(sqlite3* connection)
+    : std::runtime_error(sqlite3_errmsg(connection)), code(sqlite3_extended_errcode(connection)),
+      system_errno((code & 0xff) == SQLITE_IOERR || (code & 0xff) == SQLITE_CANTOPEN
+                       ? sqlite3_system_errno(connection)
+                       : 0) {}
+
+void SqliteQuery::bind(int index, std::string_view bytes) {
+    // A null pointer would bind NULL.
+    if (index <= sqlite3_bind_parameter_count(statement_.get()))
+        check(sqlite3_bind_blob64(statement_.get(), index, bytes.empty() ? "" : bytes.data(), bytes.size(),
+                                  nullptr)); // SQLITE_STATIC
+}
+
+void SqliteQuery::bind(int index, std::int64_t number) {
+    if (index <= sqlite3_bind_parameter_count(statement_.get()))
+        check(sqlite3_bind_int64(statement_.get(), index, number));
+}
+
+bool SqliteQuery::next() {
+    const int code = sqlite3_step(statement_.get());
+    if (code != SQLITE_ROW && code != SQLITE_DONE) check(code);
+    return code == SQLITE_ROW;
+}
+
+bool SqliteQuery::changes() {
+    next();
+    return sqlite3_changes(sqlite3_db_handle(statement_.get())) > 0;
+}
+
+std::int64_t SqliteQuery::number(int column) const { return sqlite3_column_int64(statement_.get(), column); }
+
+std::optional<std::string> SqliteQuery::bytes(int column) const {
+    if (sqlite3_column_type(statement_.get(), column) == SQLITE_NULL) return std::nullopt;
+    const auto* const data = static_cast<const char*>(sqlite3_column_blob(statement_.get(), column));
+    if (data != nullptr)
+        return std::string(data, static_cast<std::size_t>(sqlite3_column_bytes(statement_.get(), column)));
+    // The pointer is null both for an empty value and without memory.
+    if (sqlite3_errcode(sqlite3_db_handle(statement_.get())) == SQLITE_NOMEM) check(SQLITE_NOMEM);
+    return std::string{};
+}
+
+void SqliteQuery::reset(sqlite3_stmt* statement) {
+    sqlite3_reset(statement);
+    sqlite3_clear_bindings(statement);
+}
+
+void SqliteQuery::check(int code) const {
+    if (code != SQLITE_OK) throw SqliteError{sqlite3_db_handle(statement_.get())};
+}
+
+SqliteConnection::SqliteConnection(const std::string& path, bool may_create) {
+    sqlite3* opened = nullptr;
+    const int code = sqlite3_open_v2(path.c_str(), &opened,
+                                     SQLITE_OPEN_READWRITE | (may_create ? SQLITE_OPEN_CREATE : 0), nullptr);
+    connection_.reset(opened);
+    if (code != SQLITE_OK) throw SqliteError{opened};
+    sqlite3_busy_handler(opened, retry_every_millisecond, nullptr);
+}
+
+SqliteQuery SqliteConnection::query(const char* sql) {
+    auto& statement = statements_.try_emplace(sql, nullptr, sqlite3_finalize).first->second;
+    if (!statement) {
+        sqlite3_stmt* prepared = nullptr;
+        if (sqlite3_prepare_v2(connection_.get(), sql, -1, &prepared, nullptr) != SQLITE_OK)
+            throw SqliteError{connection_.get()};
+        statement.reset(prepared);
+    }
+    return SqliteQuery{statement.get()};
+}
+
+void SqliteConnection::execute(const char* sql) {
+    if (sqlite3_exec(connection_.get(), sql, nullptr, nullptr, nullptr) != SQLITE_OK)
+        throw SqliteError{connection_.get()};
+}
+
+bool SqliteConnection::has_moved() {
+    int moved = 0;
+    sqlite3_file_control(connection_.get(), "main", SQLITE_FCNTL_HAS_MOVED, &moved);
+    return moved != 0;
+}
+
+bool SqliteConnection::roll_back() noexcept {
+    return sqlite3_get_autocommit(connection_.get()) != 0 ||
+           sqlite3_exec(connection_.get(), "ROLLBACK", nullptr, nullptr, nullptr) == SQLITE_OK;
+}
+
+} // namespace muster::store

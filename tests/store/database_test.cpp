@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Batches, unknown outcomes and the schema, on SQLite and on PostgreSQL.
+#include "support.hpp"
+
+#include <fmt/format.h>
+
+namespace muster::store::test {
+namespace {
+
+class OnDatabase : public testing::TestWithParam<EngineOf<DatabaseSite>> {
+protected:
+    enum class Lost : std::uint8_t { Request, Reply };
+
+    /// Claims "alice" as owner 1. Its next batch has an unknown outcome, and `meanwhile` runs before the
+    /// retry.
+    std::shared_ptr<EntityStore> losing(Lost lost, std::function<void()> meanwhile) {
+        auto store = Intercepted::open(
+            site->location(), [=, batches = 0](Intercepted::Batch, const auto& run) mutable {
+                if (++batches != 2) return run();
+                if (lost == Lost::Reply) run();
+                meanwhile();
+                return BatchResult{Failure{Failure::Cause::Unknown, {Errc::timed_out, "test", {}}}};
+            });
+        load_now(*store, owner(1)).value();
+        return store;
+    }
+    /// Owner n claims "alice" and writes.
+    void take_over(std::uint64_t n) {
+        const std::uint64_t version = load_now(*other, owner(n)).value().version;
+        save_now(*other, owner(n), version + 1, "successor").value();
+        forget(*other, owner(n), "end", 9).value();
+    }
+
+    std::unique_ptr<DatabaseSite> site = GetParam().make();
+    std::shared_ptr<EntityStore> other = site->open();
+};
+INSTANTIATE_TEST_SUITE_P(Engines, OnDatabase, testing::ValuesIn(database_engines()),
+                         testing::PrintToStringParamName());
+
+TEST_P(OnDatabase, WaitingCallsFormOneBatchInTheOrderOfTheirKeys) {
+    HeldStore held{site->location()};
+    held.hold();
+    Later<std::vector<std::string>> due;
+    held.store->take_due(accounts(), {}, {}, 1, due.done());
+    for (const char* key : {"c", "a", "b"}) start_load(*held.store, owner(1, key));
+    const auto save = start_save(*held.store, owner(1, "a"), 1, "x");
+    held.release();
+    EXPECT_THAT(save.get(), Succeeds());
+    EXPECT_THAT(held.batches(), testing::ElementsAre("a a b c "));
+}
+
+TEST_P(OnDatabase, OneBadRowFailsOnlyItsOwnCall) {
+    claim_keys(*other, 1, 20);
+    ASSERT_EQ(state_of(*other, owner(1, "bad")), "0");
+    ASSERT_EQ(state_of(*other, owner(1, "z")), "0");
+    site->reject_bad_key();
+    HeldStore held{site->location()};
+    held.hold();
+    const auto bad = start_save(*held.store, owner(1, "bad"), 1, "x");
+    std::vector<Later<void>> good{start_save(*held.store, owner(1, "z"), 1, "x")};
+    for (int key = 0; key < 20; ++key)
+        good.push_back(start_save(*held.store, owner(1, std::to_string(key)), 1, "x"));
+    held.release();
+    EXPECT_THAT(bad.get(), FailsWith(Errc::io, "no such luck"));
+    for (const auto& save : good) EXPECT_THAT(save.get(), Succeeds());
+    EXPECT_EQ(site->sql("SELECT count(*) FROM muster_entities WHERE version = 1"), "21");
+}
+
+TEST_P(OnDatabase, ABatchEndsEarlyWhenItsRowsAreLarge) {
+    const std::string large(std::size_t{5} << 20, 's');
+    claim_keys(*other, 1, 3);
+    for (const char* key : {"0", "1"}) ASSERT_THAT(save_now(*other, owner(1, key), 1, large), Succeeds());
+    HeldStore held{site->location()};
+    held.hold();
+    const std::vector loads{start_load(*held.store, owner(1, "0")), start_load(*held.store, owner(1, "1")),
+                            start_load(*held.store, owner(2, "2"))};
+    held.release();
+    EXPECT_TRUE(loads[1].get().value().state == large);
+    EXPECT_THAT(loads[2].get(), Succeeds());
+    EXPECT_THAT(held.batches(), testing::ElementsAre("0 1 2", "2"));
+}
+
+TEST_P(OnDatabase, AWriteWithAnUnknownOutcomeIsRepeated) {
+    EXPECT_THAT(save_now(*losing(Lost::Request, [] {}), owner(1), 1, "one"), Succeeds());
+    EXPECT_EQ(state_of(*other, owner(1)), "1:one");
+    EXPECT_THAT(save_now(*losing(Lost::Reply, [] {}), owner(1), 2, "two"), Succeeds());
+    EXPECT_EQ(state_of(*other, owner(1)), "2:two");
+}
+
+TEST_P(OnDatabase, ASaveThatPrecededTheNextClaimSucceedsAlthoughItsReplyIsLost) {
+    EXPECT_THAT(save_now(*losing(Lost::Reply, [this] { take_over(2); }), owner(1), 1, "x"), Succeeds());
+    EXPECT_EQ(state_of(*other, owner(2)), "2:successor");
+}
+
+TEST_P(OnDatabase, ALostSaveIsFencedAlthoughTheSuccessorHasWrittenItsVersion) {
+    EXPECT_THAT(save_now(*losing(Lost::Request, [this] { take_over(2); }), owner(1), 1, "x"), IsFenced());
+    EXPECT_EQ(state_of(*other, owner(2)), "1:successor");
+}
+
+TEST_P(OnDatabase, AReminderThatPrecededTheNextClaimSucceedsAlthoughItsReplyIsLost) {
+    EXPECT_THAT(remind(*losing(Lost::Reply, [this] { take_over(2); }), owner(1), "end", 3, 10), Succeeds());
+}
+
+TEST_P(OnDatabase, ALostReminderIsFencedByTheNextClaim) {
+    EXPECT_THAT(remind(*losing(Lost::Request, [this] { take_over(2); }), owner(1), "end", 0, 10), IsFenced());
+}
+
+TEST_P(OnDatabase, AnOutcomeStaysUnknownAfterTwoFurtherOwners) {
+    const auto twice = [this] {
+        take_over(2);
+        take_over(3);
+    };
+    EXPECT_THAT(save_now(*losing(Lost::Reply, twice), owner(1), 1, "x"),
+                FailsWith(Errc::timed_out, "unknown"));
+}
+
+TEST_P(OnDatabase, AFailedRepetitionDoesNotDenyTheFirstAttempt) {
+    ASSERT_EQ(state_of(*other, owner(1, "bad")), "0");
+    const auto store = losing(Lost::Request, [this] { site->reject_bad_key(); });
+    EXPECT_THAT(save_now(*store, owner(1, "bad"), 1, "x"), FailsWith(Errc::timed_out, "no such luck"));
+}
+
+TEST_P(OnDatabase, NodesThatStartTogetherCreateOneSchema) {
+    std::vector<std::shared_ptr<EntityStore>> nodes(8);
+    std::vector<Later<std::uint64_t>> generations(nodes.size());
+    for (auto& node : nodes) node = site->open();
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+        nodes[i]->generation("shop", "life", generations[i].done());
+    for (const auto& generation : generations) EXPECT_EQ(generation.get().value(), 1U);
+    EXPECT_EQ(site->sql("SELECT count(*) FROM muster_schema"), "1");
+}
+
+TEST_P(OnDatabase, ANewerSchemaIsRefusedByNameAndLeftAlone) {
+    ASSERT_EQ(state_of(*other, owner(1)), "0");
+    site->sql("UPDATE muster_schema SET version = 2");
+    EXPECT_THAT(save_now(*site->open(), owner(1), 1, "x"),
+                FailsWith(Errc::mismatch, "muster_schema has version 2"));
+    EXPECT_EQ(site->sql("SELECT max(version) FROM muster_entities"), "0");
+}
+
+TEST_P(OnDatabase, RowsOfSchemaOneAreReadAndWrittenAsDocumented) {
+    const auto fence = [this](int counter) {
+        return site->bytes_literal(fmt::format("{:016x}{:016x}{:016x}{:016x}", 1, 2, counter, 4));
+    };
+    const std::string alice =
+        fmt::format("{}, {}, {}, {}", site->bytes_literal("73686f70"), site->bytes_literal("6575"),
+                    site->bytes_literal("6163636f756e7473"), site->bytes_literal("616c696365"));
+    const std::string x = site->bytes_literal("78");
+    ASSERT_EQ(generation_of(*other, "bank", "life").value(), 1U);
+    site->sql(fmt::format("INSERT INTO muster_entities VALUES ({0}, {1}, 7, 5, {2}, 6, -1, {3});"
+                          "INSERT INTO muster_reminders VALUES ({0}, {3}, {1}, 5, 100, 200, {3});"
+                          "INSERT INTO muster_generations VALUES ({3}, {3}, 41)",
+                          alice, fence(3), fence(2), x));
+    EXPECT_EQ(generation_of(*other, "x", "x").value(), 41U);
+    EXPECT_THAT(load_now(*other, owner(2)), IsFenced());
+    EXPECT_EQ(state_of(*other, owner(258)), "7:x");
+    EXPECT_THAT(reminders_at(*other, owner(258)), testing::ElementsAre("alice/x#5@100=x"));
+    EXPECT_THAT(due_keys(*other, 199, 300), testing::IsEmpty());
+    EXPECT_THAT(erase_now(*other, owner(258), 8), Succeeds());
+    EXPECT_EQ(site->sql(fmt::format(
+                  "SELECT count(*) FROM muster_entities WHERE state IS NULL AND (cluster, data_center, "
+                  "type, key, fence, version, sequence, prior_fence, prior_version, prior_sequence) "
+                  "= ({}, {}, 8, -1, {}, 7, 5)",
+                  alice, fence(258), fence(3))),
+              "1");
+}
+
+} // namespace
+} // namespace muster::store::test

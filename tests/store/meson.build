@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+# Tests of the entity stores. Both programs run the common tests, each on its own engines.
+store_test_dependencies = [muster_store, gtest, gmock, threads]
+common_store_tests = static_library('common_store_tests', files('contract_test.cpp', 'database_test.cpp', 'support.cpp'),
+  cpp_args: test_args, override_options: test_units, dependencies: store_test_dependencies)
+test('store', executable('muster-store-tests',
+    files('location_test.cpp', 'memory_test.cpp', 'postgres_arrays_test.cpp', 'queue_test.cpp', 'sqlite_test.cpp'),
+    link_whole: common_store_tests, cpp_args: test_args, override_options: test_units, dependencies: store_test_dependencies),
+  protocol: 'gtest', timeout: 120)
+# postgres.py runs it.
+executable('muster-postgres-tests', files('postgres_test.cpp'),
+  link_whole: common_store_tests, cpp_args: test_args, dependencies: store_test_dependencies)

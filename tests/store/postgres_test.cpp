@@ -1,0 +1,373 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The store on a real PostgreSQL server. postgres.py starts the server and this program, and obeys
+/// command().
+#include "support.hpp"
+
+#include "store/postgres_connection.hpp"
+#include <array>
+#include <fmt/format.h>
+#include <muster/store/open.hpp>
+#include <sys/socket.h>
+
+namespace muster::store::test {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+/// Sends one of the commands of postgres.py, and returns its reply.
+std::string command(const std::string& name) {
+    const char* const descriptor = std::getenv("MUSTER_TEST_CONTROL");
+    if (descriptor == nullptr) throw std::runtime_error("run this program through tests/store/postgres.py");
+    const int control = std::stoi(descriptor);
+    std::array<char, 4096> reply{};
+    send(control, name.data(), name.size(), MSG_NOSIGNAL);
+    const ssize_t size = recv(control, reply.data(), reply.size(), 0);
+    if (size < 1) throw std::runtime_error("postgres.py has failed at: " + name);
+    return {reply.data() + 1, reply.data() + size};
+}
+
+/// A session of the superuser, on the server's Unix socket.
+class Administrator {
+public:
+    Administrator() {
+        if (const auto problem = connection_.open(command("admin-url"))) throw std::runtime_error(*problem);
+    }
+    std::string sql(const std::string& statements) {
+        const QueryResult reply = connection_.query(statements.c_str(), {}, {});
+        if (reply.has_failed()) throw std::runtime_error(statements + ": " + reply.error);
+        return std::string{reply.column(0).value_or("")};
+    }
+
+private:
+    PostgresConnection connection_{patient.silence};
+};
+
+class PostgresSite final : public DatabaseSite {
+public:
+    explicit PostgresSite(const std::string& url_command = "url") : url_(command(url_command)) {
+        Administrator{}.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public AUTHORIZATION muster;"
+                            "ALTER ROLE muster RESET ALL");
+    }
+
+    std::string location() override { return url_; }
+    std::string sql(const std::string& statements) override { return Administrator{}.sql(statements); }
+    std::string bytes_literal(const std::string& hex) override { return "'\\x" + hex + "'::bytea"; }
+    void reject_bad_key() override { add_trigger("TRIGGER luck BEFORE UPDATE ON muster_entities"); }
+    void add_trigger(const std::string& kind) {
+        sql("CREATE FUNCTION luck() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no such luck'; END "
+            "$$;"
+            "CREATE " +
+            kind + " FOR EACH ROW WHEN (new.key = 'bad') EXECUTE FUNCTION luck()");
+    }
+
+private:
+    std::string url_;
+};
+
+class Postgres : public testing::Test {
+protected:
+    Postgres() {
+        load_now(*store, owner(1)).value();
+        save_now(*store, owner(1), 1, "kept").value();
+    }
+    ~Postgres() override { command("repair"); }
+
+    std::string url_with(const std::string& from, const std::string& to) {
+        std::string url = site.location();
+        return url.replace(url.find(from), from.size(), to);
+    }
+    std::string stored_state() {
+        return site.sql("SELECT encode(state, 'escape') FROM muster_entities WHERE key = 'alice'");
+    }
+    /// Changes a setting of the whole server, and waits until new sessions have it.
+    void configure(const std::string& name, const std::string& value) {
+        site.sql(fmt::format("ALTER SYSTEM SET {} = '{}'", name, value));
+        site.sql("SELECT pg_reload_conf()");
+        eventually([&] { return site.sql("SHOW " + name) == value; });
+    }
+
+    PostgresSite site;
+    std::shared_ptr<EntityStore> store = site.open();
+};
+/// These need root, for a network and a mount namespace.
+using PostgresAsRoot = Postgres;
+
+TEST_F(Postgres, AWrongPasswordIsNamedButNotShown) {
+    const std::string bouncer = command("bouncer-url") + "?password=wrong-secret";
+    for (const std::string& url :
+         {url_with("correct-horse", "wrong-secret"), site.location() + "?password=wrong-secret", bouncer}) {
+        const auto saved = save_now(*open_entity_store(url).value(), owner(1), 2, "x");
+        ASSERT_THAT(saved, FailsWith(Errc::permission_denied, "authentication failed"));
+        EXPECT_THAT(saved.error().message(),
+                    testing::AllOf(Not(HasSubstr("secret")), Not(HasSubstr("horse"))));
+    }
+    EXPECT_EQ(stored_state(), "kept");
+}
+
+TEST_F(Postgres, AMissingDatabaseIsNamed) {
+    EXPECT_THAT(load_now(*open_at(site.location() + "_typo"), owner(1)),
+                FailsWith(Errc::io, "\"muster_typo\" does not exist"));
+}
+
+TEST_F(Postgres, AMissingPermissionIsNamedAndMayBeGrantedLater) {
+    site.sql("REVOKE UPDATE ON muster_entities FROM muster");
+    EXPECT_THAT(save_now(*store, owner(1), 2, "x"),
+                FailsWith(Errc::permission_denied, "table muster_entities"));
+    site.sql("GRANT UPDATE ON muster_entities TO muster; REVOKE EXECUTE ON PROCEDURE muster_apply_1 FROM "
+             "PUBLIC, muster");
+    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::permission_denied, "muster_apply_1"));
+    EXPECT_EQ(stored_state(), "kept");
+    site.sql("GRANT EXECUTE ON PROCEDURE muster_apply_1 TO PUBLIC");
+    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), Succeeds());
+}
+
+TEST_F(Postgres, NeedsThePermissionToCreateOnlyOnFirstUse) {
+    site.sql("REVOKE CREATE ON SCHEMA public FROM muster");
+    EXPECT_EQ(state_of(*site.open(), owner(1)), "1:kept");
+    site.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO muster");
+    EXPECT_THAT(load_now(*site.open(), owner(1)),
+                FailsWith(Errc::permission_denied, "cannot create the tables"));
+}
+
+TEST_F(Postgres, ARunningStoreNoticesANewerSchemaOrALostOne) {
+    site.sql("UPDATE muster_schema SET version = 2; DROP PROCEDURE muster_apply_1");
+    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::mismatch, "version 2"));
+    site.sql("DROP TABLE muster_schema, muster_generations, muster_entities, muster_reminders");
+    EXPECT_THAT(load_now(*store, owner(1)), FailsWith(Errc::io, "tables have disappeared"));
+}
+
+TEST_F(Postgres, AServerWithoutFsyncIsRefused) {
+    configure("fsync", "off");
+    EXPECT_THAT(save_now(*site.open(), owner(1), 2, "x"), FailsWith(Errc::io, "fsync = off"));
+    configure("fsync", "on");
+}
+
+TEST_F(Postgres, OverridesTheDefaultsOfIsolationAndDurability) {
+    site.sql(R"(
+        ALTER ROLE muster SET default_transaction_isolation = serializable;
+        ALTER ROLE muster SET synchronous_commit = off;
+        CREATE FUNCTION look() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            new.state := (current_setting('transaction_isolation') || ', ' || current_setting('synchronous_commit'))::bytea;
+            RETURN new;
+        END $$;
+        CREATE TRIGGER look BEFORE UPDATE ON muster_entities FOR EACH ROW EXECUTE FUNCTION look())");
+    ASSERT_THAT(save_now(*site.open(), owner(1), 2, "x"), Succeeds());
+    EXPECT_EQ(stored_state(), "read committed, on");
+}
+
+TEST_F(Postgres, ACommitThatNoStandbyConfirmsIsNotAcknowledged) {
+    site.sql("ALTER ROLE muster SET statement_timeout = 200");
+    configure("synchronous_standby_names", "absent");
+    const auto hasty = site.open_with({.call = 1s});
+    // The checkpointer applies the setting a little later.
+    std::uint64_t version = 1;
+    eventually([&] {
+        const auto saved = save_now(*hasty, owner(1), ++version, "x");
+        return !saved && saved.error() == Errc::timed_out &&
+               saved.error().advice.find("standby") != std::string::npos;
+    });
+    configure("synchronous_standby_names", "");
+}
+
+TEST_F(Postgres, ARowThatFailsAtTheCommitFailsOnlyItsOwnCall) {
+    ASSERT_EQ(state_of(*store, owner(1, "bad")), "0");
+    site.add_trigger("CONSTRAINT TRIGGER luck AFTER UPDATE ON muster_entities INITIALLY DEFERRED");
+    HeldStore held{site.location()};
+    held.hold();
+    const auto bad = start_save(*held.store, owner(1, "bad"), 1, "x");
+    const auto good = start_save(*held.store, owner(1), 2, "x");
+    held.release();
+    EXPECT_THAT(bad.get(), FailsWith(Errc::io, "no such luck"));
+    EXPECT_THAT(good.get(), Succeeds());
+}
+
+TEST_F(Postgres, ALockedRowDelaysOnlyItsOwnCallsWhichKeepTheirOrder) {
+    Administrator locker;
+    locker.sql("BEGIN; SELECT 1 FROM muster_entities FOR UPDATE");
+    const auto save = start_save(*store, owner(1), 2, "x");
+    const auto claim = start_load(*store, owner(2));
+    EXPECT_EQ(state_of(*store, owner(1, "bob")), "0");
+    EXPECT_FALSE(save.is_ready());
+    locker.sql("COMMIT");
+    EXPECT_THAT(save.get(), Succeeds());
+    EXPECT_EQ(claim.get().value().version, 2U);
+}
+
+TEST_F(Postgres, ReadsOnlyTheRowsItNeedsAlsoWithPlansFromEmptyTables) {
+    const auto use = [this](std::uint64_t n) {
+        ASSERT_THAT(load_now(*store, owner(n)), Succeeds());
+        ASSERT_THAT(remind(*store, owner(n), "r", 1, 10), Succeeds());
+        EXPECT_EQ(reminders_at(*store, owner(n)).size(), 1U);
+        EXPECT_THAT(due_keys(*store, 10, 20), testing::ElementsAre("alice"));
+    };
+    site.sql("ANALYZE muster_entities, muster_reminders");
+    use(2);
+    site.sql(
+        "INSERT INTO muster_entities SELECT 'shop', 'eu', 'accounts', int4send(n), '' FROM "
+        "generate_series(1, 5000) n;"
+        "INSERT INTO muster_reminders SELECT cluster, data_center, type, key, 'later', '', 1, 99, 99, '' "
+        "FROM muster_entities WHERE key <> 'alice'");
+    use(3);
+    store.reset(); // a session reports its statistics when it ends
+    eventually([&] {
+        return site.sql(
+                   "SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelname = 'muster_reminders_due'") ==
+               "2";
+    });
+    EXPECT_LT(std::stoi(site.sql("SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE relname "
+                                 "= 'muster_reminders'")),
+              50);
+}
+
+TEST_F(Postgres, OpensWhileTheServerIsDownAndWaitsForIt) {
+    command("stop");
+    const auto waiting = site.open();
+    const auto load = start_load(*waiting, owner(1));
+    const auto hasty = site.open_with({.call = 200ms});
+    eventually([&] {
+        const Error error = load_now(*hasty, owner(1)).error();
+        return error == Errc::unreachable && error.advice.find("Connection refused") != std::string::npos;
+    });
+    command("repair");
+    EXPECT_EQ(load.get().value().state, "kept");
+}
+
+/// Each key saves its next version as soon as the last one has completed, until it fails.
+class Writers {
+public:
+    static constexpr int count = 200;
+
+    explicit Writers(EntityStore& store) : store_(store) {
+        for (int key = 0; key < count; ++key) write(key, 1);
+    }
+    Writers(const Writers&) = delete;
+    Writers& operator=(const Writers&) = delete;
+    ~Writers() { stop(); }
+
+    void await_progress() {
+        const std::uint64_t goal = saves_ + 5 * count;
+        eventually([&] { return saves_ >= goal || failed() == count; });
+    }
+    void stop() {
+        is_stopping_ = true;
+        eventually([this] { return ended_ == count; });
+    }
+    int failed() const { return failed_; }
+    /// A key has its last acknowledged version, or the one whose outcome is unknown.
+    void expect_nothing_lost(EntityStore& successor) {
+        stop();
+        std::vector<Later<StoredState>> loads;
+        loads.reserve(count);
+        for (int key = 0; key < count; ++key)
+            loads.push_back(start_load(successor, owner(2, std::to_string(key))));
+        for (int key = 0; key < count; ++key) {
+            const StoredState stored = loads[key].get().value();
+            EXPECT_LE(stored.version - acknowledged_[key], failed() == 0 ? 0U : 1U) << key;
+            EXPECT_EQ(stored.state.value_or("0"), std::to_string(stored.version));
+        }
+    }
+
+private:
+    void write(int key, std::uint64_t version) {
+        store_.save(owner(1, std::to_string(key)), version, std::to_string(version),
+                    [=, this](const result<void>& saved) {
+                        if (saved) {
+                            acknowledged_[key] = version;
+                            ++saves_;
+                            if (!is_stopping_) return write(key, version + 1);
+                        } else {
+                            EXPECT_THAT(saved.error().code,
+                                        testing::AnyOf(Errc::timed_out, Errc::unreachable));
+                            ++failed_;
+                        }
+                        ++ended_;
+                    });
+    }
+
+    EntityStore& store_;
+    std::array<std::uint64_t, count> acknowledged_{};
+    std::atomic<std::uint64_t> saves_ = 0;
+    std::atomic<int> failed_ = 0;
+    std::atomic<int> ended_ = 0;
+    std::atomic<bool> is_stopping_ = false;
+};
+
+/// All calls time out while the outage lasts. Afterwards the same store works again, and nothing is lost.
+void expect_to_survive(PostgresSite& site, const std::string& outage) {
+    site.sql("ALTER ROLE muster SET synchronous_commit = off"); // a crash would lose the last commits
+    claim_keys(*site.open(), 1, Writers::count);
+    const auto store = site.open_with({.call = 1500ms, .silence = 500ms});
+    Writers writers{*store};
+    writers.await_progress();
+    command(outage);
+    eventually([&] { return writers.failed() == Writers::count; });
+    command("repair");
+    writers.expect_nothing_lost(*site.open());
+    eventually([&] { return state_of(*store, owner(1)) == "1:kept"; });
+}
+
+TEST_F(Postgres, LosesNothingWhenTheServerIsKilledUnderLoad) { expect_to_survive(site, "kill"); }
+TEST_F(Postgres, LosesNothingWhenTheServerIsFrozenUnderLoad) { expect_to_survive(site, "pause"); }
+TEST_F(PostgresAsRoot, LosesNothingWhenTheServerIsCutOffUnderLoad) { expect_to_survive(site, "cut-off"); }
+
+TEST_F(Postgres, FailsNoCallWhenTheServerRestartsInTime) {
+    claim_keys(*store, 1, Writers::count);
+    Writers writers{*store};
+    for (const char* outage : {"stop", "kill"}) {
+        writers.await_progress();
+        command(outage);
+        command("repair");
+    }
+    writers.await_progress();
+    EXPECT_EQ(writers.failed(), 0);
+    writers.expect_nothing_lost(*site.open());
+}
+
+TEST_F(PostgresAsRoot, AClientThatReadsNothingHoldsNoLock) {
+    // The reply to its claim is larger than the socket's buffers.
+    ASSERT_THAT(save_now(*store, owner(1), 2, std::string(std::size_t{16} << 20, 's')), Succeeds());
+    command("cut-off-replies");
+    const auto frozen = start_load(*store, owner(2));
+    eventually([&] {
+        return site.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'") == "1";
+    });
+    EXPECT_THAT(load_now(*open_at(command("admin-url"), {.call = 20s, .silence = 20s}), owner(3)),
+                Succeeds());
+    EXPECT_FALSE(frozen.is_ready());
+}
+
+/// Saves a state that is larger than the disk.
+void expect_full_disk(EntityStore& store, const char* text) {
+    EXPECT_THAT(save_now(store, owner(1), 2, noise(std::size_t{6} << 20, 1)), FailsWith(Errc::io, text));
+    EXPECT_EQ(state_of(store, owner(1)), "1:kept");
+}
+
+TEST_F(PostgresAsRoot, AFullDiskIsNamedAndChangesNothing) {
+    site.sql("CREATE TABLESPACE small LOCATION '" + command("small-disk") + "'");
+    site.sql("ALTER TABLE muster_entities SET TABLESPACE small");
+    expect_full_disk(*store, "No space left on device");
+    site.sql("DROP TABLE muster_entities");
+    site.sql("DROP TABLESPACE small");
+}
+
+/// Here, because only postgres.py has a disk to fill.
+TEST(SqliteAsRoot, AFullDiskIsNamedAndChangesNothing) {
+    const auto store = open_at("sqlite:" + command("small-disk") + "/state.db");
+    ASSERT_EQ(state_of(*store, owner(1)), "0");
+    ASSERT_THAT(save_now(*store, owner(1), 1, "kept"), Succeeds());
+    expect_full_disk(*store, "disk is full");
+}
+
+template <class Kind>
+std::vector<EngineOf<Kind>> server_engines() {
+    return {{"Postgres", [] { return std::make_unique<PostgresSite>(); }},
+            {"PgBouncer", [] { return std::make_unique<PostgresSite>("bouncer-url"); }}};
+}
+
+} // namespace
+
+std::vector<EngineOf<Site>> all_engines() { return server_engines<Site>(); }
+std::vector<EngineOf<DatabaseSite>> database_engines() { return server_engines<DatabaseSite>(); }
+
+} // namespace muster::store::test

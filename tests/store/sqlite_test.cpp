@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The engines that need no server, and what can go wrong with an SQLite file.
+#include "support.hpp"
+
+#include "store/postgres_schema.hpp"
+#include "store/sqlite_connection.hpp"
+#include "store/sqlite_schema.hpp"
+#include <filesystem>
+#include <fstream>
+#include <muster/sharding/memory_entity_store.hpp>
+#include <sys/fsuid.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+namespace muster::store::test {
+namespace {
+
+namespace fs = std::filesystem;
+
+class MemorySite final : public Site {
+public:
+    std::shared_ptr<EntityStore> open() override { return memory_.another_client(); }
+
+private:
+    MemoryEntityStore memory_;
+};
+
+class SqliteSite final : public DatabaseSite {
+public:
+    SqliteSite() {
+        if (mkdtemp(folder_.data()) == nullptr) throw std::runtime_error("cannot create " + folder_);
+    }
+    ~SqliteSite() override {
+        std::error_code ignored;
+        fs::remove_all(folder_, ignored);
+    }
+
+    std::string path() const { return folder_ + "/state.db"; }
+    std::string location() override { return "sqlite:" + path(); }
+    std::string sql(const std::string& statements) override {
+        SqliteConnection connection{path(), false};
+        if (!statements.starts_with("SELECT")) {
+            connection.execute(statements.c_str());
+            return {};
+        }
+        SqliteQuery query = connection.query(statements.c_str());
+        return query.next() ? query.bytes(0).value_or("") : "";
+    }
+    std::string bytes_literal(const std::string& hex) override { return "x'" + hex + "'"; }
+    void reject_bad_key() override {
+        sql("CREATE TRIGGER luck BEFORE UPDATE ON muster_entities WHEN new.key = CAST('bad' AS BLOB) "
+            "BEGIN SELECT RAISE(ABORT, 'no such luck'); END");
+    }
+
+private:
+    std::string folder_ = fs::temp_directory_path() / "muster-store-XXXXXX";
+};
+
+class SqliteFile : public testing::Test {
+protected:
+    SqliteFile() {
+        load_now(*store, owner(1)).value();
+        save_now(*store, owner(1), 1, "kept").value();
+    }
+    SqliteSite site;
+    std::shared_ptr<EntityStore> store = site.open();
+};
+
+TEST_F(SqliteFile, AFrozenWriterIsReportedAndOutlasted) {
+    SqliteConnection frozen{site.path(), false};
+    frozen.execute("BEGIN IMMEDIATE");
+    const auto waiting = start_save(*store, owner(1), 2, "after");
+    const auto hasty = site.open_with({.call = 200ms});
+    eventually([&] {
+        const Error error = save_now(*hasty, owner(1), 9, "lost").error();
+        return error == Errc::timed_out && error.advice.starts_with("another process holds the write lock");
+    });
+    EXPECT_FALSE(waiting.is_ready());
+    frozen.execute("ROLLBACK");
+    EXPECT_THAT(waiting.get(), Succeeds());
+}
+
+TEST_F(SqliteFile, AFailedWriteFailsOnlyTheCallThatDoesNotFit) {
+    ASSERT_EQ(state_of(*store, owner(1, "bob")), "0");
+    HeldStore held{site.location()};
+    held.hold();
+    const auto large = start_save(*held.store, owner(1), 2, std::string(1'500'000, 's'));
+    const auto small = start_save(*held.store, owner(1, "bob"), 1, "fits");
+    rlimit before{};
+    ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
+    const rlimit limit{1'000'000, before.rlim_max};
+    ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &limit), 0);
+    held.release();
+    const auto outcomes = std::pair{large.get(), small.get()};
+    ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &before), 0);
+    EXPECT_THAT(outcomes.first, FailsWith(Errc::io, "disk I/O error"));
+    EXPECT_THAT(outcomes.second, Succeeds());
+    EXPECT_EQ(state_of(*store, owner(1)), "1:kept");
+}
+
+TEST_F(SqliteFile, AMissingPermissionIsNamed) {
+    store.reset();
+    fs::permissions(site.path(), fs::perms::none);
+    // The store's threads inherit this thread's user for files. It changes only under root.
+    const auto user = static_cast<uid_t>(setfsuid(65534));
+    const auto denied = site.open();
+    setfsuid(user);
+    EXPECT_THAT(save_now(*denied, owner(1), 2, "x"), FailsWith(Errc::permission_denied, site.path()));
+    fs::permissions(site.path(), fs::perms::owner_all);
+    EXPECT_EQ(state_of(*site.open(), owner(1)), "1:kept");
+}
+
+TEST_F(SqliteFile, AMissingFolderOrAnotherKindOfFileIsNamed) {
+    EXPECT_THAT(load_now(*open_at(site.location() + "s/state.db"), owner(1)),
+                FailsWith(Errc::io, "No such file"));
+    const std::string text(1000, 't');
+    std::ofstream{site.path() + ".txt"} << text;
+    EXPECT_THAT(load_now(*open_at(site.location() + ".txt"), owner(1)),
+                FailsWith(Errc::io, "not a database"));
+    EXPECT_EQ(fs::file_size(site.path() + ".txt"), text.size());
+}
+
+TEST_F(SqliteFile, ADeletedFileIsNeitherWrittenNorCreatedAgain) {
+    fs::remove(site.path());
+    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::io, "No such file"));
+    EXPECT_FALSE(fs::exists(site.path()));
+}
+
+TEST_F(SqliteFile, ARunningStoreNoticesANewerSchema) {
+    site.sql("UPDATE muster_schema SET version = 2");
+    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::mismatch, "version 2"));
+}
+
+TEST_F(SqliteFile, CommitsAreSynchronous) {
+    site.sql("CREATE TABLE seen (level); CREATE TRIGGER look AFTER UPDATE ON muster_entities "
+             "BEGIN INSERT INTO seen SELECT synchronous FROM pragma_synchronous; END");
+    ASSERT_THAT(save_now(*store, owner(1), 2, "x"), Succeeds());
+    EXPECT_EQ(site.sql("SELECT level FROM seen"), "2"); // FULL
+}
+
+/// Existing databases keep the text with which they were created. A change needs a new schema version.
+TEST(Schema, VersionOneNeverChanges) {
+    const auto fnv1a = [](std::string_view text) {
+        std::uint64_t hash = 0xcbf29ce484222325;
+        for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+        return hash;
+    };
+    EXPECT_EQ(fnv1a(sqlite_schema), 0xc064209a2d02eab7U);
+    EXPECT_EQ(fnv1a(postgres_schema), 0xf5e135d0afae38a3U);
+}
+
+} // namespace
+
+std::vector<EngineOf<Site>> all_engines() {
+    return {{"Memory", [] { return std::make_unique<MemorySite>(); }},
+            {"Sqlite", [] { return std::make_unique<SqliteSite>(); }}};
+}
+
+std::vector<EngineOf<DatabaseSite>> database_engines() {
+    return {{"Sqlite", [] { return std::make_unique<SqliteSite>(); }}};
+}
+
+} // namespace muster::store::test
