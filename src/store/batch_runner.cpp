@@ -30,12 +30,13 @@ BatchRunner::BatchRunner(CallQueue& queue, Database& database)
 
 void BatchRunner::run() {
     while (queue_.take(jobs_, pause_after(failures_in_a_row_))) {
-        // Stable, so that the calls of one key keep their order.
-        std::stable_sort(jobs_.begin(), jobs_.end(), [](const auto& a, const auto& b) {
-            return std::is_lt(lock_order(a->request, b->request));
+        std::sort(jobs_.begin(), jobs_.end(), [](const auto& a, const auto& b) {
+            const auto order = lock_order(a->request, b->request);
+            return std::is_eq(order) ? a->id < b->id
+                                     : std::is_lt(order); // the calls of a key keep their order
         });
         run_round();
-        jobs_.insert(jobs_.begin(), deferred_.begin(), deferred_.end());
+        jobs_.insert(jobs_.end(), deferred_.begin(), deferred_.end());
         deferred_.clear();
         if (jobs_.empty()) queue_.set_problem(std::nullopt);
     }
@@ -119,8 +120,7 @@ void BatchRunner::defer_key_of(std::size_t call) {
     const auto last = std::find_if(first, jobs_.end(), [&first](const auto& job) {
         return std::is_neq(lock_order(job->request, (*first)->request));
     });
-    // In front: an earlier call of this key, which has been rolled back, may follow them here.
-    deferred_.insert(deferred_.begin(), first, last);
+    deferred_.insert(deferred_.end(), first, last);
     jobs_.erase(first, last);
 }
 

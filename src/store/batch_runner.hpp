@@ -7,7 +7,7 @@
 namespace muster::store {
 
 /// One batch is under way at a time, and the calls that arrive meanwhile form the next. No call therefore
-/// waits for a batch to fill. A batch with an unknown outcome is repeated: no call takes effect twice, and
+/// waits for a batch to fill. A batch with an unknown outcome is repeated: a write changes nothing twice, and
 /// outcome_of() tells from the row what became of the first attempt.
 class BatchRunner {
 public:

@@ -4,6 +4,7 @@
 #include <array>
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <vector>
 
 namespace muster::store {
@@ -111,6 +112,10 @@ std::optional<std::string> PostgresConnection::await_result(const std::stop_toke
 }
 
 QueryResult PostgresConnection::broken(std::string problem) {
+    // Discards what is unsent. The kernel would deliver it when a partition heals, after newer batches.
+    const linger discard{1, 0};
+    if (const int socket = PQsocket(connection_.get()); socket >= 0)
+        setsockopt(socket, SOL_SOCKET, SO_LINGER, &discard, sizeof discard);
     close();
     return {.error = std::move(problem)};
 }

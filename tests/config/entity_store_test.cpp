@@ -9,17 +9,16 @@
 namespace muster::config {
 namespace {
 
-constexpr const char* url_with_passwords = "postgresql://shop:secret@db.invalid/shop?sslpassword=secret";
+constexpr const char* url_with_passwords = "postgresql://shop:horse@db.invalid/shop?sslpassword=horse";
 
-auto shows_but_hides_secret(const char* text) {
-    return testing::AllOf(testing::HasSubstr(text), testing::Not(testing::HasSubstr("secret\"")),
-                          testing::Not(testing::ContainsRegex("[:=/]secret")));
+auto shows_but_hides_password(const char* text) {
+    return testing::AllOf(testing::HasSubstr(text), testing::Not(testing::HasSubstr("horse")));
 }
 
 TEST(EntityStoreSetting, GivesItsPasswordOnlyToTheProgram) {
     const std::string url = url_with_passwords;
     const ScratchFile file{"entity-store = '" + url + "'\n"};
-    const auto is_hidden = shows_but_hides_secret("postgresql://shop:***@db.invalid/shop?sslpassword=***");
+    const auto is_hidden = shows_but_hides_password("postgresql://shop:***@db.invalid/shop?sslpassword=***");
     for (auto [arguments, environment] : {std::pair<Items, Items>{{"--entity-store", url}, {}},
                                           {{}, {"MUSTER_ENTITY_STORE=" + url}},
                                           {{"--config", file.path()}, {}}}) {
@@ -36,11 +35,12 @@ TEST(EntityStoreSetting, IsRefusedWithoutQuotingAPassword) {
     const auto error_of = [](Items arguments) {
         return std::get<EarlyExit>(load({}, std::move(arguments), {})).output;
     };
-    EXPECT_THAT(error_of({"--entity-store", "mysql://shop:secret@db.invalid"}),
-                shows_but_hides_secret("--entity-store: the location is of no known kind; use sqlite:PATH"));
-    EXPECT_THAT(error_of({"--entity-store", "postgresql://shop:a/secret@db.invalid"}),
-                shows_but_hides_secret("%2F"));
-    EXPECT_THAT(error_of({url_with_passwords}), shows_but_hides_secret("unexpected argument"));
+    EXPECT_THAT(
+        error_of({"--entity-store", "mysql://shop:horse@db.invalid"}),
+        shows_but_hides_password("--entity-store: the location is of no known kind; use sqlite:PATH"));
+    EXPECT_THAT(error_of({"--entity-store", "postgresql://shop:a/horse@db.invalid"}),
+                shows_but_hides_password("%2F"));
+    EXPECT_THAT(error_of({url_with_passwords}), shows_but_hides_password("unexpected argument"));
 }
 
 } // namespace
