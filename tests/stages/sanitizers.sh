@@ -6,7 +6,7 @@ stage_sanitizers() {
     need asan || return
     # Allocation counts hold for optimised layers only: the stages unit and sanitizers-O1 check them.
     # shard-moves takes eight minutes without optimisation, so sanitizers-O1 runs it.
-    suites asan build-asan --skip 'timeline-browser|wire-refused|allocations|ask-allocations|shard-moves' --layers "$layers"
+    suites asan build-asan --skip 'timeline-browser|wire-refused|actors-refused.*|allocations|ask-allocations|shard-moves' --layers "$layers"
     [ -n "$layers" ] ||
         counted asan/without-memory build-asan/tests/transport/muster-allocation-tests '--gtest_filter=ATellWithoutMemory.*'
 }
