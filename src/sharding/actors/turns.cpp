@@ -2,7 +2,6 @@
 #include "turns.hpp"
 
 #include "cell.hpp"
-#include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/this_coro.hpp>
@@ -15,6 +14,16 @@ namespace {
 constexpr std::size_t idle_turns_max = 1024;
 /// A cancelled turn has this long to unwind.
 constexpr std::chrono::seconds turn_unwind_time_max{1};
+
+/// The completion handler of a turn's coroutine. With bind_cancellation_slot(), Asio would send a cancellation
+/// through the turn's executor: it would come late, or never once the turn is abandoned.
+struct TurnCompletion {
+    using cancellation_slot_type = boost::asio::cancellation_slot;
+    cancellation_slot_type get_cancellation_slot() const noexcept { return slot; }
+    void operator()(const std::exception_ptr& /*thrown*/) const noexcept {}
+
+    cancellation_slot_type slot;
+};
 
 } // namespace
 
@@ -84,7 +93,7 @@ Turns::~Turns() {
 }
 
 boost::asio::awaitable<void> Turns::serve(Turn& turn) {
-    // The handler in the slot owns the turn, and may refer to objects in this coroutine.
+    // The handler in the slot may refer to objects in this coroutine.
     const auto forget = [](Turn* served) { served->signal_.slot().clear(); };
     const std::unique_ptr<Turn, decltype(forget)> frame{&turn, forget};
     for (;;) {
@@ -111,9 +120,8 @@ void Turns::release(Turn& turn, bool resumes) {
 std::shared_ptr<Turn> Turns::launch() {
     auto turn = std::make_shared<Turn>(*this, context_, loop_);
     turn->is_launching_ = true;
-    boost::asio::co_spawn(
-        boost::asio::any_io_executor{Executor{turn}}, serve(*turn),
-        boost::asio::bind_cancellation_slot(turn->signal_.slot(), [](const std::exception_ptr&) {}));
+    boost::asio::co_spawn(boost::asio::any_io_executor{Executor{turn}}, serve(*turn),
+                          TurnCompletion{turn->signal_.slot()});
     MUSTER_ENSURE(turn->parked_.release != nullptr, "co_spawn dispatches the first step of its coroutine");
     return turn;
 }

@@ -176,5 +176,16 @@ TEST_F(Life, ATypeThatHasStoppedLeavesNoTimerInTheRuntime) {
     EXPECT_EQ(world[1].runtime->leak_counter()->balance().timers, 0U);
 }
 
+TEST_F(Life, AnAbandonedTurnIsCancelledAndFreesItsEntity) {
+    define_nap(1h);
+    form(1);
+    send("a", with<Do>("nap"));
+    run_for(10ms);
+    ASSERT_EQ(scripts.living["a"], 1);
+    types.erase(1);
+    run_for(10ms);
+    EXPECT_EQ(scripts.living["a"], 0);
+}
+
 } // namespace
 } // namespace muster::test
