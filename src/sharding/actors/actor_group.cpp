@@ -159,11 +159,16 @@ private:
         { const std::scoped_lock started{self->start_mutex_}; }
         Census::Loans loans = std::make_shared<const std::vector<RunningLoan>>();
         if (start.origin == StateOrigin::Lost) {
+            // The census owns this coroutine meanwhile, which therefore must not own the census.
+            const std::weak_ptr<ActorGroup> weak = self;
             auto census = detail::initiate<result<Census::Loans>>(
-                self->context_.node.executor(), boost::asio::use_awaitable,
-                [&self](auto done) { self->census_->take(std::move(done)); });
+                self->context_.node.executor(), boost::asio::use_awaitable, [&weak](auto done) {
+                    if (const auto group = weak.lock()) group->census_->take(std::move(done));
+                });
+            self.reset();
             const result<Census::Loans> found = co_await std::move(census);
             loans = found.value();
+            self = std::shared_ptr<ActorGroup>{weak}; // throws once the type is gone
         }
         self->with_host(start.shard, [&](ActorHost& host) { host.begin(std::move(start), *loans); });
     }

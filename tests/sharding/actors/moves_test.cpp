@@ -357,5 +357,26 @@ TEST_F(Moves, AThousandAccountsPayEachOtherThroughTwentyJoinsAndLeaves) {
     EXPECT_GT(total("sharding.keys.lent"), 20);
 }
 
+TEST_F(Moves, ATypeThatStopsDuringACensusLeavesNoCoroutine) {
+    options.count = 1;
+    form(4);
+    const auto coroutines = [&](std::size_t node) {
+        return world[node].runtime->leak_counter()->balance().coroutines;
+    };
+    const auto counts = [&](std::size_t node) {
+        return types.contains(node) && world[node].runtime->metrics().value("sharding.censuses") > 0;
+    };
+    crash(owner_of("a").value());
+    ASSERT_TRUE(world.run_until([&] { return total("sharding.censuses") > 0; }, 60s));
+    std::size_t node = 1;
+    while (!counts(node)) ++node;
+    types.erase(node);
+    world[node].daemon().shutdown();
+    ASSERT_TRUE(world.run_until([&] { return world[node].stopped.has_value(); }));
+    world[node].node.reset();
+    run_for(1s);
+    EXPECT_EQ(coroutines(node), 0U);
+}
+
 } // namespace
 } // namespace muster::test
