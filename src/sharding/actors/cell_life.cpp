@@ -91,6 +91,7 @@ void Cell::restore(KeyRecord record) {
     state.inheritance = std::move(record.inheritance);
     state.borrow = std::move(record.borrow);
     state.is_relaying = false;
+    was_used_ = true; // a lent key was in use on its holder
     state.not_before = {};
     state.attempts = 0;
     for (Letter& letter : record.letters) enqueue(std::move(letter));

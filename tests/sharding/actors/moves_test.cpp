@@ -378,5 +378,17 @@ TEST_F(Moves, ATypeThatStopsDuringACensusLeavesNoCoroutine) {
     EXPECT_EQ(coroutines(node), 0U);
 }
 
+TEST_F(Moves, TheTimeOfALoanDoesNotCountAsIdle) {
+    options.count = 1;
+    options.idle_timeout = 1s;
+    define_nap(3s);
+    form(2);
+    const auto nap = send("a", with<Do>("nap"));
+    move_away("a");
+    ASSERT_TRUE(await(nap));
+    run_for(600ms);
+    EXPECT_EQ(state_of("a"), "()");
+}
+
 } // namespace
 } // namespace muster::test
