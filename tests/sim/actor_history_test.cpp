@@ -16,7 +16,9 @@ protected:
     using Turn = ActorHistory::Turn;
 
     ActorChecker() { history.delivered(first, sender, history.next_id(), false); }
-    Id start(StartReason reason, ActorHistory::Stamp with) { return history.started({0, "k"}, "n", reason, with); }
+    Id start(StartReason reason, ActorHistory::Stamp with) {
+        return history.started({0, "k"}, "n", reason, with);
+    }
     void stop(StopReason reason) {
         history.stops(first, reason);
         history.destroyed(first);
@@ -29,9 +31,10 @@ protected:
 
     Instant now{};
     std::vector<std::string> broken;
-    ActorHistory history{{.is_graceful = true, .idle_timeout = 1s},
-                         [this] { return now; },
-                         [this](const std::string& invariant, const std::string&) { broken.push_back(invariant); }};
+    ActorHistory history{
+        {.is_graceful = true, .idle_timeout = 1s},
+        [this] { return now; },
+        [this](const std::string& invariant, const std::string&) { broken.push_back(invariant); }};
     const Id sender = history.next_id();
     const Id first = start(StartReason::New, 0);
     const ActorHistory::Stamp state = history.changed(first, 0);

@@ -28,7 +28,8 @@ TEST(SimActors, ALeaveReachesEveryStepOfALoanAndACrashACensus) {
         Fault pause{5s, Fault::Kind::Pause, {0}, {}, 100ms, 0};
         pause.after_hand_over = 0s;
         pause.step = step;
-        scenario.faults = {pause, {6s, Fault::Kind::Leave, {1, 2}, {}, {}, 0}, {11s, Fault::Kind::Crash, {3}, {}, {}, 0}};
+        scenario.faults = {
+            pause, {6s, Fault::Kind::Leave, {1, 2}, {}, {}, 0}, {11s, Fault::Kind::Crash, {3}, {}, {}, 0}};
         const Outcome outcome = run(scenario);
         EXPECT_TRUE(outcome.ok()) << step << ": " << outcome.detail;
         return outcome.trace_hash;
@@ -43,7 +44,8 @@ TEST(SimActors, ALeaveReachesEveryStepOfALoanAndACrashACensus) {
 TEST(SimActors, WithoutAResolverACutOffEntityRunsBesideItsSuccessor) {
     Scenario scenario = with_long_turns();
     scenario.fault_time = 25s;
-    scenario.faults = {{5s, Fault::Kind::Partition, {1}, {}, 15s, 0}, {6s, Fault::Kind::Down, {0, 1}, {}, {}, 0}};
+    scenario.faults = {{5s, Fault::Kind::Partition, {1}, {}, 15s, 0},
+                       {6s, Fault::Kind::Down, {0, 1}, {}, {}, 0}};
     EXPECT_EQ(run(scenario).detail, "");
     scenario.strategy = "none";
     EXPECT_EQ(run(scenario).broken, "actor-two-owners");
@@ -80,8 +82,9 @@ TEST(SimActors, NamesTheSettingThatIsOutOfRange) {
     EXPECT_EQ(subject(R"("store_delay_max_ms": 201)"), "actors.store_delay_max_ms");
     EXPECT_EQ(subject(R"("store_failed_permille": 501)"), "actors.store_failed_permille");
     EXPECT_EQ(subject(R"("save_interval_ms": 5)"), "actors.save_interval_ms");
-    EXPECT_EQ(subject("", R"("shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0}])"),
-              "faults[0].after_hand_over");
+    EXPECT_EQ(
+        subject("", R"("shards": 1, "faults": [{"kind": "crash", "nodes": [0], "after_hand_over_us": 0}])"),
+        "faults[0].after_hand_over");
 }
 
 } // namespace

@@ -15,8 +15,8 @@ constexpr std::size_t idle_turns_max = 1024;
 /// A cancelled turn has this long to unwind.
 constexpr std::chrono::seconds turn_unwind_time_max{1};
 
-/// The completion handler of a turn's coroutine. With bind_cancellation_slot(), Asio would send a cancellation
-/// through the turn's executor: it would come late, or never once the turn is abandoned.
+/// The completion handler of a turn's coroutine. With bind_cancellation_slot(), Asio would send a
+/// cancellation through the turn's executor: it would come late, or never once the turn is abandoned.
 struct TurnCompletion {
     using cancellation_slot_type = boost::asio::cancellation_slot;
     cancellation_slot_type get_cancellation_slot() const noexcept { return slot; }

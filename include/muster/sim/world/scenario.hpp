@@ -125,7 +125,7 @@ struct Scenario {
         bool restarts = false;   ///< OnFailure::Restart, which counts as a fault
         Duration idle_timeout{}; ///< ActorOptions::idle_timeout; 0: none
         bool has_store = false;
-        Duration store_delay_max{};              ///< of a call's way there, and of its way back; at most 200 ms
+        Duration store_delay_max{}; ///< of a call's way there, and of its way back; at most 200 ms
         std::uint32_t store_failed_permille = 0; ///< the chance that a call fails; at most 500
         Duration save_interval{};                ///< ActorOptions::save_interval; 0: none
         bool operator==(const ActorSettings&) const = default;

@@ -58,7 +58,8 @@ void ActorHistory::check_inheritance(const EntityState& entity, StartReason reas
     const bool may_be_dropped = known.is_dormant && !rules_.saves_on_stop && may_be_idle(known);
     const bool was_dropped = known.owner != 0 && entities_.at(known.owner).stop == StopReason::Idle;
     if (state != known.state && !may_be_dropped && !(was_dropped && !rules_.saves_on_stop))
-        report_("actor-state", name_of(entity) + " starts without its latest state, although nothing has failed");
+        report_("actor-state",
+                name_of(entity) + " starts without its latest state, although nothing has failed");
 }
 
 void ActorHistory::stops(Id id, StopReason reason) {
@@ -168,13 +169,15 @@ void ActorHistory::reminder_handled(Id reminder) { owed_reminders_.erase(reminde
 
 std::optional<std::pair<std::string, std::string>> ActorHistory::first_debt() const {
     if (const auto first = owed_reminders_.begin(); first != owed_reminders_.end())
-        return {{"actor-reminder-lost", fmt::format("{} never handled reminder {}", first->second, first->first)}};
+        return {{"actor-reminder-lost",
+                 fmt::format("{} never handled reminder {}", first->second, first->first)}};
     if (!rules_.is_graceful) return std::nullopt;
     if (const auto first = owed_tells_.begin(); first != owed_tells_.end())
         return {{"entity-lost", fmt::format("{} never received tell {}", first->second, first->first)}};
     for (const auto& [key, known] : keys_)
         if (!known.timers.empty())
-            return {{"actor-timer", fmt::format("timer {} of {} never rang", *known.timers.begin(), key.name)}};
+            return {
+                {"actor-timer", fmt::format("timer {} of {} never rang", *known.timers.begin(), key.name)}};
     return std::nullopt;
 }
 

@@ -91,7 +91,7 @@ private:
         bool is_dormant = false; ///< it has moved, and may be passivated without a call
         /// By its own call, and no message since. Further entities may start only to repeat a failed save.
         bool was_passivated = false;
-        std::set<Id> timers;     ///< that are owed
+        std::set<Id> timers; ///< that are owed
     };
     struct EntityState {
         std::pair<const Key, KeyState>* key = nullptr;
@@ -118,7 +118,7 @@ private:
     Id last_id_ = 0;
     std::map<Key, KeyState> keys_;
     std::map<Id, EntityState> entities_;
-    std::vector<Stamp> parents_{0};                      ///< by stamp
+    std::vector<Stamp> parents_{0}; ///< by stamp
     /// By sender, key, and whether it interleaves.
     std::map<std::tuple<Id, std::string, bool>, Id> last_messages_;
     std::map<Id, std::string> owed_tells_;

@@ -7,11 +7,15 @@
 namespace muster::sim {
 
 template <class Started>
-Started ActorProcess::start(const char* name, ActorKey::Type type, const std::shared_ptr<EntityStore>& store) {
+Started ActorProcess::start(const char* name, ActorKey::Type type,
+                            const std::shared_ptr<EntityStore>& store) {
     const Scenario& scenario = stage_.scenario;
     const Scenario::ActorSettings& settings = stage_.settings;
-    const auto in_ms = [](Duration time) { return std::chrono::duration_cast<std::chrono::milliseconds>(time); };
-    ActorOptions options{.name = name, .count = scenario.shards, .turn_timeout = in_ms(settings.turn_timeout)};
+    const auto in_ms = [](Duration time) {
+        return std::chrono::duration_cast<std::chrono::milliseconds>(time);
+    };
+    ActorOptions options{
+        .name = name, .count = scenario.shards, .turn_timeout = in_ms(settings.turn_timeout)};
     if (scenario.sticky_shards) options.placement = ShardPlacement::Sticky;
     if (scenario.balanced_shards) {
         options.placement = ShardPlacement::Balanced;
@@ -53,7 +57,9 @@ void ActorProcess::send(ActorKey to, Done done) {
             return;
         }
         std::function<void(result<ActorHistory::Id>)> asker =
-            [id = message.id, done = std::move(done)](const result<ActorHistory::Id>& reply) { done(id, reply); };
+            [id = message.id, done = std::move(done)](const result<ActorHistory::Id>& reply) {
+                done(id, reply);
+            };
         if (to.type() == ActorKey::Type::Front)
             fronts_.async_ask(to.text(), message, ActorStage::ask_timeout, std::move(asker));
         else if (to.type() == ActorKey::Type::Back)

@@ -10,7 +10,8 @@ namespace {
 
 ActorHistory::Rules actor_rules_of(const Scenario& scenario, const Scenario::ActorSettings& settings) {
     // A hook that is cancelled drops the waiting tells.
-    const bool fails_turns = settings.turn_timeout < Scenario::ActorSettings{}.turn_timeout || settings.restarts;
+    const bool fails_turns =
+        settings.turn_timeout < Scenario::ActorSettings{}.turn_timeout || settings.restarts;
     ActorHistory::Rules rules{.is_graceful = ShardExpectations::of(scenario).is_graceful && !fails_turns,
                               .saves_on_stop = settings.save_interval != Duration{}};
     if (settings.idle_timeout != Duration{}) rules.idle_timeout = settings.idle_timeout;
@@ -30,16 +31,17 @@ ActorStage::ActorStage(World& in, const Scenario& of)
 
 void ActorStage::note_failure(const std::string& sender, ActorKey to, const Error& why) {
     if (history.is_graceful() && settings.store_failed_permille == 0 && !is_finished)
-        world.checker().report("entity-lost",
-                               fmt::format("a message of {} to {} failed: {}", sender, to.name(), why.message()));
+        world.checker().report(
+            "entity-lost", fmt::format("a message of {} to {} failed: {}", sender, to.name(), why.message()));
 }
 
 void ActorStage::check_reply(const std::string& sender, ActorKey to, ActorHistory::Id message,
                              const result<ActorHistory::Id>& reply) {
     if (!reply) return note_failure(sender, to, reply.error());
     if (*reply != message)
-        world.checker().report("actor-reply", fmt::format("{} gets the reply of {} to message {} for message {}",
-                                                          sender, to.name(), *reply, message));
+        world.checker().report("actor-reply",
+                               fmt::format("{} gets the reply of {} to message {} for message {}", sender,
+                                           to.name(), *reply, message));
 }
 
 } // namespace muster::sim

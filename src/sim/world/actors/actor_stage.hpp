@@ -21,7 +21,8 @@ struct ActorKey {
     /// Within its type.
     std::string text() const { return std::to_string(index()); }
     std::string name() const {
-        return type() == Type::Singleton ? "the singleton" : (type() == Type::Front ? "front " : "back ") + text();
+        return type() == Type::Singleton ? "the singleton"
+                                         : (type() == Type::Front ? "front " : "back ") + text();
     }
 
     std::size_t number = 0;

@@ -92,7 +92,8 @@ private:
                snapshot.self_status() == MemberStatus::Up;
     }
 
-    /// A cluster that was bootstrapped later has claimed keys, and then stopped (guide/persistence.md, Fencing).
+    /// A cluster that was bootstrapped later has claimed keys, and then stopped (guide/persistence.md,
+    /// Fencing).
     bool is_fenced_for_good() {
         return stage_.settings.has_store && std::ranges::any_of(running(), [this](const Process& process) {
                    return clusters_.of(process->node()) < latest_cluster_;
@@ -157,13 +158,15 @@ private:
         for (const Process& process : running())
             for (ActorKey to; to.number < ActorKey::count; ++to.number) {
                 ++round->waiting;
-                process->send<actors::Count>(to, [this, round, to, asker = process->name()](
-                                                     ActorHistory::Id id, const result<ActorHistory::Id>& reply) {
-                    --round->waiting;
-                    stage_.check_reply(asker, to, id, reply);
-                    if (!reply && round->failure.empty())
-                        round->failure = fmt::format("{} asks {}: {}", asker, to.name(), reply.error().message());
-                });
+                process->send<actors::Count>(
+                    to, [this, round, to, asker = process->name()](ActorHistory::Id id,
+                                                                   const result<ActorHistory::Id>& reply) {
+                        --round->waiting;
+                        stage_.check_reply(asker, to, id, reply);
+                        if (!reply && round->failure.empty())
+                            round->failure =
+                                fmt::format("{} asks {}: {}", asker, to.name(), reply.error().message());
+                    });
             }
         if (!world_.run_until([&] { return round->waiting == 0; }, ActorStage::ask_timeout + 1s))
             return "an ask is still pending after its timeout";

@@ -155,7 +155,9 @@ void ObservedActor::on(Tick /*message*/) {
 
 // --- what turns do
 
-ActorKey ObservedActor::any_key(Type type) { return ActorKey::of(type, stage_.random.below(ActorKey::per_type)); }
+ActorKey ObservedActor::any_key(Type type) {
+    return ActorKey::of(type, stage_.random.below(ActorKey::per_type));
+}
 
 /// A key has one partner of each type, and is theirs in turn.
 ActorKey ObservedActor::partner() {

@@ -18,7 +18,8 @@ public:
         for (const Member& member : snapshot.members())
             if (const auto seen = members_.find(member.unique_address()); seen != members_.end())
                 known->second = seen->second;
-        for (const Member& member : snapshot.members()) members_.emplace(member.unique_address(), known->second);
+        for (const Member& member : snapshot.members())
+            members_.emplace(member.unique_address(), known->second);
         return known->second;
     }
     bool has_traced(const World::Node& node) const { return processes_.contains({node.index, node.lives}); }

@@ -42,7 +42,9 @@ bool has_quick_hand_overs(const Scenario& s) {
 /// The field that is wrong, and the advice.
 std::optional<std::pair<const char*, const char*>> wrong_actor_setting(const Scenario& s,
                                                                        const Scenario::ActorSettings& a) {
-    const auto is_within = [](Duration time, Duration low, Duration high) { return time >= low && time <= high; };
+    const auto is_within = [](Duration time, Duration low, Duration high) {
+        return time >= low && time <= high;
+    };
     if (s.shards == 0) return {{"actors", "it needs shards"}};
     if (s.failing_begins_permille != 0) return {{"failing_begins_permille", "remove it or actors"}};
     if (!is_within(a.turn_max, 0s, 3s)) return {{"actors.turn_max_ms", "use 0 to 3000"}};

@@ -251,7 +251,7 @@ private:
     Random random_;
     /// By leaver, the hosts that stayed when its leave began.
     std::map<ShardHistory::Process, std::set<ShardHistory::Process>> heirs_;
-    std::map<std::size_t, SimulatedHost*> hosts_;     ///< of the running processes, by node
+    std::map<std::size_t, SimulatedHost*> hosts_;   ///< of the running processes, by node
     std::map<std::size_t, ShardHistory> histories_; ///< by cluster
     ClusterTrace clusters_;
     std::set<ShardHistory::Process> leaving_;
