@@ -173,8 +173,8 @@ subdir('cmake')
 if with_tools
   subdir('tools')
 endif
-if not meson.is_subproject()
-  subdir('examples/bank')
+if toml.found() and with_store and not meson.is_subproject()
+  subdir('examples/game')
 endif
 if get_option('examples')
   subdir('examples')

@@ -12,7 +12,7 @@ import tempfile
 import threading
 import time
 
-import demo_bank
+import demo_game
 import muster_process as mp
 
 BOLD, DIM, GREEN, YELLOW, RED, PLAIN = (
@@ -166,9 +166,10 @@ class Demo:
     def run(self):
         for step in (self.start, self.joins, self.tells, self.kill, self.leave, self.finish):
             step()
-        if self.options.bank:
-            self.screen.title("A bank of a million accounts stays available during a rolling restart")
-            demo_bank.rolling_restart(self.options.bank, pathlib.Path(self.log_dir), self.screen.step)
+        if self.options.game:
+            self.screen.title("A game keeps its state when a host is killed")
+            game = [self.options.game, "--backend", self.options.backend]
+            demo_game.kill_a_host(game, pathlib.Path(self.log_dir), self.screen.step)
         shutil.rmtree(self.log_dir, ignore_errors=True)  # kept when a step failed
         print(f"\n{GREEN}{BOLD}The demo completed every step{PLAIN} in {time.monotonic() - self.screen.began:.1f} s.")
 
@@ -176,7 +177,7 @@ class Demo:
 def main():
     parser = argparse.ArgumentParser(prog="src/tools/demo", description=__doc__)
     parser.add_argument("--node", required=True, help=argparse.SUPPRESS)
-    parser.add_argument("--bank", help=argparse.SUPPRESS)
+    parser.add_argument("--game", help=argparse.SUPPRESS)
     parser.add_argument("--nodes", type=int, default=5, help="number of processes, 4 to 20 (default 5)")
     parser.add_argument("--backend", choices=("auto", "uring", "epoll"), default="auto")
     parser.add_argument("--tells", type=int, default=10_000, help="tells per pair (default 10000)")

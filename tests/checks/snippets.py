@@ -7,6 +7,9 @@
 
 A block that begins with #include, struct, class or template stands at file scope. Any other is the body of a coroutine that has a
 node, another node, its Runtime, a configuration and an address.
+
+A block that defines an Actor gets its page's namespace, unless it specialises a template. It may end with statements, which begin
+with an `auto` variable after an empty line.
 """
 import pathlib
 import re
@@ -24,6 +27,7 @@ HEAD = '''\
 #include <muster/management/server.hpp>
 #include <muster/muster.hpp>
 #include <muster/node/typed.hpp>
+#include <muster/sharding/actors.hpp>
 #include <muster/sharding/typed.hpp>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/recorder.hpp>
@@ -39,6 +43,19 @@ boost::asio::awaitable<void> {name}(muster::ClusterRemoteAdapter& node, muster::
 }}
 '''
 BLOCK = re.compile(r'^```cpp\n(.*?)^```$', re.MULTILINE | re.DOTALL)
+STATEMENTS = re.compile(r'(?<=\n\n)(?:const )?auto \w+ = ')
+INCLUDE = re.compile(r'^#include .*$', re.MULTILINE)
+
+
+def with_actors(body, name, line, file):
+    split = STATEMENTS.search(body)
+    declarations = body[:split.start()] if split else body
+    text = f'#line {line} "{file}"\n{INCLUDE.sub("", declarations)}'
+    if split:
+        text += FUNCTION.format(name=name, line=line + declarations.count('\n'), file=file, body=body[split.start():])
+    if not re.search(r'BOOST_CLASS_VERSION|^template <>', body, re.MULTILINE):
+        text = 'namespace ' + re.sub(r'\W', '_', file) + ' {\n' + text + '}\n'
+    return '\n'.join([*INCLUDE.findall(declarations), text])
 
 
 def made_of(pages):
@@ -48,9 +65,10 @@ def made_of(pages):
         for match in BLOCK.finditer(text):
             count += 1
             line = text.count('\n', 0, match.start(1)) + 1
-            body = match[1]
-            if re.match(r'(?:#include|struct|class|template)\b', body):
-                body = body.replace('int main(', f'int main_{count}(')  # several pages show a whole program
+            body = match[1].replace('int main(', f'int main_{count}(')  # several pages show a whole program
+            if 'muster::Actor<' in body:
+                parts.append(with_actors(body, f'block_{count}', line, file))
+            elif re.match(r'(?:#include|struct|class|template)\b', body):
                 parts.append(f'#line {line} "{file}"\n{body}')
             else:
                 parts.append(FUNCTION.format(name=f'block_{count}', line=line, file=file, body=body))
@@ -61,6 +79,8 @@ def self_test():
     text, count = made_of({'a': 'x\n```cpp\nstruct A {};\n```\n```scala\nno\n```\n```cpp\nnode.leave();\n```\n'})
     good = [count == 2, '#line 3 "a"\nstruct A {};' in text, '#line 9 "a"\nnode.leave();' in text, '\nno\n' not in text]
     good.append('block_1' not in made_of({'a': '```cpp\n#include <map>\nint main() {}\n```\n'})[0])
+    text, _ = made_of({'a': '```cpp\n#include <map>\nstruct A : muster::Actor<A> {};\n\nauto a = start(node);\n```\n'})
+    good += ['#include <map>\nnamespace a {\n#line 2 "a"\n\nstruct A' in text, '#line 5 "a"\nauto a = start(node);\n    co_return' in text]
     print(f'{sum(good)} passed, {len(good) - sum(good)} failed')
     return 0 if all(good) else 1
 

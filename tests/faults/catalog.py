@@ -17,18 +17,19 @@ WAITING_MIB = 64
 # tells), the receive window, and an allowance for I/O buffers, the allocator and the load program.
 FLOOD_MIB = 3 * ASSOCIATION_MIB + WINDOW_MIB + 32
 
-Scenario = collections.namedtuple("Scenario", "name run short idle workers")
+Scenario = collections.namedtuple("Scenario", "name run short idle workers tls")
 SCENARIOS = []
 
 
-def scenario(*short, idle=False, workers=False):
+def scenario(*short, idle=False, workers=False, tls=True):
     """Registers a function of a Cluster. `short` names its variants in the short set: "plain", "tls", "workers".
 
     An `idle` scenario mostly waits, in namespaces of its own, and so runs side by side with other such scenarios.
     With `workers`, or that variant, the scenario also holds when the application runs on workers.
+    Without `tls` the long set has no variant with TLS.
     """
     def register(function):
-        SCENARIOS.append(Scenario(function.__name__, function, short, idle, workers or "workers" in short))
+        SCENARIOS.append(Scenario(function.__name__, function, short, idle, workers or "workers" in short, tls))
         return function
 
     return register

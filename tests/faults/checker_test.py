@@ -4,6 +4,7 @@
 
 import sys
 
+import actor_checker
 import checker
 import entity_checker
 
@@ -14,6 +15,23 @@ ALARM = {"event": "UnreachableMember", "address": "a"}
 
 def received(*ranges, **changes):
     return {"ranges": ranges, "count": sum(end - begin for begin, end in ranges), "digest": 7, **changes}
+
+
+def journal(text):
+    """Records with spaces between their fields, and commas between each other."""
+    return actor_checker.parse(text.replace(", ", "\n").replace(" ", "\t") + "\n")
+
+
+def turns(text, late_max=None):
+    return actor_checker.one_turn_at_a_time(journal(f"start 0 k new 1, begin 0 k 1 1, {text}"), late_max)
+
+
+def writes(text):
+    return actor_checker.no_fenced_write(journal(f"claim 0 k a, claimed 0 k a, claim 1 k b, {text}"))
+
+
+def room(text):
+    return actor_checker.rooms_end(journal(f"scored 0 k 2, played 3 k 1 2{text}"))
 
 
 def moved(**changes):
@@ -66,6 +84,28 @@ CASES = [
     ("silent loss of state", entity_checker.state_is_kept(moved(remembered=0), may_lose=True), "remembers 0 of 4"),
     ("lost in a move", entity_checker.delivery(moved(ranges={"0": [(5, 10)]})), "1 of 10 tells lost"),
     ("doubled in a takeover", entity_checker.delivery(moved(ranges={"0": [(3, 10)]}), may_lose=True), "duplicated"),
+    ("failure", actor_checker.nothing_fails(journal("failed 3 k timeout, start 0 k lost")), "timeout", "starts as lost"),
+    ("exact balances", actor_checker.exact_balances(journal("paid 3 a b 5"), {"a": -5, "b": 5})),
+    ("lost credit", actor_checker.exact_balances(journal("paid 3 a b 5"), {"a": -5, "b": 0}), "sum is -5", "b has 0"),
+    ("turns in order", turns("end 0 k 1 1, start 1 k moved 1, begin 1 k 2 1")),
+    ("crash in a turn", turns("start 1 k lost 1, begin 1 k 2 1")),
+    ("two turns", turns("begin 0 k 2 1"), "during the turn"),
+    ("move in a turn", turns("start 1 k moved 1"), "middle of a turn"),
+    ("repeated item", turns("end 0 k 1 1, begin 0 k 1 1"), "item 1 after 1"),
+    ("two entities", turns("start 1 k lost 1, end 0 k 1 1"), "after a successor"),
+    ("frozen before a record", turns("start 1 k lost 1, end 0 k 1 1", {0: 1})),
+    ("goes on after a freeze", turns("start 1 k lost 1, end 0 k 1 1, begin 0 k 2 1", {0: 1}), "after a successor"),
+    ("kept items", actor_checker.items_are_kept(journal("acknowledged 3 k 2"), {"k": [1, 2]})),
+    ("lost item", actor_checker.items_are_kept(journal("acknowledged 3 k 2"), {"k": [1]}), "lost the acknowledged item 2"),
+    ("doubled item", actor_checker.items_are_kept([], {"k": [1, 1]}), "twice"),
+    ("write beside a claim", writes("write 0 k a 1, claimed 1 k b, written 0 k a 1, write 1 k b 2, written 1 k b 2")),
+    ("refused write", writes("claimed 1 k b, write 0 k a 1, fenced 0 k a 1")),
+    ("fenced write", writes("claimed 1 k b, write 0 k a 1, written 0 k a 1"), "after its successor's claim"),
+    ("changed row", actor_checker.rows_are_unchanged({"a": 1, "b": 1}, {"a": 1, "b": 2}), "row of b"),
+    ("room ends", room(", ended 0 k 1 1 2")),
+    ("endless room", room(""), "ended 0 times"),
+    ("lost point", room(", ended 0 k 0 0 2"), "0 of 1 points"),
+    ("lost field", room(", ended 0 k 1 0 2"), "bonus of 0"),
 ]
 
 

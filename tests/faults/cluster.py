@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The nodes, network and streams of one run of a scenario."""
 
+import contextlib
 import itertools
 import json
 import time
@@ -27,6 +28,7 @@ class Cluster:
         self.nodes = []  # every process that was started
         self.streams = []
         self.facts = {}  # printed with the result
+        self.cleanup = contextlib.ExitStack()  # closed after the nodes
 
     def pick(self, short, long):
         return long if self.options.long else short
@@ -143,5 +145,6 @@ class Cluster:
     def close(self):
         for node in self.nodes:
             node.close()
+        self.cleanup.close()
         if self.network:
             self.network.close()

@@ -33,10 +33,10 @@ class LoadNode(mp.Node):
         self.alarms_since = 0
         self.idle_memory_mib = 0
 
-    def call(self, command, **arguments):
+    def call(self, command, wait=30, **arguments):
         mark = self.mark()
         self.send(f"{command} {json.dumps(arguments)}")
-        answer = self.wait_event(command, since=mark)
+        answer = self.wait_event(command, timeout=wait, since=mark)
         assert "error" not in answer, f"{self.name}: {command}: {answer['error']}"
         return answer
 

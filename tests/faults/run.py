@@ -22,13 +22,13 @@ import time
 import traceback
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "src" / "tools"), str(ROOT / "tests" / "processes"), str(ROOT / "tests" / "compat")]
+sys.path[1:1] = [str(ROOT / "src" / "tools"), *(str(ROOT / "tests" / folder) for folder in ("processes", "compat", "store"))]
 sys.dont_write_bytecode = True
 from catalog import SCENARIOS  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from machine import NotRun, uring_unavailable  # noqa: E402
 from scenarios import bootstrap, credentials, departures, links, outages, overload, partitions  # noqa: E402, F401
-from scenarios import bank, entities, resets, upgrade  # noqa: E402, F401
+from scenarios import actors, entities, game, resets, stored_actors, upgrade  # noqa: E402, F401
 
 SIDE_BY_SIDE_MAX = 12
 WORKERS = 4  # of the variant "workers"
@@ -71,9 +71,9 @@ def all_cases(options):
     """Maps the name of each case to its scenario, whether it uses TLS, and its number of workers."""
     cases = {}
     for scenario in SCENARIOS:
-        if options.workers and not scenario.workers:
+        if (options.workers and not scenario.workers) or (options.tls and not scenario.tls):
             continue
-        long_variants = ("plain", "tls", "workers") if scenario.workers else ("plain", "tls")
+        long_variants = ["plain", *["tls"] * scenario.tls, *["workers"] * scenario.workers]
         for variant in long_variants if options.long else scenario.short:
             tls = options.tls or variant == "tls"
             workers = options.workers or (WORKERS if variant == "workers" else 0)

@@ -43,10 +43,15 @@ stage_manual() {
     sed -n '/^## Run three nodes/,/^## /s/^    //p' "$page" >>"$out/commands"
     check "the guide's service runs" "$logs/service" env -C "$out" timeout 300 bash -e commands || return
     # shellcheck disable=SC2016 # an awk program
-    check "the guide's service keeps its counts while a node leaves" "$logs/service.counts" awk '
+    check "the guide's service keeps its counts through a leave and kill -9" "$logs/service.counts" awk '
         { print }
-        $2 ~ /^[0-9]+$/ { if ($2 <= count[$1]) lost = 1; count[$1] = $2 }
-        END { exit lost || count["apple:"] < 6 || count["pear:"] < 6 || count["plum:"] < 6 }' "$out/words3.log"
+        $1 == "joined" { lives++ }
+        $2 ~ /^[0-9]+$/ { if ($2 <= count[$1]) lost = 1; count[$1] = $2; counted[$1, lives] = 1 }
+        END {
+            for (life = 1; life <= 2; life++)
+                if (!counted["apple:", life] || !counted["pear:", life] || !counted["plum:", life]) lost = 1
+            exit lost
+        }' "$out/words3.log"
 }
 
 stage_compat() {
