@@ -28,7 +28,8 @@ def exact_balances(records, balances):
         to, cents = record.values
         expected[record.key] -= int(cents)
         expected[to] += int(cents)
-    violations = [f"{key} has {cents} instead of {expected[key]}" for key, cents in balances.items() if cents != expected[key]]
+    violations = [f"{key} has {cents} instead of {expected[key]}"
+                  for key, cents in balances.items() if cents != expected[key]]
     return [f"the sum is {sum(balances.values())} instead of 0"] * (sum(balances.values()) != 0) + violations
 
 
@@ -64,7 +65,8 @@ def one_turn_at_a_time(records, late_max=None):
 
 def items_are_kept(records, lists, events=("acknowledged",)):
     """`lists` has the final items of each key. They include those of these events, once and in each sender's order."""
-    violations = [f"{key} has items twice or out of order" for key, items in lists.items() if items != sorted(set(items))]
+    violations = [f"{key} has items twice or out of order"
+                  for key, items in lists.items() if items != sorted(set(items))]
     kept = {key: set(items) for key, items in lists.items()}
     return violations + [f"{r.key} has lost the {r.event} item {r.values[0]}"
                          for r in of(records, *events) if int(r.values[0]) not in kept[r.key]]
@@ -88,7 +90,7 @@ def no_fenced_write(records):
         elif record.event == "write" and owner in replaced:
             doomed.add((owner, record.values[1]))
         elif record.event == "written" and (owner, record.values[1]) in doomed:
-            violations.append(f"process {record.process} wrote version {record.values[1]} of {record.key} after its successor's claim")
+            violations.append(f"process {record.process} wrote {record.key} after its successor's claim")
     return violations
 
 

@@ -71,7 +71,8 @@ class Sqlite:
             node.signal(signal.SIGCONT)
             return False
 
-        wait_until(f"{node.name} is frozen {'with' if with_lock else 'without'} the write lock", is_caught, interval=0.01)
+        wait_until(f"{node.name} is frozen {'with' if with_lock else 'without'} the write lock",
+                   is_caught, interval=0.01)
 
 
 class Postgres:
@@ -85,8 +86,8 @@ class Postgres:
                          f"&user={postgres_server.USER}")
 
     def rows(self):
-        lines = self.server.sql("SELECT convert_from(key, 'UTF8'), version, md5(state) FROM muster_entities").splitlines()
-        return {key: rest for key, *rest in (line.split("|") for line in lines)}
+        text = self.server.sql("SELECT convert_from(key, 'UTF8'), version, md5(state) FROM muster_entities")
+        return {key: rest for key, *rest in (line.split("|") for line in text.splitlines())}
 
     @staticmethod
     def freeze(node):

@@ -22,7 +22,8 @@ import time
 import traceback
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "src" / "tools"), *(str(ROOT / "tests" / folder) for folder in ("processes", "compat", "store"))]
+sys.path[1:1] = [str(ROOT / "src" / "tools"),
+                 *(str(ROOT / "tests" / folder) for folder in ("processes", "compat", "store"))]
 sys.dont_write_bytecode = True
 from catalog import SCENARIOS  # noqa: E402
 from cluster import Cluster  # noqa: E402

@@ -39,14 +39,14 @@ class StoredLists(ActorCluster):
         """Kills all nodes under load, so the lists that it checks come from the database."""
         self.restart_all()
         self.count("acknowledged", "failed", "held", "fenced")
-        self.check(rules.items_are_kept, {key: items for group in GROUPS for key, items in self.read(group, KEYS).items()})
+        self.check(rules.items_are_kept, {**self.read("busy", KEYS), **self.read("quiet", KEYS)})
         self.check(rules.no_fenced_write)
         self.check(rules.one_turn_at_a_time, {frozen.number: max(self.c.workers, 1)} if frozen else {})
 
     def write_late(self, fault, repair):
         """A host's saves are held back after its lease check. They go out once successors have claimed its keys.
 
-        Meanwhile the successors write the busy keys. They only read the quiet ones, whose rows therefore must not change.
+        Meanwhile the successors write the busy keys. They only read the quiet ones, whose rows must not change.
         Returns that host, and the violations of the rows.
         """
         victim = self.busiest_host("quiet")
