@@ -24,6 +24,7 @@ executable('actor_workloads', files('actor_workloads.cpp'), dependencies: [muste
 executable('local_tells', files('local_tells.cpp'), dependencies: [muster_dep, fmt])
 # Sharded entities, also through the installed headers: the cost of a tell, and of moves and failovers.
 executable('entity_tells', files('entity_tells.cpp'), dependencies: [muster_dep, fmt])
+executable('entity_costs', files('entity_costs.cpp', 'allocations.cpp'), dependencies: [muster_dep, fmt])
 executable('entity_moves', files('entity_moves.cpp'), dependencies: [muster_dep, fmt])
 # Durable updates on the PostgreSQL that bench/run starts: one line of JSON.
 executable('store_writes', files('store_writes.cpp'), dependencies: [muster_store_dep, store_dependencies, fmt])

@@ -37,7 +37,7 @@ namespace detail {
 template <class T>
 Encodable encodable(const T& value) noexcept {
     return {&value, [](const void* erased, wire::PayloadSink& sink) -> result<void> {
-                return Serializer<T>::encode(*static_cast<const T*>(erased), sink);
+                return wire::detail::encode_with_serializer(*static_cast<const T*>(erased), sink);
             }};
 }
 
@@ -94,7 +94,7 @@ private:
             return {};
         } else {
             Reply reply{};
-            auto decoded = Serializer<Reply>::decode(reply, answer->payload.bytes());
+            auto decoded = wire::detail::decode_with_serializer(reply, answer->payload.bytes());
             if (!decoded) return ActorRequest::bad_reply(type_, key_, std::move(decoded).error());
             return reply;
         }
@@ -134,7 +134,8 @@ inline constexpr bool is_awaited =
 /// Sends to the entities of the type `Self`. Copyable; any thread. Once the Actors are destroyed, all
 /// functions fail with Errc::closed. Errors name the type and the key.
 ///
-/// The messages of one node to one key keep their order, except that an interleaving one may overtake.
+/// The messages of one node to one key keep their order, the interleaving ones and the others each among
+/// themselves.
 template <class Self>
 class ActorsRef {
 public:
