@@ -26,7 +26,7 @@ constexpr int match_is_over = 410; // an application error
 struct Profile {
     long points = 0;
     std::map<long, long> history; // the points of the latest rooms
-    void serialize(auto& archive, unsigned) { archive & points & history; }
+    void serialize(auto& archive, unsigned) { archive& points& history; }
 };
 struct GetProfile {
     static constexpr auto manifest = "get-profile";
@@ -36,7 +36,7 @@ struct Award {
     static constexpr auto manifest = "award";
     long room = 0;
     long points = 0;
-    void serialize(auto& archive, unsigned) { archive & room & points; }
+    void serialize(auto& archive, unsigned) { archive& room& points; }
 };
 
 struct Player : muster::Actor<Player, GetProfile, Award> {
@@ -57,13 +57,13 @@ struct Player : muster::Actor<Player, GetProfile, Award> {
 struct Join {
     static constexpr auto manifest = "join";
     std::string player;
-    void serialize(auto& archive, unsigned) { archive & player; }
+    void serialize(auto& archive, unsigned) { archive& player; }
 };
 struct Run {
     static constexpr auto manifest = "run";
     std::string player;
     int speed = 0;
-    void serialize(auto& archive, unsigned) { archive & player & speed; }
+    void serialize(auto& archive, unsigned) { archive& player& speed; }
 };
 struct Tick {
     static constexpr auto manifest = "tick";
@@ -74,12 +74,12 @@ struct End {
 struct Runner {
     int speed = 0;
     long distance = 0;
-    void serialize(auto& archive, unsigned) { archive & speed & distance; }
+    void serialize(auto& archive, unsigned) { archive& speed& distance; }
 };
 struct Match {
     std::map<std::string, Runner> runners;
     int ticks_left = ticks_per_match;
-    void serialize(auto& archive, unsigned) { archive & runners & ticks_left; }
+    void serialize(auto& archive, unsigned) { archive& runners& ticks_left; }
 };
 
 struct Room : muster::Actor<Room, Join, Run, Tick, End> {
@@ -144,7 +144,8 @@ int run_host(muster::config::Service& service) {
     auto& node = service.node();
     const auto store = muster::open_entity_store(service.config().entity_store).value();
     const auto players =
-        muster::Actors<Player>::start(node, {.name = "players", .idle_timeout = 1min, .store = store}).value();
+        muster::Actors<Player>::start(node, {.name = "players", .idle_timeout = 1min, .store = store})
+            .value();
     const auto rooms = muster::Actors<Room>::start(
                            node, {.name = "rooms", .idle_timeout = 10s, .store = store, .save_interval = 1s})
                            .value();
@@ -168,7 +169,8 @@ struct Bot {
     }
 
     void print(std::string_view event, const std::string& fields) const {
-        std::cout << R"({"event":")" << event << R"(","player":")" << name << "\"," << fields << '}' << std::endl;
+        std::cout << R"({"event":")" << event << R"(","player":")" << name << "\"," << fields << '}'
+                  << std::endl;
     }
 
     awaitable<muster::result<void>> play_match() const {
@@ -208,12 +210,14 @@ int run_gateway(muster::config::Service& service, int bots) {
     auto& node = service.node();
     const auto players = muster::Actors<Player>::start_proxy(node, {.name = "players"}).value();
     const auto rooms = muster::Actors<Room>::start_proxy(node, {.name = "rooms"}).value();
-    const auto matchmaker = muster::SingletonActor<Matchmaker>::start_proxy(node, {.name = "matchmaker"}).value();
+    const auto matchmaker =
+        muster::SingletonActor<Matchmaker>::start_proxy(node, {.name = "matchmaker"}).value();
     node.on_member_up([&] {
         for (int i = 0; i < bots; ++i)
-            boost::asio::co_spawn(service.runtime().executor(),
-                                  Bot::play({"bot-" + std::to_string(i), players, rooms, matchmaker}),
-                                  boost::asio::detached);
+            boost::asio::co_spawn(
+                service.runtime().executor(),
+                Bot::play({"bot-" + std::to_string(i), players.ref(), rooms.ref(), matchmaker.ref()}),
+                boost::asio::detached);
     });
     return service.run();
 }
@@ -224,8 +228,9 @@ int main(int argc, char** argv) {
     namespace config = muster::config;
     int bots = 0;
     config::Program program{.defaults = {{"cluster", "game"}}};
-    program.settings.add("bots", config::integer(bots, 0, 100'000),
-                         "Runs a gateway with this many bots. With 0 the node is a host, and needs --entity-store.");
+    program.settings.add(
+        "bots", config::integer(bots, 0, 100'000),
+        "Runs a gateway with this many bots. With 0 the node is a host, and needs --entity-store.");
     auto service = config::Service::start_or_exit(config::load_or_exit(argc, argv, program));
     try {
         return bots > 0 ? game::run_gateway(service, bots) : game::run_host(service);

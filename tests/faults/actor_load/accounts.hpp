@@ -10,13 +10,13 @@ struct Pay {
     static constexpr auto manifest = "pay";
     std::string to;
     long cents = 0;
-    void serialize(auto& archive, unsigned) { archive & to & cents; }
+    void serialize(auto& archive, unsigned) { archive& to& cents; }
 };
 struct Credit {
     static constexpr auto manifest = "credit";
     static constexpr bool interleaves = true;
     long cents = 0;
-    void serialize(auto& archive, unsigned) { archive & cents; }
+    void serialize(auto& archive, unsigned) { archive& cents; }
 };
 struct Balance {
     static constexpr auto manifest = "balance";

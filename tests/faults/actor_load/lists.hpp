@@ -9,7 +9,7 @@ namespace actor_load {
 struct Append {
     static constexpr auto manifest = "append";
     std::uint64_t item = 0;
-    void serialize(auto& archive, unsigned) { archive & item; }
+    void serialize(auto& archive, unsigned) { archive& item; }
 };
 struct Items {
     static constexpr auto manifest = "items";
@@ -39,7 +39,9 @@ struct List : muster::Actor<List, Append, Items> {
 /// Sends two tells and an ask at a time. A process's items rise, and exceed those of earlier processes.
 inline awaitable<void> append(Client client, muster::ActorsRef<List> lists) {
     static std::atomic<std::uint64_t> count{0};
-    const auto next = [&] { return Append{client.journal.process() * std::uint64_t{1'000'000'000} + ++count}; };
+    const auto next = [&] {
+        return Append{client.journal.process() * std::uint64_t{1'000'000'000} + ++count};
+    };
     const std::string key = client.key(client.number);
     while (client.goes_on) {
         for (int i = 0; i < 2; ++i) {

@@ -59,12 +59,15 @@ Workload start(muster::ClusterDaemonHandle& node, const Options& options, muster
                awaitable<void> (*send)(Client, muster::ActorsRef<Self>), Arguments... arguments) {
     using Actors = muster::Actors<Self>;
     const auto actors = std::make_shared<Actors>(
-        (options.is_client ? Actors::start_proxy(node, type) : Actors::start(node, type, arguments...)).value());
-    Workload workload{{actors, &actors->group()}, [=](Client client) { return send(std::move(client), *actors); }};
+        (options.is_client ? Actors::start_proxy(node, type) : Actors::start(node, type, arguments...))
+            .value());
+    Workload workload{{actors, &actors->group()},
+                      [=](Client client) { return send(std::move(client), actors->ref()); }};
     if constexpr (!std::is_void_v<Query>) {
         workload.read = [actors](const std::string& key) {
             const Query query;
-            return json::value_from(actors->async_ask(key, query, patience, boost::asio::use_future).get().value());
+            return json::value_from(
+                actors->async_ask(key, query, patience, boost::asio::use_future).get().value());
         };
     }
     return workload;
@@ -93,7 +96,8 @@ public:
     void run(const std::string& line) {
         const std::string command = line.substr(0, line.find(' '));
         try {
-            print(command, execute(command, command == line ? json::value{} : json::parse(line.substr(command.size()))));
+            print(command, execute(command, command == line ? json::value{}
+                                                            : json::parse(line.substr(command.size()))));
         } catch (const std::exception& error) {
             print(command, {{"error", error.what()}});
         }
@@ -157,7 +161,8 @@ int main(int argc, char** argv) {
     program.settings.add("type", config::choice(options.type, {"accounts", "lists", "rooms-1", "rooms-2"}),
                          "The entities.");
     program.settings.add("journal", config::text(options.journal, "FILE"), "Receives the records.");
-    program.settings.add("process", config::integer(options.process), "This process's number in the records.");
+    program.settings.add("process", config::integer(options.process),
+                         "This process's number in the records.");
     program.settings.add("client", config::boolean(options.is_client), "Runs a proxy.");
     program.settings.add("no-fence", config::negated(options.fences), "Gives all owners the same fence.");
     auto service = config::Service::start_or_exit(config::load_or_exit(argc, argv, program));

@@ -9,7 +9,7 @@ namespace actor_load {
 struct Open {
     static constexpr auto manifest = "open";
     unsigned ticks = 0;
-    void serialize(auto& archive, unsigned) { archive & ticks; }
+    void serialize(auto& archive, unsigned) { archive& ticks; }
 };
 struct Tick {
     static constexpr auto manifest = "tick";
@@ -22,8 +22,8 @@ struct Score {
     long points = 0;
     long bonus = 0;
     void serialize(auto& archive, unsigned version) {
-        archive & points;
-        if (release == 2 && version >= 1) archive & bonus;
+        archive& points;
+        if (release == 2 && version >= 1) archive& bonus;
     }
 };
 template <int release>
@@ -32,8 +32,8 @@ struct Match {
     long points = 0;
     long bonus = 0;
     void serialize(auto& archive, unsigned version) {
-        archive & ticks_left & points;
-        if (release == 2 && version >= 1) archive & bonus;
+        archive& ticks_left& points;
+        if (release == 2 && version >= 1) archive& bonus;
     }
 };
 

@@ -138,7 +138,7 @@ def sqlite_refuses_the_writes_of_a_host_that_is_cut_off(c):
     partition(c, Sqlite)
 
 
-@scenario(tls=False)
+@scenario("plain", tls=False)
 def postgres_refuses_the_writes_of_a_host_that_is_cut_off(c):
     partition(c, Postgres)
 
