@@ -69,8 +69,8 @@ public:
     void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override {
         queue_->push(store::clear_reminder(std::move(claim), std::move(name), sequence, std::move(done)));
     }
-    void reminders_of(KeyClaim claim, Done<std::vector<StoredReminder>> done) override {
-        queue_->push(store::reminders_of(std::move(claim), std::move(done)));
+    void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) override {
+        queue_->push(store::reminders_of(std::move(claim), due_by, std::move(done)));
     }
     void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
                   std::size_t count_max, Done<std::vector<std::string>> done) override {

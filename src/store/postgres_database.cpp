@@ -50,8 +50,7 @@ public:
         const BatchArrays arrays = encode_batch(batch);
         const std::array<PostgresConnection::Parameter, 2> parameters{
             {{bigint_array_oid, arrays.numbers}, {bytea_array_oid, arrays.texts}}};
-        const QueryResult reply =
-            connection_.query("CALL muster_apply_1($1, $2, NULL, NULL, NULL)", parameters, stop);
+        const QueryResult reply = connection_.query(postgres_apply, parameters, stop);
         if (reply.has_failed()) return statement_failure(reply, stop);
         const std::size_t calls = read_big_endian(reply.column(0).value_or(""));
         if (const auto problem = reply.column(2);

@@ -6,7 +6,7 @@ namespace muster::store {
 
 /// One query, and so one transaction. Of the nodes that send it together, all but one fail without effect.
 ///
-/// Keys lead the primary keys, and muster_reminders_due is partial. Each statement of the procedure can
+/// Keys lead the primary keys, and the other indexes are partial. Each statement of the procedure can
 /// therefore use only the index that is meant for it, whatever the statistics say.
 ///
 /// The procedure runs a batch, and commits before it replies. The server never waits for the client while
@@ -54,6 +54,8 @@ CREATE TABLE muster_reminders (
 );
 CREATE INDEX muster_reminders_due ON muster_reminders (cluster, data_center, type, wake_at)
     WHERE wake_at IS NOT NULL;
+CREATE INDEX muster_reminders_of_key ON muster_reminders (key, type, data_center, cluster, due)
+    WHERE due IS NOT NULL;
 
 -- Each call has 4 numbers and 7 texts. `calls` returns how many were committed. If `failure` is set,
 -- nothing was committed, and `calls` is the index of the call that failed.
@@ -62,7 +64,8 @@ CREATE PROCEDURE muster_apply_1(numbers bigint[], texts bytea[], INOUT calls big
 LANGUAGE plpgsql AS $$
 DECLARE
     c_kind bigint; c_number bigint; c_time bigint; c_retry_at bigint;
-    c_cluster bytea; c_data_center bytea; c_type bytea; c_key bytea; c_fence bytea; c_name bytea; c_value bytea;
+    c_cluster bytea; c_data_center bytea; c_type bytea; c_key bytea;
+    c_fence bytea; c_name bytea; c_value bytea;
     r record;
     reply_bytes bigint := 0;
     ignored text;
@@ -116,21 +119,26 @@ BEGIN
                     AND fence = c_fence;
                 IF FOUND THEN
                     DELETE FROM muster_reminders
-                    WHERE (key, type, data_center, cluster, name) = (c_key, c_type, c_data_center, c_cluster, c_name)
+                    WHERE (key, type, data_center, cluster, name)
+                        = (c_key, c_type, c_data_center, c_cluster, c_name)
                         AND (fence <> c_fence OR sequence < c_number);
                     IF c_kind = 4 THEN
                         INSERT INTO muster_reminders
-                        VALUES (c_cluster, c_data_center, c_type, c_key, c_name, c_fence, c_number, c_time, c_time, c_value)
+                        VALUES (c_cluster, c_data_center, c_type, c_key, c_name,
+                                c_fence, c_number, c_time, c_time, c_value)
                         ON CONFLICT DO NOTHING;
                     END IF;
                     calls := calls + 1;
                     CONTINUE;
                 END IF;
-            ELSIF c_kind = 6 THEN -- the reminders of a key
+            ELSIF c_kind = 6 THEN -- the due reminders of a key
+                c_time := numbers[calls * 4 + 3];
                 FOR r IN SELECT name, sequence, due, message FROM muster_reminders
                          WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
+                             AND due <= c_time ORDER BY due
                 LOOP
-                    replies := array_append(replies, int8send(calls) || int8send(r.sequence) || int8send(r.due) || r.name);
+                    replies := array_append(replies, int8send(calls) || int8send(r.sequence)
+                                                     || int8send(r.due) || r.name);
                     replies := array_append(replies, r.message);
                     reply_bytes := reply_bytes + length(r.message);
                 END LOOP;
@@ -138,17 +146,20 @@ BEGIN
                 c_time := numbers[calls * 4 + 3];
                 c_retry_at := numbers[calls * 4 + 4];
                 FOR r IN SELECT key, name FROM muster_reminders
-                         WHERE (cluster, data_center, type) = (c_cluster, c_data_center, c_type) AND wake_at <= c_time
+                         WHERE (cluster, data_center, type) = (c_cluster, c_data_center, c_type)
+                             AND wake_at <= c_time
                          ORDER BY wake_at LIMIT c_number FOR UPDATE SKIP LOCKED
                 LOOP
                     UPDATE muster_reminders SET wake_at = greatest(due, c_retry_at)
-                    WHERE (key, type, data_center, cluster, name) = (r.key, c_type, c_data_center, c_cluster, r.name);
+                    WHERE (key, type, data_center, cluster, name)
+                        = (r.key, c_type, c_data_center, c_cluster, r.name);
                     replies := array_append(replies, int8send(calls) || int8send(0) || int8send(0) || r.key);
                     replies := array_append(replies, NULL);
                 END LOOP;
             ELSE -- generation
                 LOOP
-                    SELECT generation INTO r FROM muster_generations WHERE (cluster, identity) = (c_cluster, c_key);
+                    SELECT generation INTO r FROM muster_generations
+                    WHERE (cluster, identity) = (c_cluster, c_key);
                     EXIT WHEN FOUND;
                     INSERT INTO muster_generations
                     SELECT c_cluster, c_key, coalesce(max(generation), 0) + 1
@@ -160,9 +171,11 @@ BEGIN
             END IF;
             IF NOT FOUND AND c_kind BETWEEN 1 AND 5 THEN
                 -- The lock makes the commit wait for standbys, also if the write was only a repetition.
-                SELECT fence, prior_fence, CASE WHEN c_kind > 3 THEN prior_sequence ELSE prior_version END AS prior
+                SELECT fence, prior_fence,
+                    CASE WHEN c_kind > 3 THEN prior_sequence ELSE prior_version END AS prior
                 INTO r FROM muster_entities
-                WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster) FOR UPDATE;
+                WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
+                FOR UPDATE;
                 IF r.fence IS DISTINCT FROM c_fence THEN
                     replies := array_append(replies, int8send(-1 - calls) || int8send(coalesce(r.prior, -1))
                                                      || int8send(0) || coalesce(r.prior_fence, ''));
@@ -178,6 +191,10 @@ BEGIN
     COMMIT;
 END
 $$;
+)sql";
+
+inline constexpr const char* postgres_apply = R"sql(
+CALL muster_apply_1($1, $2, NULL, NULL, NULL)
 )sql";
 
 } // namespace muster::store

@@ -75,7 +75,8 @@ private:
         query(R"(
             INSERT INTO muster_entities (cluster, data_center, type, key, fence) VALUES (?1, ?2, ?3, ?4, ?5)
             ON CONFLICT (key, type, data_center, cluster) DO UPDATE
-            SET fence = ?5, sequence = -1, prior_fence = fence, prior_version = version, prior_sequence = sequence
+            SET fence = ?5, sequence = -1,
+                prior_fence = fence, prior_version = version, prior_sequence = sequence
             WHERE fence < ?5)")
             .next();
         std::vector<Row> rows = select(R"(
@@ -101,7 +102,8 @@ private:
         if (!is_owner) return refusal();
         query(R"(
             DELETE FROM muster_reminders
-            WHERE (cluster, data_center, type, key, name) = (?1, ?2, ?3, ?4, ?8) AND (fence <> ?5 OR sequence < ?6))")
+            WHERE (cluster, data_center, type, key, name) = (?1, ?2, ?3, ?4, ?8)
+                AND (fence <> ?5 OR sequence < ?6))")
             .next();
         if (request_.kind == Kind::SetReminder)
             query("INSERT INTO muster_reminders VALUES (?1, ?2, ?3, ?4, ?8, ?5, ?6, ?9, ?9, ?7) ON CONFLICT "
@@ -111,10 +113,9 @@ private:
     }
 
     std::vector<Row> reminders() {
-        // The + keeps SQLite from using muster_reminders_due.
         return select(R"(
-            SELECT sequence, due, name, message FROM muster_reminders
-            WHERE +cluster = ?1 AND (data_center, type, key) = (?2, ?3, ?4))");
+            SELECT sequence, due, name, message FROM muster_reminders INDEXED BY muster_reminders_of_key
+            WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4) AND due <= ?9)");
     }
 
     std::vector<Row> take_due() {

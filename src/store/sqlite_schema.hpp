@@ -45,6 +45,7 @@ CREATE TABLE muster_reminders (
     PRIMARY KEY (key, type, data_center, cluster, name)
 );
 CREATE INDEX muster_reminders_due ON muster_reminders (cluster, data_center, type, wake_at);
+CREATE INDEX muster_reminders_of_key ON muster_reminders (key, type, data_center, cluster, due);
 )sql";
 
 } // namespace muster::store

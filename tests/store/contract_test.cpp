@@ -159,6 +159,16 @@ TEST_P(StoreContract, ChangesAReminderOnlyByALaterSequenceOrOwner) {
     EXPECT_THAT(due_keys(b, 69, 100), IsEmpty());
 }
 
+TEST_P(StoreContract, ListsOnlyTheDueRemindersOfAKeyAlsoAfterTheyAreHandedOut) {
+    ASSERT_EQ(state_of(a, owner(1)), "0");
+    ASSERT_THAT(remind(a, owner(1), "soon", 1, 10), Succeeds());
+    ASSERT_THAT(remind(a, owner(1), "moved", 2, 5), Succeeds());
+    ASSERT_THAT(remind(a, owner(1), "moved", 3, 11), Succeeds());
+    EXPECT_THAT(reminders_at(a, owner(1), 9), IsEmpty());
+    ASSERT_THAT(due_keys(a, 10, 100), ElementsAre("alice"));
+    EXPECT_THAT(reminders_at(a, owner(1), 10), ElementsAre("alice/soon#1@10="));
+}
+
 TEST_P(StoreContract, HandsOutDueRemindersEarliestFirstAndAgainAtTheRetry) {
     claim_keys(a, 1, 4);
     for (const auto& [key, due] : {std::pair{"0", 30}, {"1", 10}, {"2", 20}, {"3", 31}})

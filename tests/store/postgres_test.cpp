@@ -148,7 +148,8 @@ TEST_F(Postgres, OverridesTheDefaultsOfIsolationAndDurability) {
         ALTER ROLE muster SET default_transaction_isolation = serializable;
         ALTER ROLE muster SET synchronous_commit = off;
         CREATE FUNCTION look() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-            new.state := (current_setting('transaction_isolation') || ', ' || current_setting('synchronous_commit'))::bytea;
+            new.state := (current_setting('transaction_isolation') || ', '
+                          || current_setting('synchronous_commit'))::bytea;
             RETURN new;
         END $$;
         CREATE TRIGGER look BEFORE UPDATE ON muster_entities FOR EACH ROW EXECUTE FUNCTION look())");
@@ -198,7 +199,7 @@ TEST_F(Postgres, ReadsOnlyTheRowsItNeedsAlsoWithPlansFromEmptyTables) {
     const auto use = [this](std::uint64_t n) {
         ASSERT_THAT(load_now(*store, owner(n)), Succeeds());
         ASSERT_THAT(remind(*store, owner(n), "r", 1, 10), Succeeds());
-        EXPECT_EQ(reminders_at(*store, owner(n)).size(), 1U);
+        EXPECT_EQ(reminders_at(*store, owner(n), 10).size(), 1U);
         EXPECT_THAT(due_keys(*store, 10, 20), testing::ElementsAre("alice"));
     };
     site.sql("ANALYZE muster_entities, muster_reminders");
@@ -208,6 +209,9 @@ TEST_F(Postgres, ReadsOnlyTheRowsItNeedsAlsoWithPlansFromEmptyTables) {
         "generate_series(1, 5000) n;"
         "INSERT INTO muster_reminders SELECT cluster, data_center, type, key, 'later', '', 1, 99, 99, '' "
         "FROM muster_entities WHERE key <> 'alice'");
+    site.sql("INSERT INTO muster_reminders SELECT 'shop', 'eu', 'accounts', 'alice', int4send(n), '', 1, 99, "
+             "99, '' "
+             "FROM generate_series(1, 1000) n");
     use(3);
     store.reset(); // a session reports its statistics when it ends
     eventually([&] {

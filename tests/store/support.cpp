@@ -90,9 +90,9 @@ std::string state_of(EntityStore& store, KeyClaim claim) {
     return std::to_string(loaded->version) + (loaded->state ? ":" + *loaded->state : "");
 }
 
-std::vector<std::string> reminders_at(EntityStore& store, KeyClaim claim) {
+std::vector<std::string> reminders_at(EntityStore& store, KeyClaim claim, std::int64_t due_by) {
     Later<std::vector<StoredReminder>> later;
-    store.reminders_of(std::move(claim), later.done());
+    store.reminders_of(std::move(claim), WallTime{due_by}, later.done());
     const std::vector<StoredReminder> reminders = later.get().value();
     std::vector<std::string> texts;
     texts.reserve(reminders.size());

@@ -95,7 +95,7 @@ void claim_keys(EntityStore& store, std::uint64_t nth_owner, int count);
 /// "VERSION:STATE", "VERSION" without a state, or the error's message.
 std::string state_of(EntityStore& store, KeyClaim claim);
 /// "KEY/NAME#SEQUENCE@DUE=MESSAGE" for each reminder.
-std::vector<std::string> reminders_at(EntityStore& store, KeyClaim claim);
+std::vector<std::string> reminders_at(EntityStore& store, KeyClaim claim, std::int64_t due_by = 1000);
 
 /// Bytes that do not compress.
 std::string noise(std::size_t size, std::uint32_t seed);

@@ -87,9 +87,11 @@ public:
     /// reminder that has this fence and the same or a higher sequence stays as it is.
     virtual void set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) = 0;
     /// Removes the reminder if there is one. Fence and sequence are as for set_reminder().
-    virtual void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) = 0;
-    /// The key's reminders, in any order. The caller has claimed the row.
-    virtual void reminders_of(KeyClaim claim, Done<std::vector<StoredReminder>> done) = 0;
+    virtual void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence,
+                                Done<void> done) = 0;
+    /// The key's reminders whose `due` is `due_by` or earlier, in any order, also those that take_due() has
+    /// returned. The cost follows their number. The caller has claimed the row.
+    virtual void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) = 0;
     /// Up to `count_max` keys that have a reminder due at `now`, the earliest first; a key may appear more
     /// than once. Those reminders keep their `due`, but no call returns them again before `retry_at`, unless
     /// they are set anew. The cost follows the reminders that are due.

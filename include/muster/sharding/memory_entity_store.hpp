@@ -70,7 +70,7 @@ public:
     void erase(KeyClaim claim, std::uint64_t version, Done<void> done) override;
     void set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) override;
     void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override;
-    void reminders_of(KeyClaim claim, Done<std::vector<StoredReminder>> done) override;
+    void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) override;
     void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
                   std::size_t count_max, Done<std::vector<std::string>> done) override;
 

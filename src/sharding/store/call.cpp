@@ -53,8 +53,9 @@ Call clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, En
                             std::move(done));
 }
 
-Call reminders_of(KeyClaim claim, EntityStore::Done<std::vector<StoredReminder>> done) {
-    return typed_call<std::vector<StoredReminder>>({Kind::RemindersOf, std::move(claim)}, std::move(done));
+Call reminders_of(KeyClaim claim, WallTime due_by, EntityStore::Done<std::vector<StoredReminder>> done) {
+    return typed_call<std::vector<StoredReminder>>({Kind::RemindersOf, std::move(claim), 0, {}, {}, due_by},
+                                                   std::move(done));
 }
 
 Call take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at, std::size_t count_max,

@@ -38,7 +38,7 @@ struct Request {
     std::uint64_t number = 0; ///< a version, a sequence, or the count_max of TakeDue
     std::string name{};       ///< of a reminder
     std::string value{};      ///< a state or a message
-    WallTime time{};          ///< a reminder's due time, or the `now` of TakeDue
+    WallTime time{};          ///< a reminder's `due`, `due_by`, or the `now` of TakeDue
     WallTime retry_at{};
 };
 
@@ -54,7 +54,7 @@ Call save(KeyClaim claim, std::uint64_t version, std::string state, EntityStore:
 Call erase(KeyClaim claim, std::uint64_t version, EntityStore::Done<void> done);
 Call set_reminder(KeyClaim claim, StoredReminder reminder, EntityStore::Done<void> done);
 Call clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, EntityStore::Done<void> done);
-Call reminders_of(KeyClaim claim, EntityStore::Done<std::vector<StoredReminder>> done);
+Call reminders_of(KeyClaim claim, WallTime due_by, EntityStore::Done<std::vector<StoredReminder>> done);
 Call take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at, std::size_t count_max,
               EntityStore::Done<std::vector<std::string>> done);
 

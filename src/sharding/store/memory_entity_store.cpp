@@ -143,8 +143,9 @@ void MemoryEntityStore::clear_reminder(KeyClaim claim, std::string name, std::ui
                    store::clear_reminder(std::move(claim), std::move(name), sequence, std::move(done)));
 }
 
-void MemoryEntityStore::reminders_of(KeyClaim claim, Done<std::vector<StoredReminder>> done) {
-    client_->start(CallKind::RemindersOf, store::reminders_of(std::move(claim), std::move(done)));
+void MemoryEntityStore::reminders_of(KeyClaim claim, WallTime due_by,
+                                     Done<std::vector<StoredReminder>> done) {
+    client_->start(CallKind::RemindersOf, store::reminders_of(std::move(claim), due_by, std::move(done)));
 }
 
 void MemoryEntityStore::take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,

@@ -14,10 +14,7 @@ Outcome MemoryTables::apply(Request request) {
         return Reply{identities.try_emplace(claim.key, next).first->second};
     }
     case Kind::Load: return load(claim);
-    case Kind::RemindersOf: {
-        auto found = row(*claim.scope, claim.key);
-        return Reply{found ? std::move(found->reminders) : std::vector<StoredReminder>{}};
-    }
+    case Kind::RemindersOf: return Reply{reminders_of(claim, request.time)};
     case Kind::TakeDue: return Reply{take_due(request)};
     default: return write(std::move(request));
     }
@@ -59,12 +56,26 @@ void MemoryTables::change_reminder(Scope& scope, Entity& entity, Request request
     if (const auto old = entity.reminders.find(request.name); old != entity.reminders.end()) {
         if (old->second.fence == entity.fence && old->second.stored.sequence >= request.number) return;
         scope.wakes.erase({old->second.wake_at, key, request.name});
+        entity.dues.erase({old->second.stored.due, request.name});
         entity.reminders.erase(old);
     }
     if (request.kind == Kind::ClearReminder) return;
     scope.wakes.emplace(request.time, key, request.name);
+    entity.dues.emplace(request.time, request.name);
     StoredReminder stored{key, request.name, request.number, request.time, std::move(request.value)};
     entity.reminders.emplace(request.name, Reminder{std::move(stored), entity.fence, request.time});
+}
+
+std::vector<StoredReminder> MemoryTables::reminders_of(const KeyClaim& claim, WallTime due_by) {
+    const Scope& scope = scopes_[*claim.scope];
+    const auto entity = scope.entities.find(claim.key);
+    if (entity == scope.entities.end()) return {};
+    std::vector<StoredReminder> reminders;
+    for (const auto& [due, name] : entity->second.dues) {
+        if (due > due_by) break;
+        reminders.push_back(entity->second.reminders.at(name).stored);
+    }
+    return reminders;
 }
 
 std::vector<std::string> MemoryTables::take_due(const Request& request) {

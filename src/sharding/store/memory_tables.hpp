@@ -26,6 +26,7 @@ private:
         KeyFence fence;
         StoredState stored;
         std::map<std::string, Reminder> reminders;
+        std::set<std::pair<WallTime, std::string>> dues; ///< due and name
     };
     struct Scope {
         std::map<std::string, Entity, std::less<>> entities;
@@ -35,6 +36,7 @@ private:
     Outcome load(const KeyClaim& claim);
     Outcome write(Request request);
     static void change_reminder(Scope& scope, Entity& entity, Request request);
+    std::vector<StoredReminder> reminders_of(const KeyClaim& claim, WallTime due_by);
     std::vector<std::string> take_due(const Request& request);
     Error refuse();
 
