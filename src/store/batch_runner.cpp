@@ -50,7 +50,10 @@ void BatchRunner::run_round() {
         }
         std::erase_if(jobs_, [](const auto& job) { return job->is_completed.load(); });
         std::vector<const Request*> batch;
+        std::size_t bytes = 0;
         for (const auto& job : std::span{jobs_}.first(std::min(jobs_.size(), calls_max_))) {
+            if (bytes >= batch_bytes_max) break;
+            bytes += job->bytes();
             job->was_sent = true;
             batch.push_back(&job->request);
         }
@@ -82,7 +85,10 @@ void BatchRunner::finish(Committed committed) {
 bool BatchRunner::recover(const Failure& failure, std::size_t calls_sent) {
     queue_.set_problem(failure.error);
     switch (failure.cause) {
-    case Failure::Cause::Locked: defer_key_of(failure.call.value_or(0)); return true;
+    case Failure::Cause::Locked:
+        calls_max_ = std::max<std::size_t>(1, failure.call.value_or(0)); // the calls before it commit first
+        defer_key_of(failure.call.value_or(0));
+        return true;
     case Failure::Cause::BadCall: {
         calls_max_ = std::max<std::size_t>(1, failure.call.value_or(calls_sent / 2));
         if (!failure.call && calls_sent > 1) return true;
@@ -97,7 +103,10 @@ bool BatchRunner::recover(const Failure& failure, std::size_t calls_sent) {
     case Failure::Cause::Unknown:
         for (const auto& job : std::span{jobs_}.first(calls_sent)) job->is_repeated = true;
         calls_max_ = std::max<std::size_t>(1, calls_sent / 2); // it may have been too slow for its size
-        break;
+        if (calls_sent > 1) break;
+        defer_key_of(0); // it may fail every time, and must not hold up the keys behind it
+        failures_in_a_row_ = std::min(failures_in_a_row_ + 1, 100);
+        return true;
     case Failure::Cause::Refused: refuse_all(failure.error); break;
     case Failure::Cause::Unavailable: break;
     }

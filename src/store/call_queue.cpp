@@ -46,9 +46,9 @@ bool CallQueue::take(Jobs& jobs, std::chrono::milliseconds pause) {
                waiting_.lower_bound(next_to_take_) != waiting_.end();
     });
     std::size_t bytes = 0;
-    for (const auto& job : jobs) bytes += job->bytes();
+    const std::size_t size_max = jobs.size() + batch_calls_max;
     for (auto entry = waiting_.lower_bound(next_to_take_);
-         entry != waiting_.end() && jobs.size() < batch_calls_max && bytes < batch_bytes_max; ++entry) {
+         entry != waiting_.end() && jobs.size() < size_max && bytes < batch_bytes_max; ++entry) {
         jobs.push_back(entry->second.job);
         bytes += jobs.back()->bytes();
         next_to_take_ = entry->first + 1;

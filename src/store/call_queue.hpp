@@ -35,7 +35,7 @@ public:
     CallQueue(std::string name, std::chrono::milliseconds timeout);
 
     void push(Call call);
-    /// Waits for `pause`, and then until there is a job. Fills `jobs` up to a batch with the oldest calls
+    /// Waits for `pause`, and then until there is a job. Adds to `jobs` a batch of the oldest calls
     /// that it has not yet given out. False once the queue is closed.
     bool take(Jobs& jobs, std::chrono::milliseconds pause);
     /// Pairs of a job's id and its outcome. Calls that are already completed are skipped.

@@ -69,7 +69,8 @@ inline Failure schema_mismatch(const std::string& name, const std::string& found
 inline Failure schema_lost(const std::string& name) {
     return {
         Failure::Cause::Refused,
-        {Errc::io, name, "its tables have disappeared; restore them, or restart the cluster to begin anew"}};
+        {Errc::io, name,
+         "its tables have disappeared or were replaced; restore them, or restart the cluster to begin anew"}};
 }
 
 } // namespace muster::store

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "postgres_connection.hpp"
 
+#include "base/own_thread.hpp"
 #include <array>
 #include <fmt/format.h>
 #include <poll.h>
@@ -108,7 +109,24 @@ std::optional<std::string> PostgresConnection::await_result(const std::stop_toke
         silent = has_moved ? std::chrono::milliseconds{0} : silent + poll_slice;
         if (has_moved && PQconsumeInput(connection) == 0) return single_line(PQerrorMessage(connection));
     }
+    if (!stop.stop_requested()) cancel_query();
     return fmt::format("the server was silent for {} ms", silence_.count());
+}
+
+/// A server process that waits for a standby does not notice a closed socket, and would keep its locks and
+/// its connection slot. PQcancel() has no timeout, so it gets a thread, but only one at a time.
+void PostgresConnection::cancel_query() {
+    if (!cancellation_.expired()) return;
+    const std::shared_ptr<PGcancel> request{PQgetCancel(connection_.get()), PQfreeCancel};
+    if (!request) return;
+    cancellation_ = request;
+    try {
+        own_thread("muster-store-c", [request] {
+            std::array<char, 256> problem{};
+            PQcancel(request.get(), problem.data(), static_cast<int>(problem.size()));
+        }).detach();
+    } catch (const std::system_error&) { // the query then ends when its wait does
+    }
 }
 
 QueryResult PostgresConnection::broken(std::string problem) {

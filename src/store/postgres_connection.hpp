@@ -52,11 +52,13 @@ private:
     bool send(const char* sql, std::span<const Parameter> parameters);
     /// Sends and receives until libpq has a result. Returns the problem if it does not get one.
     std::optional<std::string> await_result(const std::stop_token& stop);
+    void cancel_query();
     QueryResult broken(std::string problem);
     static void on_notice(void* self, const PGresult* notice);
 
     const std::chrono::milliseconds silence_;
     std::unique_ptr<PGconn, decltype(&PQfinish)> connection_{nullptr, PQfinish};
+    std::weak_ptr<PGcancel> cancellation_; ///< expires when its thread ends
     bool is_unreplicated_ = false;
 };
 

@@ -86,10 +86,11 @@ private:
     }
 
     std::optional<Failure> check_schema(const std::stop_token& stop) {
-        constexpr const char* check = "SELECT max(version), current_setting('fsync') FROM muster_schema";
+        constexpr const char* check =
+            "SELECT max(version), current_setting('fsync'), max(id) FROM muster_schema";
         QueryResult found = connection_.query(check, {}, stop);
         if (found.sqlstate == undefined_table) {
-            if (has_seen_schema_) return schema_lost(name_);
+            if (schema_id_) return schema_lost(name_);
             QueryResult created = connection_.query(postgres_schema, {}, stop);
             if (!connection_.is_open()) return schema_failure(created);
             // If another node was faster, the schema is there although this one has failed.
@@ -105,7 +106,8 @@ private:
         if (found.column(1) != "on")
             return disconnect(Cause::Refused, Errc::io,
                               "the server runs with fsync = off, so no commit is durable");
-        has_seen_schema_ = true;
+        if (schema_id_ && schema_id_ != found.column(2)) return schema_lost(name_);
+        schema_id_ = std::string{found.column(2).value_or("")};
         return std::nullopt;
     }
 
@@ -140,7 +142,7 @@ private:
     const std::string url_;
     const std::string name_;
     PostgresConnection connection_;
-    bool has_seen_schema_ = false;
+    std::optional<std::string> schema_id_; ///< once it has seen the schema
 };
 
 } // namespace

@@ -13,8 +13,8 @@ namespace muster::store {
 /// it holds a lock, not even for the Sync message or for room in the socket. It keeps its plans per server
 /// process, which unlike prepared statements works behind a pooler.
 inline constexpr const char* postgres_schema = R"sql(
-CREATE TABLE muster_schema (version integer NOT NULL);
-INSERT INTO muster_schema VALUES (1);
+CREATE TABLE muster_schema (version integer NOT NULL, id bigint NOT NULL);
+INSERT INTO muster_schema VALUES (1, (random() * 9e18)::bigint);
 
 CREATE TABLE muster_generations (
     cluster bytea NOT NULL,
@@ -77,7 +77,7 @@ BEGIN
     IF current_setting('synchronous_commit') NOT IN ('on', 'remote_apply') THEN
         ignored := set_config('synchronous_commit', 'on', true);
     END IF;
-    ignored := set_config('lock_timeout', '100', true) || set_config('client_min_messages', 'warning', true)
+    ignored := set_config('lock_timeout', '5', true) || set_config('client_min_messages', 'warning', true)
         || set_config('plan_cache_mode', 'force_generic_plan', true) || set_config('jit', 'off', true)
         || set_config('enable_seqscan', 'off', true) || set_config('enable_sort', 'off', true);
     calls := 0;
@@ -159,7 +159,7 @@ BEGIN
             ELSE -- generation
                 LOOP
                     SELECT generation INTO r FROM muster_generations
-                    WHERE (cluster, identity) = (c_cluster, c_key);
+                    WHERE (cluster, identity) = (c_cluster, c_key) FOR UPDATE;
                     EXIT WHEN FOUND;
                     INSERT INTO muster_generations
                     SELECT c_cluster, c_key, coalesce(max(generation), 0) + 1
@@ -171,7 +171,7 @@ BEGIN
             END IF;
             IF NOT FOUND AND c_kind BETWEEN 1 AND 5 THEN
                 -- The lock makes the commit wait for standbys, also if the write was only a repetition.
-                SELECT fence, prior_fence,
+                SELECT fence, version, prior_fence,
                     CASE WHEN c_kind > 3 THEN prior_sequence ELSE prior_version END AS prior
                 INTO r FROM muster_entities
                 WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
@@ -180,6 +180,8 @@ BEGIN
                     replies := array_append(replies, int8send(-1 - calls) || int8send(coalesce(r.prior, -1))
                                                      || int8send(0) || coalesce(r.prior_fence, ''));
                     replies := array_append(replies, NULL);
+                ELSIF c_kind > 3 OR r.version < c_number THEN -- its own claim was committed only just now
+                    RAISE serialization_failure;
                 END IF;
             END IF;
             calls := calls + 1;

@@ -25,7 +25,7 @@ public:
         if (connection_ && !connection_->has_moved()) return std::nullopt;
         std::optional<Failure> problem;
         try {
-            connection_.emplace(path_, !has_seen_schema_);
+            connection_.emplace(path_, !schema_id_);
             problem = prepare_file();
         } catch (const SqliteError& error) {
             problem = failure_of(error, Cause::Refused);
@@ -101,13 +101,11 @@ private:
                 {Errc::io, name_, "the file cannot have a write-ahead log; use a local file system"}};
         connection_->execute("BEGIN IMMEDIATE");
         if (!connection_->query("SELECT 1 FROM sqlite_master WHERE name = 'muster_schema'").next()) {
-            if (has_seen_schema_) return schema_lost(name_);
+            if (schema_id_) return schema_lost(name_);
             connection_->execute(sqlite_schema);
         }
-        if (auto problem = check_version()) return problem;
         connection_->execute("COMMIT");
-        has_seen_schema_ = true;
-        return std::nullopt;
+        return check_version();
     }
 
     bool enter_wal_mode() {
@@ -118,16 +116,18 @@ private:
     }
 
     std::optional<Failure> check_version() {
-        SqliteQuery found = connection_->query("SELECT max(version) FROM muster_schema");
+        SqliteQuery found = connection_->query("SELECT max(version), max(id) FROM muster_schema");
         found.next();
-        if (found.number(0) == schema_version) return std::nullopt;
-        return schema_mismatch(name_, found.bytes(0).value_or("none"));
+        if (found.number(0) != schema_version) return schema_mismatch(name_, found.bytes(0).value_or("none"));
+        if (schema_id_ && *schema_id_ != found.number(1)) return schema_lost(name_);
+        schema_id_ = found.number(1);
+        return std::nullopt;
     }
 
     const std::string path_;
     const std::string name_;
     std::optional<SqliteConnection> connection_;
-    bool has_seen_schema_ = false;
+    std::optional<std::int64_t> schema_id_; ///< once it has seen the schema
 };
 
 } // namespace

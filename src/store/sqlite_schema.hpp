@@ -5,8 +5,8 @@
 namespace muster::store {
 
 inline constexpr const char* sqlite_schema = R"sql(
-CREATE TABLE muster_schema (version INTEGER NOT NULL);
-INSERT INTO muster_schema VALUES (1);
+CREATE TABLE muster_schema (version INTEGER NOT NULL, id INTEGER NOT NULL);
+INSERT INTO muster_schema VALUES (1, random());
 
 CREATE TABLE muster_generations (
     cluster BLOB NOT NULL,

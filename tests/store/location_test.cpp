@@ -18,6 +18,7 @@ TEST(Location, IsRefusedIfItIsEmptyUnknownOrMalformed) {
     EXPECT_THAT(open_entity_store("sqlite::memory:"), is_refused("needs the path of a file"));
     EXPECT_THAT(open_entity_store(std::string_view{"sqlite:a\0b", 10}), is_refused("NUL"));
     EXPECT_THAT(open_entity_store("postgresql://u:p@ss@db.invalid/shop"), is_refused("%40"));
+    EXPECT_THAT(open_entity_store("postgresql://db.invalid/shop&password=a"), is_refused("begin with ?"));
     EXPECT_THAT(open_entity_store("postgresql://u:password"), is_refused("port is not a number"));
     EXPECT_THAT(open_entity_store("postgresql://db.invalid/shop?colour=red"), is_refused("cannot parse"));
 }

@@ -135,6 +135,8 @@ TEST_F(Postgres, ARunningStoreNoticesANewerSchemaOrALostOne) {
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::mismatch, "version 2"));
     site.sql("DROP TABLE muster_schema, muster_generations, muster_entities, muster_reminders");
     EXPECT_THAT(load_now(*store, owner(1)), FailsWith(Errc::io, "tables have disappeared"));
+    ASSERT_EQ(state_of(*site.open(), owner(1)), "0");
+    EXPECT_THAT(load_now(*store, owner(1)), FailsWith(Errc::io, "replaced"));
 }
 
 TEST_F(Postgres, AServerWithoutFsyncIsRefused) {
@@ -169,6 +171,30 @@ TEST_F(Postgres, ACommitThatNoStandbyConfirmsIsNotAcknowledged) {
                saved.error().advice.find("standby") != std::string::npos;
     });
     configure("synchronous_standby_names", "");
+}
+
+TEST_F(Postgres, AnAbandonedWaitForAStandbyIsCancelled) {
+    configure("synchronous_standby_names", "absent");
+    const auto hasty = site.open_with({.call = 1s, .silence = 300ms});
+    std::uint64_t version = 1;
+    eventually([&] { return !save_now(*hasty, owner(1), ++version, "x"); });
+    eventually([&] {
+        return site.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "0";
+    });
+    configure("synchronous_standby_names", "");
+    EXPECT_THAT(save_now(*store, owner(1), ++version, "x"), Succeeds());
+}
+
+TEST_F(Postgres, ManyLockedRowsAndALargeSaveOnOneDoNotStopTheOthers) {
+    claim_keys(*store, 1, 100);
+    Administrator locker;
+    locker.sql("BEGIN; SELECT 1 FROM muster_entities FOR UPDATE");
+    const auto large = start_save(*store, owner(1), 2, std::string(std::size_t{8} << 20, 's'));
+    for (int key = 0; key < 100; ++key) start_save(*store, owner(1, std::to_string(key)), 1, "x");
+    EXPECT_EQ(state_of(*store, owner(1, "bob")), "0");
+    EXPECT_FALSE(large.is_ready());
+    locker.sql("COMMIT");
+    EXPECT_THAT(large.get(), Succeeds());
 }
 
 TEST_F(Postgres, ARowThatFailsAtTheCommitFailsOnlyItsOwnCall) {

@@ -28,6 +28,8 @@ result<Engine> check_url(std::string_view rest) {
     if (at != nowhere && rest.find_first_of("@/?") != at)
         return bad_location("in the URL, write @ as %40, / as %2F and ? as %3F within a name or a password");
     if (at != nowhere) rest.remove_prefix(at + 1);
+    if (rest.find('=') < rest.find('?'))
+        return bad_location("the URL's parameters must begin with ?; elsewhere write = as %3D");
     if (!has_numeric_ports(rest.substr(0, rest.find_first_of("/?"))))
         return bad_location(
             "the URL's port is not a number; use postgresql://USER:PASSWORD@HOST:PORT/DATABASE");
