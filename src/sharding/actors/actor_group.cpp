@@ -20,6 +20,7 @@ result<void> check_actor_options(const ActorOptions& options, bool is_host) {
         return time.count() >= min_ms && time <= setting_duration_max;
     };
     if (options.count == 0 || options.count > ShardGroup::count_max) return bad("use a count of 1 to 65536");
+    if (options.name.starts_with("muster.")) return bad("names that begin with muster. are reserved");
     if (options.entities_max == 0) return bad("set entities_max to 1 or more");
     if (!is_within(options.turn_timeout, 1)) return bad("use a turn_timeout of 1 ms to a year");
     if (options.idle_timeout && !is_within(*options.idle_timeout, ActorHost::sweeps_per_timeout))
@@ -68,6 +69,9 @@ public:
     /// No turn resumes once the others learn that the group has stopped.
     void stop() noexcept {
         for (const Part& part : parts_) part.loop->stop();
+        const Loops& loops = context_.node.messaging().loops();
+        for (std::size_t index = 0; index < parts_.size(); ++index)
+            loops[loops.size() == 1 ? 0 : 1 + index]->post([loop = parts_[index].loop] { loop->cancel_timer(); });
         group_.reset();
         control_.end();
         if (context_.sender) context_.sender->stop();
@@ -76,6 +80,7 @@ public:
             part.host.reset();
         }
         if (context_.storage) context_.storage->stop();
+        if (context_.generation) context_.generation->stop();
     }
 
     detail::ActorLink link() const { return {context_.sender, context_.type.tag}; }
@@ -110,7 +115,8 @@ private:
         census_ = std::make_shared<Census>(context_.group, context_.control_path, context_.takeovers);
         if (!store) return;
         context_.storage = std::make_shared<Storage>(context_.node, context_.options.name, store);
-        poller_ = std::make_shared<ReminderPoller>(context_.group, context_.storage);
+        context_.generation = std::make_shared<Generation>(context_.node, context_.storage);
+        poller_ = std::make_shared<ReminderPoller>(context_.group, context_.storage, context_.generation);
         poller_->start();
     }
 

@@ -2,7 +2,7 @@
 #include "actor_host.hpp"
 
 #include "actor_sender.hpp"
-#include "storage.hpp"
+#include "generation.hpp"
 
 namespace muster::sharding {
 namespace {
@@ -140,8 +140,8 @@ void ActorHost::activate(Shard shard) {
             wake(hosted, slot);
         if (slot.entity) cell_in(slot).drive_at(loop_->now());
     }
-    // A cluster that the store knows is older than the next one, even if it has written nothing.
-    if (context_.storage) context_.storage->generation([](const result<std::uint64_t>&) {});
+    // It also makes the store know this cluster before the next one, even if no key is ever claimed.
+    if (context_.generation) context_.generation->refresh();
     if (const auto& timeout = context_.options.idle_timeout; timeout && !sweep_alarm_.is_set())
         loop_->set(sweep_alarm_, loop_->now() + sweep_period_of(*timeout));
 }

@@ -73,6 +73,8 @@ public:
     bool has_lease() const { return has_lease_(); }
     /// Alarms ring in the order of their times, and wait while the node has no lease.
     void set(Alarm& alarm, Instant due);
+    /// After stop(), while the Runtime lives.
+    void cancel_timer() noexcept;
 
 private:
     void ring_due();

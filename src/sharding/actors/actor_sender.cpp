@@ -51,6 +51,8 @@ result<void> ActorSender::tell(std::string_view key, const detail::ActorMessage&
     if (told == TellResult::TooLarge)
         return paused_->error_of(key, Errc::too_large,
                                  "use a key of at most 1024 bytes, and a message within tell-bytes-max");
+    if (!group_->router().is_closed())
+        return paused_->error_of(key, Errc::unreachable, "its host is gone, and it has no new one yet");
     return paused_->error_of(key, Errc::closed, "the type has stopped on this node, or was refused");
 }
 

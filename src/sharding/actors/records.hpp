@@ -167,6 +167,13 @@ struct ReminderRecord {
     MUSTER_RECORD_FIELDS(manifest, payload, period_ms)
 };
 
+/// The state in a type's row of "muster.lives": the cluster with the highest generation.
+struct LifeRecord {
+    std::uint64_t generation = 0;
+    std::string identity;
+    MUSTER_RECORD_FIELDS(generation, identity)
+};
+
 #undef MUSTER_RECORD_FIELDS
 
 /// For the types above that are not only a field of another.

@@ -28,8 +28,10 @@ void ReminderPoller::poll_later() {
 void ReminderPoller::poll() {
     const auto store = storage_->store();
     if (!store || !group_->hosting().runs(0)) return poll_later();
-    WallTime now;
-    group_->node().with_runtime([&now](net::Runtime& runtime) { now = runtime.wall_now(); });
+    Now clocks;
+    group_->node().with_runtime([&clocks](net::Runtime& runtime) { clocks = runtime.now(); });
+    generation_->keep_alive(clocks.monotonic);
+    const WallTime now = clocks.wall;
     store->take_due(
         storage_->scope(), now, now + reminder_retry_after, reminders_per_poll_max,
         [node = group_->node(), weak = weak_from_this(), now](result<std::vector<std::string>> keys) {

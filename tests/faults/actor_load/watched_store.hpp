@@ -36,6 +36,7 @@ public:
     }
 
     void load(muster::KeyClaim claim, Done<muster::StoredState> done) override {
+        if (!is_entity(claim)) return store_->load(std::move(claim), std::move(done));
         journal_.add("claim", claim.key, owner_of(claim));
         store_->load(filter(claim),
                      [this, claim, done = std::move(done)](muster::result<muster::StoredState> row) mutable {
@@ -44,6 +45,7 @@ public:
                      });
     }
     void save(muster::KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override {
+        if (!is_entity(claim)) return store_->save(std::move(claim), version, std::move(state), std::move(done));
         Save call{std::move(claim), version, std::move(state), std::move(done)};
         std::unique_lock lock{mutex_};
         if (holds_) {
@@ -67,8 +69,8 @@ public:
                         Done<void> done) override {
         store_->clear_reminder(filter(claim), std::move(name), sequence, std::move(done));
     }
-    void reminders_of(muster::KeyClaim claim, Done<std::vector<muster::StoredReminder>> done) override {
-        store_->reminders_of(filter(claim), std::move(done));
+    void reminders_of(muster::KeyClaim claim, muster::WallTime due_by, Done<std::vector<muster::StoredReminder>> done) override {
+        store_->reminders_of(filter(claim), due_by, std::move(done));
     }
     void take_due(std::shared_ptr<const muster::StoreScope> scope, muster::WallTime now,
                   muster::WallTime retry_at, std::size_t count_max,
@@ -83,6 +85,8 @@ private:
         std::string state;
         Done<void> done;
     };
+
+    static bool is_entity(const muster::KeyClaim& claim) { return !claim.scope->type.starts_with("muster."); }
 
     /// Only a name: the checker does not compare fences.
     static std::string owner_of(const muster::KeyClaim& claim) {

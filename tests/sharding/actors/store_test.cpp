@@ -14,6 +14,7 @@ protected:
     Stored() {
         options.store = store;
         store->set_hooks({.fault = [this](const MemoryEntityStore::Call& call) {
+            if (call.claim.scope->type == "muster.lives") return Fault::None;
             ++calls[call.kind];
             return faults[call.kind];
         }});
@@ -25,6 +26,9 @@ protected:
     }
     ~Stored() override { types.clear(); }
 
+    static bool is_save(const MemoryEntityStore::Call& call) {
+        return call.kind == Kind::Save && call.claim.scope->type == "probes";
+    }
     std::optional<MemoryEntityStore::Row> row(std::string_view key) const {
         return store->row({"test", "default", "probes"}, key);
     }
@@ -71,13 +75,35 @@ TEST_F(Stored, ASavedStateSurvivesACrashAndARestartOfTheCluster) {
     EXPECT_THAT(scripts.starts[key], ElementsAre(StartReason::New, StartReason::Loaded, StartReason::Loaded));
 }
 
+TEST_F(Stored, ASecondClusterFencesTheFirstOnlyWhileItLives) {
+    form(2);
+    const std::string key = key_on(types.at(1).group().runs(0) ? 2 : 1); // its host does not notice the silence itself
+    ASSERT_TRUE(run(key, "save"));
+    world.add_host();
+    isolate(3);
+    RemoteAdapterConfig config = world.config(3);
+    config.daemon.cluster.seed_nodes = {world.address_of(3)};
+    types.emplace(3, Actors<Probe>::start(world.start(3, config).daemon(), options, std::ref(scripts), 3U).value());
+    EXPECT_EQ(await(send(key, with<Do>("save"), 3)).value(), "ss");
+    run_for(2min);
+    EXPECT_THAT(run(key, "save"), FailsWith(Errc::fenced, testing::_));
+    EXPECT_EQ(await(send(key, with<Do>("save"), 3)).value(), "sss");
+    crash(3);
+    run_for(30s);
+    EXPECT_THAT(run(key, "save"), FailsWith(Errc::fenced, testing::_));
+    run_for(20s);
+    add(key, ""); // a refusal makes its host read the new generation
+    EXPECT_EQ(run(key, "save").value(), "ssss");
+    EXPECT_THAT(logged("sharding.store.regained"), HasSubstr("name=probes"));
+}
+
 TEST_F(Stored, AReplyWaitsForTheCommit) {
     std::vector<UniqueFunction<void()>> steps;
     form(1);
     ASSERT_TRUE(add("a", ""));
     store->set_hooks(
         {.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
-            call.kind == Kind::Save ? steps.push_back(std::move(step)) : step();
+            is_save(call) ? steps.push_back(std::move(step)) : step();
         }});
     const auto saved = send("a", with<Do>("save"));
     for (std::size_t step = 0; step < 2; ++step) {

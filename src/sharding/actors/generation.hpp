@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Generation: the number by which a store orders the lives of a cluster (internals/actors.md, The fence).
+#include "records.hpp"
+#include "storage.hpp"
+
+namespace muster::sharding {
+
+/// A cluster that reaches the store later outranks this one. If that was a short-lived second cluster, this
+/// one takes a new number once the other has been silent for a while.
+class Generation : public std::enable_shared_from_this<Generation> {
+public:
+    Generation(NodeServices node, std::shared_ptr<Storage> storage);
+
+    // Any thread.
+    /// 0 if get() has to ask the store.
+    std::uint64_t known() const noexcept { return known_; }
+    void get(EntityStore::Done<std::uint64_t> done);
+    /// Asks the store again, since another host may have taken a new number.
+    void refresh();
+    /// Fails the waiting calls.
+    void stop();
+
+    /// Call it often on the node's loop, on one host of the type. It shows that this cluster is alive.
+    void keep_alive(Instant now);
+
+private:
+    template <class T, class Next>
+    EntityStore::Done<T> then(Next next);
+    // The node's loop.
+    void start();
+    void take_number(const std::string& suffix);
+    void read();
+    void on_read(const StoredState& row);
+    void finish(const result<std::uint64_t>& outcome);
+
+    const NodeServices node_;
+    const std::shared_ptr<Storage> storage_;
+    const KeyClaim row_; ///< every cluster has this fence
+    std::atomic<std::uint64_t> known_{0};
+
+    std::mutex mutex_;
+    std::vector<EntityStore::Done<std::uint64_t>> waiting_; ///< at most one per starting entity
+    bool is_busy_ = false;
+    bool must_repeat_ = false; ///< refresh() was called after the store was asked
+
+    // The node's loop.
+    std::string identity_;
+    std::uint64_t number_ = 0;
+    bool must_write_ = false;
+    Instant beat_at_{};
+    std::uint64_t seen_version_ = 0;
+    unsigned silent_beats_ = 0; ///< since the row last changed
+};
+
+} // namespace muster::sharding
