@@ -69,9 +69,6 @@ public:
     /// No turn resumes once the others learn that the group has stopped.
     void stop() noexcept {
         for (const Part& part : parts_) part.loop->stop();
-        const Loops& loops = context_.node.messaging().loops();
-        for (std::size_t index = 0; index < parts_.size(); ++index)
-            loops[loops.size() == 1 ? 0 : 1 + index]->post([loop = parts_[index].loop] { loop->cancel_timer(); });
         group_.reset();
         control_.end();
         if (context_.sender) context_.sender->stop();

@@ -41,11 +41,9 @@ NodeServices::Asker ActorLoop::asker(UniqueFunction<void(result<Answer>)> done) 
 void ActorLoop::stop() noexcept {
     is_stopped_ = true;
     const std::scoped_lock lock{mutex_};
-}
-
-void ActorLoop::cancel_timer() noexcept {
-    const std::scoped_lock lock{mutex_};
-    if (timer_ != net::TimerId::None) runtime_.cancel(std::exchange(timer_, net::TimerId::None));
+    post([loop = shared_from_this()] {
+        if (!loop->timer_life_.expired()) loop->runtime_.cancel(loop->timer_);
+    });
 }
 
 void ActorLoop::set(Alarm& alarm, Instant due) {
@@ -58,8 +56,10 @@ void ActorLoop::set(Alarm& alarm, Instant due) {
 void ActorLoop::schedule(Instant due) {
     if (timer_ != net::TimerId::None) runtime_.cancel(timer_);
     timer_due_ = due;
-    timer_ = runtime_.schedule(due, [weak = weak_from_this()] {
-        if (const auto loop = weak.lock()) loop->ring_due();
+    const auto weak = std::make_shared<std::weak_ptr<ActorLoop>>(weak_from_this());
+    timer_life_ = weak;
+    timer_ = runtime_.schedule(due, [weak] {
+        if (const auto loop = weak->lock()) loop->ring_due();
     });
 }
 

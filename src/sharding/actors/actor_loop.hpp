@@ -73,8 +73,6 @@ public:
     bool has_lease() const { return has_lease_(); }
     /// Alarms ring in the order of their times, and wait while the node has no lease.
     void set(Alarm& alarm, Instant due);
-    /// After stop(), while the Runtime lives.
-    void cancel_timer() noexcept;
 
 private:
     void ring_due();
@@ -89,6 +87,7 @@ private:
     std::atomic<bool> is_stopped_{false};
     boost::intrusive::multiset<Alarm, boost::intrusive::constant_time_size<false>> alarms_;
     net::TimerId timer_ = net::TimerId::None;
+    std::weak_ptr<void> timer_life_; ///< ends with the timer's action, so also with the Runtime
     Instant timer_due_ = Instant::max();
 };
 

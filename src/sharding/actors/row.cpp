@@ -132,8 +132,8 @@ boost::asio::awaitable<void> Row::run_reminders(Turn& turn, WallTime now) {
             store.reminders_of(claim(), now, std::move(done));
         });
     auto stored = co_await std::move(read);
-    std::vector<StoredReminder> reminders = stored ? *std::move(stored) : std::vector<StoredReminder>{};
     if (!stored) turn.report(Trouble::TurnFailed, stored.error());
+    std::vector<StoredReminder> reminders = stored ? *std::move(stored) : std::vector<StoredReminder>{};
     std::ranges::sort(reminders, {}, [](const StoredReminder& one) { return std::tie(one.due, one.name); });
     // One that ends its turn or its entity comes last next time, so that it starves no other.
     auto& unfinished = cell_.host().unfinished_reminders();

@@ -9,8 +9,8 @@
 namespace muster {
 
 template <class T>
-void PrintTo(const result<T>& outcome,
-             std::ostream* out) { // NOLINT(readability-identifier-naming): GoogleTest's
+// NOLINTNEXTLINE(readability-identifier-naming): GoogleTest looks for this name
+void PrintTo(const result<T>& outcome, std::ostream* out) {
     *out << (outcome ? "success" : outcome.error().message());
 }
 

@@ -2,10 +2,14 @@
 // Programs with Actor that must not compile. tests/wire/refused/run compiles this once for each `CASE`.
 #include <muster/sharding/actors.hpp>
 
+namespace refused {
+
 enum class Case { none, unlisted, no_handler, wrong_reply, no_manifest, same_manifest };
+#ifndef CASE
+#define CASE none
+#endif
 #define IS(name) (Case::CASE == Case::name)
 
-using boost::asio::awaitable;
 
 struct Get {
     using Reply = int;
@@ -38,12 +42,14 @@ void use(Node& node) {
     else if constexpr (IS(no_handler)) // expect only: has no public on(Message)
         start<int, Put>(node);
     else if constexpr (IS(wrong_reply)) // expect only: must return the message's Reply
-        start<awaitable<long>, Get>(node);
+        start<boost::asio::awaitable<long>, Get>(node);
     else if constexpr (IS(no_manifest)) // expect only: give the message a name
         start<int, Nameless>(node);
     else if constexpr (IS(same_manifest)) // expect only: two messages have the same manifest
         start<int, Get, Twin>(node);
     else
-        start<awaitable<muster::result<int>>, Get>(node)->tell("a", Get{}).value();
+        start<boost::asio::awaitable<muster::result<int>>, Get>(node)->tell("a", Get{}).value();
 }
 template void use(muster::ClusterDaemonHandle&);
+
+} // namespace refused

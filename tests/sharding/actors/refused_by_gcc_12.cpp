@@ -2,7 +2,13 @@
 // g++ 12 would destroy the message twice. tests/wire/refused/run compiles this once for each `CASE`.
 #include <muster/sharding/actors.hpp>
 
+namespace refused_by_gcc_12 {
+
 enum class Case { none, temporary };
+#undef IS
+#ifndef CASE
+#define CASE none
+#endif
 #define IS(name) (Case::CASE == Case::name)
 
 struct Greet {
@@ -21,3 +27,5 @@ boost::asio::awaitable<void> use(Greeters greeters) {
         co_await greeters.ask("a", named);
 }
 template boost::asio::awaitable<void> use(muster::ActorsRef<Greeter>);
+
+} // namespace refused_by_gcc_12
