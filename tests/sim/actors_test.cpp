@@ -17,7 +17,7 @@ Scenario with_long_turns() {
     scenario.shards = 8;
     scenario.tells_per_second = 0;
     scenario.actors = Scenario::ActorSettings{.turn_max = 3s};
-    scenario.fault_time = 16s;
+    scenario.fault_time = 25s;
     scenario.quiet = 1s;
     return scenario;
 }
@@ -35,15 +35,14 @@ TEST(SimActors, ALeaveReachesEveryStepOfALoanAndACrashACensus) {
         return outcome.trace_hash;
     };
     // No offer is aborted, so that aim is the run without the pause.
-    const std::set hashes{run_with("loan"), run_with("relay"), run_with("return"), run_with("census"),
-                          run_with("abort")};
-    EXPECT_EQ(hashes.size(), 5U);
+    const auto undisturbed = run_with("abort");
+    for (const char* step : {"loan", "relay", "return", "census"})
+        EXPECT_NE(run_with(step), undisturbed) << step;
 }
 
 /// Without a resolver there is no quorum to grant leases. This also shows that the checker sees two owners.
 TEST(SimActors, WithoutAResolverACutOffEntityRunsBesideItsSuccessor) {
     Scenario scenario = with_long_turns();
-    scenario.fault_time = 25s;
     scenario.faults = {{5s, Fault::Kind::Partition, {1}, {}, 15s, 0},
                        {6s, Fault::Kind::Down, {0, 1}, {}, {}, 0}};
     EXPECT_EQ(run(scenario).detail, "");

@@ -168,10 +168,17 @@ TEST(OwnershipLease, SurvivesTheDeathOfBothRelaysBeforeItIsDetected) {
 TEST(OwnershipLease, TakeoversOfManyNodesAtOnceAllComplete) {
     LeaseCluster cluster{5};
     cluster.hold_all();
-    // Less than a round trip apart, so that each claim meets the others.
-    for (std::size_t node = 0; node < 5; ++node, cluster.run_for(30us))
-        for (int call = 0; call < 3; ++call) cluster.start_takeover(node);
-    EXPECT_TRUE(cluster.run_until([&] { return cluster.epochs.size() == 15; }, 1s));
+    // About a round trip apart, so that the claims meet in every order.
+    sim::Random random{1};
+    for (int attempt = 0; attempt < 100; ++attempt) {
+        const std::size_t calls = 3 + random.below(8);
+        for (std::size_t call = 0; call < calls; ++call) {
+            const std::size_t node = random.below(5);
+            cluster.world.after(1us * random.between(0, 400), [&, node] { cluster.start_takeover(node); });
+        }
+        ASSERT_TRUE(cluster.run_until([&] { return cluster.epochs.size() == calls; }, 1s)) << attempt;
+        cluster.epochs.clear();
+    }
 }
 
 TEST(OwnershipLease, ExpiresWhileTheNodeIsFrozenAndComesBack) {

@@ -370,9 +370,8 @@ TEST_F(Moves, ATypeThatStopsDuringACensusLeavesNoCoroutine) {
     ASSERT_TRUE(world.run_until([&] { return total("sharding.censuses") > 0; }, 60s));
     std::size_t node = 1;
     while (!counts(node)) ++node;
+    isolate(node);
     types.erase(node);
-    world[node].daemon().shutdown();
-    ASSERT_TRUE(world.run_until([&] { return world[node].stopped.has_value(); }));
     world[node].node.reset();
     run_for(1s);
     EXPECT_EQ(coroutines(node), 0U);
