@@ -50,8 +50,7 @@ public:
         const BatchArrays arrays = encode_batch(batch);
         const std::array<PostgresConnection::Parameter, 2> parameters{
             {{bigint_array_oid, arrays.numbers}, {bytea_array_oid, arrays.texts}}};
-        const QueryResult reply =
-            connection_.query("CALL muster_apply_1($1, $2, NULL, NULL, NULL)", parameters, stop);
+        const QueryResult reply = connection_.query(postgres_apply, parameters, stop);
         if (reply.has_failed()) return statement_failure(reply, stop);
         const std::size_t calls = read_big_endian(reply.column(0).value_or(""));
         if (const auto problem = reply.column(2);
@@ -87,10 +86,11 @@ private:
     }
 
     std::optional<Failure> check_schema(const std::stop_token& stop) {
-        constexpr const char* check = "SELECT max(version), current_setting('fsync') FROM muster_schema";
+        constexpr const char* check =
+            "SELECT max(version), current_setting('fsync'), max(id) FROM muster_schema";
         QueryResult found = connection_.query(check, {}, stop);
         if (found.sqlstate == undefined_table) {
-            if (has_seen_schema_) return schema_lost(name_);
+            if (schema_id_) return schema_lost(name_);
             QueryResult created = connection_.query(postgres_schema, {}, stop);
             if (!connection_.is_open()) return schema_failure(created);
             // If another node was faster, the schema is there although this one has failed.
@@ -106,7 +106,8 @@ private:
         if (found.column(1) != "on")
             return disconnect(Cause::Refused, Errc::io,
                               "the server runs with fsync = off, so no commit is durable");
-        has_seen_schema_ = true;
+        if (schema_id_ && schema_id_ != found.column(2)) return schema_lost(name_);
+        schema_id_ = std::string{found.column(2).value_or("")};
         return std::nullopt;
     }
 
@@ -141,7 +142,7 @@ private:
     const std::string url_;
     const std::string name_;
     PostgresConnection connection_;
-    bool has_seen_schema_ = false;
+    std::optional<std::string> schema_id_; ///< once it has seen the schema
 };
 
 } // namespace

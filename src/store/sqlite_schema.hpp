@@ -5,8 +5,8 @@
 namespace muster::store {
 
 inline constexpr const char* sqlite_schema = R"sql(
-CREATE TABLE muster_schema (version INTEGER NOT NULL);
-INSERT INTO muster_schema VALUES (1);
+CREATE TABLE muster_schema (version INTEGER NOT NULL, id INTEGER NOT NULL);
+INSERT INTO muster_schema VALUES (1, random());
 
 CREATE TABLE muster_generations (
     cluster BLOB NOT NULL,
@@ -45,6 +45,7 @@ CREATE TABLE muster_reminders (
     PRIMARY KEY (key, type, data_center, cluster, name)
 );
 CREATE INDEX muster_reminders_due ON muster_reminders (cluster, data_center, type, wake_at);
+CREATE INDEX muster_reminders_of_key ON muster_reminders (key, type, data_center, cluster, due);
 )sql";
 
 } // namespace muster::store

@@ -143,7 +143,7 @@ public:
 
     /// Succeeds if the message is queued.
     ///
-    /// Errors: limit_reached (too many messages wait for the key or its shard), too_large, closed (this node
+    /// Errors: limit_reached (too many messages wait for the key or its shard), too_large, unreachable (its host has just been removed), closed (this node
     /// has left), not_found (the type is not started on this node), and those of its Serializer.
     template <class Message>
     [[nodiscard]] result<void> tell(std::string_view key, const Message& message) const {

@@ -10,6 +10,7 @@
 
 namespace muster::sharding {
 
+class Generation;
 class Storage;
 class Takeovers;
 class ActorRegistry;
@@ -75,6 +76,7 @@ struct ActorContext {
     std::shared_ptr<ActorSender> sender;
     std::shared_ptr<ActorRegistry> registry;
     std::shared_ptr<Storage> storage; ///< null without a store
+    std::shared_ptr<Generation> generation; ///< as `storage`
     std::shared_ptr<Takeovers> takeovers;
 
     LoanIndex loans;

@@ -32,6 +32,7 @@ MUSTER_ACTOR_RECORD(CensusReply);
 MUSTER_ACTOR_RECORD(BusyKey);
 MUSTER_ACTOR_RECORD(Wake);
 MUSTER_ACTOR_RECORD(ReminderRecord);
+MUSTER_ACTOR_RECORD(LifeRecord);
 #undef MUSTER_ACTOR_RECORD
 
 } // namespace muster::sharding

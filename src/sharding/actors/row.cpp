@@ -4,6 +4,7 @@
 #include "actor_host.hpp"
 #include "base/setting_limits.hpp"
 #include "cell.hpp"
+#include "generation.hpp"
 #include <algorithm>
 #include <muster/hash.hpp>
 
@@ -25,15 +26,18 @@ KeyClaim Row::claim() const { return {storage().scope(), std::string{cell_.key()
 
 template <class T>
 T Row::check(result<T> outcome) {
-    if (!outcome && outcome.error() == Errc::fenced) cell_.doom(Cell::Fate::Fenced);
+    if (!outcome && outcome.error() == Errc::fenced) {
+        cell_.doom(Cell::Fate::Fenced);
+        if (Generation& generation = *cell_.host().context().generation; generation.known() != 0) generation.refresh();
+    }
     return std::move(outcome).value();
 }
 
 boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
-    fence_.generation = storage().known_generation();
+    Generation& generations = *cell_.host().context().generation;
+    fence_.generation = generations.known();
     if (fence_.generation == 0) {
-        auto ask = storage().call<std::uint64_t>([this](EntityStore&, EntityStore::Done<std::uint64_t> done) {
-            storage().generation(std::move(done));
+        auto ask = storage().call<std::uint64_t>([&generations](EntityStore&, EntityStore::Done<std::uint64_t> done) { generations.get(std::move(done));
         });
         auto generation = co_await std::move(ask);
         fence_.generation = check(std::move(generation));
@@ -124,13 +128,12 @@ boost::asio::awaitable<void> Row::run_reminders(Turn& turn, WallTime now) {
     now = std::max(now, cell_.host().loop().runtime().wall_now());
     changed_ = std::make_unique<std::set<std::string>>();
     auto read = storage().call<std::vector<StoredReminder>>(
-        [this](EntityStore& store, EntityStore::Done<std::vector<StoredReminder>> done) {
-            store.reminders_of(claim(), std::move(done));
+        [this, now](EntityStore& store, EntityStore::Done<std::vector<StoredReminder>> done) {
+            store.reminders_of(claim(), now, std::move(done));
         });
     auto stored = co_await std::move(read);
     std::vector<StoredReminder> reminders = stored ? *std::move(stored) : std::vector<StoredReminder>{};
     if (!stored) turn.report(Trouble::TurnFailed, stored.error());
-    std::erase_if(reminders, [now](const StoredReminder& one) { return one.due > now; });
     std::ranges::sort(reminders, {}, [](const StoredReminder& one) { return std::tie(one.due, one.name); });
     // One that ends its turn or its entity comes last next time, so that it starves no other.
     auto& unfinished = cell_.host().unfinished_reminders();

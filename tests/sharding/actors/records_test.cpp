@@ -17,6 +17,12 @@ TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
     EXPECT_EQ(read.period_ms, 60);
 }
 
+TEST(ActorRecords, AStoredLifeKeepsItsBytes) {
+    const std::string bytes{"\xff\x08\x07\x02id"};
+    EXPECT_EQ(encode_record(LifeRecord{7, "id"}), bytes);
+    EXPECT_EQ(decode_record<LifeRecord>(bytes).value().identity, "id");
+}
+
 TEST(ActorRecords, ADamagedKeyRecordIsRefusedOrReadsAsItIsWrittenAgain) {
     KeyRecord record{
         Inheritance{true, "state", 7}, Borrow{{"holder", 1, 2}}, {{"m", "payload", "", "", "asker"}}};

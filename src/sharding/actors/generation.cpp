@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "generation.hpp"
+
+#include <muster/cluster/protocol/messages.hpp>
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::chrono::milliseconds identity_poll_interval{50};
+constexpr std::chrono::seconds life_beat_interval{5};
+/// Longer than a failover of the other cluster's beating host, with the default resolver.
+constexpr unsigned silent_beats_max = 8;
+
+KeyClaim life_row_of(const StoreScope& scope) {
+    return {std::make_shared<const StoreScope>(StoreScope{scope.cluster, scope.data_center, "muster.lives"}),
+            scope.type,
+            {}};
+}
+
+} // namespace
+
+Generation::Generation(NodeServices node, std::shared_ptr<Storage> storage)
+    : node_(std::move(node)), storage_(std::move(storage)), row_(life_row_of(*storage_->scope())) {}
+
+void Generation::get(EntityStore::Done<std::uint64_t> done) {
+    std::unique_lock lock{mutex_};
+    if (const std::uint64_t number = known_; number != 0) {
+        lock.unlock();
+        return done(number);
+    }
+    waiting_.push_back(std::move(done));
+    if (!std::exchange(is_busy_, true)) node_.post([self = shared_from_this()] { self->start(); });
+}
+
+void Generation::refresh() {
+    const std::scoped_lock lock{mutex_};
+    known_ = 0;
+    must_repeat_ = true;
+    if (!std::exchange(is_busy_, true)) node_.post([self = shared_from_this()] { self->start(); });
+}
+
+void Generation::stop() {
+    std::unique_lock lock{mutex_};
+    const auto waiting = std::exchange(waiting_, {});
+    lock.unlock();
+}
+
+void Generation::keep_alive(Instant now) {
+    std::unique_lock lock{mutex_};
+    if (now < beat_at_ || std::exchange(is_busy_, true)) return;
+    lock.unlock();
+    beat_at_ = now + life_beat_interval;
+    must_write_ = true;
+    start();
+}
+
+/// Goes on with `next(*this, value)` on the node's loop, or finishes with the error.
+template <class T, class Next>
+EntityStore::Done<T> Generation::then(Next next) {
+    return [node = node_, weak = weak_from_this(), next](result<T> outcome) {
+        node.post([weak, next, outcome = std::move(outcome)] {
+            const auto self = weak.lock();
+            if (self && outcome) next(*self, outcome);
+            if (self && !outcome) self->finish(outcome.error());
+        });
+    };
+}
+
+void Generation::start() {
+    if (!storage_->store()) return;
+    const std::optional<ClusterId> id = node_.cluster_id();
+    if (!id) return node_.call_after(identity_poll_interval, [self = shared_from_this()] { self->start(); }).detach();
+    identity_ = std::to_string(id->formed_at_ms) + '/' + std::to_string(id->number);
+    {
+        const std::scoped_lock lock{mutex_};
+        must_repeat_ = false;
+    }
+    if (number_ == 0) return take_number({});
+    read();
+}
+
+void Generation::take_number(const std::string& suffix) {
+    if (const auto store = storage_->store())
+        store->generation(row_.scope->cluster, identity_ + suffix,
+                          then<std::uint64_t>([](Generation& self, const result<std::uint64_t>& number) {
+                              self.number_ = *number;
+                              self.read();
+                          }));
+}
+
+void Generation::read() {
+    if (const auto store = storage_->store())
+        store->load(row_,
+                    then<StoredState>([](Generation& self, const result<StoredState>& row) { self.on_read(*row); }));
+}
+
+void Generation::on_read(const StoredState& row) {
+    const auto decoded = decode_record<LifeRecord>(row.state.value_or(""));
+    const LifeRecord newest = decoded ? *decoded : LifeRecord{};
+    const bool is_beat = std::exchange(must_write_, false);
+    if (std::exchange(seen_version_, row.version) != row.version) silent_beats_ = 0;
+    if (newest.identity == identity_) number_ = std::max(number_, newest.generation);
+    if (newest.generation > number_) {
+        if (!is_beat || ++silent_beats_ < silent_beats_max) return finish(number_);
+        silent_beats_ = 0;
+        node_.log(LogLevel::Warning, "sharding.store.regained", {{"name", row_.key}});
+        return take_number('#' + std::to_string(newest.generation));
+    }
+    if (newest.generation == number_ && !is_beat) return finish(number_);
+    // Of two writes with one version the first counts, so the row is read again.
+    if (const auto store = storage_->store())
+        store->save(row_, row.version + 1, encode_record(LifeRecord{number_, identity_}),
+                    then<void>([](Generation& self, const result<void>&) { self.read(); }));
+}
+
+void Generation::finish(const result<std::uint64_t>& outcome) {
+    must_write_ = false;
+    std::unique_lock lock{mutex_};
+    if (outcome && must_repeat_) {
+        lock.unlock();
+        return start();
+    }
+    if (outcome) known_ = *outcome;
+    is_busy_ = false;
+    auto waiting = std::exchange(waiting_, {});
+    lock.unlock();
+    for (auto& done : waiting) done(outcome);
+}
+
+} // namespace muster::sharding
