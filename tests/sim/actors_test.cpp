@@ -50,6 +50,11 @@ TEST(SimActors, WithoutAResolverACutOffEntityRunsBesideItsSuccessor) {
     EXPECT_EQ(run(scenario).broken, "actor-two-owners");
 }
 
+TEST(SimActors, ANodeThatStopsDuringACensusLeavesNoCoroutine) {
+    const Outcome outcome = run(drawn_actors(165));
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+}
+
 TEST(SimActors, ASeedGivesTheSameRun) {
     const Outcome first = run(drawn_actors(2));
     EXPECT_TRUE(first.ok()) << first.detail;

@@ -357,31 +357,6 @@ TEST_F(Moves, AThousandAccountsPayEachOtherThroughTwentyJoinsAndLeaves) {
     EXPECT_GT(total("sharding.keys.lent"), 20);
 }
 
-TEST_F(Moves, ATypeThatStopsDuringACensusIsFreed) {
-    /// The type keeps it for its entities' constructor.
-    struct Argument {
-        operator std::size_t() const { return *node; } // NOLINT(google-explicit-constructor)
-        std::shared_ptr<std::size_t> node;
-    };
-    options.count = 1;
-    std::vector<std::weak_ptr<std::size_t>> kept;
-    for (std::size_t node = 0; node < 4; ++node) {
-        const Argument argument{std::make_shared<std::size_t>(add_node())};
-        kept.push_back(argument.node);
-        auto started = Actors<Probe>::start(world[node].daemon(), options, std::ref(scripts), argument);
-        types.emplace(node, std::move(started).value());
-    }
-    ASSERT_TRUE(settle());
-    crash(owner_of("a").value());
-    ASSERT_TRUE(world.run_until([&] { return total("sharding.censuses") > 0; }, 60s));
-    std::size_t node = 0;
-    while (!types.contains(node) || world[node].runtime->metrics().value("sharding.censuses") == 0) ++node;
-    isolate(node);
-    types.erase(node);
-    run_for(100ms);
-    EXPECT_TRUE(kept[node].expired());
-}
-
 TEST_F(Moves, TheTimeOfALoanDoesNotCountAsIdle) {
     options.count = 1;
     options.idle_timeout = 1s;
