@@ -13,6 +13,7 @@ cluster_state_sources = files(
   'state/questions.cpp',
   'state/reachability.cpp',
   'state/vector_clock.cpp',
+  'state/voters.cpp',
 )
 cluster_protocol_sources = files(
   'protocol/config_compat.cpp',
@@ -77,6 +78,7 @@ cluster_core_sources = files(
   'core/leader_links.cpp',
   'core/leadership.cpp',
   'core/leaving.cpp',
+  'core/non_voting_watch.cpp',
   'core/peer_books.cpp',
   'core/peer_links.cpp',
   'core/prober.cpp',
@@ -96,6 +98,7 @@ cluster_core_sources = files(
   'core/wiring_joining.cpp',
   'core/wiring_leader.cpp',
   'core/wiring_leaving.cpp',
+  'core/wiring_non_voting.cpp',
 )
 cluster_compat_sources = files(
   'compat/gossip_pdu.cpp',

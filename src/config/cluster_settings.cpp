@@ -139,6 +139,10 @@ void add_membership(Settings& s, Draft& d) {
           "Nodes that must agree before one of them forms a cluster. Use a majority of all nodes; 0 is "
           "off.");
     s.add("no-bootstrap", negated(c.bootstrap), "Only joins an existing cluster and never forms one.");
+    s.add(
+        "non-voting", negated(c.voting),
+        "Joins as a member that counts in no quorum, hosts no shards and stops when it is cut off, such as a "
+        "gateway.");
     s.add("role", list(c.roles, "NAME"), "Roles of this node. The prefix dc- is reserved.").known_as("roles");
     s.add("dc", text(c.multi_dc.self_data_center, "NAME"), "Data center of this node.")
         .known_as("multi-data-center.self-data-center");

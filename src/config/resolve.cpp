@@ -32,6 +32,8 @@ result<void> apply_joining(Draft& draft) {
     cluster.seed_nodes = std::move(*seeds);
     if (draft.no_join && !draft.seeds.empty()) return refusal("no-join", "it cannot be combined with --seed");
     draft.config.bootstraps_alone = draft.seeds.empty() && draft.discovery.empty() && !draft.no_join;
+    if (!cluster.voting && draft.config.bootstraps_alone)
+        return refusal("non-voting", "such a node cannot form a cluster; name voting members with --seed");
     if (!cluster.bootstrap && draft.config.bootstraps_alone)
         return refusal("no-bootstrap", "it needs --seed, or --no-join and a join command");
     return apply_discovery(draft);

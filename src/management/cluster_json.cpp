@@ -46,7 +46,7 @@ json::object overview(const MembershipState& state, const std::optional<UniqueAd
     };
     for (const Member& member : state.members()) {
         if (member.status() != MemberStatus::Up || !state.is_own_dc(member)) continue;
-        if (older(member, oldest)) oldest = &member;
+        if (member.is_voting() && older(member, oldest)) oldest = &member;
         for (const std::string& role : member.roles())
             if (const Member*& first = per_role[role]; older(member, first)) first = &member;
     }

@@ -46,6 +46,11 @@ Response leave(ClusterDaemonHandle& daemon, const Member& member) {
 Response operate(ClusterDaemonHandle& daemon, const Member& member, const std::string& operation) {
     if (equal_ignoring_case(operation, "leave")) return leave(daemon, member);
     if (!equal_ignoring_case(operation, "down")) return message(400, "Operation not supported");
+    const auto state = daemon.snapshot().state;
+    if (const Member* self = state->latest().find(state->self);
+        self && !self->is_voting() && member.is_voting())
+        return message(409,
+                       "this node does not vote, so it cannot down a voting member; ask a voting member");
     daemon.down(member.address());
     return message(200, fmt::format("Downing {}", member.address().to_string()));
 }

@@ -57,6 +57,7 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (config_.expect_app_version) core_.expect_app_version();
     if (config_.sbr && config_.sbr->fast_failover) core_.report_failures();
     make_resolver();
+    if (resolver_) core_.set_non_voting_patience(resolver_->settings().stable_after);
     if (config_.cluster.patient_leave)
         core_.expect_hand_overs(resolver_ ? Duration{resolver_->settings().stable_after} : exiting_time_min);
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);

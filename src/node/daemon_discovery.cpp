@@ -77,7 +77,7 @@ result<void> validate_discovery(const DaemonConfig& config) {
         if (time.count() <= 0 || time > setting_duration_max) return bad(name, "use 1 ms to 8760 hours");
     if (!config.discovery) return {};
     if (!config.cluster.seed_nodes.empty()) return bad("discovery", "use either discovery or seed-nodes");
-    if (config.cluster.bootstrap && config.cluster.bootstrap_expect == 0)
+    if (config.cluster.voting && config.cluster.bootstrap && config.cluster.bootstrap_expect == 0)
         return bad("discovery", "set bootstrap-expect to more than half of the nodes, or set no-bootstrap");
     return {};
 }

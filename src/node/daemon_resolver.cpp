@@ -45,6 +45,7 @@ void Daemon::tell_resolver_health(const Now& now) {
 }
 
 void Daemon::tick_resolver() {
+    if (!config_.cluster.voting) return; // its resolver only serves the quorum observers
     feed([&](const Now& now, Effects& out) {
         tell_resolver_health(now);
         resolver_->tick(now, out);
@@ -70,6 +71,7 @@ bool Daemon::pass_to_resolver(const ClusterMessage& message) {
 void Daemon::on_features_missing(const UniqueAddress& peer, std::uint64_t features) {
     if (resolver_ && (features & wire::feature_votes) != 0) resolver_->note_without_votes(peer);
     if ((features & wire::feature_sessions) != 0) ownership_->on_older_node(peer);
+    if ((features & wire::feature_non_voting) != 0) core_.note_older_release(peer);
 }
 
 void Daemon::update_departed() {
@@ -81,7 +83,7 @@ void Daemon::update_departed() {
 }
 
 void Daemon::on_quarantined_by(const UniqueAddress& peer) {
-    if (resolver_)
+    if (resolver_ && config_.cluster.voting)
         feed([&](const Now& now, Effects& out) { resolver_->quarantined_by_remote(peer, now, out); });
     // The resolver may be absent, a dry run or waiting for its lease, and it downs no Exiting member.
     feed([&](const Now& now, Effects& out) { core_.on_quarantined_by(peer, now, out); });
@@ -145,7 +147,7 @@ void Daemon::note_removals(std::vector<ClusterEvent>& events) {
         // A member that was seen Exiting has handed over. For any other this node may have missed the Down,
         // which travels with the removal when the two are close.
         if (removed->previous == MemberStatus::Exiting) continue;
-        if (removed->process_ended) continue;
+        if (removed->process_ended || !removed->member.is_voting()) continue;
         removed->removal_margin = removal_margin_;
         downed = true;
     }

@@ -229,6 +229,11 @@ TEST(Load, RefusesAValueOutOfRangeOnlyWhereItHasAnEffect) {
                 AllOf(HasSubstr("--atomr-frame-timeout"), HasSubstr("out of range")));
 }
 
+TEST(Load, TakesANonVotingNodeOnlyWithAWayToJoin) {
+    EXPECT_FALSE(loaded({"--non-voting", "--seed", "127.0.0.1:2551"}).node.daemon.cluster.voting);
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--non-voting"}), HasSubstr("cannot form a cluster"));
+}
+
 TEST(Load, TakesDiscoveryInPlaceOfSeeds) {
     const ScratchFile token("token");
     const Config config =

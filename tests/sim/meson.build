@@ -42,5 +42,7 @@ if is_optimised or not is_sanitized
     test('sim-world-' + half, sim_world_tests, protocol: 'gtest', timeout: 900, priority: 20,
       env: ['GTEST_TOTAL_SHARDS=2', 'GTEST_SHARD_INDEX=' + half])
   endforeach
+  test('non-voting', executable('muster-non-voting-tests', files('non_voting_test.cpp'),
+    cpp_args: test_args, dependencies: [muster_sim_world, gtest, threads]), protocol: 'gtest', timeout: 600)
 endif
 subdir('timeline_browser')

@@ -2,6 +2,7 @@
 #include "admission.hpp"
 
 #include "base/mutants.hpp"
+#include "cluster/state/voters.hpp"
 #include "emit.hpp"
 #include "joining.hpp"
 #include <algorithm>
@@ -28,13 +29,22 @@ constexpr Duration next_follows_within = std::chrono::milliseconds{20};
 constexpr std::size_t gossip_bytes_max_default = 4 * 1024 * 1024;
 constexpr Duration not_member_interval = std::chrono::seconds{1};
 constexpr std::size_t not_member_peers_max = 1024;
+constexpr Duration release_probe_interval = std::chrono::milliseconds{200};
+
+bool joins_as_voter(const Join& m) { return std::ranges::find(m.roles, NON_VOTING_ROLE) == m.roles.end(); }
+
+/// The last eighth of each limit is kept for voting members, however many others come and go.
+std::size_t share_of(std::size_t limit, const Join& m) {
+    return joins_as_voter(m) ? limit : limit - limit / 8;
+}
 
 } // namespace
 
 void Admission::on_init_join(const InitJoin& m, Instant now, Effects& out) {
     if (m.from == core_.self().address()) return;
     const MemberStatus status = core_.membership()->self_status();
-    if (!core_.is_initialized() || status == MemberStatus::Exiting || status == MemberStatus::Down) {
+    if (!core_.is_initialized() || !core_.settings().voting || status == MemberStatus::Exiting ||
+        status == MemberStatus::Down) {
         send(out, m.from, InitJoinNack{core_.self().address()});
         if (!core_.is_initialized()) remember_asker(m);
         return;
@@ -75,8 +85,16 @@ void Admission::answer_early_askers(Instant now, Effects& out) {
 
 Admission::Verdict Admission::judge(const Join& m, bool is_version_known, const Now& now, Effects& out) {
     if (!is_acceptable(m, is_version_known, out)) return Verdict::Answered;
+    if (!core_.settings().voting) {
+        refuse(m,
+               "the node " + core_.self().address().host_port() +
+                   " does not vote, so it admits nobody; join through a voting member",
+               out);
+        return Verdict::Answered;
+    }
     if (const Verdict known = answer_known(m, out); known != Verdict::Admit) return known;
-    if (is_proven(m.node)) return Verdict::Admit;
+    if (is_proven(m.node))
+        return fits_other_members(m, now.monotonic, out) ? Verdict::Admit : Verdict::Answered;
     hold_until_proven(m, now, out);
     return Verdict::Answered;
 }
@@ -164,6 +182,62 @@ void Admission::defer_replacing(const UniqueAddress& fresh, Effects& out) const 
     send(out, fresh, JoinDeferred{core_.self(), fresh, "the previous incarnation is being removed"});
 }
 
+// --- non-voting members and older releases (§24.4)
+
+void Admission::refuse(const Join& m, std::string reason, Effects& out) const {
+    count(out, "cluster.join.ignored.non_voting");
+    log(out, LogLevel::Warning, "cluster.join.ignored", m.node.to_string(), {{"reason", reason}});
+    if (is_proven(m.node)) send(out, m.node, JoinRefused{core_.self(), m.node, std::move(reason)});
+}
+
+bool Admission::fits_other_members(const Join& m, Instant now, Effects& out) {
+    if (joins_as_voter(m)) {
+        const Member* const non_voting = links_.is_older(m.node) ? first_non_voting(core_.gossip()) : nullptr;
+        if (non_voting != nullptr)
+            refuse(m,
+                   "the joiner runs a release before 0.4.0, which would count the non-voting member " +
+                       non_voting->address().host_port() + "; upgrade it, or stop all non-voting members",
+                   out);
+        return non_voting == nullptr;
+    }
+    if (const Member* const older = links_.older_member()) {
+        refuse(m, older_release_refusal(older->address()), out);
+        return false;
+    }
+    const Member joiner{m.node, MemberStatus::Joining, m.roles};
+    const auto can_lead_it = [&](const Member& member) {
+        return member.is_voting() && member.data_center() == joiner.data_center() &&
+               !remove_unreachable.contains(member.status());
+    };
+    std::string obstacle;
+    if (std::ranges::none_of(core_.gossip().members(), can_lead_it))
+        obstacle = "its data center has no voting member";
+    else if (const auto unknown = probe_releases(now, out))
+        obstacle = "the release of the member " + unknown->host_port() + " is not known yet";
+    else
+        return true;
+    send(out, m.node, JoinDeferred{core_.self(), m.node, std::move(obstacle)});
+    return false;
+}
+
+std::optional<Address> Admission::probe_releases(Instant now, Effects& out) {
+    // The first non-voting member has passed this test, and no older node was admitted after it.
+    if (!proofs_expected_ || first_non_voting(core_.gossip()) != nullptr) return std::nullopt;
+    const bool is_due = now >= next_release_probe_;
+    std::optional<Address> unknown;
+    for (const Member& member : core_.gossip().members()) {
+        const UniqueAddress& node = member.unique_address();
+        const PeerLink* const link = links_.find(node);
+        if (node == core_.self() || remove_unreachable.contains(member.status()) ||
+            (link != nullptr && link->was_open))
+            continue;
+        unknown = node.address();
+        if (is_due) send(out, node, ClusterProbe{core_.self(), 0, {}}); // only its handshake matters
+    }
+    if (unknown && is_due) next_release_probe_ = now + release_probe_interval;
+    return unknown;
+}
+
 // --- proofs of addresses
 
 bool Admission::is_proven(const UniqueAddress& node) const {
@@ -211,8 +285,9 @@ std::vector<Join> Admission::those_with_room(std::vector<Join> joins, Effects& o
     fitting.reserve(joins.size());
     for (Join& m : joins) {
         const std::size_t added = GossipSize::of_joiner(m);
-        const bool has_room = bytes + added <= bytes_max && members < admitted_members_max &&
-                              members + removed < admitted_incarnations_max;
+        const bool has_room = bytes + added <= share_of(bytes_max, m) &&
+                              members < share_of(admitted_members_max, m) &&
+                              members + removed < share_of(admitted_incarnations_max, m);
         if (has_room || m.node == core_.self()) {
             bytes += added;
             ++members;
@@ -300,8 +375,8 @@ std::vector<Member> Admission::members_of(const std::vector<Join>& joins) const 
 
 void Admission::answer_not_member(const UniqueAddress& stranger, const Now& now, Effects& out) {
     const MemberStatus status = core_.membership()->self_status();
-    if (core_.gossip().is_tombstoned(stranger) || status == MemberStatus::Exiting ||
-        status == MemberStatus::Down)
+    if (!core_.settings().voting || core_.gossip().is_tombstoned(stranger) ||
+        status == MemberStatus::Exiting || status == MemberStatus::Down)
         return;
     auto& told = not_member_told_;
     if (const auto last = told.find(stranger);

@@ -12,6 +12,7 @@
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 namespace muster {
@@ -79,6 +80,11 @@ private:
     /// Rules 3 and 4 of §5.6.
     Verdict answer_known(const Join& m, Effects& out);
     void hold_until_proven(const Join& m, const Now& now, Effects& out);
+    void refuse(const Join& m, std::string reason, Effects& out) const;
+    /// Keeps non-voting members and older releases apart (§24.4). False: the joiner was refused or deferred.
+    bool fits_other_members(const Join& m, Instant now, Effects& out);
+    /// Connects to the members whose release is not known, and returns one of them.
+    std::optional<Address> probe_releases(Instant now, Effects& out);
 
     /// False: each Join is a change of its own.
     bool gathers_joins() const noexcept { return core_.settings().eager.join_batch.count() > 0; }
@@ -91,6 +97,7 @@ private:
     const ConfigCompat& config_;
     bool proofs_expected_ = false;
     UnprovenJoins unproven_;
+    Instant next_release_probe_ = Instant::min();
     GossipSize gossip_size_;
     std::vector<InitJoin> early_askers_; ///< answered Nack; of each address the latest question
     std::vector<Join> waiting_joins_;

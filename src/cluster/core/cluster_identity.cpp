@@ -21,8 +21,10 @@ std::string to_string(const ClusterId& id) {
 
 ClusterClaim ClusterIdentity::claim() const {
     const MemberStatus status = core_.membership()->self_status();
-    const bool is_member = core_.is_initialized() && core_.gossip().has_member(core_.self()) &&
-                           status != MemberStatus::Exiting && status != MemberStatus::Down;
+    // A cluster of which only non-voting members are left must not make its successor yield.
+    const bool is_member = core_.settings().voting && core_.is_initialized() &&
+                           core_.gossip().has_member(core_.self()) && status != MemberStatus::Exiting &&
+                           status != MemberStatus::Down;
     return {seeds_.deployment, is_member, id_, core_.settings().yield_to_older_cluster};
 }
 

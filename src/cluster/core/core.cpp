@@ -169,10 +169,12 @@ void ClusterCore::on_new_incarnation(const UniqueAddress& self, const Now& now, 
 void ClusterCore::expect_app_version() { impl_->joining.expect_app_version(); }
 void ClusterCore::expect_hand_overs(Duration patience) { impl_->exit_grace.begin(patience); }
 void ClusterCore::report_failures() {
-    impl_->reports.begin();
+    if (impl_->settings.voting) impl_->reports.begin();
     impl_->exit_grace.trust_refusals();
 }
 void ClusterCore::expect_removal_margin(Duration margin) { impl_->health->fit_into(margin); }
+void ClusterCore::set_non_voting_patience(Duration patience) { impl_->non_voting.set_patience(patience); }
+void ClusterCore::note_older_release(const UniqueAddress& peer) { impl_->links.mark_older(peer); }
 void ClusterCore::watch_for_other_clusters() {
     impl_->split_watch.begin();
     impl_->joining.listen_before_bootstrap(2 * SplitWatch::contact_interval);

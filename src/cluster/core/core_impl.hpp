@@ -15,6 +15,7 @@
 #include "known_versions.hpp"
 #include "leadership.hpp"
 #include "leaving.hpp"
+#include "non_voting_watch.hpp"
 #include "peer_links.hpp"
 #include "prober.hpp"
 #include "quarantine.hpp"
@@ -156,6 +157,14 @@ struct ClusterCore::Impl {
     /// A change of this node's rows: installed and published.
     void write_rows(std::optional<Reachability> table, const Now& now, Effects& out);
 
+    // --- core/wiring_non_voting.cpp
+    /// False for gossip between a voting and a non-voting member that must not be merged (§24.2).
+    bool may_take(const UniqueAddress& from, const Gossip& remote, const Now& now, Effects& out);
+    void stop_as_cut_off(std::string reason, const Now& now, Effects& out);
+    /// The leader tick of a non-voting member, and the part of a voting member's that concerns them.
+    void tick_as_non_voting(const Now& now, Effects& out);
+    void down_non_voting(const Now& now, Effects& out);
+
     // --- core/wiring_eager.cpp
     void finish_eager(const Now& now, Effects& out);
     void look_and_forward(const Now& now, Effects& out);
@@ -192,6 +201,7 @@ struct ClusterCore::Impl {
     GossipExchange exchange{core, links, sender};
     Admission admission{core, links, sender, config};
     ExitGrace exit_grace{core, links, *health};
+    NonVotingWatch non_voting{core, heartbeats, *health};
     Leadership leadership{core, &exit_grace};
     Leaving leaving{core, links, sender};
     ClusterIdentity identity{core, joining.seeds()};

@@ -6,9 +6,25 @@
 #include <muster/ensure.hpp>
 
 namespace muster {
+namespace {
+
+/// Non-voting nodes alone would wait for ever.
+constexpr std::chrono::seconds non_voting_join_timeout{60};
+
+/// Lets voting and non-voting nodes share a configuration that differs in one setting.
+ClusterSettings with_implied(ClusterSettings settings) {
+    if (settings.voting) return settings;
+    settings.bootstrap = false;
+    settings.bootstrap_expect = 0;
+    if (!settings.shutdown_after_unsuccessful_join_seed_nodes)
+        settings.shutdown_after_unsuccessful_join_seed_nodes = non_voting_join_timeout;
+    return settings;
+}
+
+} // namespace
 
 CoreState::CoreState(UniqueAddress self, ClusterSettings settings, RandomSource random)
-    : self_(std::move(self)), settings_(std::move(settings)), random_(std::move(random)),
+    : self_(std::move(self)), settings_(with_implied(std::move(settings))), random_(std::move(random)),
       held_(self_, settings_.multi_dc) {
     MUSTER_ENSURE(!self_.address().is_local(),
                   "others must be able to reach a node: its address needs host and port");

@@ -3,6 +3,7 @@
 
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
+#include "cluster/state/voters.hpp"
 #include "emit.hpp"
 #include "unseen_targets.hpp"
 #include <algorithm>
@@ -149,7 +150,7 @@ bool EagerGossip::on_ack(const SeenAck& m, Instant now, Effects& out) {
         if (gossip().seen_by(m.from)) return false;
         books_.await_no_more(m.from);
         last_awaited_ack_ = now;
-        if (!books_.is_anybody_awaited()) return true;
+        if (!books_.is_anybody_awaited() && !is_non_voting(gossip(), m.from)) return true;
         // A thousand acks are not a thousand states: the last one that counts installs them all, or this
         // timer.
         if (!std::exchange(acks_timer_, true))
@@ -179,6 +180,8 @@ Duration EagerGossip::interval(Instant now) const {
 }
 
 std::vector<UniqueAddress> EagerGossip::sample(std::vector<UniqueAddress> nodes, std::size_t n) const {
+    // Voting members take no news of each other from the rest (§24.2).
+    std::erase_if(nodes, [this](const UniqueAddress& node) { return is_non_voting(gossip(), node); });
     n = std::min(n, nodes.size());
     shuffle_front(nodes, n, core_.random());
     nodes.resize(n);

@@ -2,6 +2,7 @@
 #include "evidence.hpp"
 
 #include "base/milliseconds.hpp"
+#include "cluster/state/voters.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <iterator>
@@ -67,13 +68,16 @@ std::vector<UniqueAddress> Evidence::compared() const {
     std::vector<UniqueAddress> nodes;
     std::ranges::copy_if(heartbeats_.watched(), std::back_inserter(nodes), [this](const UniqueAddress& node) {
         const PeerLink* link = links_.find(node);
+        // Non-voting members may all fail at once, which says nothing about this node's network.
+        if (is_non_voting(core_.gossip(), node)) return false;
         return doubt_.is_lost(node) || (link != nullptr && link->open != 0);
     });
     return nodes;
 }
 
 std::optional<Reachability> Evidence::consider_doubt(const Now& now, Effects& out) {
-    if (!core_.settings().eager.death_evidence || !core_.is_initialized()) return std::nullopt;
+    if (!core_.settings().eager.death_evidence || !core_.settings().voting || !core_.is_initialized())
+        return std::nullopt;
     std::optional<Reachability> table;
     switch (doubt_.consider(compared(), now.monotonic)) {
     case EvidenceDoubt::Change::None: return std::nullopt;
@@ -124,12 +128,13 @@ bool Evidence::is_complete(const UniqueAddress& node, const PeerLink& link) cons
     // An Exiting or Down member that says that it stops will not come back.
     if (link.stopping && remove_unreachable.contains(m->status())) return true;
     // Whose other connections all ended for want of use cannot tell yet on which side the fault is.
-    const bool can_tell = heartbeats_.watched().size() < 2 || doubt_.compared() >= 2;
+    const auto votes = [this](const UniqueAddress& other) { return !is_non_voting(core_.gossip(), other); };
+    const bool can_tell = std::ranges::count_if(heartbeats_.watched(), votes) < 2 || doubt_.compared() >= 2;
     return link.was_open && !link.said_goodbye && link.refused_twice && can_tell && !doubt_.holds();
 }
 
 void Evidence::consider(const UniqueAddress& node, const Now& now, Effects& out) {
-    if (!core_.settings().eager.death_evidence || !core_.is_initialized()) return;
+    if (!core_.settings().eager.death_evidence || !core_.settings().voting || !core_.is_initialized()) return;
     const PeerLink* link = links_.find(node);
     if (link == nullptr) return;
     const bool may_write = is_complete(node, *link) && heartbeats_.is_active(node) &&

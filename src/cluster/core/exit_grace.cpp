@@ -35,7 +35,8 @@ bool ExitGrace::has_stopped(const UniqueAddress& node) const {
 /// Only the leader of its own data center learns when the member has handed over.
 bool ExitGrace::has_own_leader(const Member& foreign) const {
     return std::ranges::any_of(core_.gossip().members(), [&](const Member& other) {
-        return other.data_center() == foreign.data_center() && !remove_unreachable.contains(other.status());
+        return other.is_voting() && other.data_center() == foreign.data_center() &&
+               !remove_unreachable.contains(other.status());
     });
 }
 

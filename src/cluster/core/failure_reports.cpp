@@ -26,7 +26,7 @@ constexpr Duration jitter_per_member = std::chrono::microseconds{200};
 
 bool FailureReports::may_be_gone(const UniqueAddress& node) const {
     const Member* m = core_.gossip().find(node);
-    return m != nullptr && node != core_.self() && core_.membership()->is_own_dc(*m) &&
+    return m != nullptr && m->is_voting() && node != core_.self() && core_.membership()->is_own_dc(*m) &&
            !remove_unreachable.contains(m->status());
 }
 
@@ -134,7 +134,7 @@ void FailureReports::end_trust() {
     if (!trusted_) return;
     const Gossip& gossip = core_.gossip();
     const auto knows = [&](const Member& m) {
-        return m.status() == MemberStatus::Down || !core_.membership()->is_own_dc(m) ||
+        return m.status() == MemberStatus::Down || !m.is_voting() || !core_.membership()->is_own_dc(m) ||
                gossip.seen_by(m.unique_address());
     };
     if (has_ended(*trusted_) ||

@@ -3,6 +3,7 @@
 
 #include "base/mutants.hpp"
 #include "cluster/state/differences.hpp"
+#include "cluster/state/voters.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <muster/cluster/core/gossip_targets.hpp>
@@ -249,6 +250,7 @@ void GossipExchange::round(Effects& out) {
     if (core_.gossip().is_singleton()) return;
     const auto target = choose_target();
     if (!target) return;
+    if (is_non_voting(core_.gossip(), *target)) send_to_a_voter(out);
     // A peer that has seen this version, or is far away, gets the digest; it asks when it needs more.
     if (core_.gossip().seen_by(*target)) {
         sender_.send_brief_status(*target, out);
@@ -257,6 +259,19 @@ void GossipExchange::round(Effects& out) {
     } else {
         sender_.send_gossip(*target, out);
     }
+}
+
+/// Convergence depends on the voting members alone, and must not slow down as the others grow in number.
+void GossipExchange::send_to_a_voter(Effects& out) {
+    if (!core_.settings().voting && !core_.held().is_made_here()) return;
+    std::vector<UniqueAddress> unseen;
+    for (const Member& member : core_.gossip().members()) {
+        const UniqueAddress& node = member.unique_address();
+        if (member.is_voting() && core_.membership()->is_own_dc(member) && !core_.gossip().seen_by(node) &&
+            sender_.is_valid_target(node))
+            unseen.push_back(node);
+    }
+    if (!unseen.empty()) sender_.send_gossip(unseen[uniform_below(core_.random(), unseen.size())], out);
 }
 
 bool GossipExchange::is_speedup_needed() const {

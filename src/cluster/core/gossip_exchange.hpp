@@ -61,6 +61,7 @@ private:
                            Effects& out) const;
     bool is_beyond_its_counters() const;
     std::optional<UniqueAddress> choose_target() const;
+    void send_to_a_voter(Effects& out);
 
     const CoreState& core_;
     const PeerLinks& links_;

@@ -3,6 +3,7 @@
 
 #include "base/sorted_vector.hpp"
 #include "cluster/state/seen_positions.hpp"
+#include "cluster/state/voters.hpp"
 #include "unseen_targets.hpp"
 #include <algorithm>
 #include <muster/cluster/state/member.hpp>
@@ -228,7 +229,13 @@ std::vector<UniqueAddress> random_full_targets(const MembershipState& state, std
         shuffle_front(other_dcs, other_dcs.size(), random);
         if (is_among_oldest(state, oldest)) across = cross_targets(state, oldest, other_dcs);
     }
-    auto nodes = pick(std::move(local), across.empty() ? count : count - 1, random);
+    // Voting members first, because they take no news of each other from the rest.
+    const auto rest = std::ranges::stable_partition(
+        local, [&](const UniqueAddress& node) { return !is_non_voting(state.latest(), node); });
+    const std::size_t wanted = across.empty() ? count : count - 1;
+    auto nodes = pick({local.begin(), rest.begin()}, wanted, random);
+    for (UniqueAddress& node : pick({rest.begin(), rest.end()}, wanted - nodes.size(), random))
+        nodes.push_back(std::move(node));
     if (!across.empty()) nodes.push_back(across.front());
     return nodes;
 }
@@ -266,7 +273,7 @@ std::vector<UniqueAddress> exiting_gossip_targets(const MembershipState& state,
     if (exiting.empty()) return {};
     std::vector<Member> by_age;
     for (const Member& m : state.members()) {
-        if (state.is_own_dc(m)) by_age.push_back(m);
+        if (state.is_own_dc(m) && m.is_voting()) by_age.push_back(m);
     }
     sort_by_age(by_age);
     std::vector<std::string> roles;

@@ -40,13 +40,21 @@ void warn_of_settings(const std::vector<std::string>& keys, const Address& peer,
                     "nodes; ignore this if the record has just been created again"}});
 }
 
+std::string older_release_refusal(const Address& member) {
+    return "the member " + member.host_port() +
+           " runs a release before 0.4.0, which would count a non-voting member; upgrade it first";
+}
+
 Join own_join(const CoreState& core) {
     std::vector<std::string> roles = core.settings().roles;
     roles.push_back(dc_role(core.settings().multi_dc.self_data_center));
+    if (!core.settings().voting) roles.emplace_back(NON_VOTING_ROLE);
     return {core.self(), sorted_unique(std::move(roles)), core.settings().app_version};
 }
 
 bool Joining::join(const Address& to, const Now& now, Effects& out) {
+    // Only the reply to an InitJoin shows, before it is too late, that the member would count this node.
+    if (!core_.settings().voting) return join_seed_nodes({to}, now, out);
     if (to != core_.self().address() || core_.is_initialized()) return join_now(to, now, out);
     if (core_.settings().bootstrap)
         return needs_quorum() ? join_seed_nodes({to}, now, out) : join_now(to, now, out);
@@ -155,6 +163,13 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
     if (!discovered_) seeds_ = SeedList::configured(std::move(seeds));
     has_seeds_ = true;
     SeedChoice choice = choose_seed_process(core_.self().address(), seeds_.addresses);
+    if (choice == SeedChoice::JoinSelf && !core_.settings().voting && !discovered_) {
+        log(out, LogLevel::Error, "cluster.join.unsuccessful", {},
+            {{"reason", "a non-voting node cannot form a cluster"},
+             {"advice", "use voting members as seeds"}});
+        give_up(ShutdownReason::JoinUnsuccessful, out);
+        return false;
+    }
     if (!core_.settings().bootstrap) choice = SeedChoice::OtherSeed;
     if (discovered_) choice = SeedChoice::FirstSeed; // process() decides whether it proposes
     if (choice == SeedChoice::JoinSelf && needs_quorum()) choice = SeedChoice::FirstSeed;
@@ -277,7 +292,12 @@ bool Joining::tick(const Now& now, Effects& out) {
     if (core_.is_initialized() || given_up_) return false;
     if (overall_deadline_ && now.monotonic >= *overall_deadline_) {
         log(out, LogLevel::Error, "cluster.join.unsuccessful", {},
-            {{"reason", "no seed admitted this node before shutdown-after-unsuccessful-join-seed-nodes"}});
+            {{"reason",
+              core_.settings().voting
+                  ? "no seed admitted this node before shutdown-after-unsuccessful-join-seed-nodes"
+                  : "no voting member admitted this node before "
+                    "shutdown-after-unsuccessful-join-seed-nodes, and non-voting nodes cannot form a "
+                    "cluster"}});
         give_up(ShutdownReason::JoinUnsuccessful, out);
         return false;
     }
@@ -474,6 +494,14 @@ bool Joining::on_ack(const InitJoinAck& m, const Now& now, Effects& out) {
     }
     warn_of_settings(own.warnings, m.from, out);
     return carry_out(process(now).on_ack(m.from, now.monotonic), now, out);
+}
+
+void Joining::refuse_older(const Address& member, Effects& out) {
+    if (!process_ || process_->has_ended()) return;
+    count(out, "cluster.join.refused");
+    log(out, LogLevel::Error, "cluster.join.refused", member.to_string(),
+        {{"reason", older_release_refusal(member)}});
+    give_up(ShutdownReason::JoinUnsuccessful, out);
 }
 
 bool Joining::is_from_target(const UniqueAddress& from, const UniqueAddress& to) const noexcept {

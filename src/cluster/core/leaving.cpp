@@ -2,6 +2,7 @@
 #include "leaving.hpp"
 
 #include "base/mutants.hpp"
+#include "cluster/state/voters.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <muster/cluster/core/gossip_targets.hpp>
@@ -24,7 +25,10 @@ constexpr StatusSet leaves = status_set(MemberStatus::Leaving, MemberStatus::Exi
 } // namespace
 
 bool Leaving::is_anybody_unreachable() const {
-    return !core_.membership()->dc_reach_no_outside().is_all_reachable();
+    const auto votes = [this](const UniqueAddress& node) { return !is_non_voting(core_.gossip(), node); };
+    return core_.settings().voting &&
+           std::ranges::any_of(core_.membership()->dc_reach_no_outside().all_unreachable_or_terminated(),
+                               votes);
 }
 
 Leaving::Hold Leaving::hold(const Address& node) {

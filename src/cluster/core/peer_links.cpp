@@ -92,6 +92,8 @@ void PeerLinks::forget_refusals() {
 
 void PeerLinks::mark_replaced(const UniqueAddress& node) { replace(link_of(node)); }
 
+void PeerLinks::mark_older(const UniqueAddress& node) { link_of(node).is_older = true; }
+
 void PeerLinks::on_answered(const UniqueAddress& fresh) {
     const UniqueAddress first(fresh.address(), Uid{std::numeric_limits<std::int64_t>::min()});
     for (auto at = links_.lower_bound(first); at != links_.end() && at->first.address() == fresh.address();
@@ -106,7 +108,8 @@ void PeerLinks::on_removed(const UniqueAddress& node) {
 
 void PeerLinks::on_new_incarnation() {
     std::erase_if(links_, [](const auto& e) { return e.second.open == 0; });
-    for (auto& [node, link] : links_) link = PeerLink{.open = link.open, .was_open = true};
+    for (auto& [node, link] : links_)
+        link = PeerLink{.open = link.open, .was_open = true, .is_older = link.is_older};
 }
 
 const PeerLink* PeerLinks::find(const UniqueAddress& node) const noexcept {
@@ -122,6 +125,26 @@ bool PeerLinks::is_over(const UniqueAddress& node) const noexcept {
 bool PeerLinks::is_proven(const UniqueAddress& node) const noexcept {
     const PeerLink* link = find(node);
     return link != nullptr && link->proven;
+}
+
+bool PeerLinks::is_older(const UniqueAddress& node) const noexcept {
+    const PeerLink* link = find(node);
+    return link != nullptr && link->is_older;
+}
+
+bool PeerLinks::is_older_at(const Address& address) const {
+    const UniqueAddress first(address, Uid{std::numeric_limits<std::int64_t>::min()});
+    for (auto at = links_.lower_bound(first); at != links_.end() && at->first.address() == address; ++at)
+        if (at->second.is_older && at->second.open != 0 && !at->second.replaced) return true;
+    return false;
+}
+
+const Member* PeerLinks::older_member() const noexcept {
+    for (const auto& [node, link] : links_) {
+        const Member* const member = link.is_older ? core_.gossip().find(node) : nullptr;
+        if (member != nullptr && !remove_unreachable.contains(member->status())) return member;
+    }
+    return nullptr;
 }
 
 bool PeerLinks::is_linked(const UniqueAddress& node) const noexcept {

@@ -2,6 +2,7 @@
 #include "prober.hpp"
 
 #include "base/sorted_vector.hpp"
+#include "cluster/state/voters.hpp"
 #include "emit.hpp"
 #include <algorithm>
 #include <utility>
@@ -88,6 +89,9 @@ void Prober::send_due(Instant now, Effects& out) {
         budget_ = probes_max;
     }
     std::sort(due.begin(), due.end()); // the longest wait first
+    // The resolver waits for the probes of voting members.
+    std::ranges::stable_partition(
+        due, [this](const auto& one) { return !is_non_voting(core_.gossip(), one.second); });
     due.resize(std::min<std::size_t>(due.size(), budget_));
     for (const auto& [since, node] : due) {
         Subject& subject = subjects_.at(node);

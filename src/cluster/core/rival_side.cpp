@@ -28,8 +28,14 @@ void RivalSide::on_published(std::span<const ClusterEvent> events, Instant now) 
     std::size_t promoted = 0;
     bool has_lost = false;
     for (const ClusterEvent& event : events) {
-        promoted += std::holds_alternative<MemberUp>(event) ? 1 : 0;
         const auto* const removed = std::get_if<MemberRemoved>(&event);
+        if (const Member* const member = member_of(event); member != nullptr && !member->is_voting()) {
+            if (removed == nullptr) continue;
+            if (non_voting_.size() == nodes_max) non_voting_.pop_front();
+            non_voting_.push_back(member->unique_address());
+            continue;
+        }
+        promoted += std::holds_alternative<MemberUp>(event) ? 1 : 0;
         // The other side may have yielded to this one as it was, so it is counted anew.
         if (removed != nullptr || std::holds_alternative<MemberDowned>(event)) {
             sightings_.clear();
@@ -50,7 +56,8 @@ void RivalSide::seek_if_outnumbered(std::size_t promoted, Instant now) {
         return now - item.second.removed_at <= one_loss_within;
     };
     const auto kept = std::ranges::count_if(core_.gossip().members(), [](const Member& member) {
-        return member.status() != MemberStatus::Down && member.up_number() != Member::never_up;
+        return member.is_voting() && member.status() != MemberStatus::Down &&
+               member.up_number() != Member::never_up;
     });
     if (std::ranges::count_if(formers_, is_recent) + static_cast<std::ptrdiff_t>(promoted) < kept) return;
     for (auto& item : formers_) item.second.is_sought = item.second.is_sought || is_recent(item);
@@ -75,13 +82,17 @@ void RivalSide::expire(Instant now) {
     met_at_.reset();
 }
 
+bool RivalSide::was_non_voting(const UniqueAddress& node) const {
+    return std::ranges::find(non_voting_, node) != non_voting_.end();
+}
+
 bool RivalSide::is_watcher() const {
     const Gossip& gossip = core_.gossip();
     const Member* const own = gossip.find(core_.self());
     if (own == nullptr) return false;
     const auto is_before = [&](const Member& other) {
-        return !remove_unreachable.contains(other.status()) && core_.membership()->is_own_dc(other) &&
-               Member::age_ordering(other, *own) < 0 &&
+        return other.is_voting() && !remove_unreachable.contains(other.status()) &&
+               core_.membership()->is_own_dc(other) && Member::age_ordering(other, *own) < 0 &&
                gossip.reachability().is_reachable(other.unique_address());
     };
     return std::ranges::count_if(gossip.members(), is_before) < rival_watchers;
@@ -143,7 +154,7 @@ std::optional<UniqueAddress> RivalSide::winner(Instant now) const {
     std::size_t own = 0;
     bool has_lowest = false;
     for (const Member& member : core_.gossip().members()) {
-        if (member.status() == MemberStatus::Down) continue;
+        if (member.status() == MemberStatus::Down || !member.is_voting()) continue;
         ++own;
         has_lowest = has_lowest || member.unique_address() < theirs;
     }

@@ -3,6 +3,7 @@
 /// The other side of this cluster, after two sides have removed each other (protocol.md §5.7).
 #include "core_state.hpp"
 #include <cstddef>
+#include <deque>
 #include <map>
 #include <muster/cluster/state/events.hpp>
 #include <optional>
@@ -34,6 +35,8 @@ public:
     /// Whether a removed member has recently shown that it has removed this node too.
     bool is_met() const noexcept { return met_at_.has_value(); }
     bool has_work() const;
+    /// Whether the removed `node` did not vote, and so counts for no side.
+    bool was_non_voting(const UniqueAddress& node) const;
     /// Whether this is one of the oldest members, which search for the other side and count it.
     bool is_watcher() const;
     /// True once a second.
@@ -62,6 +65,7 @@ private:
     const CoreState& core_;
     std::map<UniqueAddress, Former> formers_; ///< removed without a graceful leave, and not known to be dead
     std::map<UniqueAddress, Sighting> sightings_;
+    std::deque<UniqueAddress> non_voting_; ///< the latest nodes_max that were removed
     std::optional<Instant> met_at_;
     Instant next_round_{};
 };

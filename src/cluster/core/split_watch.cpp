@@ -18,8 +18,8 @@ constexpr Duration undecided_alarm_after = std::chrono::seconds{10};
 constexpr Duration alarm_lasts = std::chrono::seconds{15};
 constexpr Duration alarm_log_interval = std::chrono::minutes{1};
 
-bool is_staying(const Member& member) noexcept {
-    return member.status() != MemberStatus::Exiting && member.status() != MemberStatus::Down;
+bool is_staying_voter(const Member& member) noexcept {
+    return member.is_voting() && !remove_unreachable.contains(member.status());
 }
 
 } // namespace
@@ -41,7 +41,7 @@ std::vector<Address> SplitWatch::seeds_to_contact() const {
     for (const Member& member : gossip.members()) {
         if (member.unique_address() == core_.self()) break;
         const bool watches = member.data_center() == core_.settings().multi_dc.self_data_center &&
-                             is_staying(member) && is_present(member);
+                             is_staying_voter(member) && is_present(member);
         if (watches && ++rank == watchers) return {};
     }
     return absent;
@@ -220,7 +220,7 @@ bool SplitWatch::is_of_rival(const ClusterClaim& claim) const {
 void SplitWatch::on_removed_seen(const UniqueAddress& node, Instant now, Effects& out) {
     const Address& address = node.address();
     if (!is_on_ || !identity_.claim().is_member || !core_.gossip().is_tombstoned(node) ||
-        !core_.gossip().find_all(address).empty())
+        rival_.was_non_voting(node) || !core_.gossip().find_all(address).empty())
         return;
     if (!has_place_for(address)) return count(out, "cluster.split.claims_unverified");
     const auto known = contacts_.find(address);
@@ -229,7 +229,9 @@ void SplitWatch::on_removed_seen(const UniqueAddress& node, Instant now, Effects
 }
 
 void SplitWatch::on_quarantined_by(const UniqueAddress& node, Instant now, Effects& out) {
-    if (!is_on_ || !identity_.claim().is_member || !core_.gossip().is_tombstoned(node)) return;
+    if (!is_on_ || !identity_.claim().is_member || !core_.gossip().is_tombstoned(node) ||
+        rival_.was_non_voting(node))
+        return;
     rival_.on_refusal(node, now);
     idle_at_.reset();
     raise_alarm(node.address(), identity_.id(),
@@ -247,7 +249,7 @@ void SplitWatch::tend_rival(Instant now, Effects& out) {
     // The other side can only count the members that joined after the split if they probe it.
     if (const auto contact = rival_.contact_for_newcomers(); contact && rival_.is_watcher())
         for (const Member& member : core_.gossip().members())
-            if (member.unique_address() != core_.self())
+            if (member.is_voting() && member.unique_address() != core_.self())
                 send(out, member.unique_address(), SilenceVote{core_.self(), *contact, true});
     if (const auto witness = rival_.winner(now); witness && core_.settings().yield_to_older_cluster)
         propose_yield({*witness, identity_.id().value_or(ClusterId{})}, now, out);
@@ -264,8 +266,8 @@ void SplitWatch::propose_yield(Winner winner, Instant now, Effects& out) {
 
 bool SplitWatch::must_agree(const Member& member) const {
     const UniqueAddress& node = member.unique_address();
-    return node != core_.self() && is_staying(member) && core_.gossip().reachability().is_reachable(node) &&
-           !poll_->agreed.contains(node);
+    return node != core_.self() && is_staying_voter(member) &&
+           core_.gossip().reachability().is_reachable(node) && !poll_->agreed.contains(node);
 }
 
 void SplitWatch::poll_members(Instant now, Effects& out) {

@@ -35,6 +35,9 @@ bool ClusterCore::Impl::is_known(const Address& address) const {
 
 void ClusterCore::Impl::down(const std::vector<Member>& incarnations, const Now& now, Effects& out) {
     if (!is_initialized()) return;
+    if (!settings.voting && std::ranges::any_of(incarnations, &Member::is_voting))
+        return log(out, LogLevel::Warning, "cluster.down.ignored", {},
+                   {{"reason", "a non-voting member cannot down a voting one; ask a voting member"}});
     const std::vector<UniqueAddress> downed = not_yet_down(incarnations);
     if (downed.empty()) {
         log(out, LogLevel::Info, "cluster.down.ignored", {},
@@ -54,7 +57,7 @@ void ClusterCore::Impl::down(const std::vector<Member>& incarnations, const Now&
 }
 
 void ClusterCore::Impl::quarantined(const UniqueAddress& node, const Now& now, Effects& out) {
-    if (!is_initialized() || node == self || !is_member(node)) return;
+    if (!is_initialized() || !settings.voting || node == self || !is_member(node)) return;
     const Reachability terminated = gossip().reachability().terminated(self, node);
     if (terminated == gossip().reachability()) return;
     count(out, "cluster.quarantined");

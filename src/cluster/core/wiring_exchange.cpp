@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the exchange of gossip needs of the others (protocol.md §6).
 #include "cluster/state/differences.hpp"
+#include "cluster/state/voters.hpp"
 #include "core_impl.hpp"
 
 namespace muster {
@@ -23,7 +24,9 @@ void ClusterCore::Impl::on_envelope(const GossipEnvelope& m, Instant received, c
     }
     if (!is_sender_valid(m.from, m.to, ignored, now, out)) return;
     if (!m.gossip->has_member(self)) {
-        if (settings.patient_leave && m.gossip->is_tombstoned(self)) return stop_as_removed(m.from, now, out);
+        const bool is_credible = !settings.voting || !is_non_voting(gossip(), m.from);
+        if (settings.patient_leave && is_credible && m.gossip->is_tombstoned(self))
+            return stop_as_removed(m.from, now, out);
         count(out, ignored);
         return;
     }
@@ -32,7 +35,7 @@ void ClusterCore::Impl::on_envelope(const GossipEnvelope& m, Instant received, c
         eager.leader() == m.from ? versions.remember_leaders(m.gossip) : versions.remember(m.gossip);
         books.note_held(m.from, m.gossip->version_id());
     }
-    take(m.from, m.gossip, now, out);
+    if (may_take(m.from, *m.gossip, now, out)) take(m.from, m.gossip, now, out);
 }
 
 void ClusterCore::Impl::on_delta(const DeltaEnvelope& m, Instant received, const Now& now, Effects& out) {

@@ -36,7 +36,7 @@ void ClusterCore::Impl::on(const HeartbeatReply& m, const Now& now, Effects& out
 }
 
 bool ClusterCore::Impl::may_accuse() const {
-    return is_initialized() && !gossip().is_singleton() && is_member(self);
+    return settings.voting && is_initialized() && !gossip().is_singleton() && is_member(self);
 }
 
 void ClusterCore::Impl::tick_reaper(const Now& now, Effects& out) {
@@ -108,8 +108,9 @@ void ClusterCore::Impl::on_link(const UniqueAddress& peer, LinkEvent event, cons
 // --- monitoring on demand (protocol.md §12.11)
 
 void ClusterCore::Impl::on_stalled(const Address& peer, const Now& now, Effects& out) {
-    if (!may_accuse()) return;
+    if (!is_initialized() || !is_member(self)) return;
     for (const Member& member : gossip().find_all(peer)) {
+        if (!settings.voting && !member.is_voting()) continue;
         const UniqueAddress& node = member.unique_address();
         if (node == self || !state->is_own_dc(member) || state->is_unreachable_for_enough(node)) continue;
         if (!heartbeats.watch(node, now.monotonic)) continue;

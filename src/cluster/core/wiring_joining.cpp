@@ -32,6 +32,7 @@ void ClusterCore::Impl::on(const InitJoin& m, const Now& now, Effects& out) {
     joining.on_init_join(m, now, out);
 }
 void ClusterCore::Impl::on(const InitJoinAck& m, const Now& now, Effects& out) {
+    if (!settings.voting && links.is_older_at(m.from)) return joining.refuse_older(m.from, out);
     split_watch.on_ack(m, now.monotonic, out);
     found_cluster_if(joining.on_ack(m, now, out), now, out);
 }

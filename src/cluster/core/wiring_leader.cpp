@@ -31,6 +31,8 @@ void ClusterCore::Impl::tick_leader_actions(const Now& now, Effects& out) {
     if (!is_initialized()) return;
     tombstones.tick(gossip(), now, out);
     if (settings.eager.eager_gossip) apply_acks(now, out);
+    settings.voting ? down_non_voting(now, out) : tick_as_non_voting(now, out);
+    if (core.is_stopped()) return;
     if (state->is_leader(self)) {
         if (state->convergence(excused())) {
             leadership.note_convergence(out);

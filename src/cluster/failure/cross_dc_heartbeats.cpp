@@ -11,7 +11,8 @@ std::map<std::string_view, std::vector<Member>> monitored_across(std::span<const
                                                                  std::size_t n) {
     std::map<std::string_view, std::vector<Member>> by_data_center;
     for (const Member& member : members)
-        if (member.status() != MemberStatus::Joining && member.status() != MemberStatus::WeaklyUp)
+        if (member.is_voting() && member.status() != MemberStatus::Joining &&
+            member.status() != MemberStatus::WeaklyUp)
             by_data_center[member.data_center()].push_back(member);
     for (auto& [data_center, aged] : by_data_center) {
         const auto end = aged.begin() + static_cast<std::ptrdiff_t>(std::min(n, aged.size()));

@@ -2,6 +2,7 @@
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
 
 #include "base/milliseconds.hpp"
+#include "cluster/state/voters.hpp"
 #include <algorithm>
 #include <muster/cluster/failure/heartbeat_ring.hpp>
 #include <type_traits>
@@ -42,12 +43,19 @@ void HeartbeatMonitor::on_published(const MembershipState& state, std::span<cons
         if (next == Change::Removed) cross_.detectors().remove(member->unique_address());
         if (mutual_ || member->data_center() != self_data_center_ || member->unique_address() == self_)
             continue;
+        if (!member->is_voting() && next != Change::Removed) continue;
         if (next != change) apply(change, nodes, now.monotonic);
         change = next;
         nodes.push_back(member->unique_address());
     }
     apply(change, nodes, now.monotonic);
     if (!members_changed) return;
+    if (!mutual_ && !is_non_voting(state.latest(), self_)) {
+        const auto unreachable = state.dc_reach_no_outside().all_unreachable_or_terminated();
+        own_.assign(MonitorGraph::non_voting_around(
+                        self_, {state.latest().members(), self_data_center_, unreachable}),
+                    now.monotonic);
+    }
     if (!state.is_all_own_dc() || !cross_.receivers().empty()) cross_.update(state.members());
     follow_active(now.monotonic);
 }

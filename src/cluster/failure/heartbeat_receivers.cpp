@@ -33,8 +33,15 @@ bool HeartbeatReceivers::reachable_members(std::span<const UniqueAddress> nodes,
     return ring_.set_reachable(nodes) && ring_changed(now);
 }
 
+bool HeartbeatReceivers::assign(std::vector<UniqueAddress> non_voting, Instant now) {
+    if (non_voting == assigned_) return false;
+    assigned_ = std::move(non_voting);
+    return ring_changed(now);
+}
+
 bool HeartbeatReceivers::ring_changed(Instant now) {
-    std::vector<UniqueAddress> next = ring_.receivers(self_);
+    std::vector<UniqueAddress> next;
+    std::ranges::set_union(ring_.receivers(self_), assigned_, std::back_inserter(next));
     if (next == receivers_) return false;
     for (const UniqueAddress& pushed_out : receivers_) {
         if (sorted_contains(next, pushed_out)) continue;

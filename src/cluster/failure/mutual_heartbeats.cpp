@@ -3,6 +3,7 @@
 
 #include "base/milliseconds.hpp"
 #include "base/sorted_vector.hpp"
+#include "cluster/state/voters.hpp"
 #include <algorithm>
 #include <limits>
 #include <muster/cluster/failure/heartbeat_codes.hpp>
@@ -79,7 +80,7 @@ bool MutualHeartbeats::take_events(std::span<const ClusterEvent> events, const G
             changes = before == nullptr || !before->has_member(node);
             if (changes) ++around_.others;
         }
-        moves = moves || (changes && around_.concerns(node));
+        moves = moves || (changes && (!member->is_voting() || around_.concerns(node)));
     }
     return moves;
 }
@@ -144,7 +145,7 @@ std::vector<UniqueAddress> MutualHeartbeats::monitors(const UniqueAddress& subje
     std::vector<UniqueAddress> all;
     if (gossip_ == nullptr || !gossip_->has_member(subject)) return all;
     for (Neighbour& neighbour : graph_.around(subject, members()).nodes)
-        all.push_back(std::move(neighbour.node));
+        if (!is_non_voting(*gossip_, neighbour.node)) all.push_back(std::move(neighbour.node));
     return all;
 }
 
@@ -224,6 +225,8 @@ void MutualHeartbeats::learn(const UniqueAddress& node, const Peer& peer, Instan
     const bool is_overdue = silence > peer.detector.promised() + tolerated;
     // After a longer silence the alarm was right.
     if (!is_overdue || silence > settings_.detection_max()) return;
+    // Poor health stretches the resolver's times, which no non-voting member may cause.
+    if (gossip_ != nullptr && is_non_voting(*gossip_, node)) return;
     // One slow peer among punctual ones says nothing about this node or its network.
     const bool is_same_peer = std::exchange(last_late_peer_, node) == node && peers_.size() > 1;
     if (peer.is_silent || !is_same_peer) health_->on_refuted(now, out);
@@ -318,9 +321,12 @@ bool MutualHeartbeats::judge(const UniqueAddress& node, Peer& peer, Instant now,
 }
 
 std::vector<UniqueAddress> MutualHeartbeats::witnesses_of(const UniqueAddress& node) const {
+    // A non-voting member accuses nobody, so it needs no confirmation and gives none.
+    if (gossip_ == nullptr || is_non_voting(*gossip_, self_)) return {};
     std::vector<Neighbour> witnesses = graph_.around(node, members()).nodes;
     std::erase_if(witnesses, [&](const Neighbour& n) {
-        return n.node == self_ || sorted_contains(unreachable_, n.node) || !is_available(n.node);
+        return n.node == self_ || sorted_contains(unreachable_, n.node) || !is_available(n.node) ||
+               is_non_voting(*gossip_, n.node);
     });
     std::ranges::stable_partition(witnesses, &Neighbour::is_fast);
     std::vector<UniqueAddress> asked;

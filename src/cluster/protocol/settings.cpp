@@ -52,6 +52,8 @@ public:
         require(!name.empty() && !name.starts_with(DC_ROLE_PREFIX), std::string{setting} + " \"" + name + '"',
                 "use a role that is not empty and does not start with \"dc-\"; the data center is set by "
                 "multi-data-center.self-data-center");
+        require(name != NON_VOTING_ROLE, std::string{setting} + " \"" + name + '"',
+                "this role is reserved; set non-voting instead");
         label(name, setting);
     }
     /// Checks a text that peers read and print.
@@ -74,13 +76,13 @@ void validate_member_limits(const ClusterSettings& s, Validator& v) {
                              std::string_view what) {
         v.require(has <= limit, setting, "use at most " + std::to_string(limit) + ' ' + std::string{what});
     };
-    std::size_t sum = 0;
+    std::size_t sum = s.voting ? 0 : NON_VOTING_ROLE.size();
     for (const auto& role : s.roles) {
         at_most(role.size(), role_bytes_max, "roles", "bytes per role");
         sum += role.size();
     }
     // Beside the dc- role.
-    at_most(s.roles.size(), member_roles_max - 1, "roles", "of them");
+    at_most(s.roles.size(), member_roles_max - (s.voting ? 1 : 2), "roles", "of them");
     at_most(sum, member_roles_bytes_max - role_bytes_max, "roles", "bytes for all roles together");
     at_most(s.app_version.text().size(), app_version_bytes_max, "app-version", "bytes");
     at_most(s.multi_dc.self_data_center.size(), data_center_bytes_max, "multi-data-center.self-data-center",

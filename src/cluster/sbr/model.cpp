@@ -39,8 +39,12 @@ std::vector<UniqueAddress> IndirectlyConnected::all() const {
 SbrModel::SbrModel(UniqueAddress self, std::string self_data_center)
     : self_(std::move(self)), self_data_center_(std::move(self_data_center)) {}
 
+bool SbrModel::is_ignored(const Member& member) const noexcept {
+    return !member.is_voting() || member.data_center() != self_data_center_;
+}
+
 bool SbrModel::add(const Member& member) {
-    if (member.data_center() != self_data_center_) return false;
+    if (is_ignored(member)) return false;
     const auto place = std::lower_bound(members_.begin(), members_.end(), member.unique_address(), by_node);
     if (place != members_.end() && *place == member)
         *place = member;
@@ -52,8 +56,7 @@ bool SbrModel::add(const Member& member) {
 void SbrModel::add_new(std::span<const Member> members) {
     std::vector<Member> fresh;
     for (const Member& member : members)
-        if (member.data_center() == self_data_center_ && find(member.unique_address()) == nullptr)
-            fresh.push_back(member);
+        if (!is_ignored(member) && find(member.unique_address()) == nullptr) fresh.push_back(member);
     fresh = sorted_unique(std::move(fresh));
     const auto known = static_cast<std::ptrdiff_t>(members_.size());
     members_.reserve(members_.size() + fresh.size()); // most join at once, and then the list rarely grows
@@ -77,7 +80,7 @@ bool SbrModel::add_reachable(const Member& member) {
 std::size_t SbrModel::remove(std::span<const Member> members) {
     std::vector<UniqueAddress> gone;
     for (const Member& member : members)
-        if (member.data_center() == self_data_center_) gone.push_back(member.unique_address());
+        if (!is_ignored(member)) gone.push_back(member.unique_address());
     gone = sorted_unique(std::move(gone));
     const auto is_gone = [&](const UniqueAddress& node) { return sorted_contains(gone, node); };
     if (downed_count_) keep_counting(gone);

@@ -289,7 +289,8 @@ void SbrRuntime::leader_changed(const std::optional<UniqueAddress>& leader, Effe
 
 void SbrRuntime::track_foreign(const ClusterEvent& event) {
     const Member* member = member_of(event);
-    if (member == nullptr || member->data_center() == model_.self_data_center()) return;
+    if (member == nullptr || !member->is_voting() || member->data_center() == model_.self_data_center())
+        return;
     if (std::holds_alternative<MemberRemoved>(event))
         foreign_.erase(member->unique_address());
     else

@@ -122,6 +122,7 @@ Member::Member(UniqueAddress node, MemberStatus status, std::vector<std::string>
     for (const auto& role : roles) hasher.add(std::string_view{role});
     hasher.add(std::string_view{app_version.text()});
     identity->hash = hasher.finish();
+    identity->is_voting = !std::ranges::binary_search(roles, NON_VOTING_ROLE, std::less<>{});
     identity->roles = std::move(roles);
     identity->app_version = std::move(app_version);
     *this = Member{std::move(node), std::move(identity), status, up_number};

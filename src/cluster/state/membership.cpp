@@ -4,6 +4,7 @@
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
 #include "seen_positions.hpp"
+#include "voters.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_check.hpp>
 #include <muster/ensure.hpp>
@@ -64,7 +65,7 @@ struct Lookup {
 
 bool may_lead(const MembershipState& state, const OwnDc& own_dc, const Reachability& dc_reach,
               const Member& m) noexcept {
-    return own_dc(m) && m.status() != MemberStatus::Down &&
+    return own_dc(m) && m.is_voting() && m.status() != MemberStatus::Down &&
            (m.unique_address() == state.self || dc_reach.is_reachable(m.unique_address()));
 }
 
@@ -93,7 +94,8 @@ std::optional<UniqueAddress> address_of(const Member* member) {
 }
 
 bool enough_members(const MembershipState& state, const LeaderActionInputs& inputs) {
-    if (state.members().size() < inputs.min_nr_of_members) return false;
+    if (std::cmp_less(std::ranges::count_if(state.members(), &Member::is_voting), inputs.min_nr_of_members))
+        return false;
     return std::ranges::all_of(inputs.role_min_nr_of_members, [&](const auto& required) {
         const auto count = std::ranges::count_if(state.members(),
                                                  [&](const Member& m) { return m.has_role(required.first); });
@@ -117,14 +119,15 @@ void for_each_unseen(const MembershipState& state, std::span<const UniqueAddress
     // While nobody here was ever Up, the members of all data centers must have seen the version, so that
     // up_number 1 is assigned only once.
     const bool bootstrap = std::ranges::none_of(all, [&](const Member& m) {
-        return own_dc(m) && (bootstrap_ending.contains(m.status()) ||
-                             (m.status() == MemberStatus::Leaving && m.up_number() != Member::never_up));
+        return own_dc(m) && m.is_voting() &&
+               (bootstrap_ending.contains(m.status()) ||
+                (m.status() == MemberStatus::Leaving && m.up_number() != Member::never_up));
     });
     all_positions(state.latest().overview().seen, false, [&](std::size_t i) {
         const bool relevant = bootstrap ? bootstrap_seers.contains(all[i].status())
                                         : convergence_status.contains(all[i].status()) && own_dc(all[i]);
         const UniqueAddress& node = all[i].unique_address();
-        return !relevant || sorted_contains(exiting_confirmed, node) || visit(node);
+        return !relevant || !all[i].is_voting() || sorted_contains(exiting_confirmed, node) || visit(node);
     });
 }
 
@@ -254,7 +257,7 @@ MembershipState::convergence_blocking_unreachable(std::span<const UniqueAddress>
     auto blocking = dc_reach_excl_downed().all_unreachable_or_terminated();
     std::erase_if(blocking, [&](const UniqueAddress& node) {
         return node == self || sorted_contains(exiting_confirmed, node) ||
-               skip_unreachable.contains(lookup.status(node));
+               skip_unreachable.contains(lookup.status(node)) || is_non_voting(latest(), node);
     });
     return blocking;
 }
@@ -344,6 +347,7 @@ std::map<std::string, std::vector<Member>, std::less<>> MembershipState::top_old
     std::map<std::string, std::vector<Member>, std::less<>> oldest;
     const auto older = [](const Member& a, const Member& b) { return Member::age_ordering(a, b) < 0; };
     for (const Member& m : members()) {
+        if (!m.is_voting()) continue;
         auto dc = oldest.find(m.data_center());
         if (dc == oldest.end()) dc = oldest.emplace(m.data_center(), std::vector<Member>{}).first;
         // At most cross_dc_connections are kept, a handful, so insertion beats sorting everybody.

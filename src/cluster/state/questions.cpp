@@ -25,7 +25,9 @@ std::vector<Member> up_by_age(const MembershipState& state, std::string_view rol
 std::optional<Member> oldest_with_role(const MembershipState& state, std::string_view role) {
     const Member* first = nullptr;
     for (const Member& member : state.members()) {
-        if (member.up_number() == Member::never_up || !is_asked_for(state, member, role)) continue;
+        if (member.up_number() == Member::never_up || !member.is_voting() ||
+            !is_asked_for(state, member, role))
+            continue;
         if (!first || member.is_older_than(*first)) first = &member;
     }
     return first ? std::optional{*first} : std::nullopt;

@@ -84,7 +84,7 @@ void Holder::on_grant(const UniqueAddress& from, Instant asked_at, const View& v
     if (is_released_ || asked_at > now || asked_at <= now - lease_length) return;
     Instant& latest = grants_.try_emplace(from, asked_at).first->second;
     latest = std::max(latest, asked_at);
-    if (++uncounted_ > view.state().member_count() / (2 * counts_per_round)) count_grants(view, now, out);
+    if (++uncounted_ > view.voters() / (2 * counts_per_round)) count_grants(view, now, out);
 }
 
 /// The lease runs from the latest time since which a sufficient set of members has granted.

@@ -23,7 +23,7 @@ void Ledger::on_events(const View& before, const MembershipState& after, std::sp
     bool has_changed = false;
     for (const ClusterEvent& event : events) {
         const Member* const member = member_of(event);
-        if (member == nullptr || !after.is_own_dc(*member)) continue;
+        if (member == nullptr || !takes_part(after, *member)) continue;
         if (const auto* const removed = std::get_if<MemberRemoved>(&event)) removals.push_back(removed);
         const bool is_up = std::holds_alternative<MemberUp>(event);
         has_changed = has_changed || is_up || std::holds_alternative<MemberExited>(event);

@@ -25,7 +25,7 @@ void Protocol::on_published(std::shared_ptr<const MembershipState> state,
         const Member* const member = member_of(event);
         const bool is_removal = std::holds_alternative<MemberRemoved>(event);
         if (is_removal) view_.forget(member->unique_address());
-        if (member == nullptr || !view_.state().is_own_dc(*member)) continue;
+        if (member == nullptr || !takes_part(view_.state(), *member)) continue;
         has_changed = true;
         has_removals = has_removals || is_removal;
     }

@@ -15,6 +15,8 @@ constexpr std::size_t older_non_members_max = 1024;
 } // namespace
 
 void View::set(std::shared_ptr<const MembershipState> state, const SbrModel* model) noexcept {
+    if (const auto members = state->latest().members(); members.data() != state_->latest().members().data())
+        voters_ = static_cast<std::size_t>(std::ranges::count_if(members, &Member::is_voting));
     state_ = std::move(state);
     model_ = model;
 }
@@ -27,7 +29,7 @@ bool View::note_older(const UniqueAddress& node) {
 
 const Member* View::find(const UniqueAddress& node) const noexcept {
     const Member* const member = state_->latest().find(node);
-    return member != nullptr && state_->is_own_dc(*member) ? member : nullptr;
+    return member != nullptr && takes_part(*state_, *member) ? member : nullptr;
 }
 
 bool View::is_live(const UniqueAddress& node) const noexcept {
@@ -40,7 +42,7 @@ bool View::has_self_joined() const noexcept { return is_live(self()) && has_join
 std::vector<Member> View::peers() const {
     std::vector<Member> peers;
     for (const Member& member : state_->latest().members())
-        if (state_->is_own_dc(member) && member.unique_address() != self() &&
+        if (takes_part(*state_, member) && member.unique_address() != self() &&
             !is_older(member.unique_address()))
             peers.push_back(member);
     return peers;
@@ -50,7 +52,7 @@ std::vector<UniqueAddress> View::relays() const {
     std::vector<UniqueAddress> relays;
     for (const Member& member : state_->latest().members()) {
         const UniqueAddress& node = member.unique_address();
-        if (!state_->is_own_dc(member) || member.status() != MemberStatus::Up || is_older(node)) continue;
+        if (!takes_part(*state_, member) || member.status() != MemberStatus::Up || is_older(node)) continue;
         if (state_->is_reachable_excluding_downed_observers(node)) relays.push_back(node);
         if (relays.size() == relays_max) break;
     }
@@ -60,7 +62,7 @@ std::vector<UniqueAddress> View::relays() const {
 std::uint64_t View::digest() const {
     Hasher hasher{"ownership members"};
     for (const Member& member : state_->latest().members())
-        if (state_->is_own_dc(member) && has_joined(member)) hasher.add(member.unique_address().key());
+        if (takes_part(*state_, member) && has_joined(member)) hasher.add(member.unique_address().key());
     return hasher.finish().low | 1U;
 }
 
@@ -87,7 +89,7 @@ bool View::keeps_quorum_without(std::span<const UniqueAddress> removed) const {
     std::vector<UniqueAddress> staying;
     std::optional<UniqueAddress> judge; // a joiner has no quorum, so any other member judges
     for (const Member& member : state_->latest().members()) {
-        if (!state_->is_own_dc(member)) continue;
+        if (!takes_part(*state_, member)) continue;
         const UniqueAddress& node = member.unique_address();
         const bool goes = member.status() == MemberStatus::Down || sorted_contains(removed, node);
         const bool is_downed = goes && member.status() != MemberStatus::Exiting;

@@ -17,6 +17,11 @@ inline constexpr Duration renewal_interval = std::chrono::milliseconds{500};
 /// How long a grantor takes a grant to last. Each clock may run 5 % fast or slow.
 inline constexpr Duration grant_length = lease_length * 9 / 8;
 
+/// Non-voting members neither hold nor grant leases, so the lease treats them like another data center's.
+inline bool takes_part(const MembershipState& state, const Member& member) noexcept {
+    return member.is_voting() && state.is_own_dc(member);
+}
+
 inline bool has_joined(const Member& member) noexcept {
     return member.status() != MemberStatus::Joining && member.status() != MemberStatus::WeaklyUp;
 }
@@ -34,11 +39,12 @@ public:
 
     const MembershipState& state() const noexcept { return *state_; }
     const UniqueAddress& self() const noexcept { return state_->self; }
-    /// Null unless `node` is a member of this data center.
+    /// Null unless `node` is a voting member of this data center.
     const Member* find(const UniqueAddress& node) const noexcept;
     /// Whether `node` is a member of this data center and not Down.
     bool is_live(const UniqueAddress& node) const noexcept;
     bool has_self_joined() const noexcept;
+    std::size_t voters() const noexcept { return voters_; }
     bool is_older(const UniqueAddress& node) const { return older_.contains(node); }
     /// The members of this data center that speak the protocol, in order, without this node.
     std::vector<Member> peers() const;
@@ -58,6 +64,7 @@ private:
     std::shared_ptr<const DowningStrategy> strategy_;
     std::shared_ptr<const MembershipState> state_ = std::make_shared<const MembershipState>();
     const SbrModel* model_ = nullptr;
+    std::size_t voters_ = 0; ///< of all data centers
     std::set<UniqueAddress> older_;
 };
 

@@ -37,6 +37,7 @@ ShardGroup::Impl::Impl(ClusterDaemonHandle& node, ShardGroupOptions options, Ext
       message_path_("/sharding/" + options_.name), instance_(node_.next_number()) {}
 
 bool ShardGroup::Impl::has_role(const NodeServices& node, const std::string& role) {
+    if (!node.config().cluster.voting) return false;
     const auto& roles = node.config().cluster.roles;
     return role.empty() || std::ranges::find(roles, role) != roles.end() ||
            role == dc_role(node.snapshot().state->self_data_center);
@@ -189,8 +190,11 @@ void ShardGroup::Impl::update_members() {
     const auto before = std::exchange(membership_, state);
     if (before && before->latest().members().data() == members.data()) return;
     std::vector<Member> own;
-    std::ranges::copy_if(members, std::back_inserter(own),
-                         [&](const Member& m) { return state->is_own_dc(m); });
+    std::ranges::copy_if(members, std::back_inserter(own), [&](const Member& m) {
+        // Two non-voting members have nothing to tell each other, and need no connection.
+        return state->is_own_dc(m) &&
+               (m.is_voting() || node_.config().cluster.voting || m.unique_address() == state->self);
+    });
     core_->on_members(own, now());
 }
 

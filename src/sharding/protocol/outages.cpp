@@ -119,7 +119,7 @@ std::string Outages::obstacle(const std::set<NodeId>& unreachable) const {
     std::size_t count = 0;
     for (const auto& [id, entry] : roster_.entries()) {
         const bool blocks = entry.must_reply || (entry.profile && unreachable.contains(id));
-        if (blocks && ++count <= names_max)
+        if (blocks && entry.member.is_voting() && ++count <= names_max)
             names += (count == 1 ? "" : ", ") + entry.member.address().host_port();
     }
     if (count > names_max) names += " and " + std::to_string(count - names_max) + " more";

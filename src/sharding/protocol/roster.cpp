@@ -45,7 +45,9 @@ bool Roster::on_members(std::span<const Member> members, Instant now) {
         at->second.member = member;
         if (is_new && phase_ == Phase::Early) at->second.greet_at = now;
     }
-    const bool has_removals = present.size() != entries_.size();
+    const bool has_removals = std::ranges::any_of(entries_, [&](const auto& one) {
+        return one.second.member.is_voting() && !present.contains(one.first);
+    });
     for (auto at = entries_.begin(); at != entries_.end();) {
         if (!present.contains(at->first)) dismiss(at->second);
         at = present.contains(at->first) ? std::next(at) : entries_.erase(at);
@@ -73,7 +75,9 @@ void Roster::start_greeting(Instant now) {
 }
 
 void Roster::check_ready() {
-    const auto must_reply = [](const auto& one) { return one.second.must_reply; };
+    const auto must_reply = [](const auto& one) {
+        return one.second.must_reply && one.second.member.is_voting();
+    };
     if (phase_ == Phase::Greeting && std::ranges::none_of(entries_, must_reply)) phase_ = Phase::Ready;
 }
 
@@ -92,14 +96,14 @@ void Roster::admit(Entry& entry, const Profile& profile) {
         return;
     }
     entry.profile->is_early = profile.is_early;
-    if (entry.takes_part()) ++version_;
+    if (entry.takes_part() && entry.member.is_voting()) ++version_;
 }
 
 void Roster::dismiss(Entry& entry) {
     if (!entry.profile) return;
     const NodeId id = id_of(entry.member.unique_address());
     events_.push_back({id, Dismissed{entry.member.unique_address(), entry.is_host()}});
-    if (entry.takes_part()) ++version_;
+    if (entry.takes_part() && entry.member.is_voting()) ++version_;
     round_participants_ -= entry.profile->moves_directly ? 0 : 1;
     entry.ended_instance = entry.profile->instance;
     entry.profile.reset();
@@ -122,6 +126,14 @@ void Roster::refuse(const UniqueAddress& other, const Profile& theirs) {
     say_goodbye();
 }
 
+/// Of two newcomers exactly one gives way, and a non-voting member always does.
+bool Roster::gives_way_to(const Entry& other) {
+    if (!other.member.is_voting()) return false;
+    const Entry* const own = find(self_);
+    return (own && !own->member.is_voting()) ||
+           (phase_ == Phase::Greeting && other.member.unique_address() < self_);
+}
+
 Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
     // A joining node greets the others later.
     const bool is_hidden = phase_ == Phase::Outside || (phase_ == Phase::Early && !theirs.moves_directly);
@@ -130,8 +142,7 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
     if (!entry) return {};
     if (matches(theirs)) {
         admit(*entry, theirs);
-    } else if (phase_ == Phase::Greeting && !theirs.is_early &&
-               from < self_) { // of two newcomers exactly one gives way
+    } else if (!theirs.is_early && gives_way_to(*entry)) {
         refuse(from, theirs);
         return {.has_replied = true};
     }
@@ -157,7 +168,8 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
     }
     if (outcome.profile && matches(*outcome.profile))
         admit(*entry, *outcome.profile);
-    else if (outcome.profile && !outcome.profile->is_early && phase_ == Phase::Greeting)
+    else if (outcome.profile && !outcome.profile->is_early && phase_ == Phase::Greeting &&
+             entry->member.is_voting())
         return refuse(by, *outcome.profile);
     else if (entry->profile && greeted_instance == entry->profile->instance)
         dismiss(*entry); // an instance that has appeared since the greeting stays

@@ -5,6 +5,7 @@
 /// A node greets every member once it is Up, and is ready when all have replied. Of any two participants the
 /// later one has greeted the earlier one. So every participant knows every ready participant.
 /// Before it is Up a node greets *early*, only to learn routes. Those greetings count for nothing else.
+/// Non-voting members are greeted until they reply, but readiness does not wait for them.
 #include "channel.hpp"
 #include "port.hpp"
 #include <deque>
@@ -32,7 +33,7 @@ public:
         std::optional<Profile> profile; ///< set for a participant
         std::uint64_t ended_instance = 0;
         Channel channel;
-        bool must_reply = false; ///< before this node is ready
+        bool must_reply = false; ///< before this node is ready, unless the member does not vote
         Instant greet_at = Instant::max();
         /// While a greeting is under way: the participant's instance at its start, or 0.
         std::optional<std::uint64_t> greeted_instance;
@@ -50,7 +51,7 @@ public:
 
     Roster(const GroupSettings& settings, UniqueAddress self, Port& port);
 
-    /// `members`: those of the own data center. True if one was removed.
+    /// `members`: those of the own data center. True if a voting one was removed.
     bool on_members(std::span<const Member> members, Instant now);
     /// The reply to a greeting.
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
@@ -73,7 +74,7 @@ public:
     bool has_ended() const noexcept { return phase_ == Phase::Ended; }
     bool has_events() const noexcept { return !events_.empty() || (is_ready() && !deferred_.empty()); }
     const std::optional<Error>& refusal() const noexcept { return refusal_; }
-    /// Rises whenever a participant comes or goes.
+    /// Rises whenever a voting participant comes or goes.
     std::uint64_t version() const noexcept { return version_; }
     NodeId self() const noexcept { return id_of(self_); }
     const std::map<NodeId, Entry>& entries() const noexcept { return entries_; }
@@ -98,6 +99,7 @@ private:
     Entry* find(const UniqueAddress& node);
     Profile own_profile() const;
     bool matches(const Profile& theirs) const noexcept;
+    bool gives_way_to(const Entry& other);
     void start_greeting(Instant now);
     void check_ready();
     void receive(NodeId from, Message message);

@@ -124,7 +124,9 @@ Remaining Standings::remaining() const {
     Remaining remaining = Remaining::Nobody;
     for (const auto& [id, entry] : roster_.entries()) {
         const Standing* const standing = of(id);
-        if (id == roster_.self() || !entry.takes_part() || (standing && standing->is_leaving)) continue;
+        if (id == roster_.self() || !entry.takes_part() || !entry.member.is_voting() ||
+            (standing && standing->is_leaving))
+            continue;
         if (entry.is_host()) return Remaining::Hosts;
         remaining = Remaining::Proxies;
     }

@@ -42,7 +42,7 @@ std::optional<std::uint64_t> decimal_in(std::string_view text) noexcept {
 void Shards::Impl::note_members(const DaemonSnapshot& now) {
     std::vector<UniqueAddress> others;
     for (const Member& member : now.members())
-        if (member.unique_address() != now.self() && now.state->is_own_dc(member) &&
+        if (member.unique_address() != now.self() && now.state->is_own_dc(member) && member.is_voting() &&
             (role_.empty() || member.has_role(role_)))
             others.push_back(member.unique_address());
     if (!std::ranges::includes(others, others_)) {
@@ -233,7 +233,7 @@ void Shards::Impl::reply_to_askers(std::size_t shard) {
 void Shards::Impl::hand_over(UniqueFunction<void()>& done) {
     const std::scoped_lock lock{mutex_};
     if (has_stopped_) return;
-    if (!node_.snapshot().up_members(role_).empty()) exit_ = std::move(done);
+    if (std::ranges::any_of(node_.snapshot().up_members(role_), &Member::is_voting)) exit_ = std::move(done);
     look();
 }
 

@@ -3,6 +3,7 @@
 #include "discovery_scenario.hpp"
 #include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
+#include "non_voting_scenario.hpp"
 #include "split_brain_scenario.hpp"
 #include "worker_scenario.hpp"
 #include <algorithm>
@@ -750,8 +751,8 @@ private:
 } // namespace
 
 Scenario Scenario::draw(std::uint64_t seed) {
-    return with_drawn_workers(with_drawn_hiccup(
-        with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw())))));
+    return with_drawn_non_voting(with_drawn_workers(with_drawn_hiccup(
+        with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw()))))));
 }
 
 } // namespace muster::sim

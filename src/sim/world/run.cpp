@@ -5,6 +5,7 @@
 #include "hiccup_scenario.hpp"
 #include "host_faults.hpp"
 #include "load.hpp"
+#include "non_voting_scenario.hpp"
 #include "promises.hpp"
 #include "shards/move_steps.hpp"
 #include "shards/workload.hpp"
@@ -131,7 +132,7 @@ public:
         world_->checker().regular_heartbeats(s_.has_regular_heartbeats());
         world_->checker().expect_sessions();
         world_->checker().expect_reachable(s_.has_only_load());
-        expect_split_brain_promises(s_, world_->checker());
+        expect_split_brain_promises(voters_only(s_), world_->checker());
         if (s_.corrupts()) world_->checker().corrupted(true);
     }
 
@@ -207,6 +208,7 @@ private:
         if (s_.balanced_shards && random_.chance(1, 3))
             cluster.app_version = AppVersion::parse("2.0.0").value();
         cluster.bootstrap_expect = s_.bootstrap_expect;
+        cluster.voting = s_.is_voting(node);
         if (s_.data_centers > 1)
             cluster.multi_dc.self_data_center = fmt::format("dc{}", node % s_.data_centers);
         if (!s_.role.empty() && node % 2 == 0) cluster.roles.push_back(s_.role);
@@ -270,7 +272,7 @@ private:
 
     std::size_t counted_in_center(std::size_t center) const {
         std::size_t count = 0;
-        for (std::size_t i = center; i < s_.nodes; i += s_.data_centers)
+        for (std::size_t i = center; s_.is_voting(i); i += s_.data_centers)
             count += s_.role.empty() || i % 2 == 0 ? 1 : 0;
         return count;
     }
@@ -290,7 +292,7 @@ private:
         return (*world_)[node].running() && (*world_)[node].snapshot().joined;
     }
 
-    /// Nodes that are members and not on their way out.
+    /// Nodes that are voting members and not on their way out.
     std::vector<std::size_t> settled() {
         std::vector<std::size_t> result;
         for (const std::size_t node : world_->running()) {
@@ -298,7 +300,8 @@ private:
             const auto status = snapshot.self_status();
             const bool stays = status == MemberStatus::Up || status == MemberStatus::WeaklyUp ||
                                status == MemberStatus::Joining;
-            if (snapshot.joined && stays && !snapshot.shutdown_reason) result.push_back(node);
+            if (snapshot.joined && stays && !snapshot.shutdown_reason && s_.is_voting(node))
+                result.push_back(node);
         }
         return result;
     }
@@ -857,9 +860,15 @@ private:
             const auto due = planned_.find(n);
             if (due == planned_.end() || due->second > world_->now()) continue;
             if (n == 0 && !is_supervised() && !world_->links().is_healthy()) continue;
+            if (!s_.is_voting(n) && !has_voter_in_center_of(n)) continue;
             gone_.erase(n);
             start(n);
         }
+    }
+
+    bool has_voter_in_center_of(std::size_t node) {
+        return std::ranges::any_of(
+            settled(), [&](std::size_t voter) { return voter % s_.data_centers == node % s_.data_centers; });
     }
 
     /// Members whose process is gone and whom no resolver will down: there is none, or none in their data
@@ -869,10 +878,10 @@ private:
         // A leaving member cannot go before the dead ones are downed.
         if (alive.empty())
             for (const std::size_t node : world_->running())
-                if (has_joined(node)) alive.push_back(node);
+                if (has_joined(node) && s_.is_voting(node)) alive.push_back(node);
         for (const std::size_t by : alive) {
             for (const Member& m : (*world_)[by].snapshot().members()) {
-                if (m.status() == MemberStatus::Down) continue;
+                if (m.status() == MemberStatus::Down || !m.is_voting()) continue;
                 const auto machine = world_->find(m.address());
                 const auto& node = (*world_)[*machine];
                 if (node.running() && node.node->daemon().unique_address() == m.unique_address()) continue;

@@ -3,6 +3,7 @@
 
 #include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
+#include "non_voting_scenario.hpp"
 #include "promises.hpp"
 #include "shards/expectations.hpp"
 #include <algorithm>
@@ -273,6 +274,7 @@ bool Scenario::corrupts() const {
 
 std::vector<std::size_t> Scenario::protected_nodes() const {
     if (corrupts() || is_aimed(*this)) return {};
+    if (non_voting != 0) return voters_only(*this).protected_nodes();
     if (is_one_survivable_outage(*this)) {
         std::vector<std::size_t> all(nodes);
         std::iota(all.begin(), all.end(), std::size_t{0});
@@ -323,6 +325,7 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
 
 bool Scenario::may_split() const {
     if (corrupts()) return true;
+    if (non_voting != 0) return voters_only(*this).may_split();
     const bool downs = std::ranges::any_of(faults, [](const Fault& m) { return m.kind == Kind::Down; });
     if ((strategy == "none" || votes(*this)) && !downs) return false;
     return std::ranges::any_of(faults,
@@ -367,6 +370,9 @@ result<void> Scenario::validate() const {
     if (seed_nodes < 1 || seed_nodes > nodes) return wrong("seed_nodes", "use 1 to the number of nodes");
     if (data_centers < 1 || data_centers > nodes)
         return wrong("data_centers", "use 1 to the number of nodes");
+    if (non_voting > nodes - std::max({seed_nodes, data_centers, std::min(bootstrap_expect, nodes)}))
+        return wrong("non_voting",
+                     "leave enough voting nodes for seed_nodes, data_centers and bootstrap_expect");
     const auto known = sbr_strategy_names();
     if (strategy != "none" && std::ranges::find(known, strategy) == known.end())
         return wrong("strategy", fmt::format("unknown strategy '{}'", strategy));

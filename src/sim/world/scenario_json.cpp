@@ -46,6 +46,7 @@ json::object to_object(const Scenario& s) {
     o["seed"] = s.seed;
     o["nodes"] = s.nodes;
     o["seed_nodes"] = s.seed_nodes;
+    if (s.non_voting != 0) o["non_voting"] = s.non_voting;
     o["data_centers"] = s.data_centers;
     o["strategy"] = s.strategy;
     if (!s.role.empty()) o["role"] = s.role;
@@ -232,6 +233,7 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("seed", s.seed);
     fields.integer("nodes", s.nodes);
     fields.integer("seed_nodes", s.seed_nodes);
+    fields.integer("non_voting", s.non_voting);
     fields.integer("data_centers", s.data_centers);
     fields.text("strategy", s.strategy);
     fields.text("role", s.role);

@@ -3,6 +3,7 @@
 #include "discovery_scenario.hpp"
 #include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
+#include "non_voting_scenario.hpp"
 #include "shards/drawing.hpp"
 #include "split_brain_scenario.hpp"
 #include "text.hpp"
@@ -133,6 +134,8 @@ constexpr std::array named_scenarios = {
     Named{"paused-leave", make_paused_leave},
     Named{"shard-moves", draw_shard_moves},
     Named{"stalled-worker", make_stalled_worker},
+    Named{"gateways", make_gateways},
+    Named{"gateways-beside-faults", make_gateways_beside_faults},
     Named{"shards-on-workers",
           [](Scenario& s) {
               draw_shards(s);

@@ -77,6 +77,7 @@ private:
     static Scenario without(const Scenario& s, std::size_t node) {
         Scenario result = s;
         --result.nodes;
+        if (!s.is_voting(node)) --result.non_voting;
         result.bootstrap_expect = std::min(result.bootstrap_expect, result.nodes);
         result.seed_nodes = std::min(result.seed_nodes, result.nodes);
         for (Fault& m : result.faults)

@@ -60,7 +60,7 @@ std::optional<std::string> ClaimBounds::objection(std::span<const std::string> r
     if (role_uri_.empty()) return std::nullopt;
     std::size_t count = 0;
     for (const std::string& role : roles) {
-        if (is_data_center(role)) continue;
+        if (is_data_center(role) || role == NON_VOTING_ROLE) continue; // that one only gives up rights
         ++count;
         if (const auto uri = lacks(role_uri_, role))
             return fmt::format("its certificate does not authorize the role \"{}\": it has no URI {}", role,

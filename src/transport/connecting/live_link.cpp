@@ -373,12 +373,12 @@ void LiveLink::discard(const FrameReader::Frame& frame) {
 
 namespace {
 
-/// The node must know such a peer: it lacks the ownership lease, too, and would never answer.
-void report_sessionless_peer(const Context& context, const wire::Agreement& agreement,
-                             const UniqueAddress& peer) {
+/// The node must know such peers. One without sessions lacks the ownership lease, too, and would never
+/// answer. The other kind would count non-voting members.
+void report_older_peer(const Context& context, const wire::Agreement& agreement, const UniqueAddress& peer) {
     TransportHandler* const handler = context.reporter.handler();
-    if (handler != nullptr && (agreement.features & wire::feature_sessions) == 0)
-        handler->on_features_missing(peer, wire::feature_sessions);
+    const std::uint64_t missing = (wire::feature_sessions | wire::feature_non_voting) & ~agreement.features;
+    if (handler != nullptr && missing != 0) handler->on_features_missing(peer, missing);
 }
 
 } // namespace
@@ -418,7 +418,7 @@ void LiveLink::carry_out(LinkActions&& actions) {
         void operator()(action::Opened&) const {
             self.reader_.set_frame_bytes_max(context.options.frame_bytes_max);
             context.counters.inbound.add(1);
-            report_sessionless_peer(context, self.link_.about().agreement, self.peer());
+            report_older_peer(context, self.link_.about().agreement, self.peer());
             self.services_.observer.inbound_established(self);
         }
         void operator()(action::Answer& a) const { self.services_.observer.answer(self.peer(), a.message); }
@@ -433,7 +433,7 @@ void LiveLink::carry_out(LinkActions&& actions) {
             if (self.link_.goes_both_ways())
                 self.reader_.set_frame_bytes_max(context.options.frame_bytes_max);
             if (a.outcome == action::Shaken::Outcome::Open)
-                report_sessionless_peer(context, self.link_.about().agreement, a.peer);
+                report_older_peer(context, self.link_.about().agreement, a.peer);
             self.sender_->shaken(a);
         }
         void operator()(action::Leave& a) const {

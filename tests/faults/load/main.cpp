@@ -7,7 +7,8 @@
 //                 "same_host": false, "pki": null}'
 //
 // With "presents": "certificate" or "secret", the node also loads the secret in "pki" and accepts both.
-// With "workers": N, streams, recipients and entities run on that many workers. A release ignores it.
+// With "voting": false the node is a non-voting member; a release ignores it. "stable_after_ms" sets that
+// time. With "workers": N, streams, recipients and entities run on that many workers. A release ignores it.
 //
 // Each input line is "COMMAND [JSON object]", and is answered by a JSON line whose "event" is COMMAND.
 // Cluster events, "status" and "metrics" use the field names of muster-node.
@@ -44,6 +45,11 @@ void print(std::string_view event, json::object line) {
     std::cout << json::serialize(line) << std::endl;
 }
 
+template <class Settings>
+void set_voting(Settings& settings, bool voting) {
+    if constexpr (requires { settings.voting; }) settings.voting = voting;
+}
+
 /// The settings of muster::start_node, with TLS and same_host as the options ask.
 muster::RemoteAdapterConfig config_of(const json::value& options) {
     const auto self = address_of(options.at("listen"));
@@ -52,6 +58,10 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
     config.transport.listen_host = *self.host;
     config.transport.listen_port = *self.port;
     config.daemon.sbr.emplace();
+    if (const auto* time = options.as_object().if_contains("stable_after_ms"))
+        config.daemon.sbr->stable_after = std::chrono::milliseconds{time->as_int64()};
+    if (const auto* voting = options.as_object().if_contains("voting"))
+        set_voting(config.daemon.cluster, voting->as_bool());
     if (const auto* workers = options.as_object().if_contains("workers"))
         set_workers(config.daemon, json::value_to<std::size_t>(*workers));
     for (const auto& seed : options.at("seeds").as_array())

@@ -135,6 +135,9 @@ public:
     /// §12.9: a cut-off node has to stop at most `margin` after the survivors have removed it. Local health
     /// then stretches timeouts only by a part of it.
     void expect_removal_margin(Duration margin);
+    /// §24.3: a non-voting member is downed, or stops, after a link has been broken for `patience`. Without
+    /// this call, after 20 s.
+    void set_non_voting_patience(Duration patience);
     /// §5.7: from now on keeps the cluster's identity, contacts seeds that are not members, and yields to an
     /// older cluster of the same deployment. Call before the first join.
     void watch_for_other_clusters();
@@ -144,6 +147,9 @@ public:
     /// (§6.1's time to live).
     void on_message(const ClusterMessage& message, Instant received, const Now& now, Effects& out);
     void on_link(const UniqueAddress& peer, LinkEvent event, const Now& now, Effects& out);
+    /// §24.4: `peer` runs a release that would count non-voting members. Call it before on_link() reports the
+    /// connection that has shown this.
+    void note_older_release(const UniqueAddress& peer);
     /// A connection attempt to an address whose incarnation is unknown was refused by all its resolved
     /// addresses (§5.3).
     void on_connect_refused(const Address& peer, const Now& now, Effects& out);

@@ -34,6 +34,9 @@ public:
         return reachable_members(std::span(&node, 1), now);
     }
 
+    /// Sets the non-voting members that this node monitors (sorted). They are not on its ring.
+    bool assign(std::vector<UniqueAddress> non_voting, Instant now);
+
     /// Makes `node` a receiver until it replies, is removed or released (protocol.md §12.11).
     bool watch(const UniqueAddress& node);
     /// Drops a receiver that the ring does not assign to this node.
@@ -63,6 +66,7 @@ private:
     std::vector<UniqueAddress> receivers_;       // of the ring; sorted, like the next two
     std::vector<UniqueAddress> old_unreachable_; //
     std::vector<UniqueAddress> active_;          // the union
+    std::vector<UniqueAddress> assigned_;        // sorted; among receivers_
 };
 
 } // namespace muster

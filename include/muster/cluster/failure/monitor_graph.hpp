@@ -35,8 +35,9 @@ struct Neighbourhood {
 
     std::vector<Neighbour> nodes; ///< in UniqueAddress order
     std::vector<OnRing> rings;
-    std::size_t others = 0; ///< members of the data center
-    bool everybody = false; ///< all of them are neighbours
+    std::size_t others = 0;      ///< members of the data center
+    bool everybody = false;      ///< all of them are neighbours
+    bool has_non_voting = false; ///< some members do not vote, so any change may move a link
 };
 
 /// The members of a data center on several rings, each with an order of its own. A node's neighbours are the
@@ -57,9 +58,15 @@ public:
     /// Up to `monitored_by` others are all neighbours. An unreachable member ends no
     /// search for the next one, and is a neighbour of whoever passes it: so after a mass crash every dead
     /// member has living monitors, and every living one, too.
+    /// Only voting members are on the rings. A non-voting one has three voting neighbours (protocol.md
+    /// §24.3).
     Neighbourhood around(const UniqueAddress& of, const Members& members) const;
+    /// The non-voting members that have `voter` as a neighbour, in UniqueAddress order.
+    static std::vector<UniqueAddress> non_voting_around(const UniqueAddress& voter, const Members& members);
 
 private:
+    Neighbourhood on_rings(const UniqueAddress& of, const Members& members) const;
+
     std::size_t monitored_by_;
     std::size_t fast_monitors_;
     std::size_t rings_;

@@ -26,14 +26,15 @@ struct IndirectlyConnected {
     bool empty() const noexcept { return by_cycle.empty() && by_seen.empty(); }
 };
 
-/// One data center's members as the resolver sees them. Members of other data centers are ignored. A value.
+/// One data center's members as the resolver sees them. Non-voting members and those of other data centers
+/// are ignored. A value.
 class SbrModel {
 public:
     SbrModel(UniqueAddress self, std::string self_data_center);
     /// Builds the model from one state of the membership, as the events up to it would have.
     static SbrModel from_state(const MembershipState& state);
 
-    /// Adds or replaces. Each answers whether the member is of this data center.
+    /// Adds or replaces. Each answers false for a member that is ignored.
     bool add(const Member& member);
     /// Adds the members that are not in the model in one pass: one by one a whole cluster would take
     /// quadratic time.
@@ -41,8 +42,8 @@ public:
     bool add_unreachable(const Member& member);
     bool add_reachable(const Member& member);
     bool remove(const Member& member) { return remove(std::span(&member, 1)) != 0; }
-    /// In one pass: one by one half of a cluster would take quadratic time. Returns how many were of this
-    /// data center.
+    /// In one pass: one by one half of a cluster would take quadratic time. Returns how many were not
+    /// ignored.
     std::size_t remove(std::span<const Member> members);
     /// Keeps the negative rows whose ends are both in the model.
     void set_reachability(const Reachability& reachability);
@@ -119,6 +120,7 @@ public:
 private:
     template <class Keep>
     std::vector<Member> select(SbrCounting counting, Keep keep) const;
+    bool is_ignored(const Member& member) const noexcept;
     bool is_lost(const Member& member) const noexcept;
     bool is_informed(const UniqueAddress& node) const noexcept;
     void keep_counting(std::span<const UniqueAddress> gone);

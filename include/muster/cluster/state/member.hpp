@@ -47,6 +47,8 @@ inline constexpr std::string_view DC_ROLE_PREFIX = "dc-";
 inline constexpr std::string_view DEFAULT_DC = "default";
 /// The role of a data center: "dc-<name>".
 std::string dc_role(std::string_view data_center);
+/// The reserved role of a member that does not vote (ClusterSettings::voting).
+inline constexpr std::string_view NON_VOTING_ROLE = "muster:non-voting";
 
 /// A set of statuses as bits (protocol.md §1.3's table).
 struct StatusSet {
@@ -95,6 +97,8 @@ public:
     /// roles() without reference counting: valid while this Member or a copy of it lives.
     std::span<const std::string> borrowed_roles() const noexcept { return rep_->identity->roles; }
     bool has_role(std::string_view role) const noexcept;
+    /// False for a member with NON_VOTING_ROLE: no quorum, leader or shard depends on it (protocol.md §24).
+    bool is_voting() const noexcept { return rep_->identity->is_voting; }
     const AppVersion& app_version() const noexcept { return rep_->identity->app_version; }
     /// The name behind the dc- role.
     std::string_view data_center() const noexcept { return rep_->identity->data_center; }
@@ -133,6 +137,7 @@ private:
     /// The fields that are fixed at join; shared by all versions of one member.
     struct Identity : boost::intrusive_ref_counter<Identity, boost::thread_safe_counter> {
         std::vector<std::string> roles;
+        bool is_voting = true;
         std::string data_center;
         AppVersion app_version;
         Hash128 hash;

@@ -90,7 +90,7 @@ struct MembershipState {
     std::vector<UniqueAddress>
     convergence_blocking_unreachable(std::span<const UniqueAddress> exiting_confirmed = {}) const;
 
-    /// protocol.md §9.1.
+    /// protocol.md §9.1. Never a non-voting member.
     std::optional<UniqueAddress> leader() const;
     std::optional<UniqueAddress> role_leader(std::string_view role) const;
     /// `candidates` in member order.
@@ -102,7 +102,7 @@ struct MembershipState {
     /// The youngest member of the own data center that was ever Up, or else its first (the highest
     /// up_number).
     const Member* youngest() const;
-    /// The cross_dc_connections oldest members of every data center, oldest first (protocol.md §7).
+    /// The cross_dc_connections oldest voting members of every data center, oldest first (protocol.md §7).
     std::map<std::string, std::vector<Member>, std::less<>> top_oldest_per_dc() const;
 
     /// The actions of actions_on_convergence (protocol.md §9.3 steps 1 and 2). The caller ensures that self

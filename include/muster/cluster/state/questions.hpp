@@ -13,8 +13,8 @@ namespace muster {
 /// age means nothing between two.
 std::vector<Member> up_by_age(const MembershipState& state, std::string_view role = {});
 
-/// The oldest member with this role that has ever been Up, of the own data center. It may be leaving, Down or
-/// unreachable: until it is removed it may still do the work of the oldest.
+/// The oldest voting member with this role that has ever been Up, of the own data center. It may be leaving,
+/// Down or unreachable: until it is removed it may still do the work of the oldest.
 std::optional<Member> oldest_with_role(const MembershipState& state, std::string_view role = {});
 
 /// The member at an address: its latest incarnation, if there are several.

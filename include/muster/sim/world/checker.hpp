@@ -39,6 +39,7 @@ namespace muster::sim {
 /// - loser-outlives-margin: a removed node still runs after the survivors' removal margin
 /// - second-cluster: a node bootstrapped although a cluster was running
 /// - clusters-not-merged: two clusters still run after 15 s without a fault
+/// - non-voting-acts: a non-voting member led, accused a member or began a shard (§24)
 /// - tell-order, tell-twice: tells of one incarnation to one recipient out of order, or again
 /// - tell-lost: a Queued tell is missing, and its sender neither crashed nor reported it as dropped
 /// - session-ended: a session ended, or dropped tells, between two incarnations that stayed members and

@@ -159,6 +159,8 @@ struct Scenario {
     /// ShardPlacement::Balanced. Each process draws a weight and one of two app versions.
     bool balanced_shards = false;
     std::uint32_t failing_begins_permille = 0; ///< the chance that a shard's begin throws; at most 500
+    /// The last this many machines are non-voting members (ClusterSettings::voting). Seeds must vote.
+    std::size_t non_voting = 0;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -175,6 +177,8 @@ struct Scenario {
     static result<Scenario> from_json(std::string_view text);
     /// The checks of from_json, for scenarios made by hand.
     result<void> validate() const;
+
+    bool is_voting(std::size_t node) const noexcept { return node + non_voting < nodes; }
 
     // --- what it promises
 

@@ -47,6 +47,7 @@ void CheckerState::check_watched() {
     std::map<std::string, Center> centers;
     std::map<UniqueAddress, std::size_t> watchers;
     for (const std::size_t node : world.running()) {
+        if (!is_voting(node)) continue;
         Center& center = centers[viewer(node).data_center];
         ++center.members;
         const FailureDetectorSettings& detector = settings[node].daemon.cluster.failure_detector;
@@ -61,7 +62,8 @@ void CheckerState::check_watched() {
     }
     for (const std::size_t node : world.running()) {
         const Center& center = centers[viewer(node).data_center];
-        const std::size_t wanted = std::min(center.monitored_by, center.members - 1);
+        const std::size_t wanted = is_voting(node) ? std::min(center.monitored_by, center.members - 1)
+                                                   : std::min<std::size_t>(3, center.members);
         if (const std::size_t found_ones = watchers[viewer(node).self]; found_ones < wanted)
             note("unwatched",
                  fmt::format(

@@ -120,7 +120,7 @@ void Checker::second() {
         if (v.last && std::exchange(v.changed, false) && !s.is_corrupted) v.last->check();
         s.check_downed(node);
         s.check_limits(node);
-        if (!s.is_corrupted) s.check_deaths(node);
+        if (!s.is_corrupted && s.is_voting(node)) s.check_deaths(node);
         if (!s.is_corrupted) s.check_accusations(node);
     }
     if (s.sessions) s.sessions->second();
@@ -199,6 +199,7 @@ void CheckerState::published(std::size_t node, const std::shared_ptr<const Membe
     check_numbers(node, *state);
     check_reachable(state->latest());
     check_protected(node, *state);
+    check_non_voting(node, *state);
 }
 
 } // namespace muster::sim

@@ -20,7 +20,7 @@ bool is_counted_anew(MemberStatus status) noexcept {
 
 bool is_own(const Gossip& gossip, const UniqueAddress& node, std::string_view data_center) {
     const Member* member = gossip.find(node);
-    return member && member->data_center() == data_center;
+    return member && member->is_voting() && member->data_center() == data_center;
 }
 
 /// The nodes of the data center that a member of it cannot reach.
@@ -40,7 +40,7 @@ bool members_changed(const Gossip* before, const Gossip& after, const UniqueAddr
                      std::string_view data_center) {
     if (before && before->members().data() == after.members().data()) return false;
     return std::ranges::any_of(after.members(), [&](const Member& m) {
-        if (m.data_center() != data_center || !is_counted_anew(m.status())) return false;
+        if (!m.is_voting() || m.data_center() != data_center || !is_counted_anew(m.status())) return false;
         if (m.status() == MemberStatus::Down && m.unique_address() == self) return false;
         const Member* was = before ? before->find(m.unique_address()) : nullptr;
         return !was || was->status() != m.status();

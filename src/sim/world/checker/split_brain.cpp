@@ -40,7 +40,8 @@ void CheckerState::note_cluster(std::size_t node, const MembershipState& state) 
     own = state.self;
     bootstrapped = world.now();
     for (std::size_t other = 0; must_bootstrap_once && other < viewers.size(); ++other)
-        if (other != node && viewers[other].running && viewers[other].last && !viewers[other].left)
+        if (other != node && is_voting(other) && viewers[other].running && viewers[other].last &&
+            !viewers[other].left)
             note("second-cluster",
                  fmt::format("node {} bootstrapped while node {} is a member", node, other));
 }
@@ -53,7 +54,7 @@ void CheckerState::check_losers() {
     };
     for (std::size_t node = 0; node < viewers.size(); ++node) {
         const Viewer& survivor = viewers[node];
-        if (survivor.removed.empty() || !is_active(node) || is_down(survivor)) continue;
+        if (survivor.removed.empty() || !is_voting(node) || !is_active(node) || is_down(survivor)) continue;
         for (const auto& [removed, removal] : survivor.removed) {
             const Incarnation* known = incarnation(removed);
             if (known == nullptr || known->ended || !is_active(known->node)) continue;
@@ -76,7 +77,7 @@ void CheckerState::check_merged() {
     };
     std::optional<std::size_t> first;
     for (std::size_t node = 0; node < viewers.size(); ++node) {
-        if (!is_active(node)) continue;
+        if (!is_active(node) || !is_voting(node)) continue;
         if (!first) first = node;
         if (cluster_of(node) != cluster_of(*first))
             note("clusters-not-merged",

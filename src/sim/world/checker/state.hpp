@@ -114,6 +114,10 @@ struct CheckerState {
     void check_losers();
     void check_merged();
 
+    // non_voting.cpp
+    bool is_voting(std::size_t node) const { return settings[node].daemon.cluster.voting; }
+    void check_non_voting(std::size_t node, const MembershipState& state);
+
     // versions.cpp
     void check_version(std::size_t node, const MembershipState& state);
     void remember_version(std::size_t node, const Gossip& gossip);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "expectations.hpp"
 
+#include "../non_voting_scenario.hpp"
 #include "../worker_scenario.hpp"
 #include "move_steps.hpp"
 #include <algorithm>
@@ -41,7 +42,8 @@ bool has_quick_hand_overs(const Scenario& s) {
 
 } // namespace
 
-ShardExpectations ShardExpectations::of(const Scenario& s) {
+ShardExpectations ShardExpectations::of(const Scenario& scenario) {
+    const Scenario s = voters_only(scenario);
     using enum Fault::Kind;
     const bool has_defaults = s.strategy == "keep-majority" && s.stable_after == SbrSettings{}.stable_after;
     const auto is_graceful = [has_defaults](const Fault& fault) {
@@ -66,7 +68,7 @@ result<void> validate_shards(const Scenario& s) {
     if (s.shards > 64) return wrong("shards", "use 0 to 64");
     if (s.shards != 0 && s.data_centers != 1) return wrong("shards", "use one data center");
     if (s.shards != 0 && s.corrupts()) return wrong("shards", "remove the faults that corrupt bytes");
-    if (s.shard_proxies >= s.nodes) return wrong("shard_proxies", "leave at least one host");
+    if (s.shard_proxies >= s.nodes - s.non_voting) return wrong("shard_proxies", "leave at least one host");
     if (s.entity_state_bytes > 1'048'576) return wrong("entity_state_bytes", "use 0 to 1048576");
     if (s.shard_hooks < 0s || s.shard_hooks > 1s) return wrong("shard_hooks", "use 0 to 1000 milliseconds");
     if (s.balanced_shards && s.sticky_shards) return wrong("balanced_shards", "remove it or sticky_shards");

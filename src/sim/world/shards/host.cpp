@@ -126,7 +126,7 @@ net::Task<> SimulatedHost::end(std::size_t shard) {
 void SimulatedHost::tell(std::size_t key) {
     run_on_worker(node(), key, [this, key] {
         const ShardHistory::Message message = next_message(key);
-        if (entities_->tell(std::to_string(key), tell_of(message)) == TellResult::Queued)
+        if (entities_->tell(std::to_string(key), tell_of(message)) == TellResult::Queued && is_voting())
             observer_.history_of(*this).accepted(message);
     });
 }

@@ -33,6 +33,8 @@ public:
              std::function<void(const result<Answer>&)> done);
 
     ShardHistory::Process process() const noexcept { return process_; }
+    /// A non-voting node starts the entities like a host, and may lose its own messages.
+    bool is_voting() const noexcept { return scenario_.is_voting(process_.node); }
     bool is_proxy() const noexcept { return process_.node >= 1 && process_.node <= scenario_.shard_proxies; }
     World::Node& node() const { return world_[process_.node]; }
     const ShardGroup& group() const { return entities_->group(); }

@@ -32,7 +32,7 @@ public:
     void leaves(std::size_t node) {
         const SimulatedHost& host = *hosts_.at(node);
         const ShardHistory::Process process = host.process();
-        if (!leaving_.insert(process).second || !host.node().snapshot().joined) return;
+        if (!leaving_.insert(process).second || !host.is_voting() || !host.node().snapshot().joined) return;
         history_of(host).leaves(process);
         // States need a host that stays. A node that is not Up cannot deliver its buffered messages.
         auto& heirs = heirs_[process];
@@ -58,8 +58,10 @@ public:
     /// A shard that is moving when the node fails may have been accepted by it.
     void meet(const Fault& fault) {
         burst();
-        if (!expected_.is_available || !is_failure(fault)) return;
-        victim_ = fault.nodes.front();
+        Fault of_voters = fault;
+        std::erase_if(of_voters.nodes, [this](std::size_t node) { return !s_.is_voting(node); });
+        if (!expected_.is_available || !is_failure(of_voters)) return;
+        victim_ = of_voters.nodes.front();
         for (std::size_t shard = 0; shard < s_.shards; ++shard) {
             const auto runs = [&](const auto& one) {
                 return one.first != victim_ && one.second->group().runs(shard);
@@ -131,6 +133,8 @@ private:
     }
 
     void begins(const SimulatedHost& host, std::size_t shard, FencingToken token) override {
+        if (!host.is_voting())
+            report("non-voting-acts", fmt::format("node {} begins shard {}", host.process().node, shard));
         ShardHistory& history = history_of(host);
         const auto snapshot = host.node().snapshot();
         for (const auto& [node, other] : hosts_) {
@@ -138,7 +142,7 @@ private:
             const Member* const member = snapshot.state->latest().find(identity);
             const bool is_out =
                 member == nullptr ? members_.contains(identity) : member->status() == MemberStatus::Down;
-            if (is_out && !expected_.is_graceful) history.failed(other->process());
+            if (is_out && other->is_voting() && !expected_.is_graceful) history.failed(other->process());
         }
         if (host.process().node == victim_) excused_.insert(shard);
         history.began(host.process(), shard, token);
@@ -165,7 +169,8 @@ private:
         const auto& heirs = heirs_[host.process()];
         const auto is_heir = [&](const auto& one) { return heirs.contains(one.second->process()); };
         const bool is_safe = has_left && std::ranges::any_of(hosts_, is_heir);
-        if (!is_safe && cluster_of_.contains(host.process())) history_of(host).failed(host.process());
+        if (!is_safe && host.is_voting() && cluster_of_.contains(host.process()))
+            history_of(host).failed(host.process());
     }
 
     void report(std::string invariant, std::string detail) {
@@ -174,8 +179,8 @@ private:
 
     bool stays(const SimulatedHost& host) const {
         const auto snapshot = host.node().snapshot();
-        return !host.is_proxy() && snapshot.joined && snapshot.self_status() == MemberStatus::Up &&
-               !leaving_.contains(host.process());
+        return host.is_voting() && !host.is_proxy() && snapshot.joined &&
+               snapshot.self_status() == MemberStatus::Up && !leaving_.contains(host.process());
     }
 
     /// As another thread of each process would, also while its loop is paused.
@@ -225,6 +230,7 @@ private:
         host.ask(key, 20s,
                  [this, key, shard, is_ready, process = host.process(),
                   began = world_.now()](const result<Answer>& reply) {
+                     if (!s_.is_voting(process.node)) return;
                      if (is_ready && !leaving_.contains(process) && !is_finished_)
                          check_prompt(process, shard, world_.now() - began);
                      if (!reply && expected_.is_graceful && !leaving_.contains(process) && !is_finished_)

@@ -125,6 +125,7 @@ public:
     Explorer(Rules& rules, const Scenario& scenario, Outcome& outcome)
         : rules_(rules), scenario_(scenario), outcome_(outcome), everybody_(lettered("UJLujl")),
           joiners_(lettered("Jj")), old_(lettered("ujl")),
+          voters_(static_cast<Mask>(everybody_ & ~rules.non_voting())),
           first_view_(with(with(0, lettered("ULu"), Status::Up), lettered("l"), Status::Leaving)) {}
 
     void run() {
@@ -134,6 +135,9 @@ public:
             if (has(everybody_, i)) state.views[i] = with(first_view_, only(i), Status::Joining);
             if (has(joiners_, i)) state.publish(state.views[i], nobody);
             if (has(lettered("L"), i)) state.publish(with(first_view_, only(i), Status::Leaving), nobody);
+            // A non-voting member is downed without a vote, at any time, and may run on.
+            if (has(everybody_ & ~voters_, i))
+                state.publish(with(first_view_, only(i), Status::Down), nobody);
         }
         visit(state);
     }
@@ -180,13 +184,16 @@ private:
         if (state.stops < scenario_.stops) restart(state);
     }
 
-    /// Every view that gossip can produce. A node ignores the gossip of a member that it has removed.
+    /// Every view that gossip can produce. A node ignores the gossip of a member that it has removed, but a
+    /// non-voting member, for which convergence does not wait, may still relay it.
     Views merges_of(const State& state) const {
         Views merges{first_view_};
         for (const Gossip gossip : state.gossip) {
             if (gossip == 0) break;
             for (std::size_t i = 0, known = merges.size(); i < known; ++i) {
-                if (has(having(merges[i], Status::Settled), author_of(gossip))) continue;
+                if (has(having(merges[i], Status::Settled), author_of(gossip)) &&
+                    (voters_ == everybody_ || !rules_.takes_relayed(view_of(gossip), merges[i])))
+                    continue;
                 const View merged = merges[i] | view_of(gossip);
                 if (std::ranges::find(merges, merged) == merges.end()) merges.push_back(merged);
             }
@@ -213,12 +220,14 @@ private:
 
     void lead(const State& state, std::size_t self, View view) {
         const Mask joining = having(view, Status::Joining), leaving = having(view, Status::Leaving);
-        const Mask members = between(view, Status::Up, Status::Leaving);
+        const Mask members = between(view, Status::Up, Status::Leaving) & voters_;
         // Once an old joiner counts, the cluster is mixed and nothing is promised.
         if ((joining | leaving) == 0 || (joining & old_) != 0 || !has(members, self)) return;
         // A Down member's records do not block convergence, but can take the leadership from the first
         // member.
-        if (having(view, Status::Down) == 0 && std::cmp_not_equal(std::countr_zero(members), self)) return;
+        if ((having(view, Status::Down) & voters_) == 0 &&
+            std::cmp_not_equal(std::countr_zero(members), self))
+            return;
         const View moved = with(with(view, joining, Status::Up), leaving, Status::Exiting);
         if (state.has_gossiped(moved) || !keeps_age_order(moved)) return;
         // This action removes the Down members, so the next convergence settles their removal.
@@ -244,7 +253,7 @@ private:
     /// Removes the Down members and converges on that, in one step. A member that notices the convergence
     /// later only needs a larger quorum.
     void settle(const State& state, View view) {
-        const Mask down = having(view, Status::Down), members = downable(view);
+        const Mask down = having(view, Status::Down), members = downable(view) & voters_;
         if (down == 0 || (members & state.running) == 0) return;
         const View settled = with(view, down, Status::Settled);
         State next = state;
@@ -316,7 +325,7 @@ private:
         for (std::size_t i = 0; i < nodes_max; ++i)
             if (has(promisers, i)) highest = std::max(highest, state.acceptors[i].accepted);
         std::uint32_t values = 0;
-        const Mask members = downable(view);
+        const Mask members = downable(view) & voters_;
         for_each_subset(members, [&](Mask wanted) {
             if (wanted != members && std::cmp_less_equal(std::popcount(wanted), scenario_.victims_max))
                 values |= 1U << rules.value_to_propose(state.proposals[highest].value, wanted);
@@ -385,6 +394,7 @@ private:
         const bool is_leaving = status_of(view, self) >= Status::Leaving;
         if (victims == 0 || (is_leaving && !rules_.drops(Dropped::LeaverOnlyProposes))) return;
         ++outcome_.votes_won;
+        if (!has(voters_, self)) ++outcome_.won_without_voting;
         state.change(self, with(view, victims, Status::Down));
         reach(state, {self, "downs", victims, acceptors});
     }
@@ -428,9 +438,9 @@ private:
     void check_groups(const State& state, const Views& merges) {
         Views survivors;
         for (const View view : merges) {
-            const Mask group = downable(view);
+            const Mask group = downable(view) & voters_;
             // A group that has only Leaving members ends by itself.
-            bool survives = (group & ~state.running) == 0 && staying(view) != 0;
+            bool survives = (group & ~state.running) == 0 && (staying(view) & voters_) != 0;
             for (std::size_t i = 0; survives && i < nodes_max; ++i)
                 survives = !has(group, i) || includes(view, state.views[i]);
             if (!survives) continue;
@@ -438,21 +448,23 @@ private:
                 if ((group & downable(other)) != 0) continue;
                 const bool has_orphans = is_orphaned(state, view, other) || is_orphaned(state, other, view);
                 report(has_orphans ? outcome_.orphaned_joiners : outcome_.two_survivors, group,
-                       downable(other));
+                       downable(other) & voters_);
             }
             survivors.push_back(view);
         }
     }
 
     bool is_orphaned(const State& state, View group, View other) const {
-        return (staying(group) & ~(state.restarts != 0 ? joiners_ : having(other, Status::Unknown))) == 0;
+        return (staying(group) & voters_ &
+                ~(state.restarts != 0 ? joiners_ : having(other, Status::Unknown))) == 0;
     }
 
     void check_pairs(const State& state, const Views& merges) {
         // For each node, whom it can learn to be Down without learning that it is on its way out.
         std::array<Mask, nodes_max> has_downed{};
         for (std::size_t i = 0; i < nodes_max; ++i) {
-            if (!has(state.running & ~joiners_, i) || status_of(state.views[i], i) != Status::Up) continue;
+            if (!has(state.running & voters_ & ~joiners_, i) || status_of(state.views[i], i) != Status::Up)
+                continue;
             for (const View view : merges)
                 if (status_of(view, i) == Status::Up && includes(view, state.views[i]))
                     has_downed[i] |= downed(view);
@@ -482,6 +494,7 @@ private:
     Mask everybody_;
     Mask joiners_;
     Mask old_;
+    Mask voters_;
     View first_view_;
     boost::unordered_flat_set<std::uint64_t> visited_; // hashes of states
     std::vector<Step> path_;

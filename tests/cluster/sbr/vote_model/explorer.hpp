@@ -37,7 +37,8 @@ using Findings = std::map<std::string, std::string>;
 struct Outcome {
     std::uint64_t states = 0;
     std::uint64_t votes_won = 0;
-    /// Two disjoint groups that run and agree that they are the only members.
+    std::uint64_t won_without_voting = 0; ///< by a non-voting proposer
+    /// Two disjoint groups of voting members that run and agree that they are the only members.
     Findings two_survivors;
     /// The same where one group has only joiners left, and either the other group has never heard of them or
     /// a restart has been proven without a vote. The vote does not cover this.

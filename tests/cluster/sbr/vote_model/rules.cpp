@@ -3,6 +3,7 @@
 
 #include "cluster/sbr/electorate.hpp"
 #include "cluster/sbr/paxos.hpp"
+#include "cluster/state/voters.hpp"
 #include <algorithm>
 #include <bit>
 #include <muster/cluster/sbr/blame.hpp>
@@ -69,21 +70,44 @@ const UniqueAddress& address_of(std::size_t node) {
     return all.at(node);
 }
 
-Rules::Rules(Deployment deployment, Dropped dropped)
-    : deployment_(std::move(deployment)), dropped_(dropped) {}
+Rules::Rules(Deployment deployment, Dropped dropped) : deployment_(std::move(deployment)), dropped_(dropped) {
+    for (std::size_t i = 0; i < deployment_.roles.size(); ++i)
+        if (deployment_.roles[i] == 'g') non_voting_ |= only(i);
+}
 
-SbrModel Rules::model_of(View view, std::size_t self, bool counts_downed) const {
-    SbrModel model(address_of(self), "default");
-    if (counts_downed) model.count_downed();
+std::vector<Member> Rules::members_of(View view) const {
+    std::vector<Member> members;
     const std::size_t size = deployment_.roles.size();
     for (std::size_t i = 0; i < size; ++i) {
         const Status status = status_of(view, i);
         if (status == Status::Unknown || status == Status::Settled) continue;
         const auto number = static_cast<std::int32_t>((i + size - deployment_.oldest.value_or(0)) % size + 1);
-        model.add(Member(address_of(i), member_status(status), {std::string(1, deployment_.roles[i])},
-                         status == Status::Joining ? Member::never_up : number));
+        std::vector roles{std::string(1, has(non_voting_, i) ? 'x' : deployment_.roles[i])};
+        if (has(non_voting_, i) && !drops(Dropped::IgnoreNonVoting)) roles.emplace_back(NON_VOTING_ROLE);
+        members.emplace_back(address_of(i), member_status(status), std::move(roles),
+                             status == Status::Joining ? Member::never_up : number);
     }
+    return members;
+}
+
+SbrModel Rules::model_of(View view, std::size_t self, bool counts_downed) const {
+    SbrModel model(address_of(self), "default");
+    if (counts_downed) model.count_downed();
+    model.add_new(members_of(view));
     return model;
+}
+
+bool Rules::takes_relayed(View relayed, View own) {
+    if (drops(Dropped::RefuseRelayedDecision)) return true;
+    const auto gossip_of = [this](View view) {
+        std::vector<Tombstone> removed;
+        for (const UniqueAddress& node : addresses_of(having(view, Status::Settled)))
+            removed.push_back({node, {}});
+        return Gossip::from_parts(members_of(view), {}, {}, {}, std::move(removed)).value();
+    };
+    const auto [known, is_new] = takes_relayed_.try_emplace(std::uint64_t{relayed} << 32U | own);
+    if (is_new) known->second = !has_decision_about_voter(gossip_of(relayed), gossip_of(own));
+    return known->second;
 }
 
 Rules::AtNode& Rules::at(View view, std::size_t self) {

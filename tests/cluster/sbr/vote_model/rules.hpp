@@ -29,11 +29,13 @@ enum class Dropped : std::uint8_t {
     EndOnlySelf,           ///< without a vote a node downs nobody but itself
     LeaverOnlyProposes,    ///< a Leaving proposer leaves it to the acceptors to apply its value
     RoundsFollowClock,     ///< a round is at least the wall-clock time
+    IgnoreNonVoting,       ///< no quorum counts a non-voting member
+    RefuseRelayedDecision, ///< a voting member takes no decision about another one from a non-voting member
 };
 
 struct Deployment {
     std::shared_ptr<const DowningStrategy> strategy;
-    /// One letter per node, which is its role.
+    /// One letter per node, which is its role. With g it has the role x, and does not vote.
     std::string roles;
     /// For keep-oldest. The following nodes are ever younger, wrapping around.
     std::optional<std::size_t> oldest = {};
@@ -78,6 +80,10 @@ public:
     };
     AtNode& at(View view, std::size_t self);
 
+    Mask non_voting() const noexcept { return non_voting_; }
+    /// Whether a voting member with the view `own` merges `relayed` from a non-voting member.
+    bool takes_relayed(View relayed, View own);
+
     /// Both return false if the acceptor refuses.
     bool prepare(Ballots& acceptor, std::uint8_t ballot) const;
     bool accept(Ballots& acceptor, std::uint8_t ballot) const;
@@ -88,11 +94,14 @@ public:
     bool keeps(View view, std::size_t self, Mask side) const;
 
 private:
+    std::vector<Member> members_of(View view) const;
     SbrModel model_of(View view, std::size_t self, bool counts_downed) const;
 
     Deployment deployment_;
     Dropped dropped_;
+    Mask non_voting_ = 0;
     std::unordered_map<std::uint64_t, AtNode> at_;
+    std::unordered_map<std::uint64_t, bool> takes_relayed_;
 };
 
 } // namespace muster::vote_model

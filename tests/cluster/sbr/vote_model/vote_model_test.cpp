@@ -77,6 +77,7 @@ void expect_safe(const Outcome& outcome) {
     EXPECT_EQ(outcome.two_survivors, Findings{});
     EXPECT_EQ(outcome.mutual_downs, Findings{});
     EXPECT_GT(outcome.votes_won, 0U);
+    EXPECT_EQ(outcome.won_without_voting, 0U);
 }
 
 /// Explores `bounds` for every membership of every deployment.
@@ -119,6 +120,51 @@ TEST(VoteModel, InterleavedPhasesNeverLeaveTwoSurvivors) {
     expect_safe(is_full() ? deployments_of(3) : std::vector{majority(3)}, 1, {.interleaved = true});
     expect_safe({majority(3)}, 0, {.decisions = 3, .interleaved = true, .victims_max = is_full() ? 2U : 1U});
     expect_safe({majority(4)}, 0, {.interleaved = true, .victims_max = is_full() ? 3U : 1U});
+}
+
+// --- non-voting members
+
+/// The same deployment with a non-voting node at the lowest address, which would win ties and lead.
+Deployment with_gateway(Deployment deployment) {
+    deployment.roles.insert(0, 1, 'g');
+    if (deployment.oldest) ++*deployment.oldest;
+    return deployment;
+}
+
+std::vector<Deployment> gateway_deployments_of(std::size_t voters) {
+    std::vector<Deployment> all = deployments_of(voters);
+    for (Deployment& deployment : all) deployment = with_gateway(std::move(deployment));
+    return all;
+}
+
+TEST(NonVoting, NeverLeavesTwoSurvivorsOrWinsAVote) {
+    expect_safe(gateway_deployments_of(2), 2, {.stops = is_full() ? 1U : 0U});
+    expect_safe(gateway_deployments_of(3), is_full() ? 1 : 0, {.victims_max = 2});
+    expect_safe({with_gateway(majority(3))}, 1, {.victims_max = 2});
+    expect_safe({with_gateway(with_gateway(majority(2)))}, 1, {});
+}
+
+TEST(NonVoting, EXP) {
+    for (auto dropped : {Dropped::IgnoreNonVoting, Dropped::RefuseRelayedDecision, Dropped::Nothing})
+        for (auto [n, d, s] : {std::tuple{2, 2u, 1u}, {2, 3u, 0u}, {3, 2u, 0u}, {3, 2u, 1u}, {3, 3u, 0u}}) {
+            Deployment dep = with_gateway(majority(n));
+            for (auto m : memberships_of(dep, 2)) {
+                if (m[0] != 'U' || (n == 3 && (d == 3 || s == 1) && std::ranges::count(m, 'U') < 3)) continue;
+                auto o = outcome_of(dep,
+                                    {.members = m,
+                                     .decisions = d,
+                                     .stops = s,
+                                     .victims_max = d == 3 ? 1u : 2u,
+                                     .until_two_survive = true},
+                                    dropped);
+                if (!o.two_survivors.empty())
+                    std::cout << int(dropped) << " d" << d << " s" << s << " "
+                              << o.two_survivors.begin()->second << std::endl;
+                else if (!o.mutual_downs.empty())
+                    std::cout << int(dropped) << " mutual d" << d << " s" << s << " "
+                              << o.mutual_downs.begin()->second << std::endl;
+            }
+        }
 }
 
 // --- without a vote
@@ -299,6 +345,27 @@ TEST(Quorum, IsTheSideThatTheStrategyKeepsUnlessMembersJoinOrLeave) {
             for (const std::string& members : memberships_of(deployment, 2))
                 expect_quorums_follow_strategy(rules, view_of(members));
         }
+}
+
+TEST(Quorum, IsTheSameWithAndWithoutANonVotingMember) {
+    for (const Deployment& deployment : deployments_of(nodes_max - 1)) {
+        Deployment extended = deployment;
+        extended.roles += 'g';
+        Rules plain(deployment);
+        Rules with_one(extended);
+        const std::size_t gateway = nodes_max - 1;
+        for (const std::string& members : memberships_of(deployment, 2))
+            for (const Status status : {Status::Joining, Status::Up, Status::Leaving, Status::Down}) {
+                const View view = with(view_of(members), only(gateway), status);
+                for_each_subset(downable(view), [&](Mask side) {
+                    EXPECT_FALSE(with_one.at(view, gateway).is_quorum(side));
+                    const auto voters = static_cast<Mask>(side & ~only(gateway));
+                    for (std::size_t self = 0; self < gateway; ++self)
+                        EXPECT_EQ(with_one.at(view, self).is_quorum(side),
+                                  plain.at(view_of(members), self).is_quorum(voters));
+                });
+            }
+    }
 }
 
 TEST(ValueToPropose, RepeatsOnlyCountedMembersOfALongValue) {

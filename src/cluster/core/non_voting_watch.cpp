@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "non_voting_watch.hpp"
+
+#include "cluster/state/voters.hpp"
+#include <algorithm>
+#include <set>
+#include <string_view>
+#include <utility>
+
+namespace muster {
+
+void NonVotingWatch::set_patience(Duration patience) noexcept { patience_ = patience; }
+
+std::vector<UniqueAddress> NonVotingWatch::overdue(Since& since, const std::vector<UniqueAddress>& nodes,
+                                                   Instant now) const {
+    const Instant running = now - health_.stalled();
+    const Since before = std::exchange(since, {});
+    std::vector<UniqueAddress> found;
+    for (const UniqueAddress& node : nodes) {
+        const auto known = before.find(node);
+        const Instant first = known == before.end() ? running : known->second;
+        since.emplace(node, first);
+        if (running - first >= patience_) found.push_back(node);
+    }
+    return found;
+}
+
+std::vector<UniqueAddress> NonVotingWatch::missing_members() const {
+    const MembershipState& state = *core_.membership();
+    // While a voting member is unreachable, the accusers may be the ones that are cut off.
+    if (first_non_voting(core_.gossip()) == nullptr || !state.convergence_blocking_unreachable().empty())
+        return {};
+    std::set<std::string_view> with_voters;
+    for (const Member& member : core_.gossip().members())
+        if (member.is_voting()) with_voters.insert(member.data_center());
+    const Reachability records = state.dc_reach_excl_downed();
+    std::vector<UniqueAddress> missing;
+    for (const Member& member : core_.gossip().members()) {
+        if (member.is_voting() || member.status() == MemberStatus::Down) continue;
+        if (!records.is_reachable(member.unique_address()) || !with_voters.contains(member.data_center()))
+            missing.push_back(member.unique_address());
+    }
+    return missing;
+}
+
+std::vector<Member> NonVotingWatch::lost_members(Instant now) {
+    std::vector<Member> lost;
+    for (const UniqueAddress& node : overdue(missing_, missing_members(), now))
+        lost.push_back(*core_.gossip().find(node));
+    return lost;
+}
+
+std::optional<std::string> NonVotingWatch::cut_off(Instant now) {
+    const MembershipState& state = *core_.membership();
+    const Reachability records = state.dc_reach_excl_downed();
+    bool has_voter = false;
+    std::size_t monitored = 0;
+    std::vector<UniqueAddress> silent;
+    std::vector<UniqueAddress> unexplained;
+    for (const Member& member : core_.gossip().members()) {
+        if (!member.is_voting() || !state.is_own_dc(member) || member.status() == MemberStatus::Down)
+            continue;
+        has_voter = true;
+        const UniqueAddress& node = member.unique_address();
+        if (!heartbeats_.is_watched(node)) continue;
+        ++monitored;
+        if (heartbeats_.is_available(member, now)) continue;
+        silent.push_back(node);
+        if (records.is_reachable(node) && member.status() != MemberStatus::Exiting)
+            unexplained.push_back(node);
+    }
+    const std::vector<UniqueAddress> broken = overdue(unexplained_, unexplained, now);
+    const std::vector<UniqueAddress> gone = overdue(silent_, silent, now);
+    if (!has_voter) return "no voting member is left";
+    if (monitored != 0 && gone.size() == monitored) return "no voting member responds";
+    if (!broken.empty())
+        return "the voting member " + broken.front().address().host_port() + " does not respond";
+    return std::nullopt;
+}
+
+} // namespace muster
