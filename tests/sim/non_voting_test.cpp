@@ -6,6 +6,7 @@
 #include <muster/node/ownership_lease.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <muster/sim/world.hpp>
+#include <muster/sim/world/checker.hpp>
 #include <muster/sim/world/scenario.hpp>
 #include <numeric>
 
@@ -24,7 +25,15 @@ Nodes nodes_from(std::size_t first, std::size_t end) {
     return nodes;
 }
 
-/// Every node starts the same shard group as a host would. Its shards reply to every ask.
+ShardHost echo_host() {
+    ShardHost host;
+    host.begin = [](const ShardStart&) {};
+    host.end = [](std::size_t) { return std::string{"state"}; };
+    host.receive = [](std::size_t, std::string_view, const Delivery& ask) { ask.reply(text("here")); };
+    return host;
+}
+
+/// Every node starts the same shard group as a host would.
 struct HostsAndGateways {
     HostsAndGateways(std::size_t host_count, std::size_t gateway_count,
                      std::function<void(DaemonConfig&)> adjust = {})
@@ -45,12 +54,8 @@ struct HostsAndGateways {
             if (adjust) adjust(config.daemon);
         };
         made.application = [](std::size_t, ClusterRemoteAdapter& node) {
-            ShardHost host;
-            host.receive = [](std::size_t, std::string_view, const Delivery& ask) {
-                ask.reply(text("here"));
-            };
             return std::make_shared<ShardGroup>(
-                ShardGroup::start(node.daemon(), {.name = "echo", .count = shard_count}, std::move(host))
+                ShardGroup::start(node.daemon(), {.name = "echo", .count = shard_count}, echo_host())
                     .value());
         };
         return made;
@@ -66,7 +71,7 @@ struct HostsAndGateways {
     void run_asking(const Nodes& askers, Duration time) {
         for (const Instant end = world.now() + time; world.now() < end; world.run_for(100ms))
             for (const std::size_t node : askers)
-                group(node).async_ask(std::to_string(++asked), text("there?"), 500ms,
+                group(node).async_ask(++asked % shard_count, "", text("there?"), 500ms,
                                       [this](const result<Answer>& reply) { replied += reply ? 1 : 0; });
         world.run_for(1s);
     }
@@ -206,7 +211,8 @@ TEST(Gateways, ThatAreUnreachableHoldBackNoJoinOrLeave) {
     c.world.start(joiner);
     EXPECT_TRUE(c.world.run_until([&] { return c.shards_on({joiner}) != 0; }, 1s));
     c.world.leave(0);
-    EXPECT_TRUE(c.world.run_until([&] { return !c.world[0].running(); }, 3s));
+    EXPECT_TRUE(c.world.run_until([&] { return !c.world[1].snapshot().find(c.world[0].address); }, 1s));
+    c.world.run_for(4s); // its transport tries to deliver the last messages
     EXPECT_EQ(c.world[0].reason, ShutdownReason::Leaving);
     EXPECT_EQ(c.shards_on({1, 2, joiner}), shard_count);
 }
@@ -239,6 +245,7 @@ TEST(Gateways, AreRemovedWithoutAResolverToo) {
 
 TEST(Gateways, StopWhenTheLastHostHasLeft) {
     HostsAndGateways c{2, 3};
+    c.world.checker().protect(c.hosts);
     for (const std::size_t host : c.hosts) c.world.leave(host);
     EXPECT_TRUE(c.world.run_until([&] { return c.world.running().empty(); }, 2 * stable_after));
     EXPECT_FALSE(c.has_logged(1, "sharding.leave.incomplete"));
@@ -248,7 +255,8 @@ TEST(Gateways, WithAnotherLayoutAreRefusedAndRefuseNoHost) {
     HostsAndGateways c{1, 1};
     const auto own = ShardGroup::start_proxy(c.world[1].daemon(), {.name = "other", .count = 5}).value();
     c.world.run_for(1s);
-    const auto hosted = ShardGroup::start(c.world[0].daemon(), {.name = "other", .count = 6}, {}).value();
+    const auto hosted =
+        ShardGroup::start(c.world[0].daemon(), {.name = "other", .count = 6}, echo_host()).value();
     c.world.run_for(1s);
     EXPECT_EQ(hosted.status().running.size(), 6U);
     EXPECT_TRUE(own.status().refusal);

@@ -99,14 +99,14 @@ SbrModel Rules::model_of(View view, std::size_t self, bool counts_downed) const 
 
 bool Rules::takes_relayed(View relayed, View own) {
     if (drops(Dropped::RefuseRelayedDecision)) return true;
-    const auto gossip_of = [this](View view) {
+    const auto state_of = [this](View view) {
         std::vector<Tombstone> removed;
         for (const UniqueAddress& node : addresses_of(having(view, Status::Settled)))
             removed.push_back({node, {}});
-        return Gossip::from_parts(members_of(view), {}, {}, {}, std::move(removed)).value();
+        return muster::Gossip::from_parts(members_of(view), {}, {}, {}, std::move(removed)).value();
     };
     const auto [known, is_new] = takes_relayed_.try_emplace(std::uint64_t{relayed} << 32U | own);
-    if (is_new) known->second = !has_decision_about_voter(gossip_of(relayed), gossip_of(own));
+    if (is_new) known->second = !has_decision_about_voter(state_of(relayed), state_of(own));
     return known->second;
 }
 

@@ -144,29 +144,6 @@ TEST(NonVoting, NeverLeavesTwoSurvivorsOrWinsAVote) {
     expect_safe({with_gateway(with_gateway(majority(2)))}, 1, {});
 }
 
-TEST(NonVoting, EXP) {
-    for (auto dropped : {Dropped::IgnoreNonVoting, Dropped::RefuseRelayedDecision, Dropped::Nothing})
-        for (auto [n, d, s] : {std::tuple{2, 2u, 1u}, {2, 3u, 0u}, {3, 2u, 0u}, {3, 2u, 1u}, {3, 3u, 0u}}) {
-            Deployment dep = with_gateway(majority(n));
-            for (auto m : memberships_of(dep, 2)) {
-                if (m[0] != 'U' || (n == 3 && (d == 3 || s == 1) && std::ranges::count(m, 'U') < 3)) continue;
-                auto o = outcome_of(dep,
-                                    {.members = m,
-                                     .decisions = d,
-                                     .stops = s,
-                                     .victims_max = d == 3 ? 1u : 2u,
-                                     .until_two_survive = true},
-                                    dropped);
-                if (!o.two_survivors.empty())
-                    std::cout << int(dropped) << " d" << d << " s" << s << " "
-                              << o.two_survivors.begin()->second << std::endl;
-                else if (!o.mutual_downs.empty())
-                    std::cout << int(dropped) << " mutual d" << d << " s" << s << " "
-                              << o.mutual_downs.begin()->second << std::endl;
-            }
-        }
-}
-
 // --- without a vote
 
 Topology cut(std::string_view one_side, std::string_view other_side, Topology topology = {}) {
@@ -271,6 +248,15 @@ TEST(VoteRule, AbsentJoinersMayReachAStaticQuorum) {
 TEST(VoteRule, AJoinerDoesNotHelpToDownTheLoneOldest) {
     expect_needed(Dropped::AllowForOtherViews, keep_oldest(true, "xxxx", 0),
                   {.members = "UULJ", .victims_max = 2});
+}
+TEST(VoteRule, ANonVotingMemberIsNotCounted) {
+    expect_needed(Dropped::IgnoreNonVoting, with_gateway(majority(3)), {.members = "ULUU", .victims_max = 2});
+}
+TEST(VoteRule, ANonVotingMemberRelaysNoDecisionOfARemovedOne) {
+    expect_needed(Dropped::RefuseRelayedDecision, with_gateway(majority(3)),
+                  {.members = "UUUU", .stops = 1, .victims_max = 2});
+    expect_needed(Dropped::RefuseRelayedDecision, with_gateway(majority(3)),
+                  {.members = "UUJU", .decisions = 3, .victims_max = 1});
 }
 
 // --- the switch-over, and what the vote does not cover
