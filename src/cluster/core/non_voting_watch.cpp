@@ -9,7 +9,12 @@
 
 namespace muster {
 
-void NonVotingWatch::set_patience(Duration patience) noexcept { patience_ = patience; }
+void NonVotingWatch::set_patience(Duration patience) noexcept {
+    // The record about a voter that has failed must arrive first, or its monitors would all stop.
+    const ClusterSettings& settings = core_.settings();
+    patience_ = std::max<Duration>(patience,
+                                   settings.failure_detector.detection_max() + 3 * settings.gossip_interval);
+}
 
 std::vector<UniqueAddress> NonVotingWatch::overdue(Since& since, const std::vector<UniqueAddress>& nodes,
                                                    Instant now) const {

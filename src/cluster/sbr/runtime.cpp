@@ -365,8 +365,11 @@ void SbrRuntime::update_quorum(const Now& now, Effects& out) {
     // No observers: a verdict on every event would cost O(members).
     if (observers_.empty()) return;
     const bool is_lost = !has_quorum();
-    const bool is_news =
-        is_lost && told_quorum_ && std::ranges::equal(model_.seen_by(), std::span(&self_, 1));
+    const auto is_other_voter = [this](const UniqueAddress& node) {
+        return node != self_ && (model_.find(node) != nullptr || foreign_.contains(node));
+    };
+    const bool is_news = is_lost && told_quorum_ && sorted_contains(model_.seen_by(), self_) &&
+                         std::ranges::none_of(model_.seen_by(), is_other_voter);
     if (!is_news) {
         quorum_lost_at_.reset();
         return tell_quorum(!is_lost);

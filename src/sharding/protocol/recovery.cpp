@@ -45,7 +45,8 @@ void Recovery::on(const SurveyRefusal& refusal) {
 std::optional<Recovery::Missing> Recovery::tend(Instant now) {
     due_ = Instant::max();
     if (!is_needed_) return std::nullopt;
-    if (survey_ && (version_ != roster_.version() || roster_.promised() > survey_->epoch)) survey_.reset();
+    if (survey_ && (version_ != roster_.voters_version() || roster_.promised() > survey_->epoch))
+        survey_.reset();
     if (survey_) return awaited_.empty() ? conclude() : std::nullopt;
     if (now < not_before_) {
         due_ = not_before_;
@@ -59,7 +60,7 @@ std::optional<Recovery::Missing> Recovery::tend(Instant now) {
 void Recovery::start() {
     port_.count(Tally::Survey);
     survey_ = Survey{takeover_.next_epoch(roster_.promised()), settled_, roster_.hosts()};
-    version_ = roster_.version();
+    version_ = roster_.voters_version();
     highest_.assign(settings_.count, {});
     awaited_.clear();
     for (const Participant& host : survey_->hosts) awaited_.insert(host.node);

@@ -96,14 +96,19 @@ void Roster::admit(Entry& entry, const Profile& profile) {
         return;
     }
     entry.profile->is_early = profile.is_early;
-    if (entry.takes_part() && entry.member.is_voting()) ++version_;
+    if (entry.takes_part()) note_change(entry);
+}
+
+void Roster::note_change(const Entry& entry) noexcept {
+    ++version_;
+    if (entry.member.is_voting()) ++voters_version_;
 }
 
 void Roster::dismiss(Entry& entry) {
     if (!entry.profile) return;
     const NodeId id = id_of(entry.member.unique_address());
     events_.push_back({id, Dismissed{entry.member.unique_address(), entry.is_host()}});
-    if (entry.takes_part() && entry.member.is_voting()) ++version_;
+    if (entry.takes_part()) note_change(entry);
     round_participants_ -= entry.profile->moves_directly ? 0 : 1;
     entry.ended_instance = entry.profile->instance;
     entry.profile.reset();

@@ -74,8 +74,10 @@ public:
     bool has_ended() const noexcept { return phase_ == Phase::Ended; }
     bool has_events() const noexcept { return !events_.empty() || (is_ready() && !deferred_.empty()); }
     const std::optional<Error>& refusal() const noexcept { return refusal_; }
-    /// Rises whenever a voting participant comes or goes.
+    /// Rises whenever a participant comes or goes.
     std::uint64_t version() const noexcept { return version_; }
+    /// The same for voting participants. A survey needs no others, but a round needs all.
+    std::uint64_t voters_version() const noexcept { return voters_version_; }
     NodeId self() const noexcept { return id_of(self_); }
     const std::map<NodeId, Entry>& entries() const noexcept { return entries_; }
     /// Null for a node that is no participant.
@@ -104,6 +106,7 @@ private:
     void check_ready();
     void receive(NodeId from, Message message);
     void admit(Entry& entry, const Profile& profile);
+    void note_change(const Entry& entry) noexcept;
     void dismiss(Entry& entry);
     void refuse(const UniqueAddress& other, const Profile& theirs);
 
@@ -116,6 +119,7 @@ private:
     std::deque<Event> deferred_;
     std::size_t round_participants_ = 0;
     std::uint64_t version_ = 0;
+    std::uint64_t voters_version_ = 0;
     Epoch promised_;
     bool has_existed_ = false;
     std::optional<Error> refusal_;
