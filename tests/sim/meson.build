@@ -45,5 +45,7 @@ if is_optimised or not is_sanitized
   test('sim-actors', executable('muster-sim-actor-tests', files('actor_history_test.cpp', 'actors_test.cpp'),
     cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, gmock, threads]),
     protocol: 'gtest', timeout: 300)
+  test('non-voting', executable('muster-non-voting-tests', files('non_voting_test.cpp'),
+    cpp_args: test_args, dependencies: [muster_sim_world, gtest, threads]), protocol: 'gtest', timeout: 600)
 endif
 subdir('timeline_browser')

@@ -176,6 +176,8 @@ struct Scenario {
     std::uint32_t failing_begins_permille = 0; ///< the chance that a shard's begin throws; at most 500
     /// If set, the shards hold Actors, and shard_hooks is the longest sleep of their on_start and on_stop.
     std::optional<ActorSettings> actors{};
+    /// The last this many machines are non-voting members (ClusterSettings::voting). Seeds must vote.
+    std::size_t non_voting = 0;
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -192,6 +194,8 @@ struct Scenario {
     static result<Scenario> from_json(std::string_view text);
     /// The checks of from_json, for scenarios made by hand.
     result<void> validate() const;
+
+    bool is_voting(std::size_t node) const noexcept { return node + non_voting < nodes; }
 
     // --- what it promises
 

@@ -77,6 +77,7 @@ void expect_safe(const Outcome& outcome) {
     EXPECT_EQ(outcome.two_survivors, Findings{});
     EXPECT_EQ(outcome.mutual_downs, Findings{});
     EXPECT_GT(outcome.votes_won, 0U);
+    EXPECT_EQ(outcome.won_without_voting, 0U);
 }
 
 /// Explores `bounds` for every membership of every deployment.
@@ -119,6 +120,28 @@ TEST(VoteModel, InterleavedPhasesNeverLeaveTwoSurvivors) {
     expect_safe(is_full() ? deployments_of(3) : std::vector{majority(3)}, 1, {.interleaved = true});
     expect_safe({majority(3)}, 0, {.decisions = 3, .interleaved = true, .victims_max = is_full() ? 2U : 1U});
     expect_safe({majority(4)}, 0, {.interleaved = true, .victims_max = is_full() ? 3U : 1U});
+}
+
+// --- non-voting members
+
+/// The same deployment with a non-voting node at the lowest address, which would win ties and lead.
+Deployment with_gateway(Deployment deployment) {
+    deployment.roles.insert(0, 1, 'g');
+    if (deployment.oldest) ++*deployment.oldest;
+    return deployment;
+}
+
+std::vector<Deployment> gateway_deployments_of(std::size_t voters) {
+    std::vector<Deployment> all = deployments_of(voters);
+    for (Deployment& deployment : all) deployment = with_gateway(std::move(deployment));
+    return all;
+}
+
+TEST(NonVoting, NeverLeavesTwoSurvivorsOrWinsAVote) {
+    expect_safe(gateway_deployments_of(2), 2, {.stops = is_full() ? 1U : 0U});
+    expect_safe(gateway_deployments_of(3), is_full() ? 1 : 0, {.victims_max = 2});
+    expect_safe({with_gateway(majority(3))}, 1, {.victims_max = 2});
+    expect_safe({with_gateway(with_gateway(majority(2)))}, 1, {});
 }
 
 // --- without a vote
@@ -226,6 +249,15 @@ TEST(VoteRule, AJoinerDoesNotHelpToDownTheLoneOldest) {
     expect_needed(Dropped::AllowForOtherViews, keep_oldest(true, "xxxx", 0),
                   {.members = "UULJ", .victims_max = 2});
 }
+TEST(VoteRule, ANonVotingMemberIsNotCounted) {
+    expect_needed(Dropped::IgnoreNonVoting, with_gateway(majority(3)), {.members = "ULUU", .victims_max = 2});
+}
+TEST(VoteRule, ANonVotingMemberRelaysNoDecisionOfARemovedOne) {
+    expect_needed(Dropped::RefuseRelayedDecision, with_gateway(majority(3)),
+                  {.members = "UUUU", .stops = 1, .victims_max = 2});
+    expect_needed(Dropped::RefuseRelayedDecision, with_gateway(majority(3)),
+                  {.members = "UUJU", .decisions = 3, .victims_max = 1});
+}
 
 // --- the switch-over, and what the vote does not cover
 
@@ -299,6 +331,27 @@ TEST(Quorum, IsTheSideThatTheStrategyKeepsUnlessMembersJoinOrLeave) {
             for (const std::string& members : memberships_of(deployment, 2))
                 expect_quorums_follow_strategy(rules, view_of(members));
         }
+}
+
+TEST(Quorum, IsTheSameWithAndWithoutANonVotingMember) {
+    for (const Deployment& deployment : deployments_of(nodes_max - 1)) {
+        Deployment extended = deployment;
+        extended.roles += 'g';
+        Rules plain(deployment);
+        Rules with_one(extended);
+        const std::size_t gateway = nodes_max - 1;
+        for (const std::string& members : memberships_of(deployment, 2))
+            for (const Status status : {Status::Joining, Status::Up, Status::Leaving, Status::Down}) {
+                const View view = with(view_of(members), only(gateway), status);
+                for_each_subset(downable(view), [&](Mask side) {
+                    EXPECT_FALSE(with_one.at(view, gateway).is_quorum(side));
+                    const auto voters = static_cast<Mask>(side & ~only(gateway));
+                    for (std::size_t self = 0; self < gateway; ++self)
+                        EXPECT_EQ(with_one.at(view, self).is_quorum(side),
+                                  plain.at(view_of(members), self).is_quorum(voters));
+                });
+            }
+    }
 }
 
 TEST(ValueToPropose, RepeatsOnlyCountedMembersOfALongValue) {
