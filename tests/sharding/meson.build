@@ -15,3 +15,6 @@ test('shards', executable('muster-shards-tests', files('shards_test.cpp'), cpp_a
 test('shard-moves', executable('muster-move-tests', files('availability_test.cpp', 'placed_entities_test.cpp'),
     cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim_world, gtest, threads]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
+test('topic-flow', executable('muster-topic-flow-tests', files('topic_flow_test.cpp'), cpp_args: test_args,
+    dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'sharding', timeout: 120)

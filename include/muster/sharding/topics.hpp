@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Topics: publish and subscribe by name, across the cluster.
+#include <chrono>
 #include <cstddef>
 #include <memory>
 #include <muster/node/daemon.hpp>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace muster {
@@ -12,9 +14,9 @@ namespace muster {
 /// The topics of one node. Every node that publishes or subscribes starts one. Movable; any thread; the node
 /// must outlive it.
 ///
-/// A message travels once to each member that has subscribers, in any data center. It is an ordinary tell:
-/// it arrives once, and in order per publisher, while the session lasts. Nothing is stored for later
-/// subscribers.
+/// A message travels once to each member that has subscribers, in any data center. It arrives once, and in
+/// order per publisher, while the session lasts. Nothing is stored for later subscribers, nor for a restarted
+/// process. A slow subscriber holds back the publishers of its topic, and no other tell or ask.
 ///
 ///     auto topics = muster::Topics::start(node).value();
 ///     const auto news = topics.subscribe("news", [](const muster::Delivery& message) { .. }).value();
@@ -24,11 +26,14 @@ public:
     static constexpr std::size_t name_bytes_max = 255;
     /// Topics to which one node subscribes at a time.
     static constexpr std::size_t subscribed_max = 16'384;
+    /// How far a publisher may be ahead of one node's subscribers and their mailboxes. A message counts its
+    /// payload, its texts and 64 bytes.
+    static constexpr std::size_t window_bytes = std::size_t{4} << 20;
 
     /// The outcome of publish(), in nodes.
     struct Published {
         std::size_t queued = 0;
-        std::size_t dropped = 0; ///< their queue is full, the message is too large, or there is no route
+        std::size_t dropped = 0; ///< their window or queue is full, the message is too large, or no route
     };
 
     /// Subscribers run on the Runtime's thread, or else behind `mailbox`, which they all share. Errors:
@@ -40,8 +45,8 @@ public:
     ~Topics();
 
     /// Calls `handler` with the messages of `topic` while the Registration lives. Other nodes learn of the
-    /// subscription a round trip later. An exception is counted and logged, and does not affect other
-    /// subscribers. TypedNode::handler_for makes a typed handler.
+    /// subscription a round trip later: see async_subscribed(). An exception is counted and logged, and does
+    /// not affect other subscribers. TypedNode::handler_for makes a typed handler.
     ///
     /// Errors: invalid_argument or too_large for an empty handler or a name that is not 1 to name_bytes_max
     /// bytes of UTF-8 without control characters, limit_reached beyond subscribed_max.
@@ -51,13 +56,26 @@ public:
     result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler,
                                    MailboxOptions mailbox);
 
+    /// Completes when this node is a member, and every member knows that it subscribes to `topic`. What they
+    /// publish from then on is sent here, so call this between subscribe() and the fetch of a snapshot. It
+    /// waits for an unreachable member, until that is back or Down.
+    ///
+    /// Errors, which end no subscription: timed_out (it names a member that has not confirmed), not_found
+    /// (this node does not subscribe to `topic`), limit_reached (65 536 calls wait), cancelled, closed, and
+    /// those of subscribe() for the name.
+    template <boost::asio::completion_token_for<void(result<void>)> Token>
+    auto async_subscribed(std::string_view topic, std::chrono::milliseconds timeout, Token&& token) const {
+        return boost::asio::async_initiate<Token, void(result<void>)>(StartSubscribed{impl_}, token,
+                                                                      std::string{topic}, timeout);
+    }
+
     /// Tells `message` to the nodes that subscribe to `topic`, this one included. It never waits: a node
-    /// whose queue is full misses the message. Errors: those of subscribe() for the name.
+    /// whose window or queue is full misses the message. Errors: those of subscribe() for the name.
     result<Published> publish(std::string_view topic, const Tell& message) const;
 
     /// As publish(), but waits for room, and completes when the message is queued for every subscribing
     /// node. To keep the order, wait for that before the next publication. Errors: those for the name, and
-    /// the first one of ClusterDaemonHandle::async_tell; the other nodes still get the message.
+    /// the first one as of ClusterDaemonHandle::async_tell; the other nodes still get the message.
     template <boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_publish(std::string_view topic, const Tell& message, Token&& token) const {
         Tell named = message;
@@ -79,6 +97,16 @@ private:
         }
         boost::asio::any_io_executor executor() const;
         void start(const Tell& named, std::shared_ptr<detail::Completable<result<void>>> caller) const;
+    };
+    struct StartSubscribed {
+        std::shared_ptr<Impl> impl;
+        template <class Handler>
+        void operator()(Handler handler, const std::string& topic, std::chrono::milliseconds timeout) const {
+            start(topic, timeout, detail::pending_completion<result<void>>(std::move(handler), executor()));
+        }
+        boost::asio::any_io_executor executor() const;
+        void start(const std::string& topic, std::chrono::milliseconds timeout,
+                   std::shared_ptr<detail::Completable<result<void>>> caller) const;
     };
 
     explicit Topics(std::shared_ptr<Impl> impl) noexcept;

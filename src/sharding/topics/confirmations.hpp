@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The calls of Topics::async_subscribed that wait.
+#include <map>
+#include <muster/node/services.hpp>
+#include <set>
+#include <string>
+
+namespace muster::topics {
+
+class Confirmations : public std::enable_shared_from_this<Confirmations> {
+public:
+    using Caller = std::shared_ptr<detail::Completable<result<void>>>;
+    /// A member that does not know of the subscription; this node while it has not joined; nothing once all
+    /// know. An error ends the call. Runs on the Runtime's thread.
+    using FindUnaware = std::function<result<std::optional<UniqueAddress>>(const std::string& topic)>;
+
+    Confirmations(NodeServices services, FindUnaware find_unaware);
+
+    // Any thread.
+    void add(std::string topic, std::chrono::milliseconds timeout, Caller caller);
+    void check_all_soon();
+
+    /// Checks the calls that wait for `member`. The Runtime's thread.
+    void on_progress(const UniqueAddress& member);
+
+private:
+    /// Further calls fail with limit_reached.
+    static constexpr std::size_t calls_max = 65'536;
+    static constexpr std::chrono::milliseconds check_interval{1000};
+
+    struct Call {
+        std::string topic;
+        detail::Completer<result<void>> complete;
+        UniqueAddress awaited{};
+        Registration timer{};
+    };
+    struct Calls {
+        std::map<std::uint64_t, Call> by_id;
+        std::set<std::pair<UniqueAddress, std::uint64_t>> by_awaited;
+    };
+
+    void begin(Call call, std::chrono::milliseconds timeout);
+    void check(std::uint64_t id, bool is_last_time);
+    void check_all();
+    void check_periodically(std::shared_ptr<Calls> calls);
+
+    const NodeServices services_;
+    const FindUnaware find_unaware_;
+    std::weak_ptr<Calls> calls_; ///< the periodic check owns them, so that they fail when the node ends
+    std::uint64_t last_id_ = 0;
+};
+
+} // namespace muster::topics

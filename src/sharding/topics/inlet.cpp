@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "inlet.hpp"
+
+#include "base/what_of.hpp"
+#include "node/messaging/messaging.hpp"
+#include "paths.hpp"
+
+namespace muster::topics {
+namespace {
+
+/// A full window of quicker deliveries delays its lane by less than a second.
+constexpr std::chrono::microseconds slow_delivery{10};
+/// Beyond it the lanes pause.
+constexpr mail::Limits topic_backlog_limits{.bytes_max = std::size_t{256} << 20,
+                                            .reserve_bytes_max = std::size_t{256} << 20};
+
+} // namespace
+
+/// A mailbox on the node's loop, which serves it in slices of time. Its letters go through the Dispatcher
+/// again, so that they reach the subscribers' mailboxes on the same way as those that did not wait.
+class Inlet::Backlog final : public mail::Mailbox {
+public:
+    explicit Backlog(std::shared_ptr<mail::Inbox> inbox)
+        : Mailbox("topics", std::move(inbox), topic_backlog_limits) {}
+    /// Whether the Dispatcher's current tell comes from here.
+    bool is_dispatching() const noexcept { return is_dispatching_; }
+
+private:
+    bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
+        is_dispatching_ = true;
+        try {
+            if (const auto handlers = origin.port->handlers.lock()) handlers->dispatch({&tell, 1});
+        } catch (...) {
+            origin.port->note_handler_failed(tell.target_path, what_of(std::current_exception()));
+        }
+        is_dispatching_ = false;
+        return true;
+    }
+    void drop(const ReceivedTell&, const mail::Origin& origin, mail::Drop reason) override {
+        const MailboxCounters& counters = origin.port->mailboxes;
+        origin.port->node.gate->pass(
+            [&](net::Runtime&) { (reason == mail::Drop::Full ? counters.full : counters.ended)->add(); });
+    }
+    void on_lane_paused(const mail::Origin& origin) override {
+        origin.port->node.gate->pass([&](net::Runtime&) { origin.port->mailboxes.paused->add(); });
+    }
+
+    bool is_dispatching_ = false;
+};
+
+Inlet::Inlet(NodeServices services, Listener listener)
+    : services_(std::move(services)), listener_(std::move(listener)), self_(services_.snapshot().self()) {}
+
+result<std::shared_ptr<Inlet>> Inlet::start(ClusterDaemonHandle& node,
+                                            const std::optional<MailboxOptions>& mailbox, Listener listener) {
+    auto inlet = std::make_shared<Inlet>(NodeServices{node}, std::move(listener));
+    if (auto ok = inlet->open(node.dispatcher(), mailbox); !ok) return std::move(ok).error();
+    return inlet;
+}
+
+result<void> Inlet::open(Dispatcher& dispatcher, const std::optional<MailboxOptions>& mailbox) {
+    const Messaging& messaging = services_.messaging();
+    holds_ = std::make_shared<Holds>([weak = weak_from_this(), gate = messaging.port()->node.gate] {
+        gate->pass([&](net::Runtime& runtime) {
+            runtime.post([weak] {
+                if (const auto self = weak.lock()) self->send_resumes();
+            });
+        });
+    });
+    subscribers_ = std::make_shared<Subscribers>(services_, holds_, listener_.on_subscribed);
+    backlog_ = mail::Mailbox::make<Backlog>(messaging.loops().front()->inbox());
+    const auto handler = [this](void (Inlet::*handle)(const Delivery&)) {
+        return [weak = weak_from_this(), handle](const Delivery& message) {
+            if (const auto self = weak.lock()) ((*self).*handle)(message);
+        };
+    };
+    if (mailbox) {
+        auto made = dispatcher.make_mailbox(std::string{plain_front}, handler(&Inlet::on_shared), *mailbox);
+        if (!made) return std::move(made).error();
+        shared_mailbox_ = *std::move(made);
+        shared_gate_ = holds_->make_gate(std::nullopt);
+    }
+    auto plain = dispatcher.receive_prefix(std::string{plain_front}, handler(&Inlet::on_plain));
+    if (!plain) return std::move(plain).error();
+    auto addressed = dispatcher.receive_prefix(std::string{addressed_front}, handler(&Inlet::on_addressed));
+    if (!addressed) return std::move(addressed).error();
+    auto flow = dispatcher.receive(std::string{flow_path}, handler(&Inlet::on_flow));
+    if (!flow) return std::move(flow).error();
+    plain_ = *std::move(plain);
+    addressed_ = *std::move(addressed);
+    flow_ = *std::move(flow);
+    return {};
+}
+
+void Inlet::stop() noexcept {
+    flow_.end();
+    addressed_.end();
+    plain_.end();
+    backlog_->close(mail::Drop::Ended);
+    if (shared_mailbox_) shared_mailbox_->end();
+    subscribers_->stop();
+}
+
+bool Inlet::is_for_this_process(std::string_view uid, const UniqueAddress* from) {
+    if (std::ranges::equal(uid, text_of(self_.uid()))) return true;
+    self_ = services_.snapshot().self();
+    // This process may have published under the uid that it had before it joined.
+    return std::ranges::equal(uid, text_of(self_.uid())) || (from && from->address() == self_.address());
+}
+
+void Inlet::on_addressed(const Delivery& message) {
+    const std::string_view rest = message.path().substr(addressed_front.size());
+    const std::string_view plain_path = rest.substr(std::min(uid_digits, rest.size()));
+    if (!plain_path.starts_with(plain_front)) return services_.count("sharding.topics.dropped.malformed");
+    if (!is_for_this_process(rest.substr(0, uid_digits), message.from()))
+        return services_.count("sharding.topics.dropped.predecessor");
+    Delivery::Port& port = *services_.messaging().port();
+    if (!backlog_->is_dispatching() && (was_slow_ || !backlog_->is_empty()))
+        return backlog_->put_from_loop(message.raw(), port.origin_of(message.raw()));
+    const auto now = [&port] {
+        Instant time{};
+        port.node.gate->pass([&](net::Runtime& runtime) { time = runtime.monotonic_now(); });
+        return time;
+    };
+    const Instant start = now();
+    deliver(message.raw(), plain_path, true);
+    was_slow_ = now() - start > slow_delivery;
+}
+
+void Inlet::on_plain(const Delivery& message) {
+    if (message.from() && !listener_.may_publish(*message.from()))
+        return services_.count("sharding.topics.dropped.predecessor");
+    deliver(message.raw(), message.path(), false);
+}
+
+void Inlet::deliver(ReceivedTell tell, std::string_view plain_path, bool has_window) {
+    const auto audience = subscribers_->audience_of(plain_path.substr(plain_front.size()));
+    if (!audience) return services_.count("sharding.topics.dropped.unsubscribed");
+    tell.target_path = plain_path;
+    tell.target_tag = nullptr;
+    if (has_window) tell.gate = &audience->gate;
+    const Delivery message = services_.delivery(tell, plain_path);
+    Subscribers::fill_mailboxes(*audience, message);
+    if (audience->with_handler.empty()) return;
+    if (!shared_mailbox_) return subscribers_->call_handlers(*audience, message);
+    if (has_window) tell.gate = &shared_gate_;
+    shared_mailbox_->put(services_.delivery(tell, plain_path));
+}
+
+void Inlet::on_shared(const Delivery& message) {
+    const auto audience = subscribers_->audience_of(message.path().substr(plain_front.size()));
+    if (!audience) return services_.count("sharding.topics.dropped.unsubscribed");
+    subscribers_->call_handlers(*audience, message);
+}
+
+void Inlet::on_flow(const Delivery& message) {
+    if (message.from() && message.manifest() == resume_manifest) return listener_.on_resume(*message.from());
+    if (!message.from() || message.manifest() != mark_manifest || !message.is_question()) {
+        services_.count("sharding.topics.dropped.malformed");
+        return message.fail("the message is no mark of a topic");
+    }
+    if (backlog_->is_empty()) return send_receipt(*message.from(), message.sender());
+    backlog_->put_token(
+        mail::make_token([weak = weak_from_this(), publisher = *message.from(), asker = message.sender()] {
+            if (const auto self = weak.lock()) self->send_receipt(publisher, asker);
+        }));
+}
+
+/// A publisher repeats a mark whose receipt is lost.
+void Inlet::send_receipt(const UniqueAddress& publisher, const ActorAddress& asker) const {
+    if (asker.is_nobody()) return;
+    const std::string bytes = holds_->receipt_for(publisher).encode();
+    static_cast<void>(services_.tell(publisher.address(), {.target_path = asker.path(),
+                                                           .manifest = receipt_manifest,
+                                                           .payload = payload_of(bytes),
+                                                           .priority = true}));
+}
+
+void Inlet::send_resumes() const {
+    for (const UniqueAddress& publisher : holds_->take_told())
+        static_cast<void>(services_.tell(
+            publisher.address(), {.target_path = flow_path, .manifest = resume_manifest, .priority = true}));
+}
+
+} // namespace muster::topics

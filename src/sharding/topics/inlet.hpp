@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The receiving side of topics: takes messages off their lane, hands them to the subscribers, and answers
+/// marks.
+#include "subscribers.hpp"
+
+namespace muster::topics {
+
+/// Its handlers run on the Runtime's thread.
+class Inlet : public std::enable_shared_from_this<Inlet> {
+public:
+    struct Listener {
+        Subscribers::OnChange on_subscribed;
+        /// A subscribing node has room again.
+        std::function<void(const UniqueAddress&)> on_resume;
+        /// Whether a node of 0.3.0 can know of this process's subscriptions.
+        std::function<bool(const UniqueAddress&)> may_publish;
+    };
+
+    /// Errors: those of Topics::start.
+    static result<std::shared_ptr<Inlet>>
+    start(ClusterDaemonHandle& node, const std::optional<MailboxOptions>& mailbox, Listener listener);
+    Inlet(NodeServices services, Listener listener);
+
+    // Any thread.
+    Subscribers& subscribers() const noexcept { return *subscribers_; }
+    void stop() noexcept;
+
+private:
+    class Backlog;
+
+    result<void> open(Dispatcher& dispatcher, const std::optional<MailboxOptions>& mailbox);
+    void on_addressed(const Delivery& message);
+    void on_plain(const Delivery& message);
+    void on_flow(const Delivery& message);
+    /// The handler of the shared mailbox, on its thread.
+    void on_shared(const Delivery& message);
+    bool is_for_this_process(std::string_view uid, const UniqueAddress* from);
+    /// With `has_window`, full mailboxes hold the topic. Without it they pause the lane.
+    void deliver(ReceivedTell tell, std::string_view plain_path, bool has_window);
+    void send_receipt(const UniqueAddress& publisher, const ActorAddress& asker) const;
+    void send_resumes() const;
+
+    const NodeServices services_;
+    const Listener listener_;
+    std::shared_ptr<Holds> holds_;
+    std::shared_ptr<Subscribers> subscribers_;
+    /// Takes the messages that slow handlers would keep waiting on the lane, ahead of other tells.
+    std::shared_ptr<Backlog> backlog_;
+    std::optional<SinkMailbox> shared_mailbox_;
+    std::shared_ptr<DeliveryGate> shared_gate_;
+    Registration plain_, addressed_, flow_;
+
+    // The Runtime's thread.
+    UniqueAddress self_;
+    bool was_slow_ = false; ///< the last delivery
+};
+
+} // namespace muster::topics

@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "publisher.hpp"
+
+#include "node/common/tell_bytes.hpp"
+#include "node/messaging/messaging.hpp"
+#include "paths.hpp"
+#include <boost/container/small_vector.hpp>
+#include <utility>
+
+namespace muster::topics {
+namespace {
+
+constexpr std::size_t message_overhead_bytes = 64;
+constexpr std::chrono::seconds mark_timeout{10};
+
+using SomeNodes = boost::container::small_vector<const Directory::Node*, 16>;
+
+bool is_member_or_self(const MembershipState& state, const UniqueAddress& node) {
+    return node == state.self || state.latest().has_member(node);
+}
+
+Error no_member(const UniqueAddress& node) {
+    return {Errc::not_found, node.address().to_string(), "the subscribing node was removed"};
+}
+
+} // namespace
+
+/// An async_publish under way. It completes with closed if it is destroyed before all copies are settled.
+class Publisher::Publication : public std::enable_shared_from_this<Publication> {
+public:
+    Publication(std::size_t copies, Caller caller, std::shared_ptr<Delivery::Port> port, Counter* dropped)
+        : port_(std::move(port)), dropped_(dropped), missing_(copies), complete_(std::move(caller)) {}
+
+    /// For a copy that has room in the window.
+    void send(std::string_view topic, const Tell& message, const Directory::Node& to) {
+        auto done = [self = shared_from_this(), node = to.address](TellResult told) {
+            self->settle(told == TellResult::Queued ? result<void>{}
+                                                    : tell_error(told, node.address().to_string()));
+        };
+        TopicTell tell{topic, message};
+        port_->node.pass([&](net::Runtime&, const Sender& sender) {
+            sender.tell_when_room(to.address.address(), tell.to(to.address.uid(), to.takes_addressed),
+                                  std::move(done));
+        });
+    }
+    void settle(result<void> outcome) {
+        if (!outcome) port_->node.gate->pass([this](net::Runtime&) { dropped_->add(); });
+        const std::scoped_lock lock{mutex_};
+        if (outcome_) outcome_ = std::move(outcome);
+        if (--missing_ == 0) complete_(std::move(outcome_));
+    }
+
+private:
+    const std::shared_ptr<Delivery::Port> port_;
+    Counter* const dropped_;
+    std::mutex mutex_;
+    std::size_t missing_;
+    detail::Completer<result<void>> complete_;
+    result<void> outcome_;
+};
+
+Publisher::Publisher(NodeServices services) : services_(std::move(services)) {
+    services_.with_runtime([this](net::Runtime& runtime) {
+        published_ = &runtime.metrics().counter("sharding.topics.published");
+        dropped_ = &runtime.metrics().counter("sharding.topics.dropped.not_queued");
+    });
+}
+
+/// A message that is too large will be refused, and must not take the room of others meanwhile.
+std::size_t Publisher::cost_of(std::string_view topic, const Tell& message) const noexcept {
+    if (message.payload.size() > services_.messaging().port()->tell_bytes_max) return message_overhead_bytes;
+    return message_overhead_bytes + topic.size() + content_bytes(message) - message.target_path.size();
+}
+
+Topics::Published Publisher::publish(std::string_view topic, const Tell& message,
+                                     std::span<const Directory::Node> nodes) {
+    const TopicKey key = key_of(topic);
+    SomeNodes with_room;
+    SomeNodes told;
+    std::unique_lock lock{mutex_};
+    for (const Directory::Node& node : nodes)
+        if (peers_[node.address].window.has_room(key)) with_room.push_back(&node);
+    lock.unlock();
+    TopicTell tell{topic, message};
+    for (const Directory::Node* const node : with_room) {
+        const Tell& addressed = tell.to(node->address.uid(), node->takes_addressed);
+        if (services_.messaging().tell(node->address.address(), addressed) == TellResult::Queued)
+            told.push_back(node);
+    }
+    const std::size_t cost = cost_of(topic, message);
+    lock.lock();
+    for (const Directory::Node* const node : told) {
+        Peer& peer = peers_[node->address];
+        peer.window.charge(key, cost);
+        schedule_mark(node->address, peer);
+    }
+    lock.unlock();
+    const Topics::Published published{told.size(), nodes.size() - told.size()};
+    services_.messaging().port()->node.gate->pass([&](net::Runtime&) {
+        published_->add();
+        if (published.dropped != 0) dropped_->add(published.dropped);
+    });
+    return published;
+}
+
+void Publisher::publish_when_room(std::string_view topic, const Tell& message,
+                                  std::span<const Directory::Node> nodes, Caller caller) {
+    const Messaging& messaging = services_.messaging();
+    messaging.port()->node.gate->pass([this](net::Runtime&) { published_->add(); });
+    if (nodes.empty()) return caller->complete({});
+    const auto publication =
+        std::make_shared<Publication>(nodes.size(), std::move(caller), messaging.port(), dropped_);
+    const TopicKey key = key_of(topic);
+    std::shared_ptr<const KeptTell> kept;
+    SomeNodes with_room;
+    std::unique_lock lock{mutex_};
+    for (const Directory::Node& node : nodes) {
+        Peer& peer = peers_[node.address];
+        if (peer.window.has_room(key)) {
+            peer.window.charge(key, cost_of(topic, message));
+            schedule_mark(node.address, peer);
+            with_room.push_back(&node);
+            continue;
+        }
+        const std::shared_ptr<Copies> waiting = peer.waiting.lock();
+        if (!waiting) continue; // the node has ended
+        if (waiting->size() == waiting_max) {
+            publication->settle(Error{Errc::limit_reached, node.address.address().to_string(),
+                                      "too many publications are waiting for the subscribers there"});
+            continue;
+        }
+        if (!kept) {
+            Tell named = message;
+            named.target_path = topic;
+            const KeptTell borrowed{named};
+            kept = std::make_shared<const KeptTell>(borrowed);
+        }
+        waiting->push_back({publication, kept, node, key, messaging.current_loop().index()});
+    }
+    lock.unlock();
+    for (const Directory::Node* const node : with_room) publication->send(topic, message, *node);
+}
+
+void Publisher::send_waiting(Peer& peer) {
+    const std::shared_ptr<Copies> waiting = peer.waiting.lock();
+    if (!waiting) return;
+    for (Copy& copy : std::exchange(*waiting, {})) {
+        if (!peer.window.has_room(copy.key)) {
+            waiting->push_back(std::move(copy));
+            continue;
+        }
+        const Tell& named = copy.message->view();
+        peer.window.charge(copy.key, cost_of(named.target_path, named));
+        if (copy.loop == 0) {
+            copy.publication->send(named.target_path, named, copy.to);
+            continue;
+        }
+        const LoopMessaging& worker = *services_.messaging().loops()[copy.loop];
+        worker.post([copy = std::move(copy)] {
+            const Tell& tell = copy.message->view();
+            copy.publication->send(tell.target_path, tell, copy.to);
+        });
+    }
+}
+
+void Publisher::fail_waiting(const Peer& peer, const Error& why) {
+    if (const std::shared_ptr<Copies> waiting = peer.waiting.lock())
+        for (const Copy& copy : std::exchange(*waiting, {})) copy.publication->settle(why);
+}
+
+void Publisher::schedule_mark(const UniqueAddress& node, Peer& peer) {
+    const auto delay = peer.window.mark_delay();
+    if (!delay || (peer.timer_delay && *peer.timer_delay <= *delay)) return;
+    peer.timer_delay = delay;
+    peer.step = ++last_step_;
+    std::shared_ptr<Copies> waiting = peer.waiting.lock();
+    if (!waiting) peer.waiting = waiting = std::make_shared<Copies>();
+    auto send = [weak = weak_from_this(), node, step = peer.step, waiting] {
+        if (const auto self = weak.lock()) self->send_mark(node, step);
+    };
+    services_.call_after(*delay, std::move(send)).detach();
+}
+
+void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
+    const std::scoped_lock lock{mutex_};
+    const auto found = peers_.find(node);
+    if (found == peers_.end() || found->second.step != step) return;
+    Peer& peer = found->second;
+    peer.timer_delay.reset();
+    peer.window.on_mark_sent();
+    auto on_answer = [weak = weak_from_this(), node, step,
+                      waiting = peer.waiting.lock()](const result<Answer>& answer) {
+        if (const auto self = weak.lock()) self->on_receipt(node, step, answer);
+    };
+    services_.ask(ActorAddress::of(node.address(), flow_path).value(), {.manifest = mark_manifest},
+                  mark_timeout,
+                  detail::pending_completion<result<Answer>>(std::move(on_answer), services_.executor()));
+}
+
+void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer) {
+    std::optional<Receipt> receipt;
+    if (answer)
+        receipt = Receipt::decode(answer->payload.text());
+    else if (answer.error() == Errc::not_found || answer.error() == Errc::reset)
+        receipt.emplace(); // a node of 0.3.0 has got as far as the mark, or the messages are gone
+    if (answer && !receipt) services_.count("sharding.topics.dropped.malformed");
+
+    const std::scoped_lock lock{mutex_};
+    const auto found = peers_.find(node);
+    if (found == peers_.end() || found->second.step != step) return;
+    Peer& peer = found->second;
+    if (!receipt) return on_mark_failed(node, peer);
+    peer.window.on_receipt(*receipt);
+    send_waiting(peer);
+    schedule_mark(node, peer);
+}
+
+void Publisher::on_mark_failed(const UniqueAddress& node, Peer& peer) {
+    const auto state = services_.snapshot().state;
+    if (!is_member_or_self(*state, node)) {
+        fail_waiting(peer, no_member(node));
+        peers_.erase(node);
+        return;
+    }
+    if (!state->latest().reachability().is_reachable(node))
+        fail_waiting(peer, {Errc::unreachable, node.address().to_string(),
+                            "the subscribing node is unreachable, and its window is full"});
+    peer.window.on_mark_failed();
+    schedule_mark(node, peer);
+}
+
+void Publisher::on_resume(const UniqueAddress& node) {
+    const std::scoped_lock lock{mutex_};
+    const auto found = peers_.find(node);
+    if (found == peers_.end()) return;
+    found->second.window.on_resume();
+    schedule_mark(node, found->second);
+}
+
+void Publisher::forget_removed() {
+    const auto state = services_.snapshot().state;
+    const std::scoped_lock lock{mutex_};
+    std::erase_if(peers_, [&](const auto& one) {
+        if (is_member_or_self(*state, one.first)) return false;
+        fail_waiting(one.second, no_member(one.first));
+        return true;
+    });
+}
+
+void Publisher::stop() {
+    const std::scoped_lock lock{mutex_};
+    for (const auto& [node, peer] : std::exchange(peers_, {}))
+        fail_waiting(peer, {Errc::closed, "topics", "they were stopped"});
+}
+
+} // namespace muster::topics

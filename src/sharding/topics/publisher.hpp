@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The sending side of topics: a Window for each subscribing node, and the publications that wait for it.
+#include "directory.hpp"
+#include "window.hpp"
+#include <deque>
+#include <muster/metrics.hpp>
+#include <muster/node/services.hpp>
+#include <muster/sharding/topics.hpp>
+#include <mutex>
+
+namespace muster::topics {
+
+/// Thread-safe. Topic names must be valid.
+class Publisher : public std::enable_shared_from_this<Publisher> {
+public:
+    using Caller = std::shared_ptr<detail::Completable<result<void>>>;
+
+    explicit Publisher(NodeServices services);
+
+    Topics::Published publish(std::string_view topic, const Tell& message,
+                              std::span<const Directory::Node> nodes);
+    void publish_when_room(std::string_view topic, const Tell& message,
+                           std::span<const Directory::Node> nodes, Caller caller);
+    void on_resume(const UniqueAddress& node);
+    /// Drops the windows of nodes that are no members, and fails what waits for them.
+    void forget_removed();
+    /// Fails everything that waits.
+    void stop();
+
+private:
+    /// For one node. Further publications fail with limit_reached.
+    static constexpr std::size_t waiting_max = 65'536;
+
+    class Publication;
+    /// A publication that waits for one node's window.
+    struct Copy {
+        std::shared_ptr<Publication> publication;
+        std::shared_ptr<const KeptTell> message; ///< its target is the topic
+        Directory::Node to;
+        TopicKey key{};
+        std::size_t loop = 0; ///< it is sent from there, behind that loop's earlier tells
+    };
+    using Copies = std::deque<Copy>;
+    struct Peer {
+        Window window{Topics::window_bytes};
+        /// The timer or the mark of this peer owns them, so that they fail when the node ends.
+        std::weak_ptr<Copies> waiting;
+        std::uint64_t step = 0; ///< names the current timer or mark
+        std::optional<std::chrono::milliseconds> timer_delay;
+    };
+
+    std::size_t cost_of(std::string_view topic, const Tell& message) const noexcept;
+    void send_mark(const UniqueAddress& node, std::uint64_t step);
+    void on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer);
+
+    // Under the mutex.
+    void schedule_mark(const UniqueAddress& node, Peer& peer);
+    void send_waiting(Peer& peer);
+    void on_mark_failed(const UniqueAddress& node, Peer& peer);
+    static void fail_waiting(const Peer& peer, const Error& why);
+
+    const NodeServices services_;
+    Counter* published_ = nullptr; ///< the counters are valid while the node runs
+    Counter* dropped_ = nullptr;
+
+    std::mutex mutex_;
+    std::map<UniqueAddress, Peer> peers_;
+    std::uint64_t last_step_ = 0;
+};
+
+} // namespace muster::topics

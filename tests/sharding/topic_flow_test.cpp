@@ -1,0 +1,380 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Topics under load, awaited subscriptions, restarts, and nodes of 0.3.0.
+#include <muster/sharding/topics.hpp>
+
+#include "../node/world.hpp"
+#include "sharding/topics/update.hpp"
+#include "sharding/topics/window.hpp"
+#include <gmock/gmock.h>
+
+namespace muster::test {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using Outcome = std::shared_ptr<std::optional<result<void>>>;
+
+class TopicFlow : public testing::Test {
+protected:
+    void SetUp() override {
+        for (std::size_t i = 0; i < 3; ++i) world.add_host();
+        for (std::size_t i = 0; i < 3; ++i) {
+            auto config = world.config(i);
+            config.daemon.workers = 1;
+            config.daemon.sbr->stable_after = 15s;
+            world.start(i, config);
+        }
+        ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+        start(0);
+        start(1);
+    }
+    void start(std::size_t node, const std::optional<MailboxOptions>& mailbox = {}) {
+        topics[node].reset();
+        topics[node].emplace(Topics::start(world[node].daemon(), mailbox).value());
+    }
+    sim::Runtime& worker(std::size_t node) {
+        return dynamic_cast<sim::Runtime&>(*world[node].daemon().workers()[0]);
+    }
+    static auto record(const Outcome& outcome) {
+        return [outcome](result<void> done) { *outcome = std::move(done); };
+    }
+    Outcome subscribed(std::size_t node, std::string_view topic, std::chrono::milliseconds timeout = 5s) {
+        Outcome outcome = std::make_shared<Outcome::element_type>();
+        topics[node]->async_subscribed(topic, timeout, record(outcome));
+        return outcome;
+    }
+    Outcome publish_later(std::string_view topic) {
+        Outcome outcome = std::make_shared<Outcome::element_type>();
+        topics[0]->async_publish(topic, text(next_text()), record(outcome));
+        return outcome;
+    }
+    result<void> wait(const Outcome& outcome) {
+        world.run_until([&] { return outcome->has_value(); });
+        return outcome->value_or(Error{Errc::cancelled, "the test", "the call has not completed"});
+    }
+    std::string next_text() { return std::to_string(sent++) + std::string(20'000, ' '); }
+    /// Checks the order of next_text().
+    Dispatcher::Handler in_order() {
+        return [this](const Delivery& message) {
+            EXPECT_EQ(std::stoul(std::string{message.text().substr(0, 10)}), heard++);
+        };
+    }
+    /// Node 0 publishes, with time for receipts, until a copy is dropped.
+    void fill(std::string_view topic) {
+        while (topics[0]->publish(topic, text(next_text())).value().dropped == 0) {
+            ASSERT_LT(sent, 1000U);
+            world.network.run_for(2ms);
+        }
+        --sent;
+    }
+    /// Node 1 gets a subscriber of "slow" whose worker stands still, and node 0 fills its window.
+    void stall() {
+        keep(topics[1]->subscribe("slow", in_order(), {.tells_max = 10, .worker = 0}));
+        ASSERT_TRUE(wait(subscribed(1, "slow")));
+        worker(1).pause();
+        fill("slow");
+    }
+    bool answers_within(std::size_t node, std::chrono::milliseconds timeout) {
+        const auto echo =
+            world[node].daemon().receive("/user/echo", [](const Delivery& ask) { ask.reply({}); });
+        std::optional<bool> is_answered;
+        world[0].daemon().async_ask(world[node].address(), {.target_path = "/user/echo"}, timeout,
+                                    [&](const result<Answer>& answer) { is_answered = answer.has_value(); });
+        world.run_until([&] { return is_answered.has_value(); });
+        return is_answered.value_or(false);
+    }
+    void keep(result<Registration> registration) { kept.push_back(std::move(registration).value()); }
+    std::int64_t metric(std::size_t node, std::string_view name) {
+        return world[node].runtime->metrics().value(name);
+    }
+    /// `node` takes part in the directory as 0.3.0 does, and records what reaches its topics.
+    void act_as_0_3_0(std::size_t node, std::size_t peer, const std::vector<topics::Change>& changes) {
+        ClusterDaemonHandle& old = world[node].daemon();
+        keep(old.receive("/temp/ask/muster/topics", [](const Delivery& update) {
+            const auto from = topics::decode_update(update.text()).value().from;
+            update.reply("update", payload_of(encode(topics::Update{topics::Instance{1}, from})));
+        }));
+        keep(old.receive_prefix("/system/topic/",
+                                [this](const Delivery& said) { paths.emplace_back(said.path()); }));
+        const std::string bytes = encode(topics::Update{topics::Instance{1}, topics::Instance{1}, changes});
+        old.tell(
+            world[peer].address(),
+            {.target_path = "/temp/ask/muster/topics", .manifest = "update", .payload = payload_of(bytes)});
+        world.network.run_for(1s);
+    }
+
+    std::size_t sent = 0;
+    std::size_t heard = 0;
+    std::vector<std::string> paths;
+    World world;
+    std::array<std::optional<Topics>, 4> topics;
+    std::vector<Registration> kept;
+};
+
+TEST_F(TopicFlow, AFullMailboxHoldsBackOnlyItsTopic) {
+    keep(topics[1]->subscribe("quick", [&](const Delivery& said) { paths.emplace_back(said.path()); }));
+    stall();
+    EXPECT_NEAR(static_cast<double>(sent * 20'000), Topics::window_bytes, 500'000);
+    EXPECT_TRUE(answers_within(1, 100ms));
+    for (int i = 0; i < 500; ++i) {
+        ASSERT_EQ(topics[0]->publish("quick", text(std::string(20'000, 'x'))).value().queued, 1U);
+        world.network.run_for(2ms);
+    }
+    EXPECT_EQ(paths, std::vector<std::string>(500, "/system/topic/quick"));
+    EXPECT_EQ(topics[0]->publish("slow", {}).value().dropped, 1U);
+}
+
+TEST_F(TopicFlow, AFullSharedMailboxPausesNoLane) {
+    start(1, MailboxOptions{.tells_max = 10, .worker = 0});
+    keep(topics[1]->subscribe("slow", in_order()));
+    ASSERT_TRUE(wait(subscribed(1, "slow")));
+    worker(1).pause();
+    fill("slow");
+    EXPECT_TRUE(answers_within(1, 100ms));
+    worker(1).resume();
+    EXPECT_TRUE(world.run_until([&] { return heard == sent; }));
+}
+
+TEST_F(TopicFlow, SlowHandlersOnTheLoopDelayNoAsk) {
+    keep(topics[1]->subscribe("slow", [&, check = in_order()](const Delivery& message) {
+        world[1].runtime->spend(20ms);
+        check(message);
+    }));
+    ASSERT_TRUE(wait(subscribed(1, "slow")));
+    fill("slow");
+    ASSERT_GT(sent - heard, 150U);
+    EXPECT_TRUE(answers_within(1, 1s));
+    EXPECT_TRUE(wait(publish_later("slow")));
+    EXPECT_TRUE(world.run_until([&] { return heard == sent; }));
+}
+
+TEST_F(TopicFlow, AsyncPublishWaitsForTheSubscriberAndKeepsTheOrder) {
+    stall();
+    std::vector<Outcome> outcomes(300);
+    for (Outcome& outcome : outcomes) outcome = publish_later("slow");
+    world.network.run_for(2100ms);
+    EXPECT_FALSE(outcomes.front()->has_value());
+    worker(1).resume();
+    world.network.run_for(200ms);
+    EXPECT_TRUE(outcomes.front()->has_value()) << "the resume comes before the next poll";
+    for (const Outcome& outcome : outcomes) ASSERT_TRUE(wait(outcome));
+    EXPECT_TRUE(world.run_until([&] { return heard == sent; }));
+}
+
+TEST_F(TopicFlow, AWorkerThatAwaitsEachPublicationLosesNone) {
+    keep(topics[0]->subscribe("own", in_order(), {.tells_max = 10, .worker = 0}));
+    std::function<void(const result<void>&)> next = [&](const result<void>& queued) {
+        ASSERT_TRUE(queued);
+        if (sent < 1000) topics[0]->async_publish("own", text(next_text()), next);
+    };
+    worker(0).post([&] { next({}); });
+    EXPECT_TRUE(world.run_until([&] { return heard == 1000; }));
+}
+
+TEST_F(TopicFlow, TheEndOfTheSlowSubscriberFreesThePublisher) {
+    stall();
+    const Outcome outcome = publish_later("slow");
+    kept.clear();
+    EXPECT_TRUE(wait(outcome));
+    worker(1).resume();
+}
+
+TEST_F(TopicFlow, WaitingPublicationsFailWhenTheSubscriberIsCutOff) {
+    stall();
+    const Outcome outcome = publish_later("slow");
+    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
+    EXPECT_EQ(wait(outcome).error(), Errc::unreachable);
+    EXPECT_EQ(wait(publish_later("slow")).error(), Errc::not_found);
+}
+
+TEST_F(TopicFlow, WaitingCallsFailWhenTheTopicsOrTheNodeEnd) {
+    stall();
+    const Outcome first = publish_later("slow");
+    start(0);
+    EXPECT_EQ(wait(first).error(), Errc::closed);
+    ASSERT_TRUE(world.run_until([&] { return topics[0]->subscribing_nodes("slow") == 1; }));
+    fill("slow");
+    const Outcome second = publish_later("slow");
+    world[0].daemon().leave();
+    EXPECT_TRUE(wait(second).has_error() && second->has_value());
+    ASSERT_TRUE(world.run_until([&] { return world[0].stopped.has_value(); }));
+    EXPECT_EQ(wait(subscribed(0, "any")).error(), Errc::closed);
+}
+
+TEST_F(TopicFlow, SubscribersComeAndGoWithoutCopiesOfTheirList) {
+    constexpr std::size_t users = 30'000;
+    for (std::size_t i = 0; i < users; ++i)
+        keep(topics[1]->subscribe("all", [&](const Delivery&) { ++heard; }));
+    ASSERT_TRUE(wait(subscribed(1, "all")));
+    topics[0]->publish("all", {}).value();
+    world.network.run_for(100ms);
+    for (std::size_t i = 0; i < users; i += 2) kept[i].end();
+    topics[0]->publish("all", {}).value();
+    world.network.run_for(100ms);
+    EXPECT_EQ(heard, users + users / 2);
+    kept.clear();
+    EXPECT_TRUE(world.run_until([&] { return topics[0]->subscribing_nodes("all") == 0; }));
+}
+
+TEST_F(TopicFlow, AnAwaitedSubscriptionMissesNoLaterMessage) {
+    start(2);
+    for (int i = 0; i < 300; ++i) {
+        const std::string topic = "room-" + std::to_string(i);
+        keep(topics[1]->subscribe(topic, [&](const Delivery&) { ++heard; }));
+        topics[1]->async_subscribed(topic, 5s, [&, topic](const result<void>& known) {
+            ASSERT_TRUE(known);
+            for (const std::size_t node : {0U, 2U}) topics[node]->publish(topic, {}).value();
+        });
+    }
+    world.network.run_for(500ms);
+    EXPECT_EQ(heard, 600U);
+}
+
+TEST_F(TopicFlow, AnAwaitedSubscriptionNamesTheMemberThatIsSilent) {
+    world.network.run_for(1s);
+    world[0].runtime->pause();
+    keep(topics[1]->subscribe("news", [](const Delivery&) {}));
+    const Outcome patient = subscribed(1, "news", 50s);
+    const Error late = wait(subscribed(1, "news", 2s)).error();
+    EXPECT_EQ(late, Errc::timed_out);
+    EXPECT_THAT(late.message(), HasSubstr(world[0].address().to_string()));
+    EXPECT_TRUE(wait(patient)) << "once the member is Down";
+    EXPECT_EQ(wait(subscribed(1, "other")).error(), Errc::not_found);
+    EXPECT_EQ(wait(subscribed(1, "")).error(), Errc::invalid_argument);
+}
+
+TEST_F(TopicFlow, AnAwaitedSubscriptionWaitsForTheJoin) {
+    world.add_host();
+    auto config = world.config(3);
+    config.daemon.cluster.seed_nodes.clear();
+    world.start(3, config);
+    start(3);
+    keep(topics[3]->subscribe("news", [](const Delivery&) {}));
+    const Outcome patient = subscribed(3, "news", 50s);
+    EXPECT_THAT(wait(subscribed(3, "news", 1s)).error().message(), HasSubstr("has not joined"));
+    world[3].daemon().join(world[0].address());
+    EXPECT_TRUE(wait(patient));
+    EXPECT_EQ(topics[0]->subscribing_nodes("news"), 1U);
+}
+
+TEST_F(TopicFlow, ARestartedProcessGetsNothingThatWasForItsPredecessor) {
+    keep(topics[1]->subscribe("news", [](const Delivery&) {}));
+    ASSERT_TRUE(wait(subscribed(1, "news")));
+    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
+    kept.clear();
+    topics[1].reset();
+    world[1].kill();
+    auto config = world.config(1);
+    config.daemon.cluster.seed_nodes.clear();
+    world.start(1, config);
+    start(3);
+    keep(topics[3]->subscribe("news", [&](const Delivery& said) { paths.emplace_back(said.text()); }));
+    world.links->heal();
+    for (int i = 0; i < 100; ++i) {
+        topics[0]->publish("news", text("new")).value();
+        world[2].daemon().tell(world.address_of(1), {.target_path = "/system/topic/news"}); // as 0.3.0 does
+        world.network.run_for(30ms);
+    }
+    EXPECT_THAT(paths, IsEmpty());
+    EXPECT_GT(metric(3, "sharding.topics.dropped.predecessor"), 0);
+    world[3].daemon().join(world[0].address());
+    ASSERT_TRUE(wait(subscribed(3, "news", 50s)));
+    topics[0]->publish("news", text("own")).value();
+    world.network.run_for(1s);
+    EXPECT_THAT(paths, ElementsAre("own"));
+}
+
+TEST_F(TopicFlow, ANodeOf030ReceivesMoreThanAWindowOnThePlainPath) {
+    act_as_0_3_0(2, 0, {{"news", true}});
+    for (int i = 0; i < 500; ++i) ASSERT_TRUE(wait(publish_later("news")));
+    world.network.run_for(1s);
+    EXPECT_EQ(paths, std::vector<std::string>(500, "/system/topic/news"));
+    EXPECT_TRUE(world[2].sink->empty());
+}
+
+TEST_F(TopicFlow, ANodeOf030PublishesOnThePlainPath) {
+    keep(topics[1]->subscribe("news", in_order()));
+    act_as_0_3_0(2, 1, {});
+    EXPECT_TRUE(wait(subscribed(1, "news")));
+    world[2].daemon().tell(world[1].address(),
+                           {.target_path = "/system/topic/news", .payload = payload_of("0")});
+    EXPECT_TRUE(world.run_until([&] { return heard == 1; }));
+}
+
+TEST_F(TopicFlow, MalformedMessagesAreCounted) {
+    for (const char* path : {"/temp/ask/muster/topic/12", "/temp/ask/muster/topic-flow"})
+        world[0].daemon().tell(world[1].address(), {.target_path = path});
+    world.network.run_for(1s);
+    EXPECT_EQ(metric(1, "sharding.topics.dropped.malformed"), 2);
+}
+
+/// Marks fail and mailboxes fill at random.
+TEST(TopicWindow, BoundsWhatIsOutstandingAndNeverStallsWithoutAMark) {
+    constexpr std::size_t bytes = 1600;
+    constexpr std::size_t message_max = 200;
+    for (std::uint64_t seed = 0; seed < 50; ++seed) {
+        sim::Random random{seed};
+        topics::Window window{bytes};
+        std::array<std::size_t, 8> outstanding{};
+        std::optional<std::array<std::size_t, 8>> marked;
+        for (int step = 0; step < 2000; ++step) {
+            const auto topic = static_cast<std::uint32_t>(random.below(8));
+            if (window.has_room(topics::TopicKey{topic})) {
+                const std::size_t cost = 1 + random.below(message_max);
+                window.charge(topics::TopicKey{topic}, cost);
+                ASSERT_LT(outstanding[topic] += cost, bytes + message_max);
+            } else {
+                ASSERT_TRUE(marked || window.mark_delay());
+            }
+            if (random.below(8) != 0) continue;
+            if (!marked && window.mark_delay()) {
+                window.on_mark_sent();
+                marked = outstanding;
+            } else if (marked && random.below(4) == 0) {
+                window.on_mark_failed();
+                marked.reset();
+            } else if (marked) {
+                topics::Receipt receipt;
+                for (std::uint32_t one = 1; one < 8; ++one)
+                    if (random.below(10) != 0) receipt.held.push_back(topics::TopicKey{one});
+                for (std::uint32_t one = 0; one < 8; ++one)
+                    if (!std::ranges::binary_search(receipt.held, topics::TopicKey{one}))
+                        outstanding[one] -= (*marked)[one];
+                window.on_receipt(topics::Receipt::decode(receipt.encode()).value());
+                marked.reset();
+            }
+        }
+    }
+}
+
+TEST(TopicWindow, StopsHeldTopicsAtFourWindowsAndLetsOthersGoOn) {
+    for (const bool holds_all : {false, true}) {
+        topics::Window window{100};
+        topics::Receipt receipt{holds_all};
+        for (std::uint32_t topic = 0; topic < 8; ++topic) {
+            ASSERT_TRUE(window.has_room(topics::TopicKey{0}));
+            window.charge(topics::TopicKey{topic}, 50);
+            receipt.held.push_back(topics::TopicKey{topic});
+            window.on_mark_sent();
+            window.on_receipt(receipt);
+        }
+        EXPECT_FALSE(window.has_room(topics::TopicKey{0}));
+        EXPECT_EQ(window.has_room(topics::TopicKey{99}), !holds_all);
+    }
+}
+
+TEST(TopicReceipt, DecodesOnlyWhatItWouldEncode) {
+    EXPECT_EQ(topics::key_of("a"), topics::TopicKey{0xe40c292cU});
+    EXPECT_FALSE(topics::Receipt::decode(std::string(1 + 4 * (topics::Receipt::held_max + 1), '\0')));
+    sim::Random random{1};
+    for (int round = 0; round < 5000; ++round) {
+        std::string bytes(random.below(14), '\0');
+        for (char& byte : bytes) byte = static_cast<char>(random.below(3));
+        const auto decoded = topics::Receipt::decode(bytes);
+        ASSERT_TRUE(!decoded || (decoded->encode() == bytes && std::ranges::is_sorted(decoded->held)));
+    }
+}
+
+} // namespace
+} // namespace muster::test
