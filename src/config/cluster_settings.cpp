@@ -80,6 +80,13 @@ Value numbers_by_role(std::map<std::string, Number>& field) {
     });
 }
 
+/// DaemonConfig::validate() checks the keys and values.
+Value metadata_pairs(MemberMetadata& field) {
+    return assignments("KEY=VALUE", [&field](const std::string& key, const std::string& value) {
+        return result<Parsed>{Parsed{{value}, [&field, key, value] { field[key] = value; }}};
+    });
+}
+
 Value phase_timeouts(DaemonConfig& daemon) {
     return assignments(
         "PHASE=DURATION", [&daemon](const std::string& name, const std::string& item) -> result<Parsed> {
@@ -143,6 +150,8 @@ void add_membership(Settings& s, Draft& d) {
     s.add("dc", text(c.multi_dc.self_data_center, "NAME"), "Data center of this node.")
         .known_as("multi-data-center.self-data-center");
     s.add("app-version", app_version(c.app_version), "Version of the application.");
+    s.add("metadata", metadata_pairs(d.config.node.daemon.metadata),
+          "Keys and values that all members see: at most 32 keys and 1024 bytes.");
     s.add("min-members", integer(c.min_nr_of_members, 1), "Members needed before any becomes Up.")
         .known_as("min-nr-of-members");
 }

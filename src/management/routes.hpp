@@ -27,6 +27,8 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
 void add_shard_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon);
 /// /cluster/owner.
 void add_owner_route(Router& router, ClusterDaemonHandle& daemon);
+/// /cluster/metadata.
+void add_metadata_route(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/versions.
 void add_version_route(Router& router, ClusterDaemonHandle& daemon);
 

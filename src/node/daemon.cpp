@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/split_mix64.hpp"
 #include "daemon_impl.hpp"
+#include "metadata/service.hpp"
 #include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
@@ -60,6 +61,9 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (config_.cluster.patient_leave)
         core_.expect_hand_overs(resolver_ ? Duration{resolver_->settings().stable_after} : exiting_time_min);
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
+    metadata_ = std::make_shared<metadata::Service>(
+        runtime_, gate_, *transport_, config_.metadata,
+        [this](const UniqueAddress& member) { return ownership_->is_older(member); });
     snapshot_.state = core_.state();
     messaging_.set_state(core_.state());
 }
@@ -67,12 +71,20 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
 Daemon::~Daemon() = default;
 
 bool Daemon::bind_dispatcher() {
-    return messaging_.bind(ownership::manifest,
-                           [this](const ReceivedTell& tell) { ownership_->on_tell(tell); });
+    return messaging_.bind([this](const ReceivedTell& tell) {
+        if (tell.manifest == ownership::manifest)
+            ownership_->on_tell(tell);
+        else if (tell.manifest == metadata::manifest)
+            metadata_->on_tell(tell);
+        else
+            return false;
+        return true;
+    });
 }
 
 void Daemon::unbind_dispatcher() {
     ownership_->close();
+    metadata_->close();
     messaging_.unbind();
 }
 

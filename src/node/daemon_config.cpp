@@ -2,6 +2,7 @@
 /// DaemonConfig: its ranges, and the time that a leave needs.
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
+#include "metadata/message.hpp"
 #include "node/common/downing.hpp"
 #include <algorithm>
 #include <array>
@@ -60,6 +61,9 @@ result<void> DaemonConfig::validate() const {
                      "use at most " + std::to_string(net::Runtime::workers_max)};
     if (worker_timeout < WorkerMonitor::stuck_after || worker_timeout > setting_duration_max)
         return Error{Errc::invalid_argument, "setting worker-timeout", "use 1 s to 8760 hours"};
+    if (const auto ok = muster::metadata::check(metadata); !ok)
+        return Error{Errc::invalid_argument, "setting metadata",
+                     ok.error().subject + ": " + ok.error().advice};
     if (auto ok = validate_phases(*this); !ok) return ok;
     if (auto ok = validate_downing(*this); !ok) return ok;
     if (auto ok = validate_discovery(*this); !ok) return ok;

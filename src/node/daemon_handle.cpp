@@ -2,6 +2,7 @@
 /// The handle: from any thread to the Runtime's.
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
+#include "metadata/service.hpp"
 #include "node/common/downing.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
@@ -63,6 +64,19 @@ void ClusterDaemonHandle::peers(UniqueFunction<void(std::vector<PeerHealth>)> do
 ClusterEventBus& ClusterDaemonHandle::events() const { return daemon_->events(); }
 
 UniqueAddress ClusterDaemonHandle::unique_address() const { return daemon_->snapshot().self(); }
+
+result<void> ClusterDaemonHandle::set_metadata(const MemberMetadata& changes) {
+    return daemon_->member_metadata().set(changes);
+}
+
+MemberMetadata ClusterDaemonHandle::metadata_of(const UniqueAddress& member) const {
+    const metadata::Service& service = daemon_->member_metadata();
+    return member == unique_address() ? service.own() : service.of(member);
+}
+
+Registration ClusterDaemonHandle::on_metadata(std::function<void(const MetadataChanged&)> callback) {
+    return daemon_->member_metadata().observe(daemon_->guarded(std::move(callback)));
+}
 
 std::function<void(GossipPdu)> ClusterDaemonHandle::gossip_inbox() const {
     return [weak = std::weak_ptr(daemon_)](GossipPdu pdu) {

@@ -28,6 +28,9 @@
 namespace muster {
 
 class ProviderStrategy;
+namespace metadata {
+class Service;
+}
 namespace ownership {
 class Service;
 }
@@ -78,6 +81,7 @@ public:
     Messaging& messaging() noexcept { return messaging_; }
     const std::shared_ptr<Replies>& replies() const noexcept { return messaging_.port()->replies; }
     const std::shared_ptr<ownership::Service>& ownership() const noexcept { return ownership_; }
+    metadata::Service& member_metadata() const noexcept { return *metadata_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
     bool are_removals_settled();
@@ -258,6 +262,7 @@ private:
     Messaging messaging_;
     ServiceState services_;
     std::shared_ptr<ownership::Service> ownership_; ///< never null
+    std::shared_ptr<metadata::Service> metadata_;   ///< never null
 
     GossipPtr measured_;                 ///< the state that the tombstone gauges describe
     std::optional<Instant> diverged_at_; ///< until all have seen the state again

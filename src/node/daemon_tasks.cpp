@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The daemon's coroutines, which sleep and feed the core and resolver.
 #include "daemon_impl.hpp"
+#include "metadata/service.hpp"
 #include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
@@ -46,6 +47,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     deliver_publications();
     services_.announce_exit();
     ownership_->stop();
+    metadata_->stop();
     bus_.close();
     tasks_.cancel();
     co_await tasks_.join();
@@ -135,7 +137,8 @@ void Daemon::deliver_publications() {
     while (!publications_.empty()) {
         auto next = std::move(publications_.front());
         publications_.pop_front();
-        bus_.publish(std::move(next.state), std::move(next.events));
+        bus_.publish(next.state, std::move(next.events));
+        metadata_->on_published(std::move(next.state));
     }
     complete_up_waiters();
 }

@@ -43,6 +43,7 @@ NODE_PARTS = {
     'node/mailbox': {'node/common'},
     'node/messaging': {'node/common', 'node/mailbox'},
     'node/lease': {'node/common'},
+    'node/metadata': {'node/common'},
     'node/ownership': {'node/common'},
     'node/shutdown': {'node/common'},
 }

@@ -47,6 +47,15 @@ TEST(Descriptors, HaveWholeSentencesAsHelp) {
         EXPECT_THAT(setting.help, testing::MatchesRegex("[A-Z].* .*\\.")) << setting.name;
 }
 
+TEST(MetadataSetting, TakesPairsAndNamesABadOne) {
+    EXPECT_EQ(loaded({"--metadata", "zone=a", "--metadata", "url=/?a=b,c"}).node.daemon.metadata,
+              (MemberMetadata{{"url", "/?a=b,c"}, {"zone", "a"}}));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--metadata", "a b=1"}),
+                AllOf(HasSubstr("--metadata"), HasSubstr("key \"a b\"")));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--metadata", "k=" + std::string(1024, 'x')}),
+                HasSubstr("at most 1024"));
+}
+
 TEST(Descriptors, AcceptTheirOwnDefaultsWithoutAWarning) {
     Draft draft;
     const Settings settings = node_settings(draft);

@@ -15,9 +15,9 @@ namespace {
 namespace json = boost::json;
 using testing::HasSubstr;
 
-constexpr std::string_view read_routes[] = {"/cluster/members",      "/cluster/why",    "/cluster/decisions",
-                                            "/cluster/reachability", "/cluster/peers",  "/log-level",
-                                            "/openapi.json",         "/cluster/shards", "/cluster/versions"};
+constexpr std::string_view read_routes[] = {
+    "/cluster/members", "/cluster/why",  "/cluster/decisions", "/cluster/reachability", "/cluster/peers",
+    "/log-level",       "/openapi.json", "/cluster/shards",    "/cluster/versions",     "/cluster/metadata"};
 
 TEST(ManagementServer, ShowsMembersInPekkosForm) {
     ManagedWorld world(3);

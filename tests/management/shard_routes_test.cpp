@@ -169,6 +169,16 @@ TEST(VersionsRoute, RecognisesTheReleaseThatHasNoHandlerForTheAsk) {
     EXPECT_EQ(versions.at("members").at(1).at("musterVersion"), "0.3.0");
 }
 
+TEST(MetadataRoute, ShowsTheMetadataOfEveryMember) {
+    ManagedWorld world(2);
+    ASSERT_TRUE(world[1].daemon().set_metadata({{"zone", "\"a\" <b>"}}));
+    world.network.run_for(1s);
+    const auto members = boost::json::parse(world.ask(get("/cluster/metadata")).second).at("members");
+    EXPECT_EQ(members.at(0).at("metadata"), boost::json::object{});
+    EXPECT_EQ(members.at(1).at("node").as_string(), world[1].address().to_string());
+    EXPECT_EQ(members.at(1).at("metadata").at("zone"), "\"a\" <b>");
+}
+
 TEST(ShardReport, ToleratesFurtherNumbersAndRejectsCutText) {
     const std::vector<sharding::TypeReport> types{{"1 a b", true, 100, 33, 1, 7000, 96}};
     const std::string encoded = encode_report(types);

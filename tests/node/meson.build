@@ -21,3 +21,6 @@ test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
 ownership_tests = executable('muster-ownership-tests', files('ownership/lease_test.cpp', 'ownership/values_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, threads])
 test('ownership', ownership_tests, protocol: 'gtest', suite: 'node', timeout: 120)
+test('metadata', executable('muster-metadata-tests', files('metadata_test.cpp'), cpp_args: test_args,
+    dependencies: [muster_node, muster_sim, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'node', timeout: 120)

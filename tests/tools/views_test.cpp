@@ -37,6 +37,14 @@ TEST(MembersView, ShowsWhoAnswersLeadsAndIsUnreachable) {
     EXPECT_THAT(members_view(two_members, true), HasSubstr("\x1b[32mUp\x1b[0m"));
 }
 
+TEST(MembersView, HasAColumnForMetadataIfAnyMemberHasSome) {
+    EXPECT_THAT(members_view(two_members, false), Not(HasSubstr("METADATA")));
+    boost::json::value members = two_members;
+    members.at("members").at(1).as_object()["metadata"] = {{"http", "80"}, {"zone", "\x1b[2J"}};
+    EXPECT_THAT(members_view(members, false), HasSubstr("METADATA\n"));
+    EXPECT_THAT(members_view(members, false), HasSubstr("http=80 zone=?[2J\n"));
+}
+
 TEST(Views, TakeAnythingThatANodeMaySay) {
     for (const char* const text :
          {"null", "[]", "7", "{}",

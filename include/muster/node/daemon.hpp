@@ -24,6 +24,7 @@
 #include <muster/node/event_bus.hpp>
 #include <muster/node/file_lease.hpp>      // IWYU pragma: export
 #include <muster/node/in_memory_lease.hpp> // IWYU pragma: export
+#include <muster/node/metadata.hpp>
 #include <muster/transport/transport.hpp>
 #include <optional>
 #include <span>
@@ -148,6 +149,8 @@ struct DaemonConfig {
     std::size_t workers = 0;
     /// A worker that stays in one call for this long has failed, and so does /alive. From 1 s to a year.
     std::chrono::milliseconds worker_timeout{30'000};
+    /// This node's metadata at the start. ClusterDaemonHandle::set_metadata changes it.
+    MemberMetadata metadata{};
 
     /// The first setting outside its range.
     result<void> validate() const;
@@ -285,6 +288,18 @@ public:
     ClusterEventBus& events() const;
     UniqueAddress unique_address() const;
     Address address() const { return unique_address().address(); }
+
+    /// Sets these keys of this node's metadata in one step, and keeps its other keys. An empty value removes
+    /// its key. Every member gets the latest state, but may skip those that were replaced quickly. Errors,
+    /// which change nothing: invalid_argument (see MemberMetadata), too_large beyond metadata_keys_max or
+    /// metadata_bytes_max, closed once the node has ended.
+    result<void> set_metadata(const MemberMetadata& changes);
+    /// Of this node or a member in any data center. Empty if it has none, or if none has arrived yet.
+    MemberMetadata metadata_of(const UniqueAddress& member) const;
+    /// Calls back on the Runtime's thread: first for each member that has metadata, then with every change,
+    /// this node's included. A member's calls follow its first event of events(), and end with its removal.
+    Registration on_metadata(std::function<void(const MetadataChanged&)> callback);
+
     /// A function that passes PDUs to the daemon, for an application's own transport; a no-op once the daemon
     /// is gone.
     std::function<void(GossipPdu)> gossip_inbox() const;

@@ -13,12 +13,13 @@
  * @typedef {{name: string, dataCenter: string, count: number, running: number, nodes: ShardNode[]}} ShardType
  * @typedef {{types: ShardType[], unanswered: string[]}} Shards
  * @typedef {{node: string, nodeUid: string, appVersion: string, musterVersion?: string}} Versions
+ * @typedef {{node: string, nodeUid: string, metadata: Record<string, string>}} Metadata
  * @typedef {{load: number, handled: number, waitingBytes: number, stuckForMs: number, stuckIn: string}} WorkerLoad
  * @typedef {{type: string, shard: number, owner?: string, reachable?: boolean}} Owner
  * @typedef {{sent: number, delivered: number, dropped: number, refused: number, timedOut: number, failed: number}} Traffic
  * @typedef {'bad' | 'moving' | 'good'} Tone
  * @typedef {{address: string, status: string, tone: Tone, notes: string[], roles: string[], shards: string[],
- *            muster: string, application: string}} MemberRow
+ *            muster: string, application: string, metadata: string[]}} MemberRow
  */
 
 const NAMES_LISTED_MAX = 5;
@@ -89,9 +90,11 @@ function ownerState({type, shard, owner, reachable}) {
 
 /**
  * Members that need attention come first.
- * @param {Members} members @param {Shards} shards @param {Versions[]} versions @returns {MemberRow[]}
+ * @param {Members} members @param {Shards} shards @param {Versions[]} versions @param {Metadata[]} metadata
+ * @returns {MemberRow[]}
  */
-function memberRows(members, shards, versions) {
+function memberRows(members, shards, versions, metadata = []) {
+  const metadataOf = new Map(metadata.map(one => [`${one.node}#${one.nodeUid}`, one.metadata]));
   const versionsOf = new Map(versions.map(one => [`${one.node}#${one.nodeUid}`, one]));
   const unreachable = new Set(members.unreachable.map(one => one.node));
   const marks = Object.entries({leader: members.leader, oldest: members.oldest, 'this node': members.selfNode});
@@ -107,6 +110,7 @@ function memberRows(members, shards, versions) {
       roles,
       muster: known?.musterVersion ?? '',
       application: known?.appVersion === UNSET_VERSION ? '' : known?.appVersion ?? '',
+      metadata: Object.entries(metadataOf.get(`${node}#${nodeUid}`) ?? {}).map(([key, value]) => `${key}=${value}`),
       shards: types.flatMap(({name, of}) => of.get(node)?.host ? [`${name}: ${of.get(node)?.shards}`] : []),
     });
   });

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps the page current. Events trigger a refresh of the membership; rates, shards and versions have no events and are polled.
+// Keeps the page current. Events trigger a refresh of the membership; rates, shards, versions and metadata have no events and are polled.
 
 /** A burst of events costs the node one refresh. */
 const REFRESH_GAP_MS = 200;
@@ -31,6 +31,8 @@ class Session {
     this.shards = {types: [], unanswered: []};
     /** @type {Versions[]} */
     this.versions = [];
+    /** @type {Metadata[]} */
+    this.metadata = [];
     /** @type {Traffic | null} */
     this.rates = null;
     /** @type {Traffic | null} */
@@ -99,6 +101,7 @@ class Session {
       const [shards, {members}] = await Promise.all([this.api.json('cluster/shards'), this.api.json('cluster/versions')]);
       this.shards = withSilentTypes(shards, this.shards);
       this.versions = members;
+      this.metadata = (await this.api.json('cluster/metadata')).members;
       this.show();
       await this.lookUpOwner();
       // The node asks every member for this, so the interval grows with the cluster.
@@ -120,7 +123,7 @@ class Session {
     showSummary(members, why, this.shards);
     showTraffic(this.rates, this.totals);
     showProblems(members, why);
-    showMembers(memberRows(members, this.shards, this.versions), filterInput.value);
+    showMembers(memberRows(members, this.shards, this.versions, this.metadata), filterInput.value);
     showShards(this.shards);
     showDecisions(decisions);
     showConnection('Live', 'good');

@@ -91,14 +91,17 @@ function showProblems(members, why) {
 function showMembers(rows, filter) {
   const wanted = filter.trim().toLowerCase();
   const hasShards = rows.some(row => row.shards.length > 0);
-  const columns = hasShards ? 7 : 6;
+  const hasMetadata = rows.some(row => row.metadata.length > 0);
   const shown = rows.filter(row =>
-    [row.address, row.status, row.muster, row.application, ...row.notes, ...row.roles]
+    [row.address, row.status, row.muster, row.application, ...row.notes, ...row.roles, ...row.metadata]
         .some(text => text.toLowerCase().includes(wanted)));
-  fillTable('members', ['Address', 'Status', '', 'Roles', 'muster', 'Application', 'Shards'].slice(0, columns), shown.map(row => [
+  const headings = ['Address', 'Status', '', 'Roles', 'muster', 'Application',
+    ...hasShards ? ['Shards'] : [], ...hasMetadata ? ['Metadata'] : []];
+  fillTable('members', headings, shown.map(row => [
     row.address, {text: row.status, classes: `badge ${row.tone}`}, {text: row.notes.join(', '), classes: 'muted'},
-    row.roles.join(', '), row.muster, row.application, row.shards.join(', '),
-  ].slice(0, columns)), wanted ? 'No member matches the filter' : 'None');
+    row.roles.join(', '), row.muster, row.application, ...hasShards ? [row.shards.join(', ')] : [],
+    ...hasMetadata ? [row.metadata.join(', ')] : [],
+  ]), wanted ? 'No member matches the filter' : 'None');
   const mappedMin = 16; // fewer members fit the table without scrolling
   const inPlace = [...rows].sort((a, b) => collator.compare(a.address, b.address));
   fill('map', rows.length < mappedMin ? [] : inPlace.map(row => {

@@ -74,12 +74,10 @@ Messaging::Messaging(net::Runtime& runtime, std::vector<net::Runtime*> workers,
 
 Messaging::~Messaging() = default;
 
-bool Messaging::bind(std::string_view lease_manifest,
-                     std::function<void(const ReceivedTell&)> on_lease_tell) {
-    port_->on_answer = [this, lease_manifest, on_lease_tell = std::move(on_lease_tell)](
-                           std::uint64_t number, const ReceivedTell& tell) {
-        if (number == 0 && tell.manifest == lease_manifest) return on_lease_tell(tell);
-        on_answer(number, tell);
+bool Messaging::bind(std::function<bool(const ReceivedTell&)> take_own_tell) {
+    port_->on_answer = [this, take = std::move(take_own_tell)](std::uint64_t number,
+                                                               const ReceivedTell& tell) {
+        if (number != 0 || !take(tell)) on_answer(number, tell);
     };
     port_->on_watch_tell = [this](const ReceivedTell& tell) { return watches_->on_watch_tell(tell); };
     is_bound_ = dispatcher_->bind(port_.get());

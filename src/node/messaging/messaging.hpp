@@ -25,9 +25,9 @@ public:
     Messaging(const Messaging&) = delete;
     Messaging& operator=(const Messaging&) = delete;
 
-    /// Makes this node the dispatcher's. False when that belongs to another one. `on_lease_tell` gets the
-    /// answers with number 0 that have `lease_manifest`.
-    bool bind(std::string_view lease_manifest, std::function<void(const ReceivedTell&)> on_lease_tell);
+    /// Makes this node the dispatcher's. False when that belongs to another one. `take_own_tell` is offered
+    /// the answers with number 0, and says whether it took one.
+    bool bind(std::function<bool(const ReceivedTell&)> take_own_tell);
 
     // --- any thread; as the functions of ClusterDaemonHandle
     TellResult tell(const Address& to, const Tell& tell) const;

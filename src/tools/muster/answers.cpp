@@ -29,21 +29,31 @@ json::value look(const result<Answer>& answer, std::string& trouble) {
     return nullptr;
 }
 
-json::value with_versions(Client& client, json::value members) {
-    if (list_at(members, "members").empty()) return members;
+namespace {
+
+/// Copies these fields from the members that `route` lists.
+void add_fields(Client& client, const std::string& route, std::initializer_list<std::string_view> names,
+                json::value& members) {
     std::string trouble;
-    const json::value versions = look(client, "/cluster/versions", trouble);
+    const json::value reply = look(client, route, trouble);
     const auto incarnation = [](const json::value& one) {
         return text_at(one, "node") + '#' + text_at(one, "nodeUid");
     };
     std::map<std::string, const json::value*> known;
-    for (const json::value& one : list_at(versions, "members")) known[incarnation(one)] = &one;
+    for (const json::value& one : list_at(reply, "members")) known[incarnation(one)] = &one;
     for (json::value& member : members.at("members").as_array()) {
         const auto found = known.find(incarnation(member));
         if (found == known.end() || !member.is_object()) continue;
-        for (const std::string_view name : {"musterVersion", "appVersion"})
-            member.as_object()[name] = at(*found->second, name);
+        for (const std::string_view name : names) member.as_object()[name] = at(*found->second, name);
     }
+}
+
+} // namespace
+
+json::value with_details(Client& client, json::value members) {
+    if (list_at(members, "members").empty()) return members;
+    add_fields(client, "/cluster/versions", {"musterVersion", "appVersion"}, members);
+    add_fields(client, "/cluster/metadata", {"metadata"}, members);
     return members;
 }
 

@@ -16,8 +16,9 @@ boost::json::value parsed(std::string_view body);
 boost::json::value look(Client& client, std::string_view path, std::string& trouble);
 /// The same for an answer that has already arrived.
 boost::json::value look(const result<Answer>& answer, std::string& trouble);
-/// Adds the fields of /cluster/versions to each member of /cluster/members, if the node has that route.
-boost::json::value with_versions(Client& client, boost::json::value members);
+/// Adds the fields of /cluster/versions and /cluster/metadata to each member of /cluster/members, if the node
+/// has those routes.
+boost::json::value with_details(Client& client, boost::json::value members);
 /// "URL returned HTTP 401: MESSAGE"
 std::string refusal_text(const Answer& answer);
 

@@ -68,7 +68,7 @@ MusterExit show(const result<Answer>& answer, const MusterOptions& options, View
 MusterExit show_members(Client& client, const MusterOptions& options) {
     const auto members = client.get("/cluster/members");
     if (options.json || !members || members->status != 200) return show(members, options, members_view);
-    print(members_view(with_versions(client, parsed(members->body)), options.coloured));
+    print(members_view(with_details(client, parsed(members->body)), options.coloured));
     return MusterExit::Done;
 }
 

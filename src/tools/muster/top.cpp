@@ -124,7 +124,7 @@ MusterExit run_top(Client& client, const MusterOptions& options) {
         if (!trouble.empty()) frame += in_colour(for_terminal(trouble), Colour::Red, true) + "\n\n";
         if (!members.is_null())
             frame += status_view(members, why, true) + (metrics ? rates.text(metrics->body) : "") + "\n\n" +
-                     members_view(with_versions(client, members), true) + '\n' + peers_view(peers, true);
+                     members_view(with_details(client, members), true) + '\n' + peers_view(peers, true);
         Screen::draw(frame);
     } while (!wants_end(interval));
     return MusterExit::Done;

@@ -63,6 +63,14 @@ std::string not_joined(bool coloured) {
     return in_colour("none: this node has not joined yet", Colour::Yellow, coloured);
 }
 
+std::string metadata_text(const json::value& member) {
+    std::string text;
+    if (const json::object* const pairs = at(member, "metadata").if_object())
+        for (const auto& pair : *pairs)
+            text += (text.empty() ? "" : " ") + std::string{pair.key()} + '=' + text_of(pair.value());
+    return text;
+}
+
 /// Who cannot reach each node.
 std::map<std::string, std::string> observers_of(const json::value& members) {
     std::map<std::string, std::string> observers;
@@ -84,6 +92,10 @@ std::string members_view(const json::value& members, bool coloured) {
     const bool has_versions = !at(list_at(members, "members").front(), "appVersion").is_null();
     std::vector<std::string> heads{"NODE", "STATUS", "ROLES", "", "UNREACHABLE FOR"};
     if (has_versions) heads.insert(heads.begin() + 3, {"MUSTER", "APP"});
+    const bool has_metadata = std::ranges::any_of(list_at(members, "members"), [](const json::value& member) {
+        return !metadata_text(member).empty();
+    });
+    if (has_metadata) heads.emplace_back("METADATA");
     Table table(std::move(heads));
     const auto observers = observers_of(members);
     const std::string self = text_at(members, "selfNode");
@@ -102,6 +114,7 @@ std::string members_view(const json::value& members, bool coloured) {
         const std::string own = text_at(member, "musterVersion");
         const std::string app = text_at(member, "appVersion");
         if (has_versions) row.insert(row.begin() + 3, {own.empty() ? "?" : own, app == "0.0.0" ? "-" : app});
+        if (has_metadata) row.emplace_back(metadata_text(member));
         table.add(std::move(row));
     }
     return table.text(coloured);

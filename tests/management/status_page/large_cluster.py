@@ -25,6 +25,8 @@ REPLIES = {
         'leaderWaitsFor': [MARKUP], 'resolverWaitsFor': 'the resolver decides in 12 s'},
     '/cluster/versions': {'members': [{'node': node, 'nodeUid': '1', 'musterVersion': '0.4.0', 'appVersion': '2.1.0'}
                                       for node in NODES]},
+    '/cluster/metadata': {'members': [{'node': node, 'nodeUid': '1', 'metadata': {'zone': 'eu-1a', 'note': MARKUP}}
+                                      for node in NODES[:5]]},
     '/cluster/decisions': {'decisions': [{
         'when_ms': 1_800_000_000_000, 'strategy': MARKUP, 'trigger': 'stable', 'decision': 'DownUnreachable',
         'rule': 'majority', 'down': NODES[200:230], 'dry_run': True}]},
