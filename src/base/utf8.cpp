@@ -34,7 +34,11 @@ bool is_utf8(std::string_view text) noexcept {
 }
 
 bool is_label(std::string_view text) noexcept {
-    if (text.empty() || !is_utf8(text)) return false;
+    // The path of every tell to a prefix handler comes here, and is nearly always printable ASCII.
+    std::size_t printable = 0;
+    while (printable < text.size() && text[printable] >= ' ' && text[printable] <= '~') ++printable;
+    if (printable == text.size()) return !text.empty();
+    if (!is_utf8(text)) return false;
     for (std::size_t i = 0; i < text.size(); ++i) {
         const auto byte = static_cast<unsigned char>(text[i]);
         if (byte < 0x20 || byte == 0x7f) return false;

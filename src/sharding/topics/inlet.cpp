@@ -3,7 +3,6 @@
 
 #include "base/what_of.hpp"
 #include "node/messaging/messaging.hpp"
-#include "paths.hpp"
 
 namespace muster::topics {
 namespace {
@@ -49,7 +48,8 @@ private:
 };
 
 Inlet::Inlet(NodeServices services, Listener listener)
-    : services_(std::move(services)), listener_(std::move(listener)), self_(services_.snapshot().self()) {}
+    : services_(std::move(services)), listener_(std::move(listener)),
+      uid_(text_of(services_.snapshot().self().uid())) {}
 
 result<std::shared_ptr<Inlet>> Inlet::start(ClusterDaemonHandle& node,
                                             const std::optional<MailboxOptions>& mailbox, Listener listener) {
@@ -102,10 +102,12 @@ void Inlet::stop() noexcept {
 }
 
 bool Inlet::is_for_this_process(std::string_view uid, const UniqueAddress* from) {
-    if (std::ranges::equal(uid, text_of(self_.uid()))) return true;
-    self_ = services_.snapshot().self();
+    const std::string_view own{uid_.data(), uid_.size()};
+    if (uid == own) return true;
+    const UniqueAddress self = services_.snapshot().self();
+    uid_ = text_of(self.uid());
     // This process may have published under the uid that it had before it joined.
-    return std::ranges::equal(uid, text_of(self_.uid())) || (from && from->address() == self_.address());
+    return uid == own || (from && from->address() == self.address());
 }
 
 void Inlet::on_addressed(const Delivery& message) {

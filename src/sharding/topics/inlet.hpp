@@ -2,6 +2,7 @@
 #pragma once
 /// The receiving side of topics: takes messages off their lane, hands them to the subscribers, and answers
 /// marks.
+#include "paths.hpp"
 #include "subscribers.hpp"
 
 namespace muster::topics {
@@ -52,7 +53,7 @@ private:
     Registration plain_, addressed_, flow_;
 
     // The Runtime's thread.
-    UniqueAddress self_;
+    UidText uid_;
     bool was_slow_ = false; ///< the last delivery
 };
 
