@@ -202,7 +202,7 @@ TEST_F(TopicFlow, WaitingCallsFailWhenTheTopicsOrTheNodeEnd) {
     EXPECT_EQ(wait(subscribed(0, "any")).error(), Errc::closed);
 }
 
-TEST_F(TopicFlow, SubscribersComeAndGoWithoutCopiesOfTheirList) {
+TEST_F(TopicFlow, ThirtyThousandSubscribersOfOneTopicComeAndGo) {
     constexpr std::size_t users = 30'000;
     for (std::size_t i = 0; i < users; ++i)
         keep(topics[1]->subscribe("all", [&](const Delivery&) { ++heard; }));
@@ -229,6 +229,21 @@ TEST_F(TopicFlow, AnAwaitedSubscriptionMissesNoLaterMessage) {
     }
     world.network.run_for(500ms);
     EXPECT_EQ(heard, 600U);
+}
+
+TEST_F(TopicFlow, AnAwaitedSubscriptionCoversTopicsThatHaveJustStarted) {
+    keep(topics[1]->subscribe("news", [](const Delivery&) {}));
+    ASSERT_TRUE(wait(subscribed(1, "news")));
+    start(2);
+    ASSERT_TRUE(wait(subscribed(1, "news")));
+    EXPECT_EQ(topics[2]->subscribing_nodes("news"), 1U);
+}
+
+TEST_F(TopicFlow, AnAwaitedSubscriptionSkipsAnUnreachableMemberWithoutTopics) {
+    world.network.run_for(1s);
+    world[2].runtime->pause();
+    keep(topics[1]->subscribe("news", [](const Delivery&) {}));
+    EXPECT_TRUE(wait(subscribed(1, "news")));
 }
 
 TEST_F(TopicFlow, AnAwaitedSubscriptionNamesTheMemberThatIsSilent) {

@@ -9,8 +9,9 @@ namespace muster::topics {
 Confirmations::Confirmations(NodeServices services, FindUnaware find_unaware)
     : services_(std::move(services)), find_unaware_(std::move(find_unaware)) {}
 
-void Confirmations::add(std::string topic, std::chrono::milliseconds timeout, Caller caller) {
-    Call call{std::move(topic), detail::Completer<result<void>>{std::move(caller)}};
+void Confirmations::add(std::string topic, std::uint64_t since, std::chrono::milliseconds timeout,
+                        Caller caller) {
+    Call call{std::move(topic), since, detail::Completer<result<void>>{std::move(caller)}};
     services_.post([weak = weak_from_this(), call = std::move(call), timeout]() mutable {
         if (const auto self = weak.lock()) self->begin(std::move(call), timeout);
     });
@@ -40,7 +41,7 @@ void Confirmations::check(std::uint64_t id, bool is_last_time) {
     if (!calls || !calls->by_id.contains(id)) return;
     Call& call = calls->by_id.at(id);
     calls->by_awaited.erase({call.awaited, id});
-    const result<std::optional<UniqueAddress>> found = find_unaware_(call.topic);
+    const result<std::optional<UniqueAddress>> found = find_unaware_(call.topic, call.since);
     const std::optional<UniqueAddress> unaware = found ? *found : std::nullopt;
     if (!unaware) {
         call.complete(found ? result<void>{} : found.error());

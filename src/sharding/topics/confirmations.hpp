@@ -13,12 +13,14 @@ public:
     using Caller = std::shared_ptr<detail::Completable<result<void>>>;
     /// A member that does not know of the subscription; this node while it has not joined; nothing once all
     /// know. An error ends the call. Runs on the Runtime's thread.
-    using FindUnaware = std::function<result<std::optional<UniqueAddress>>(const std::string& topic)>;
+    using FindUnaware =
+        std::function<result<std::optional<UniqueAddress>>(const std::string& topic, std::uint64_t since)>;
 
     Confirmations(NodeServices services, FindUnaware find_unaware);
 
     // Any thread.
-    void add(std::string topic, std::chrono::milliseconds timeout, Caller caller);
+    /// `since` is passed on to FindUnaware.
+    void add(std::string topic, std::uint64_t since, std::chrono::milliseconds timeout, Caller caller);
     void check_all_soon();
 
     /// Checks the calls that wait for `member`. The Runtime's thread.
@@ -31,6 +33,7 @@ private:
 
     struct Call {
         std::string topic;
+        std::uint64_t since = 0;
         detail::Completer<result<void>> complete;
         UniqueAddress awaited{};
         Registration timer{};

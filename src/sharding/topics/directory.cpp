@@ -14,11 +14,11 @@ std::shared_ptr<const Directory::Nodes> Directory::subscribers(std::string_view 
     return found == subscribers_.end() ? nullptr : found->second;
 }
 
-bool Directory::is_known_to(const UniqueAddress& node, const std::string& topic) const {
+bool Directory::is_known_to(const UniqueAddress& node, const std::string& topic, std::uint64_t since) const {
     const auto found = peers_.find(node);
     if (found == peers_.end()) return false;
     const Peer& peer = found->second;
-    if (peer.is_absent) return true;
+    if (peer.is_absent) return peer.answered >= since;
     return peer.instance != Instance::None && !peer.unsent_subscribed.contains(topic) &&
            std::ranges::find(peer.unacknowledged, topic, &Change::topic) == peer.unacknowledged.end();
 }
@@ -101,6 +101,7 @@ void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Insta
     if (!peer) return;
     peer->unacknowledged.clear();
     peer->backoff = backoff_min;
+    peer->answered = id;
     meet(by, *peer, instance);
 }
 
@@ -109,6 +110,7 @@ void Directory::on_absent(const UniqueAddress& node, std::uint64_t id) {
     if (!peer) return;
     reset(node, *peer);
     peer->is_absent = true;
+    peer->answered = id;
 }
 
 void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant now) {
@@ -121,10 +123,11 @@ void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant n
 std::vector<Directory::Send> Directory::take_sends(Instant now) {
     std::vector<Send> sends;
     for (auto& [node, peer] : peers_) {
-        if (peer.is_absent || peer.in_flight != 0 || (peer.retry_at && now < *peer.retry_at)) continue;
+        if (peer.is_absent && peer.answered >= recheck_id_) continue;
+        if (peer.in_flight != 0 || (peer.retry_at && now < *peer.retry_at)) continue;
         peer.retry_at.reset();
         if (peer.unacknowledged.empty()) fill_update(peer);
-        if (peer.unacknowledged.empty() && peer.instance != Instance::None) continue;
+        if (peer.unacknowledged.empty() && peer.instance != Instance::None && !peer.is_absent) continue;
         peer.in_flight = ++last_id_;
         sends.push_back({node, peer.in_flight, {instance_, peer.instance, peer.unacknowledged}});
     }

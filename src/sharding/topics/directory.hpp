@@ -37,8 +37,9 @@ public:
     /// Null if nobody subscribes. The list is immutable.
     std::shared_ptr<const Nodes> subscribers(std::string_view topic) const;
     bool subscribes_to(const std::string& topic) const { return own_.contains(topic); }
-    /// Whether `node` has acknowledged this node's subscription of `topic`, or runs no directory.
-    bool is_known_to(const UniqueAddress& node, const std::string& topic) const;
+    /// Whether `node` has acknowledged this node's subscription of `topic`, or was found without a directory
+    /// after the recheck_absent() that returned `since`.
+    bool is_known_to(const UniqueAddress& node, const std::string& topic, std::uint64_t since) const;
     /// False as long as `node` cannot have learned of any subscription from this directory.
     bool has_met(const UniqueAddress& node) const;
     /// The peers that are known to run a directory, each with the goodbye for it.
@@ -46,6 +47,8 @@ public:
 
     /// This node's own subscription.
     void set_subscribed(const std::string& topic, bool is_subscribed);
+    /// Greets the peers without a directory again: one may have started, with its greeting still under way.
+    std::uint64_t recheck_absent() noexcept { return recheck_id_ = ++last_id_; }
     /// A node may take a new uid before it becomes a member.
     void set_self(const UniqueAddress& self);
     void add_member(const UniqueAddress& node);
@@ -69,6 +72,7 @@ private:
     struct Peer {
         Instance instance{};
         bool is_absent = false;
+        std::uint64_t answered = 0;   ///< the id of the last Send that got an answer
         std::set<std::string> topics; ///< the peer's subscriptions
         /// Topics whose state here differs from what was sent. A change and its reversal cancel out, so this
         /// holds at most twice topics_max.
@@ -91,6 +95,7 @@ private:
     Instance instance_;
     std::size_t topics_max_;
     std::uint64_t last_id_ = 0;
+    std::uint64_t recheck_id_ = 0; ///< an absence counts only if a later Send has found it
     std::set<std::string> own_;
     std::map<UniqueAddress, Peer> peers_;
     std::map<std::string, std::shared_ptr<const Nodes>, std::less<>> subscribers_;

@@ -63,10 +63,11 @@ public:
 
     result<void> start(const std::optional<MailboxOptions>& mailbox) {
         const std::weak_ptr<Impl> weak = weak_from_this();
-        confirmations_ = std::make_shared<topics::Confirmations>(services_, [weak](const std::string& topic) {
-            const auto self = weak.lock();
-            return self ? self->find_unaware(topic) : topics_stopped();
-        });
+        confirmations_ = std::make_shared<topics::Confirmations>(
+            services_, [weak](const std::string& topic, std::uint64_t since) {
+                const auto self = weak.lock();
+                return self ? self->find_unaware(topic, since) : topics_stopped();
+            });
         auto inlet = topics::Inlet::start(node_, mailbox, inlet_listener());
         if (!inlet) return std::move(inlet).error();
         inlet_ = *std::move(inlet);
@@ -114,7 +115,9 @@ public:
     void await_subscription(const std::string& topic, std::chrono::milliseconds timeout,
                             topics::Confirmations::Caller caller) {
         if (auto ok = check_topic(topic); !ok) return caller->complete(std::move(ok));
-        confirmations_->add(topic, timeout, std::move(caller));
+        std::uint64_t since = 0;
+        directory_input([&since](Impl& self) { since = self.directory_.recheck_absent(); })();
+        confirmations_->add(topic, since, timeout, std::move(caller));
     }
 
     result<Published> publish(std::string_view topic, const Tell& message) {
@@ -169,7 +172,7 @@ private:
     }
 
     /// As Confirmations::FindUnaware.
-    result<std::optional<UniqueAddress>> find_unaware(const std::string& topic) const {
+    result<std::optional<UniqueAddress>> find_unaware(const std::string& topic, std::uint64_t since) const {
         const DaemonSnapshot now = services_.snapshot();
         const std::scoped_lock lock{mutex_};
         if (has_stopped_) return topics_stopped();
@@ -178,8 +181,11 @@ private:
         if (!now.state->latest().has_member(now.self())) return std::optional{now.self()};
         for (const Member& member : now.members()) {
             const UniqueAddress& node = member.unique_address();
+            // An unreachable member that had no Topics is not waited for.
+            const bool is_reachable = now.state->latest().reachability().is_reachable(node);
             if (node != now.self() && member.status() != MemberStatus::Down &&
-                !directory_.is_known_to(node, topic) && !services_.runs_older_release(node))
+                !directory_.is_known_to(node, topic, is_reachable ? since : 0) &&
+                !services_.runs_older_release(node))
                 return std::optional{node};
         }
         return std::optional<UniqueAddress>{};
