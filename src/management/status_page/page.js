@@ -98,10 +98,11 @@ class Session {
 
   async pollMembers() {
     while (!this.stop.signal.aborted) {
-      const [shards, {members}] = await Promise.all([this.api.json('cluster/shards'), this.api.json('cluster/versions')]);
+      const [shards, {members}, metadata] =
+          await Promise.all(['shards', 'versions', 'metadata'].map(name => this.api.json(`cluster/${name}`)));
       this.shards = withSilentTypes(shards, this.shards);
       this.versions = members;
-      this.metadata = (await this.api.json('cluster/metadata')).members;
+      this.metadata = metadata.members;
       this.show();
       await this.lookUpOwner();
       // The node asks every member for this, so the interval grows with the cluster.

@@ -100,7 +100,7 @@ function showMembers(rows, filter) {
   fillTable('members', headings, shown.map(row => [
     row.address, {text: row.status, classes: `badge ${row.tone}`}, {text: row.notes.join(', '), classes: 'muted'},
     row.roles.join(', '), row.muster, row.application, ...hasShards ? [row.shards.join(', ')] : [],
-    ...hasMetadata ? [row.metadata.join(', ')] : [],
+    ...hasMetadata ? [{text: row.metadata.join(', '), classes: 'wide'}] : [],
   ]), wanted ? 'No member matches the filter' : 'None');
   const mappedMin = 16; // fewer members fit the table without scrolling
   const inPlace = [...rows].sort((a, b) => collator.compare(a.address, b.address));

@@ -27,6 +27,7 @@ REPLIES = {
                                       for node in NODES]},
     '/cluster/metadata': {'members': [{'node': node, 'nodeUid': '1', 'metadata': {'zone': 'eu-1a', 'note': MARKUP}}
                                       for node in NODES[:5]]},
+    '/cluster/workers': {'workers': []},
     '/cluster/decisions': {'decisions': [{
         'when_ms': 1_800_000_000_000, 'strategy': MARKUP, 'trigger': 'stable', 'decision': 'DownUnreachable',
         'rule': 'majority', 'down': NODES[200:230], 'dry_run': True}]},
