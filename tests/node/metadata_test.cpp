@@ -77,6 +77,17 @@ TEST_F(MetadataOfMembers, ReachesEveryNodeWithAnEventAndLeavesTheGossipAlone) {
     for (const SimNode* node : world.all()) EXPECT_TRUE(node->sink->empty());
 }
 
+TEST_F(MetadataOfMembers, AnEndedObserverReleasesItsCapturesInAQuietCluster) {
+    world.network.run_for(5s);
+    const auto captured = std::make_shared<int>();
+    Registration observer = world[1].daemon().on_metadata([captured](const MetadataChanged&) {});
+    world.network.run_for(10ms);
+    ASSERT_GT(captured.use_count(), 1);
+    observer.end();
+    world.network.run_for(10ms);
+    EXPECT_EQ(captured.use_count(), 1);
+}
+
 TEST_F(MetadataOfMembers, CostsNothingWhileNothingChanges) {
     world.network.run_for(5s);
     const std::int64_t sent = metric(0, "node.metadata.messages.sent");

@@ -5,6 +5,8 @@
 #include "../node/world.hpp"
 #include "sharding/topics/update.hpp"
 #include "sharding/topics/window.hpp"
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <gmock/gmock.h>
 
 namespace muster::test {
@@ -108,7 +110,7 @@ protected:
     std::size_t heard = 0;
     std::vector<std::string> paths;
     World world;
-    std::array<std::optional<Topics>, 4> topics;
+    std::array<std::optional<Topics>, 23> topics;
     std::vector<Registration> kept;
 };
 
@@ -185,7 +187,56 @@ TEST_F(TopicFlow, WaitingPublicationsFailWhenTheSubscriberIsCutOff) {
     const Outcome outcome = publish_later("slow");
     world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
     EXPECT_EQ(wait(outcome).error(), Errc::unreachable);
-    EXPECT_EQ(wait(publish_later("slow")).error(), Errc::not_found);
+    const Instant before = world.network.now();
+    for (int i = 0; i < 10; ++i) EXPECT_EQ(wait(publish_later("slow")).error(), Errc::unreachable);
+    EXPECT_LT(world.network.now() - before, 100ms) << "later calls do not wait";
+}
+
+TEST_F(TopicFlow, WaitingPublicationsFailWhenTheSubscriberIsRemoved) {
+    stall();
+    const Outcome outcome = publish_later("slow");
+    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
+    world[0].daemon().down(world[1].address());
+    EXPECT_EQ(wait(outcome).error(), Errc::not_found);
+}
+
+TEST_F(TopicFlow, WaitingPublicationsAreLimitedInBytesAndLeaveRoomForOtherTopics) {
+    keep(topics[1]->subscribe("other", [](const Delivery&) {}, {.tells_max = 10, .worker = 0}));
+    stall();
+    fill("other");
+    const std::string large(100'000, 'x');
+    const auto waiting_bytes = [&](std::string_view topic) {
+        std::size_t bytes = 500 * large.size();
+        for (int i = 0; i < 500; ++i)
+            topics[0]->async_publish(topic, text(large), [this](const result<void>& done) {
+                if (!done && done.error() == Errc::limit_reached) ++heard;
+            });
+        world.network.run_for(10ms);
+        bytes -= std::exchange(heard, 0) * large.size();
+        return static_cast<double>(bytes);
+    };
+    EXPECT_NEAR(waiting_bytes("slow"), 32 << 20, 500'000);
+    EXPECT_NEAR(waiting_bytes("other"), 16 << 20, 500'000);
+}
+
+TEST_F(TopicFlow, CancelledPublicationsFreeTheirRoomAndAreNotSent) {
+    stall();
+    const std::string large(100'000, 'x');
+    const auto publish_and_cancel = [&] {
+        const Outcome outcome = std::make_shared<Outcome::element_type>();
+        boost::asio::cancellation_signal signal;
+        topics[0]->async_publish("slow", text(large),
+                                 boost::asio::bind_cancellation_slot(signal.slot(), record(outcome)));
+        signal.emit(boost::asio::cancellation_type::terminal);
+        return wait(outcome).error();
+    };
+    for (int i = 0; i < 400; ++i) ASSERT_EQ(publish_and_cancel(), Errc::cancelled);
+    const Outcome patient = publish_later("slow");
+    ASSERT_EQ(publish_and_cancel(), Errc::cancelled);
+    worker(1).resume();
+    EXPECT_TRUE(wait(patient));
+    world.network.run_for(2s);
+    EXPECT_EQ(heard, sent);
 }
 
 TEST_F(TopicFlow, WaitingCallsFailWhenTheTopicsOrTheNodeEnd) {
@@ -322,6 +373,97 @@ TEST_F(TopicFlow, MalformedMessagesAreCounted) {
         world[0].daemon().tell(world[1].address(), {.target_path = path});
     world.network.run_for(1s);
     EXPECT_EQ(metric(1, "sharding.topics.dropped.malformed"), 2);
+}
+
+/// Three voting members, and gateways from node 3 on.
+class TopicsWithGateways : public TopicFlow {
+protected:
+    void SetUp() override {}
+    void start_cluster(std::size_t gateways, Duration acceptable_pause = 3s) {
+        for (std::size_t i = 0; i < 3 + gateways; ++i) world.add_host();
+        for (std::size_t i = 0; i < 3 + gateways; ++i) {
+            auto config = world.config(i);
+            config.daemon.sbr->stable_after = 20s;
+            config.daemon.cluster.failure_detector.acceptable_heartbeat_pause =
+                std::chrono::duration_cast<std::chrono::milliseconds>(acceptable_pause);
+            if (i >= 3) config.daemon.cluster.roles = {"muster:non-voting"};
+            world.start(i, config);
+        }
+        ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+        for (std::size_t i = 0; i < 3 + gateways; ++i) start(i);
+        world.network.run_for(1s);
+    }
+    result<void> subscribe_within(std::size_t node, std::string_view topic,
+                                  std::chrono::milliseconds timeout) {
+        keep(topics[node]->subscribe(topic, [](const Delivery&) {}));
+        return wait(subscribed(node, topic, timeout));
+    }
+    void cut_off_gateways() {
+        world.links->cut({world.hosts.begin(), world.hosts.begin() + 3},
+                         {world.hosts.begin() + 3, world.hosts.end()});
+    }
+};
+
+TEST_F(TopicsWithGateways, TwentySilentOnesDelayOnlyTheFirstAwaitedSubscription) {
+    start_cluster(20);
+    cut_off_gateways();
+    EXPECT_TRUE(subscribe_within(0, "first", 2100ms));
+    EXPECT_TRUE(subscribe_within(0, "second", 100ms));
+    EXPECT_EQ(topics[2]->subscribing_nodes("second"), 1U);
+}
+
+TEST_F(TopicsWithGateways, AnUnreachableOneDelaysNoAwaitedSubscription) {
+    start_cluster(1);
+    cut_off_gateways();
+    ASSERT_TRUE(world.run_until([&] { return world[0].saw<UnreachableMember>(world[3].unique_address()); }));
+    EXPECT_TRUE(subscribe_within(0, "news", 100ms));
+}
+
+TEST_F(TopicsWithGateways, OneThatRespondsIsAwaited) {
+    start_cluster(2);
+    for (const std::string_view topic : {"first", "second"}) {
+        world[4].runtime->pause();
+        EXPECT_EQ(subscribe_within(3, topic, 500ms).error(), Errc::timed_out);
+        world[4].runtime->resume();
+        EXPECT_TRUE(wait(subscribed(3, topic)));
+        EXPECT_EQ(topics[4]->subscribing_nodes(topic), 1U);
+        world.network.run_for(3s);
+    }
+}
+
+TEST_F(TopicsWithGateways, TwoThatCannotReachEachOtherHarmNobody) {
+    start_cluster(2, 1000s);
+    keep(topics[0]->subscribe("news", in_order()));
+    ASSERT_TRUE(wait(subscribed(0, "news")));
+    ASSERT_TRUE(subscribe_within(4, "news", 1s));
+    world.links->cut({world.hosts[3]}, {world.hosts[4]});
+    const auto publish = [&] {
+        const Outcome outcome = std::make_shared<Outcome::element_type>();
+        topics[3]->async_publish("news", text(next_text()), record(outcome));
+        return wait(outcome);
+    };
+    const Instant before = world.network.now();
+    for (int i = 0; i < 300; ++i) static_cast<void>(publish());
+    ASSERT_LT(world.network.now() - before, 12s);
+    EXPECT_EQ(publish().error(), Errc::unreachable);
+    EXPECT_TRUE(subscribe_within(3, "first", 2100ms));
+    for (int i = 0; i < 60; ++i) {
+        ASSERT_TRUE(world[3].daemon().set_metadata({{"load", std::to_string(i)}}));
+        ASSERT_TRUE(subscribe_within(3, "room-" + std::to_string(i), 100ms));
+        world.network.run_for(1s);
+    }
+    EXPECT_EQ(heard, sent);
+    EXPECT_TRUE(world.agree(world.all()));
+    const MemberMetadata last{{"load", "59"}};
+    EXPECT_EQ(world[0].daemon().metadata_of(world[3].unique_address()), last);
+
+    world.links->heal();
+    EXPECT_TRUE(world.run_until([&] {
+        return world[4].daemon().metadata_of(world[3].unique_address()) == last &&
+               topics[4]->subscribing_nodes("room-59") == 1;
+    }));
+    world.network.run_for(15s);
+    for (int i = 0; i < 300; ++i) ASSERT_TRUE(publish());
 }
 
 /// Marks fail and mailboxes fill at random.

@@ -53,10 +53,18 @@ MemberMetadata Service::of(const UniqueAddress& other) const {
     return table_.of(other);
 }
 
+void Service::Observer::end() noexcept {
+    is_over = true;
+    if (const auto owner = service.lock())
+        owner->post([](Service& self) {
+            std::erase_if(self.observers_, [](const auto& one) { return one->is_over.load(); });
+        });
+}
+
 Registration Service::observe(std::function<void(const MetadataChanged&)> callback) {
-    const auto observer = std::make_shared<Observer>(std::move(callback));
+    const auto observer = std::make_shared<Observer>(weak_from_this(), std::move(callback));
     post([observer](Service& self) {
-        std::erase_if(self.observers_, [](const auto& other) { return other->is_over.load(); });
+        if (observer->is_over) return;
         self.observers_.push_back(observer);
         std::unique_lock lock{self.mutex_};
         const std::vector<MetadataChanged> current = self.table_.reported();

@@ -42,8 +42,10 @@ public:
 
 private:
     struct Observer final : Registration::Entry {
-        explicit Observer(std::function<void(const MetadataChanged&)> c) : callback(std::move(c)) {}
-        void end() noexcept override { is_over = true; }
+        Observer(std::weak_ptr<Service> s, std::function<void(const MetadataChanged&)> c)
+            : service(std::move(s)), callback(std::move(c)) {}
+        void end() noexcept override;
+        const std::weak_ptr<Service> service;
         const std::function<void(const MetadataChanged&)> callback;
         std::atomic<bool> is_over{false};
     };

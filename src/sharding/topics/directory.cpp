@@ -23,6 +23,11 @@ bool Directory::is_known_to(const UniqueAddress& node, const std::string& topic,
            std::ranges::find(peer.unacknowledged, topic, &Change::topic) == peer.unacknowledged.end();
 }
 
+std::optional<Instant> Directory::silent_since(const UniqueAddress& node) const {
+    const auto found = peers_.find(node);
+    return found == peers_.end() ? std::nullopt : found->second.silent_since;
+}
+
 bool Directory::has_met(const UniqueAddress& node) const {
     const auto found = peers_.find(node);
     return found != peers_.end() && found->second.instance != Instance::None;
@@ -101,6 +106,7 @@ void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Insta
     if (!peer) return;
     peer->unacknowledged.clear();
     peer->backoff = backoff_min;
+    peer->silent_since.reset();
     peer->answered = id;
     meet(by, *peer, instance);
 }
@@ -129,6 +135,7 @@ std::vector<Directory::Send> Directory::take_sends(Instant now) {
         if (peer.unacknowledged.empty()) fill_update(peer);
         if (peer.unacknowledged.empty() && peer.instance != Instance::None && !peer.is_absent) continue;
         peer.in_flight = ++last_id_;
+        if (!peer.silent_since) peer.silent_since = now;
         sends.push_back({node, peer.in_flight, {instance_, peer.instance, peer.unacknowledged}});
     }
     return sends;

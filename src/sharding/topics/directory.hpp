@@ -40,6 +40,8 @@ public:
     /// Whether `node` has acknowledged this node's subscription of `topic`, or was found without a directory
     /// after the recheck_absent() that returned `since`.
     bool is_known_to(const UniqueAddress& node, const std::string& topic, std::uint64_t since) const;
+    /// Since when `node` has left an update unanswered.
+    std::optional<Instant> silent_since(const UniqueAddress& node) const;
     /// False as long as `node` cannot have learned of any subscription from this directory.
     bool has_met(const UniqueAddress& node) const;
     /// The peers that are known to run a directory, each with the goodbye for it.
@@ -79,6 +81,7 @@ private:
         std::set<std::string> unsent_subscribed, unsent_unsubscribed;
         std::vector<Change> unacknowledged;
         std::uint64_t in_flight = 0; ///< the id of a Send, or 0
+        std::optional<Instant> silent_since;
         std::optional<Instant> retry_at;
         std::chrono::milliseconds backoff = backoff_min;
     };

@@ -12,6 +12,8 @@ namespace {
 
 constexpr std::size_t message_overhead_bytes = 64;
 constexpr std::chrono::seconds mark_timeout{10};
+/// The bookkeeping of a waiting copy. It also limits their number.
+constexpr std::size_t waiting_overhead_bytes = 512;
 
 using SomeNodes = boost::container::small_vector<const Directory::Node*, 16>;
 
@@ -21,6 +23,26 @@ bool is_member_or_self(const MembershipState& state, const UniqueAddress& node) 
 
 Error no_member(const UniqueAddress& node) {
     return {Errc::not_found, node.address().to_string(), "the subscribing node was removed"};
+}
+
+/// No failure detector watches the link from a non-voting member to another one, or to another data center.
+bool is_link_unmonitored(const MembershipState& state, const UniqueAddress& node) {
+    const Member* const self = state.latest().find(state.self);
+    const Member* const other = state.latest().find(node);
+    if (self == nullptr || other == nullptr || self == other) return false;
+    const bool self_votes = !self->has_role("muster:non-voting");
+    const bool other_votes = !other->has_role("muster:non-voting");
+    return state.is_own_dc(*other) ? !self_votes && !other_votes : !self_votes || !other_votes;
+}
+
+bool is_out_of_reach(const MembershipState& state, const UniqueAddress& node, bool is_silent) {
+    return !state.latest().reachability().is_reachable(node) ||
+           (is_silent && is_link_unmonitored(state, node));
+}
+
+Error out_of_reach(const UniqueAddress& node) {
+    return {Errc::unreachable, node.address().to_string(),
+            "the subscribing node is unreachable, and its window is full"};
 }
 
 } // namespace
@@ -43,6 +65,9 @@ public:
                                   std::move(done));
         });
     }
+    /// These two are for a copy that waits, so the call has not been completed from here.
+    bool is_cancelled() const noexcept { return complete_.pending->is_over(); }
+    void drop_cancelled() { settle(Error{Errc::cancelled, {}, {}, {}}); }
     void settle(result<void> outcome) {
         if (!outcome) port_->node.gate->pass([this](net::Runtime&) { dropped_->add(); });
         const std::scoped_lock lock{mutex_};
@@ -124,9 +149,8 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
         }
         const std::shared_ptr<Copies> waiting = peer.waiting.lock();
         if (!waiting) continue; // the node has ended
-        if (waiting->size() == waiting_max) {
-            publication->settle(Error{Errc::limit_reached, node.address.address().to_string(),
-                                      "too many publications are waiting for the subscribers there"});
+        if (auto ok = check_wait(node.address, peer, *waiting, key); !ok) {
+            publication->settle(std::move(ok));
             continue;
         }
         if (!kept) {
@@ -135,18 +159,34 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
             const KeptTell borrowed{named};
             kept = std::make_shared<const KeptTell>(borrowed);
         }
-        waiting->push_back({publication, kept, node, key, messaging.current_loop().index()});
+        const std::size_t bytes = waiting_overhead_bytes + content_bytes(kept->view());
+        waiting->push({publication, kept, node, key, bytes, messaging.current_loop().index()});
     }
     lock.unlock();
     for (const Directory::Node* const node : with_room) publication->send(topic, message, *node);
 }
 
+result<void> Publisher::check_wait(const UniqueAddress& node, const Peer& peer, Copies& waiting,
+                                   TopicKey key) const {
+    if (is_out_of_reach(*services_.snapshot().state, node, peer.is_silent)) return out_of_reach(node);
+    // Cancelled copies further back go with the next receipt.
+    while (!waiting.items().empty() && waiting.items().front().publication->is_cancelled())
+        waiting.pop().publication->drop_cancelled();
+    if (waiting.has_room(key)) return {};
+    return Error{Errc::limit_reached, node.address().to_string(),
+                 "too many publications are waiting for the subscribers there"};
+}
+
 void Publisher::send_waiting(Peer& peer) {
     const std::shared_ptr<Copies> waiting = peer.waiting.lock();
     if (!waiting) return;
-    for (Copy& copy : std::exchange(*waiting, {})) {
+    for (Copy& copy : waiting->take_all()) {
+        if (copy.publication->is_cancelled()) {
+            copy.publication->drop_cancelled();
+            continue;
+        }
         if (!peer.window.has_room(copy.key)) {
-            waiting->push_back(std::move(copy));
+            waiting->push(std::move(copy));
             continue;
         }
         const Tell& named = copy.message->view();
@@ -165,7 +205,7 @@ void Publisher::send_waiting(Peer& peer) {
 
 void Publisher::fail_waiting(const Peer& peer, const Error& why) {
     if (const std::shared_ptr<Copies> waiting = peer.waiting.lock())
-        for (const Copy& copy : std::exchange(*waiting, {})) copy.publication->settle(why);
+        for (const Copy& copy : waiting->take_all()) copy.publication->settle(why);
 }
 
 void Publisher::schedule_mark(const UniqueAddress& node, Peer& peer) {
@@ -209,7 +249,9 @@ void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const 
     const auto found = peers_.find(node);
     if (found == peers_.end() || found->second.step != step) return;
     Peer& peer = found->second;
+    if (!answer && answer.error() == Errc::timed_out) peer.is_silent = true;
     if (!receipt) return on_mark_failed(node, peer);
+    peer.is_silent = false;
     peer.window.on_receipt(*receipt);
     send_waiting(peer);
     schedule_mark(node, peer);
@@ -222,9 +264,7 @@ void Publisher::on_mark_failed(const UniqueAddress& node, Peer& peer) {
         peers_.erase(node);
         return;
     }
-    if (!state->latest().reachability().is_reachable(node))
-        fail_waiting(peer, {Errc::unreachable, node.address().to_string(),
-                            "the subscribing node is unreachable, and its window is full"});
+    if (is_out_of_reach(*state, node, peer.is_silent)) fail_waiting(peer, out_of_reach(node));
     peer.window.on_mark_failed();
     schedule_mark(node, peer);
 }

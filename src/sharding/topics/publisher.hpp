@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The sending side of topics: a Window for each subscribing node, and the publications that wait for it.
+#include "backlog.hpp"
 #include "directory.hpp"
 #include "window.hpp"
-#include <deque>
 #include <muster/metrics.hpp>
 #include <muster/node/services.hpp>
 #include <muster/sharding/topics.hpp>
@@ -29,9 +29,6 @@ public:
     void stop();
 
 private:
-    /// For one node. Further publications fail with limit_reached.
-    static constexpr std::size_t waiting_max = 65'536;
-
     class Publication;
     /// A publication that waits for one node's window.
     struct Copy {
@@ -39,15 +36,17 @@ private:
         std::shared_ptr<const KeptTell> message; ///< its target is the topic
         Directory::Node to;
         TopicKey key{};
+        std::size_t bytes = 0;
         std::size_t loop = 0; ///< it is sent from there, behind that loop's earlier tells
     };
-    using Copies = std::deque<Copy>;
+    using Copies = Backlog<Copy>;
     struct Peer {
         Window window{Topics::window_bytes};
         /// The timer or the mark of this peer owns them, so that they fail when the node ends.
         std::weak_ptr<Copies> waiting;
         std::uint64_t step = 0; ///< names the current timer or mark
         std::optional<std::chrono::milliseconds> timer_delay;
+        bool is_silent = false; ///< a mark has timed out since the last receipt
     };
 
     std::size_t cost_of(std::string_view topic, const Tell& message) const noexcept;
@@ -57,6 +56,8 @@ private:
     // Under the mutex.
     void schedule_mark(const UniqueAddress& node, Peer& peer);
     void send_waiting(Peer& peer);
+    /// An error if a further copy of `key` must not wait for `node`.
+    result<void> check_wait(const UniqueAddress& node, const Peer& peer, Copies& waiting, TopicKey key) const;
     void on_mark_failed(const UniqueAddress& node, Peer& peer);
     static void fail_waiting(const Peer& peer, const Error& why);
 

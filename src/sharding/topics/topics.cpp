@@ -20,6 +20,8 @@ constexpr std::string_view topic_directory_path = "/temp/ask/muster/topics";
 constexpr std::string_view topic_update_manifest = "update2";
 constexpr std::string_view topic_goodbye_manifest = "goodbye";
 constexpr std::chrono::seconds topic_update_timeout{30};
+/// How long async_subscribed waits for a silent non-voting member, whose link may have no failure detector.
+constexpr std::chrono::seconds non_voting_silence_max{2};
 
 result<void> check_topic(std::string_view name) {
     if (name.size() > Topics::name_bytes_max)
@@ -174,6 +176,7 @@ private:
     /// As Confirmations::FindUnaware.
     result<std::optional<UniqueAddress>> find_unaware(const std::string& topic, std::uint64_t since) const {
         const DaemonSnapshot now = services_.snapshot();
+        const std::optional<Instant> time = runtime_now();
         const std::scoped_lock lock{mutex_};
         if (has_stopped_) return topics_stopped();
         if (!directory_.subscribes_to(topic))
@@ -181,14 +184,21 @@ private:
         if (!now.state->latest().has_member(now.self())) return std::optional{now.self()};
         for (const Member& member : now.members()) {
             const UniqueAddress& node = member.unique_address();
-            // An unreachable member that had no Topics is not waited for.
             const bool is_reachable = now.state->latest().reachability().is_reachable(node);
+            if (member.has_role("muster:non-voting") && (!is_reachable || is_silent(node, time))) continue;
+            // An unreachable member that had no Topics is not waited for.
             if (node != now.self() && member.status() != MemberStatus::Down &&
                 !directory_.is_known_to(node, topic, is_reachable ? since : 0) &&
                 !services_.runs_older_release(node))
                 return std::optional{node};
         }
         return std::optional<UniqueAddress>{};
+    }
+
+    /// Under the mutex.
+    bool is_silent(const UniqueAddress& node, std::optional<Instant> now) const {
+        const std::optional<Instant> since = directory_.silent_since(node);
+        return now && since && *now - *since >= non_voting_silence_max;
     }
 
     void on_member(const ClusterEvent& event) {
