@@ -29,3 +29,6 @@ if gcc_12.found()
   test('actors-refused-by-gcc-12', refused, args: [files('actors/refused_by_gcc_12.cpp'), gcc_12.full_path(), refused_args],
     timeout: 300)
 endif
+test('topic-flow', executable('muster-topic-flow-tests', files('topic_flow_test.cpp'), cpp_args: test_args,
+    dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'sharding', timeout: 120)

@@ -14,6 +14,25 @@ std::shared_ptr<const Directory::Nodes> Directory::subscribers(std::string_view 
     return found == subscribers_.end() ? nullptr : found->second;
 }
 
+bool Directory::is_known_to(const UniqueAddress& node, const std::string& topic, std::uint64_t since) const {
+    const auto found = peers_.find(node);
+    if (found == peers_.end()) return false;
+    const Peer& peer = found->second;
+    if (peer.is_absent) return peer.answered >= since;
+    return peer.instance != Instance::None && !peer.unsent_subscribed.contains(topic) &&
+           std::ranges::find(peer.unacknowledged, topic, &Change::topic) == peer.unacknowledged.end();
+}
+
+std::optional<Instant> Directory::silent_since(const UniqueAddress& node) const {
+    const auto found = peers_.find(node);
+    return found == peers_.end() ? std::nullopt : found->second.silent_since;
+}
+
+bool Directory::has_met(const UniqueAddress& node) const {
+    const auto found = peers_.find(node);
+    return found != peers_.end() && found->second.instance != Instance::None;
+}
+
 std::vector<Directory::Send> Directory::goodbyes() const {
     std::vector<Send> sends;
     for (const auto& [node, peer] : peers_)
@@ -25,7 +44,7 @@ std::vector<Directory::Send> Directory::goodbyes() const {
 void Directory::set_subscribed(const std::string& topic, bool is_subscribed) {
     const bool has_changed = is_subscribed ? own_.insert(topic).second : own_.erase(topic) != 0;
     if (!has_changed) return;
-    set_subscriber(topic, self_, is_subscribed);
+    set_subscriber(topic, {self_}, is_subscribed);
     for (auto& [node, peer] : peers_) {
         if (peer.instance == Instance::None || peer.is_absent) continue;
         auto& unsent = is_subscribed ? peer.unsent_subscribed : peer.unsent_unsubscribed;
@@ -37,8 +56,8 @@ void Directory::set_subscribed(const std::string& topic, bool is_subscribed) {
 void Directory::set_self(const UniqueAddress& self) {
     if (self == self_) return;
     for (const std::string& topic : own_) {
-        set_subscriber(topic, self_, false);
-        set_subscriber(topic, self, true);
+        set_subscriber(topic, {self_}, false);
+        set_subscriber(topic, {self}, true);
     }
     self_ = self;
 }
@@ -54,7 +73,7 @@ void Directory::remove_member(const UniqueAddress& node) {
     peers_.erase(found);
 }
 
-bool Directory::on_update(const UniqueAddress& from, const Update& update) {
+bool Directory::on_update(const UniqueAddress& from, const Update& update, bool takes_addressed) {
     const auto found = peers_.find(from);
     if (found == peers_.end()) return false;
     Peer& peer = found->second;
@@ -69,7 +88,7 @@ bool Directory::on_update(const UniqueAddress& from, const Update& update) {
             peer.topics.insert(change.topic);
         else
             return false;
-        set_subscriber(change.topic, from, change.is_subscribed);
+        set_subscriber(change.topic, {from, takes_addressed}, change.is_subscribed);
     }
     return true;
 }
@@ -87,6 +106,8 @@ void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Insta
     if (!peer) return;
     peer->unacknowledged.clear();
     peer->backoff = backoff_min;
+    peer->silent_since.reset();
+    peer->answered = id;
     meet(by, *peer, instance);
 }
 
@@ -95,6 +116,7 @@ void Directory::on_absent(const UniqueAddress& node, std::uint64_t id) {
     if (!peer) return;
     reset(node, *peer);
     peer->is_absent = true;
+    peer->answered = id;
 }
 
 void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant now) {
@@ -107,11 +129,13 @@ void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant n
 std::vector<Directory::Send> Directory::take_sends(Instant now) {
     std::vector<Send> sends;
     for (auto& [node, peer] : peers_) {
-        if (peer.is_absent || peer.in_flight != 0 || (peer.retry_at && now < *peer.retry_at)) continue;
+        if (peer.is_absent && peer.answered >= recheck_id_) continue;
+        if (peer.in_flight != 0 || (peer.retry_at && now < *peer.retry_at)) continue;
         peer.retry_at.reset();
         if (peer.unacknowledged.empty()) fill_update(peer);
-        if (peer.unacknowledged.empty() && peer.instance != Instance::None) continue;
+        if (peer.unacknowledged.empty() && peer.instance != Instance::None && !peer.is_absent) continue;
         peer.in_flight = ++last_id_;
+        if (!peer.silent_since) peer.silent_since = now;
         sends.push_back({node, peer.in_flight, {instance_, peer.instance, peer.unacknowledged}});
     }
     return sends;
@@ -132,19 +156,19 @@ void Directory::meet(const UniqueAddress& node, Peer& peer, Instance instance) {
 }
 
 void Directory::reset(const UniqueAddress& node, Peer& peer) {
-    for (const std::string& topic : peer.topics) set_subscriber(topic, node, false);
+    for (const std::string& topic : peer.topics) set_subscriber(topic, {node}, false);
     const Instance instance = peer.instance;
     peer = Peer{};
     peer.instance = instance;
 }
 
-void Directory::set_subscriber(const std::string& topic, const UniqueAddress& node, bool is_subscribed) {
+void Directory::set_subscriber(const std::string& topic, const Node& node, bool is_subscribed) {
     const auto before = subscribers(topic);
     Nodes nodes = before ? *before : Nodes{};
     if (is_subscribed)
         nodes.push_back(node);
     else
-        std::erase(nodes, node);
+        std::erase_if(nodes, [&](const Node& one) { return one.address == node.address; });
     if (nodes.empty())
         subscribers_.erase(topic);
     else

@@ -19,7 +19,11 @@ namespace muster::topics {
 /// After each input, send what take_sends() returns, and call it again at next_retry().
 class Directory {
 public:
-    using Nodes = std::vector<UniqueAddress>;
+    struct Node {
+        UniqueAddress address;
+        bool takes_addressed = true; ///< false for 0.3.0, which knows only the plain path of a topic
+    };
+    using Nodes = std::vector<Node>;
     struct Send {
         UniqueAddress to;
         std::uint64_t id = 0; ///< for on_acknowledged, on_absent or on_failed
@@ -32,18 +36,28 @@ public:
     Instance instance() const noexcept { return instance_; }
     /// Null if nobody subscribes. The list is immutable.
     std::shared_ptr<const Nodes> subscribers(std::string_view topic) const;
+    bool subscribes_to(const std::string& topic) const { return own_.contains(topic); }
+    /// Whether `node` has acknowledged this node's subscription of `topic`, or was found without a directory
+    /// after the recheck_absent() that returned `since`.
+    bool is_known_to(const UniqueAddress& node, const std::string& topic, std::uint64_t since) const;
+    /// Since when `node` has left an update unanswered.
+    std::optional<Instant> silent_since(const UniqueAddress& node) const;
+    /// False as long as `node` cannot have learned of any subscription from this directory.
+    bool has_met(const UniqueAddress& node) const;
     /// The peers that are known to run a directory, each with the goodbye for it.
     std::vector<Send> goodbyes() const;
 
     /// This node's own subscription.
     void set_subscribed(const std::string& topic, bool is_subscribed);
+    /// Greets the peers without a directory again: one may have started, with its greeting still under way.
+    std::uint64_t recheck_absent() noexcept { return recheck_id_ = ++last_id_; }
     /// A node may take a new uid before it becomes a member.
     void set_self(const UniqueAddress& self);
     void add_member(const UniqueAddress& node);
     void remove_member(const UniqueAddress& node);
 
     /// False if `from` is not a member, or exceeds topics_max: the update must not be acknowledged.
-    bool on_update(const UniqueAddress& from, const Update& update);
+    bool on_update(const UniqueAddress& from, const Update& update, bool takes_addressed = true);
     void on_goodbye(const UniqueAddress& from, Instance instance);
     void on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance);
     /// The peer runs no directory. It greets this node when it starts one.
@@ -60,12 +74,14 @@ private:
     struct Peer {
         Instance instance{};
         bool is_absent = false;
+        std::uint64_t answered = 0;   ///< the id of the last Send that got an answer
         std::set<std::string> topics; ///< the peer's subscriptions
         /// Topics whose state here differs from what was sent. A change and its reversal cancel out, so this
         /// holds at most twice topics_max.
         std::set<std::string> unsent_subscribed, unsent_unsubscribed;
         std::vector<Change> unacknowledged;
         std::uint64_t in_flight = 0; ///< the id of a Send, or 0
+        std::optional<Instant> silent_since;
         std::optional<Instant> retry_at;
         std::chrono::milliseconds backoff = backoff_min;
     };
@@ -74,7 +90,7 @@ private:
     void meet(const UniqueAddress& node, Peer& peer, Instance instance);
     /// Forgets everything but the instance.
     void reset(const UniqueAddress& node, Peer& peer);
-    void set_subscriber(const std::string& topic, const UniqueAddress& node, bool is_subscribed);
+    void set_subscriber(const std::string& topic, const Node& node, bool is_subscribed);
     Peer* awaited(const UniqueAddress& node, std::uint64_t id);
     static void fill_update(Peer& peer);
 
@@ -82,6 +98,7 @@ private:
     Instance instance_;
     std::size_t topics_max_;
     std::uint64_t last_id_ = 0;
+    std::uint64_t recheck_id_ = 0; ///< an absence counts only if a later Send has found it
     std::set<std::string> own_;
     std::map<UniqueAddress, Peer> peers_;
     std::map<std::string, std::shared_ptr<const Nodes>, std::less<>> subscribers_;
