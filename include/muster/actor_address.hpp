@@ -9,6 +9,7 @@
 #include <functional>
 #include <muster/address.hpp>
 #include <muster/error.hpp>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -49,6 +50,14 @@ public:
 
     /// Errors: those of check_path().
     static result<ActorAddress> of(const Address& node, std::string_view path);
+    /// The actor at `path` of exactly this incarnation. After a restart of the node, tells to it are dead
+    /// letters there, asks fail with Errc::reset, and a watch ends as NodeRemoved. The uid is part of path()
+    /// and text(), so the address can travel as text or as a sender, also through older nodes. Handlers and
+    /// sinks see `path`. The incarnation itself must run 0.4.0 or later; an earlier one finds no handler.
+    ///
+    /// Errors: those of check_path(), for which the uid counts with up to 34 bytes; invalid_argument for a
+    /// path below "/temp/ask/".
+    static result<ActorAddress> of_incarnation(const UniqueAddress& incarnation, std::string_view path);
     /// Reads the text form. Errors: Errc::invalid_argument naming the text and the right form.
     static result<ActorAddress> parse(std::string_view text);
     /// A path begins with '/' and is UTF-8 of 2 to path_bytes_max bytes without control characters. Errors:
@@ -58,6 +67,10 @@ public:
     const Address& node() const noexcept;
     /// "/user/x": the target path of a tell to `node()`.
     std::string_view path() const noexcept { return {text_ + path_at_, size_ - path_at_}; }
+    /// The incarnation that the address names, if it names one.
+    std::optional<Uid> uid() const noexcept;
+    /// path() without that incarnation: the path that the actor's handler or sink sees.
+    std::string_view plain_path() const noexcept;
     /// The whole text: the sender path of this actor's tells.
     std::string_view text() const noexcept { return {text_, size_}; }
     std::string to_string() const { return std::string{text()}; }

@@ -3,6 +3,7 @@
 
 #include "actor_access.hpp"
 #include "actor_registry.hpp"
+#include "incarnation_path.hpp"
 #include "setting_limits.hpp"
 #include "utf8.hpp"
 #include <fmt/format.h>
@@ -63,6 +64,25 @@ result<ActorAddress> ActorAddress::of(const Address& node, std::string_view path
     detail::ActorCell& cell = detail::register_actor(node, path);
     const std::size_t path_at = cell.node->text.size();
     return ActorAddress{{cell.text(), path_at + path.size()}, path_at};
+}
+
+result<ActorAddress> ActorAddress::of_incarnation(const UniqueAddress& incarnation, std::string_view path) {
+    if (auto ok = check_path(path); !ok) return std::move(ok).error();
+    if (path.starts_with(reserved_path_front))
+        return Error{Errc::invalid_argument, fmt::format("actor path \"{}\"", shown(path)),
+                     "use the plain_path() of an actor: paths below /temp/ask/ are reserved"};
+    return of(incarnation.address(),
+              fmt::format("{}{}{}", incarnation_path_front, incarnation.uid().value, path));
+}
+
+std::optional<Uid> ActorAddress::uid() const noexcept {
+    const auto named = parse_incarnation_path(path());
+    return named ? std::optional{named->uid} : std::nullopt;
+}
+
+std::string_view ActorAddress::plain_path() const noexcept {
+    const auto named = parse_incarnation_path(path());
+    return named ? named->path : path();
 }
 
 result<ActorAddress> ActorAddress::parse(std::string_view text) {

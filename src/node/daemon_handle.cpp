@@ -123,6 +123,12 @@ Registration ClusterDaemonHandle::call_after(std::chrono::milliseconds delay,
 }
 
 Registration ClusterDaemonHandle::watch(const ActorAddress& actor, std::function<void(ActorFate)> callback) {
+    return start_watch(
+        actor, [callback = std::move(callback)](ActorFate fate, std::string_view) { callback(fate); });
+}
+
+Registration ClusterDaemonHandle::start_watch(const ActorAddress& actor,
+                                              std::function<void(ActorFate, std::string_view)> callback) {
     return daemon_->messaging().watch(actor, std::move(callback));
 }
 

@@ -2,6 +2,7 @@
 #include <muster/transport/inprocess.hpp>
 
 #include "link/quarantine_list.hpp"
+#include "sending/room_waiters.hpp"
 #include <exception>
 #include <fmt/format.h>
 #include <muster/net/runtime.hpp>
@@ -142,6 +143,16 @@ public:
         }
         from->count("transport.tells.refused.no_route");
         return TellResult::NoRoute;
+    }
+
+    /// There is no queue that could be full.
+    result<void> when_room(const Tell& /*refused*/, UniqueFunction<void()> callback) override {
+        const auto from = from_.lock();
+        if (!from) return transport::route_has_ended();
+        const std::scoped_lock lock{from->mutex};
+        if (!from->runtime) return transport::route_has_ended();
+        from->runtime->post(std::move(callback));
+        return {};
     }
 
 private:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/transport/tcp.hpp>
 
+#include "base/incarnation_path.hpp"
 #include "base/setting_limits.hpp"
 #include "base/utf8.hpp"
 #include "hub.hpp"
@@ -115,6 +116,7 @@ bool is_own_tell(std::string_view path, const Tell& tell) noexcept {
         return false;
     return tell.payload.size() <= own_payload_bytes_max &&
            wire::path_of(path).starts_with(wire::ask_path_front) &&
+           !wire::path_of(path).starts_with(incarnation_path_front) &&
            (has_own_manifest || !wire::is_ask_path(path));
 }
 

@@ -50,6 +50,16 @@ TellBatchResult TellRoute::tell_batch(std::span<const Tell> tells) const {
     return target_ ? target_->tell_batch(tells) : TellBatchResult{0, TellResult::NoRoute};
 }
 
+result<void> TellRoute::when_room(const Tell& refused, UniqueFunction<void()> callback) const {
+    if (!callback) return Error{Errc::invalid_argument, "when_room", "pass a non-empty callback"};
+    if (!target_) return Error{Errc::closed, "when_room", "the route is empty, and its tells answer NoRoute"};
+    return target_->when_room(refused, std::move(callback));
+}
+
+result<void> TellRoute::Target::when_room(const Tell& /*refused*/, UniqueFunction<void()> /*callback*/) {
+    return Error{Errc::not_supported, "when_room", "this transport does not report room: use async_tell"};
+}
+
 namespace {
 
 /// The Teller of a transport that has none of its own.

@@ -231,7 +231,7 @@ TEST_F(WatchTables, RefuseWhenAReachablePeerNeverAnswers) {
 TEST_F(WatchTables, MessagesOfAWrongSizeOrKindAreRejected) {
     const std::string good = WatchMessage{Kind::Watch, 7, "/user/a"}.encode();
     EXPECT_EQ(good, std::string("\0\7\0\0\0\0\0\0\0/user/a", 16));
-    EXPECT_EQ(WatchMessage::decode(payload_of(good)).value().path, "/user/a");
+    EXPECT_EQ(WatchMessage::decode(payload_of(good)).value().text, "/user/a");
     for (const std::string& bad : {good.substr(0, 8), '\6' + good, good + std::string(1024, 'x')})
         EXPECT_FALSE(WatchMessage::decode(payload_of(bad)));
 }

@@ -17,6 +17,10 @@ ask_allocation_tests = executable('muster-ask-allocation-tests',
   cpp_args: test_args, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
+# What an actor system with its own mailboxes needs of a node.
+sink_tests = executable('muster-sink-tests', files('sink_test.cpp'),
+  cpp_args: test_args, dependencies: [muster_node, muster_sim, gtest, threads])
+test('sink', sink_tests, protocol: 'gtest', suite: 'node', timeout: 120)
 # Tests of the ownership lease: its values, and whole nodes in the simulated world.
 ownership_tests = executable('muster-ownership-tests', files('ownership/lease_test.cpp', 'ownership/values_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, threads])

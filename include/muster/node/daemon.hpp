@@ -18,6 +18,7 @@
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <muster/cluster/state/questions.hpp>
+#include <muster/node/actor_life.hpp> // IWYU pragma: export
 #include <muster/node/completion.hpp>
 #include <muster/node/coordinated_shutdown.hpp>
 #include <muster/node/dispatcher.hpp>
@@ -217,8 +218,8 @@ enum class NodeFate : std::uint8_t {
 
 /// Why the watch of an actor is over.
 enum class ActorFate : std::uint8_t {
-    Ended,       ///< its handler has ended
-    NoHandler,   ///< no handler served its path when the watch arrived
+    Ended,       ///< its handler or its ActorLife has ended
+    NoHandler,   ///< no handler and no actor of the sink served its path when the watch arrived
     NodeRemoved, ///< its node is not a member (any more)
     Refused,     ///< the actor may live, but a node has too many watches, or its release has none
 };
@@ -333,6 +334,13 @@ public:
     /// call when this node stops. Called on a worker, it calls back there, after that worker's handlers have
     /// got those tells.
     Registration watch(const ActorAddress& actor, std::function<void(ActorFate)> callback);
+    /// The same with the exit reason that a sink gave to ActorLife::end, which is valid during the call. It
+    /// is empty for a handler, and for any fate but Ended.
+    template <std::invocable<ActorFate, std::string_view> Callback>
+        requires(!std::invocable<Callback&, ActorFate>)
+    Registration watch(const ActorAddress& actor, Callback callback) {
+        return start_watch(actor, std::move(callback));
+    }
 
     /// Calls back once, on the Runtime's thread, after this time, unless the Registration or the node ends
     /// before. In a simulated world that is the world's time. Called on a worker, it calls back there.
@@ -496,6 +504,8 @@ private:
     };
     static void start_ask(const std::shared_ptr<Daemon>& daemon, const ActorAddress& to, const Tell& question,
                           std::chrono::milliseconds timeout, Asker asker);
+    Registration start_watch(const ActorAddress& actor,
+                             std::function<void(ActorFate, std::string_view)> callback);
     boost::asio::any_io_executor executor() const;
     detail::StartReply start_reply(const ActorAddress& to) const;
     static void start_leave(const std::shared_ptr<Daemon>& daemon, Done done);

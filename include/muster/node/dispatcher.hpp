@@ -250,6 +250,7 @@ public:
     void deliver(std::string_view target_path, std::string_view manifest, const Slice& payload,
                  std::optional<std::string_view> sender_path) override;
     void deliver_batch(std::span<const ReceivedTell> tells) override;
+    std::shared_ptr<ActorLife> life_of(std::string_view path) override;
 
     /// Internal: the node that it belongs to from now on, or null. False when it belongs to another one.
     bool bind(Delivery::Port* port) noexcept;

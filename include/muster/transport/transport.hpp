@@ -26,6 +26,8 @@
 
 namespace muster {
 
+class ActorLife; // node/actor_life.hpp
+
 /// Sends membership messages: best effort, never blocks, never throws. Used on the Runtime's thread.
 class GossipTransport {
 public:
@@ -63,12 +65,19 @@ public:
     /// function. An exception other than TellsFailed counts as the failure of all of them. The default calls
     /// deliver() for each tell, also after one has thrown.
     virtual void deliver_batch(std::span<const ReceivedTell> tells);
+    /// A member begins to watch `path`, which no handler serves. Returns the life of the sink's actor there,
+    /// the same object for each watch. With null, or after an exception, the watcher gets
+    /// ActorFate::NoHandler.
+    virtual std::shared_ptr<ActorLife> life_of(std::string_view path) {
+        static_cast<void>(path);
+        return nullptr;
+    }
 };
 
 /// What became of a tell.
 enum class TellResult : std::uint8_t {
     Queued,      ///< accepted: is delivered once and in order, or counted if the session ends first
-    Full,        ///< the association's byte limit is reached: back off, or use async_tell
+    Full,        ///< the association's byte limit is reached: see async_tell and TellRoute::when_room
     NoRoute,     ///< shut down, quarantined, or an address that cannot be this transport's peer
     TooLarge,    ///< above tell_bytes_max, or what the peer takes
     Unreachable, ///< of tell_when_room: there was no room, and nobody has answered at that address for
@@ -121,6 +130,9 @@ public:
 class TellRoute {
 public:
     class Target; ///< implemented by each transport
+    /// Of the callbacks of when_room() that wait for one lane.
+    static constexpr std::size_t room_waiters_max = 4096;
+
     TellRoute() noexcept = default;
     explicit TellRoute(std::shared_ptr<Target> target) noexcept : target_(std::move(target)) {}
     /// Encodes on the calling thread.
@@ -131,6 +143,15 @@ public:
     /// Sends one tell to each of `targets`, which are paths on that node; ignores tell.target_path. The
     /// payload travels once for up to 256 targets, if the peer supports that. Stops as tell_batch() does.
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) const;
+    /// After Full: calls back once, when it is worth sending `refused` again. That is when a quarter of its
+    /// queue is free and it fits, or when the answer would be NoRoute; soon, if that is so already. The tell
+    /// is neither kept nor sent, and no room is reserved, so the next answer may be Full again.
+    ///
+    /// The callback runs on the Runtime's thread, never inside this call, and must not throw. Called on a
+    /// worker, it calls back there. It never runs if that loop is destroyed first, nor after an error.
+    /// Errors: limit_reached (room_waiters_max), closed (this node has stopped, or the route is empty),
+    /// invalid_argument (no callback), not_supported (an application's transport without this function).
+    result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) const;
     /// A new Teller, never null. Each thread needs its own.
     std::unique_ptr<Teller> teller() const;
     explicit operator bool() const noexcept { return target_ != nullptr; }
@@ -144,6 +165,8 @@ public:
     virtual TellResult tell(const Tell& tell) = 0;
     virtual TellBatchResult tell_batch(std::span<const Tell> tells);
     virtual TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
+    /// The default answers Errc::not_supported.
+    virtual result<void> when_room(const Tell& refused, UniqueFunction<void()> callback);
     /// Null if a Teller would be no faster than tell().
     virtual std::unique_ptr<Teller> teller() { return nullptr; }
 };

@@ -45,6 +45,11 @@ struct Tell {
     /// Sends the tell on the priority lane, which is meant for system messages. That lane has its own queue
     /// (TcpTransportOptions::priority_bytes_max), credit and order, so its tells overtake ordinary ones.
     bool priority = false;
+    /// Sends the tell on the reply lane, which the replies to asks take without this flag. It is for an actor
+    /// system's own responses. The receiver cannot pause that lane, so a response reaches an actor that waits
+    /// for it with a full mailbox. Set it only where the recipient has asked for the tell, because nothing
+    /// else limits their number. `priority` takes precedence.
+    bool reply = false;
     detail::AskNumber ask{}; ///< set by muster
 };
 
@@ -72,10 +77,13 @@ public:
     /// Pauses the lane after the current batch, until every copy of the result is destroyed. That may happen
     /// on any thread, also after the transport is gone. Other lanes, other peers and membership continue.
     /// A peer without sessions only stops getting credit, so up to tell_window_bytes still arrive from it.
+    /// Returns null and pauses nothing if is_reply_lane().
     [[nodiscard]] virtual std::shared_ptr<void> hold() = 0;
     /// False for a peer without sessions: all its tells share one lane, so hold() also delays its replies.
     /// Any thread.
     virtual bool has_session() const noexcept { return true; }
+    /// Whether the lane is that of Tell::reply. Any thread.
+    virtual bool is_reply_lane() const noexcept { return false; }
 };
 
 /// One tell that arrived. Everything in it is valid during the call that shows it.

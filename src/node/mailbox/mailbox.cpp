@@ -146,7 +146,8 @@ std::optional<Drop> Mailbox::refusal(const ReceivedTell& tell) const noexcept {
     const Load waiting = load();
     if (!is_full(waiting)) return std::nullopt;
     if (rejects_) return Drop::Full;
-    const bool pauses_at_once = tell.gate != nullptr && *tell.gate && (*tell.gate)->has_session();
+    const DeliveryGate* const gate = tell.gate ? tell.gate->get() : nullptr;
+    const bool pauses_at_once = gate != nullptr && gate->has_session() && !gate->is_reply_lane();
     if (pauses_at_once && held_.size() <= mailbox_lanes_max) return std::nullopt;
     const bool has_reserve = bytes_of(waiting) < bytes_max_ + reserve_bytes_max_ &&
                              tells_of(waiting) < 3 * countable_tells_max / 2;
@@ -157,7 +158,7 @@ std::optional<Drop> Mailbox::refusal(const ReceivedTell& tell) const noexcept {
 
 /// True if the lane was not held before.
 bool Mailbox::hold_lane(const Origin& origin, Load load) {
-    if (rejects_ || !origin.gate || !is_full(load)) return false;
+    if (rejects_ || !origin.gate || !is_full(load) || origin.gate->is_reply_lane()) return false;
     if (relief_ && relief_->progress == progress() && bytes_of(load) < relief_->pause_bytes) return false;
     const auto is_same = [&](const HeldLane& lane) { return lane.origin->gate == origin.gate; };
     if (std::any_of(held_.rbegin(), held_.rend(), is_same)) return false;

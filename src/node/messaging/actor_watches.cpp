@@ -11,12 +11,15 @@ constexpr std::size_t watch_head_bytes = 1 + sizeof(std::uint64_t);
 /// Per peer and flush(), so that a mass of watches does not hold the loop.
 constexpr int watch_messages_per_flush = 1024;
 
+// 0.3.0 accepts as many bytes behind the head of any message, and reads them only in a Watch.
+static_assert(ActorLife::reason_bytes_max <= ActorAddress::path_bytes_max);
+
 } // namespace
 
 std::string WatchMessage::encode() const {
     std::string bytes(watch_head_bytes, static_cast<char>(kind));
     wire::put_question(std::as_writable_bytes(std::span{bytes}).data() + 1, id);
-    return bytes + path;
+    return bytes + text;
 }
 
 std::optional<WatchMessage> WatchMessage::decode(std::span<const std::byte> bytes) {
@@ -24,8 +27,8 @@ std::optional<WatchMessage> WatchMessage::decode(std::span<const std::byte> byte
         return std::nullopt;
     const auto kind = static_cast<Kind>(bytes.front());
     if (kind > Kind::Ended) return std::nullopt;
-    const Slice path{bytes.subspan(watch_head_bytes)};
-    return WatchMessage{kind, wire::get_question(bytes.data() + 1), std::string{path.text()}};
+    const Slice text{bytes.subspan(watch_head_bytes)};
+    return WatchMessage{kind, wire::get_question(bytes.data() + 1), std::string{text.text()}};
 }
 
 /// What a full queue drops is repeated later, except an Unwatch, which the peer's Ended prompts again.
@@ -51,7 +54,7 @@ void ActorWatches::add(const std::shared_ptr<ActorWatch>& watch, const UniqueAdd
     peer.unconfirmed.insert(watch->id);
     ++watching_;
     ++unanswered_;
-    queue(node, {Kind::Watch, watch->id, std::string{watch->actor.path()}});
+    queue(node, {Kind::Watch, watch->id, std::string{watch->actor.plain_path()}});
 }
 
 std::shared_ptr<ActorWatch> ActorWatches::take_watch(Peer& peer, std::uint64_t id) {
@@ -68,8 +71,11 @@ void ActorWatches::cancel(const ActorWatch& watch) {
         queue(watch.node, {Kind::Unwatch, watch.id});
 }
 
-void ActorWatches::finish(Peer& peer, std::uint64_t id, ActorFate fate) {
-    if (auto watch = take_watch(peer, id)) notices_.emplace_back(std::move(watch), fate);
+void ActorWatches::finish(Peer& peer, std::uint64_t id, ActorFate fate, std::string_view reason) {
+    auto watch = take_watch(peer, id);
+    if (!watch) return;
+    if (fate == ActorFate::Ended) watch->reason = reason;
+    notices_.emplace_back(std::move(watch), fate);
 }
 
 void ActorWatches::finish_all(Peer& peer, ActorFate fate) {
@@ -86,18 +92,19 @@ bool ActorWatches::on_unsupported(const UniqueAddress& node) {
 
 // --- being watched
 
-WatchMessage::Kind ActorWatches::accept(const UniqueAddress& from, const WatchMessage& watch,
-                                        const HandlerOf& handler_of) {
+WatchMessage ActorWatches::accept(const UniqueAddress& from, const WatchMessage& watch,
+                                  const HandlerOf& handler_of) {
     Peer& peer = peers_[from];
-    if (peer.ended.contains(watch.id)) return Kind::Ended;
-    if (peer.handlers.contains(watch.id)) return Kind::Watching;
-    if (watched_ >= max_) return Kind::Full;
-    const std::optional<std::uint64_t> handler = handler_of(watch.path);
-    if (!handler) return Kind::NoHandler;
+    if (const auto ended = peer.ended.find(watch.id); ended != peer.ended.end())
+        return {Kind::Ended, watch.id, ended->second};
+    if (peer.handlers.contains(watch.id)) return {Kind::Watching, watch.id};
+    if (watched_ >= max_) return {Kind::Full, watch.id};
+    const std::optional<std::uint64_t> handler = handler_of(watch.text);
+    if (!handler) return {Kind::NoHandler, watch.id};
     peer.handlers.emplace(watch.id, *handler);
     by_handler_.emplace(*handler, from, watch.id);
     ++watched_;
-    return Kind::Watching;
+    return {Kind::Watching, watch.id};
 }
 
 void ActorWatches::release(const UniqueAddress& from, Peer& peer, std::uint64_t id) {
@@ -108,14 +115,14 @@ void ActorWatches::release(const UniqueAddress& from, Peer& peer, std::uint64_t 
     --watched_;
 }
 
-void ActorWatches::on_handler_ended(std::uint64_t handler) {
+void ActorWatches::on_handler_ended(std::uint64_t handler, const std::string& reason) {
     // The unknown node sorts before all members.
     auto at = by_handler_.lower_bound({handler, UniqueAddress{}, 0});
     for (; at != by_handler_.end() && std::get<0>(*at) == handler; at = by_handler_.erase(at)) {
         const auto& [ignored, node, id] = *at;
-        peers_.at(node).ended.insert(id);
+        peers_.at(node).ended.emplace(id, reason);
         ++unanswered_;
-        queue(node, {Kind::Ended, id});
+        queue(node, {Kind::Ended, id, reason});
     }
 }
 
@@ -127,14 +134,14 @@ void ActorWatches::receive(const UniqueAddress& from, const WatchMessage& messag
     peer.has_answered = true;
     ActorFate fate = ActorFate::Ended;
     switch (message.kind) {
-    case Kind::Watch: return queue(from, {accept(from, message, handler_of), message.id});
+    case Kind::Watch: return queue(from, accept(from, message, handler_of));
     case Kind::Unwatch: return release(from, peer, message.id);
     case Kind::Watching: unanswered_ -= peer.unconfirmed.erase(message.id); return;
     case Kind::NoHandler: fate = ActorFate::NoHandler; break;
     case Kind::Full: fate = ActorFate::Refused; break;
     case Kind::Ended: break;
     }
-    finish(peer, message.id, fate);
+    finish(peer, message.id, fate, message.text);
     // Also after a refusal: the peer may have accepted a repeated Watch since.
     queue(from, {Kind::Unwatch, message.id});
 }
@@ -156,8 +163,8 @@ void ActorWatches::repeat(const std::function<bool(const UniqueAddress&)>& is_re
         if (!peer.has_answered && ++peer.silent_rounds > silent_rounds_max)
             finish_all(peer, ActorFate::Refused);
         for (const std::uint64_t id : peer.unconfirmed)
-            queue(node, {Kind::Watch, id, std::string{peer.watches.at(id)->actor.path()}});
-        for (const std::uint64_t id : peer.ended) queue(node, {Kind::Ended, id});
+            queue(node, {Kind::Watch, id, std::string{peer.watches.at(id)->actor.plain_path()}});
+        for (const auto& [id, reason] : peer.ended) queue(node, {Kind::Ended, id, reason});
     }
 }
 

@@ -33,7 +33,7 @@ struct WatchMessage {
     };
     Kind kind{};
     std::uint64_t id = 0; ///< chosen by the watcher
-    std::string path{};   ///< of Watch
+    std::string text{};   ///< the path of Watch, or the exit reason of Ended
 
     std::string encode() const;
     static std::optional<WatchMessage> decode(std::span<const std::byte> bytes);
@@ -41,15 +41,18 @@ struct WatchMessage {
 
 /// One watch. Its owner may end it on any thread; everything else belongs to the Runtime's thread.
 struct ActorWatch final : Registration::Entry, std::enable_shared_from_this<ActorWatch> {
+    using Callback = std::function<void(ActorFate, std::string_view reason)>;
+
     void end() noexcept override {
         if (!is_over.exchange(true) && cancel) cancel(shared_from_this());
     }
     ActorAddress actor;
-    std::function<void(ActorFate)> callback;
+    Callback callback;
     std::function<void(std::shared_ptr<ActorWatch>)> cancel; ///< leads to ActorWatches::cancel()
     std::atomic<bool> is_over{false};
     UniqueAddress node; ///< the watched incarnation
     std::uint64_t id = 0;
+    std::string reason; ///< set with its notice
 };
 
 /// All peers are members, and are forgotten by on_removed().
@@ -72,7 +75,7 @@ public:
     void receive(const UniqueAddress& from, const WatchMessage& message, const HandlerOf& handler_of);
     /// The peer has no handler at watch_path. False if no Watch waits for its answer.
     bool on_unsupported(const UniqueAddress& node);
-    void on_handler_ended(std::uint64_t handler);
+    void on_handler_ended(std::uint64_t handler, const std::string& reason);
     /// No further tell of this incarnation will be delivered.
     void on_removed(const UniqueAddress& node);
     /// Queues the unanswered messages again, since a session that ends loses its tells.
@@ -100,14 +103,14 @@ private:
         unsigned silent_rounds = 0;
         // The peer watches this node:
         std::map<std::uint64_t, std::uint64_t> handlers; ///< by the watch's id
-        std::set<std::uint64_t> ended;                   ///< not acknowledged yet
+        std::map<std::uint64_t, std::string> ended;      ///< not acknowledged yet, with the exit reason
     };
 
     void queue(const UniqueAddress& to, WatchMessage message);
     std::shared_ptr<ActorWatch> take_watch(Peer& peer, std::uint64_t id);
-    void finish(Peer& peer, std::uint64_t id, ActorFate fate);
+    void finish(Peer& peer, std::uint64_t id, ActorFate fate, std::string_view reason = {});
     void finish_all(Peer& peer, ActorFate fate);
-    Kind accept(const UniqueAddress& from, const WatchMessage& watch, const HandlerOf& handler_of);
+    WatchMessage accept(const UniqueAddress& from, const WatchMessage& watch, const HandlerOf& handler_of);
     void release(const UniqueAddress& from, Peer& peer, std::uint64_t id);
 
     std::size_t max_;

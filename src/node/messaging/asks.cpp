@@ -28,6 +28,7 @@ result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
     const std::string cause{text.substr(1, 200)};
     switch (static_cast<AskFailure>(text.front())) {
     case AskFailure::NoRecipient:
+        if (const auto uid = to.uid(); uid && tell.from && *uid != tell.from->uid()) return peer_ended(to);
         return Error{Errc::not_found, to.to_string(), "no handler is registered at this path", {}};
     case AskFailure::TooLarge: return Error{Errc::too_large, to.to_string(), cause, {}};
     case AskFailure::LimitReached: return Error{Errc::limit_reached, to.to_string(), cause, {}};

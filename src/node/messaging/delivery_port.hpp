@@ -2,6 +2,7 @@
 #pragma once
 /// What a Dispatcher uses of the node that it belongs to. Mailboxes keep it beyond the end of the node.
 #include "asks.hpp"
+#include "base/incarnation_path.hpp"
 #include "loop_messaging.hpp"
 #include "node_access.hpp"
 #include "published_state.hpp"
@@ -29,8 +30,6 @@ struct MailboxCounters {
     Counter* stopped;
 };
 
-struct HandlerLife;
-
 /// What a node uses of its Dispatcher.
 class NodeHandlers {
 public:
@@ -45,8 +44,8 @@ public:
     virtual void dispatch(std::span<const ReceivedTell> tells) = 0;
     /// The mailbox on one of the node's loops that serves the path, if there is one.
     virtual Recipient recipient_of(std::string_view path) = 0;
-    /// Null if no handler serves the path.
-    virtual std::shared_ptr<HandlerLife> life_of(std::string_view path) = 0;
+    /// Null if neither a handler nor an actor of the sink serves the path. Passes on what the sink throws.
+    virtual std::shared_ptr<ActorLife> life_of(std::string_view path) = 0;
     /// Calls the dead-letter hook, and passes on what it throws.
     virtual void show_dead_letter(const Delivery& lost) = 0;
 };
@@ -56,6 +55,7 @@ public:
     Port(NodeAccess access, std::shared_ptr<Replies> sender, Loops all_loops, Metrics& metrics)
         : node(std::move(access)), replies(std::move(sender)), loops(std::move(all_loops)),
           mailboxes(metrics), unhandled(metrics.counter("node.tells.dropped.no_sink")),
+          for_other_incarnation(metrics.counter("node.tells.dropped.other_incarnation")),
           forwards(metrics.counter("node.forwards")),
           forwards_failed(metrics.counter("node.forwards.dropped.failed")),
           forwards_looped(metrics.counter("node.forwards.dropped.hop_limit")),
@@ -63,9 +63,17 @@ public:
           ask_front(self + std::string{wire::ask_path_front}) {}
 
     /// `target` without this node's address.
-    std::string_view own_path(std::string_view target) const noexcept {
+    std::string_view without_address(std::string_view target) const noexcept {
         if (!target.starts_with('/') && target.starts_with(self)) target.remove_prefix(self.size());
         return target;
+    }
+    /// `target` without this node's address and uid. The path of another incarnation's actor keeps its uid.
+    std::string_view own_path(std::string_view target) const noexcept {
+        target = without_address(target);
+        if (!target.starts_with(incarnation_path_front)) [[likely]]
+            return target;
+        const auto named = parse_incarnation_path(target);
+        return named && named->uid.value == uid.load(std::memory_order_relaxed) ? named->path : target;
     }
     bool is_member(const UniqueAddress& peer) const {
         const auto state = membership();
@@ -96,12 +104,14 @@ public:
     const std::shared_ptr<Replies> replies;
     const Loops loops;
     PublishedState published;
+    std::atomic<std::int64_t> uid{0};                  ///< of this node in that state
     std::atomic<std::size_t> tell_bytes_max{SIZE_MAX}; ///< of the transport, if it is known
     std::atomic<std::uint64_t> handlers_added{0};
     std::atomic<std::size_t> placed{0}; ///< mailboxes on any_worker
     // The counters are valid while the Dispatcher delivers, and inside node.pass().
     const MailboxCounters mailboxes;
     Counter& unhandled;
+    Counter& for_other_incarnation;
     Counter& forwards;
     Counter& forwards_failed;
     Counter& forwards_looped;

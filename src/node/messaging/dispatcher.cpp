@@ -136,7 +136,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         return Registration{std::move(entry)};
     }
 
-    std::shared_ptr<HandlerLife> remove(std::uint32_t number, bool has_mailbox) noexcept {
+    std::shared_ptr<ActorLife> remove(std::uint32_t number, bool has_mailbox) noexcept {
         if (has_mailbox) {
             const std::scoped_lock lock{placed_mutex};
             placed.erase(number);
@@ -172,8 +172,11 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         deliver(tells);
     }
 
-    std::shared_ptr<HandlerLife> life_of(std::string_view path) override {
-        return is_reserved(path) ? nullptr : table.life_of(path);
+    std::shared_ptr<ActorLife> life_of(std::string_view target) override {
+        const std::string_view path = own_path(target);
+        if (is_reserved(path)) return nullptr;
+        if (auto life = table.life_of(path)) return life;
+        return rest && ActorAddress::check_path(path) ? rest->life_of(path) : nullptr;
     }
     void show_dead_letter(const Delivery& lost) override {
         std::unique_lock lock{hook_mutex};
@@ -182,7 +185,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         if (hook) (*hook)(lost);
     }
 
-    /// The paths of answers, forwards, watches and services.
+    /// The paths of answers, forwards, watches, services and incarnations.
     static bool is_reserved(std::string_view path) noexcept { return path.starts_with(wire::ask_path_front); }
     static bool may_have_handler(std::string_view path) noexcept {
         return !is_reserved(path) || is_service_path(path);
@@ -195,7 +198,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         for (const ReceivedTell& tell : tells) {
             if (tell.target_path.data() == before) continue;
             before = tell.target_path.data();
-            if (is_reserved(own_path(tell.target_path))) return true;
+            if (is_reserved(port ? port->without_address(tell.target_path) : tell.target_path)) return true;
         }
         return false;
     }
@@ -248,7 +251,24 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         look_up({&tell, 1}, {&found, 1});
     }
 
+    bool names_incarnation(const ReceivedTell& tell) const noexcept {
+        return port != nullptr && port->without_address(tell.target_path).starts_with(incarnation_path_front);
+    }
+    /// The sink gets the paths of this incarnation without its uid.
     void hand_on(std::span<const ReceivedTell> tells, Failures& failures) const {
+        if (std::ranges::none_of(tells, [this](const ReceivedTell& tell) { return names_incarnation(tell); }))
+            return give_to_rest(tells, failures);
+        std::array<ReceivedTell, HandlerTable::queries_max> plain;
+        for (std::size_t first = 0; first < tells.size(); first += plain.size()) {
+            const std::size_t count = std::min(tells.size() - first, plain.size());
+            for (std::size_t i = 0; i < count; ++i) {
+                plain[i] = tells[first + i];
+                if (names_incarnation(plain[i])) plain[i].target_path = own_path(plain[i].target_path);
+            }
+            give_to_rest(std::span{plain}.first(count), failures);
+        }
+    }
+    void give_to_rest(std::span<const ReceivedTell> tells, Failures& failures) const {
         if (tells.empty()) return;
         try {
             rest->deliver_batch(tells);
@@ -269,7 +289,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     bool is_for_node(std::string_view path) const noexcept {
         return port != nullptr && is_reserved(path) &&
                (path == watch_path || path.starts_with(via_path_front) || wire::ask_number(path) ||
-                is_service_path(path));
+                is_service_path(path) || path.starts_with(incarnation_path_front));
     }
     /// False if the node refuses the tell.
     bool give_to_node(std::string_view path, const ReceivedTell& tell) const {
@@ -285,7 +305,8 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         if (path == version_path && delivery.is_question())
             return static_cast<void>(delivery.reply(text(version())));
         const bool is_probe = is_service_path(path);
-        if (port && !is_probe) port->unhandled.add();
+        const bool is_stale = path.starts_with(incarnation_path_front);
+        if (port && !is_probe) (is_stale ? port->for_other_incarnation : port->unhandled).add();
         // The watch of a node that is not yet known as a member is repeated, so it must not fail.
         if (delivery.is_question() && path != watch_path) {
             constexpr char nobody = static_cast<char>(AskFailure::NoRecipient);
@@ -413,6 +434,8 @@ void Dispatcher::deliver_batch(std::span<const ReceivedTell> tells) {
     const std::shared_ptr<Impl> impl = impl_; // a handler may destroy this object
     impl->dispatch(tells);
 }
+
+std::shared_ptr<ActorLife> Dispatcher::life_of(std::string_view path) { return impl_->life_of(path); }
 
 bool Dispatcher::bind(Delivery::Port* port) noexcept {
     if (port && impl_->port) return false;

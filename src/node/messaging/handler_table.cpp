@@ -88,8 +88,8 @@ result<std::uint32_t> HandlerTable::add(std::string_view path, Match match, Disp
     return number;
 }
 
-std::shared_ptr<HandlerLife> HandlerTable::remove(std::uint32_t number) noexcept {
-    std::shared_ptr<HandlerLife> life;
+std::shared_ptr<ActorLife> HandlerTable::remove(std::uint32_t number) noexcept {
+    std::shared_ptr<ActorLife> life;
     {
         const std::scoped_lock lock{mutex_};
         Slot& slot = at(number);
@@ -112,7 +112,7 @@ std::shared_ptr<HandlerLife> HandlerTable::remove(std::uint32_t number) noexcept
 void HandlerTable::collect() noexcept {
     for (;;) {
         // Destroyed without the lock, the handler first: its captures may tell, or end other handlers.
-        std::shared_ptr<HandlerLife> life;
+        std::shared_ptr<ActorLife> life;
         Dispatcher::Handler handler;
         const std::scoped_lock lock{mutex_};
         if (ended_.empty() || readings_ != 0) return;
@@ -126,12 +126,12 @@ void HandlerTable::collect() noexcept {
     }
 }
 
-std::shared_ptr<HandlerLife> HandlerTable::life_of(std::string_view path) {
+std::shared_ptr<ActorLife> HandlerTable::life_of(std::string_view path) {
     const std::scoped_lock lock{mutex_};
     const std::uint32_t number = serving(path, handler_key(path, Match::Exact));
     if (number == PathIndex::none) return nullptr;
-    std::shared_ptr<HandlerLife>& life = lives_[number];
-    if (!life) life = std::make_shared<HandlerLife>();
+    std::shared_ptr<ActorLife>& life = lives_[number];
+    if (!life) life = std::make_shared<ActorLife>();
     return life;
 }
 

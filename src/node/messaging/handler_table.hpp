@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <muster/node/actor_life.hpp>
 #include <muster/node/dispatcher.hpp>
 #include <mutex>
 #include <span>
@@ -18,18 +19,6 @@
 #include <vector>
 
 namespace muster {
-
-/// Destroyed once a watched handler has ended and its last call has returned, on whichever thread that is.
-struct HandlerLife {
-    HandlerLife() = default;
-    HandlerLife(const HandlerLife&) = delete;
-    HandlerLife& operator=(const HandlerLife&) = delete;
-    ~HandlerLife() {
-        if (on_end) on_end();
-    }
-    std::uint64_t id = 0;
-    std::function<void()> on_end;
-};
 
 /// Thread-safe. Slots never move, and each has a stamp: its number and a generation. A tag is a copy of the
 /// stamp, so checking it takes one comparison and no lock. Slots may be used only during a Reading; a handler
@@ -102,9 +91,10 @@ public:
     /// Returns the slot's number. `path` has at most ActorAddress::path_bytes_max bytes.
     result<std::uint32_t> add(std::string_view path, Match match, Dispatcher::Handler&& handler);
     /// Once per add(). Returns the handler's life if it is watched.
-    std::shared_ptr<HandlerLife> remove(std::uint32_t number) noexcept;
-    /// Of the handler that serves `path`; null if there is none.
-    std::shared_ptr<HandlerLife> life_of(std::string_view path);
+    std::shared_ptr<ActorLife> remove(std::uint32_t number) noexcept;
+    /// Of the handler that serves `path`; null if there is none. It is destroyed once the handler has ended
+    /// and its last call has returned, on whichever thread that is.
+    std::shared_ptr<ActorLife> life_of(std::string_view path);
     std::size_t size() const noexcept { return size_.load(std::memory_order_acquire); }
     /// While this count stays the same, a path without a handler still has none.
     std::uint64_t additions() const noexcept { return additions_.load(std::memory_order_acquire); }
@@ -161,7 +151,7 @@ private:
     // Both have room for all slots, so that remove() allocates nothing.
     std::vector<std::uint32_t> free_;
     std::vector<std::uint32_t> ended_; ///< not destroyed yet
-    std::map<std::uint32_t, std::shared_ptr<HandlerLife>> lives_;
+    std::map<std::uint32_t, std::shared_ptr<ActorLife>> lives_;
 };
 
 } // namespace muster

@@ -65,7 +65,7 @@ LocalTells::LocalTells(std::shared_ptr<Delivery::Port> port)
       dispatched_(std::make_shared<std::atomic<std::uint64_t>>(0)), outboxes_(port_->loops.size()) {}
 
 bool LocalTells::is_ordinary(const Tell& tell) const noexcept {
-    return !tell.priority && !awaits_answer(port_->own_path(tell.target_path));
+    return !tell.priority && !tell.reply && !awaits_answer(port_->own_path(tell.target_path));
 }
 
 std::optional<TellResult> LocalTells::tell(const Tell& tell) {

@@ -173,7 +173,7 @@ void Messaging::end_asks_to(const UniqueAddress& node, bool has_successor) const
 
 // --- watches and timers
 
-Registration Messaging::watch(const ActorAddress& actor, std::function<void(ActorFate)> callback) const {
+Registration Messaging::watch(const ActorAddress& actor, ActorWatch::Callback callback) const {
     return watches_->watch_actor(actor, guarded(port_->node.gate, std::move(callback)), current_loop());
 }
 

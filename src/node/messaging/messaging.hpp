@@ -36,7 +36,7 @@ public:
     TellRoute route(const Address& to) const;
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asks::Asker asker,
              Send send) const;
-    Registration watch(const ActorAddress& actor, std::function<void(ActorFate)> callback) const;
+    Registration watch(const ActorAddress& actor, ActorWatch::Callback callback) const;
     /// On `loop`.
     Registration call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
                             std::function<void()> callback) const;
@@ -52,7 +52,10 @@ public:
 
     // --- the Runtime's thread
     void start() { monitor_->start(); }
-    void set_state(std::shared_ptr<const MembershipState> state) { port_->published.set(std::move(state)); }
+    void set_state(std::shared_ptr<const MembershipState> state) {
+        port_->uid.store(state->self.uid().value, std::memory_order_relaxed);
+        port_->published.set(std::move(state));
+    }
     WatchService& watches() const noexcept { return *watches_; }
     /// As Asks::end_of.
     void end_asks_to(const UniqueAddress& node, bool has_successor) const;

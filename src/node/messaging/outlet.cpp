@@ -10,12 +10,17 @@ namespace {
 constexpr std::size_t outlet_peers_max = 4096;
 /// Further ones answer Full.
 constexpr std::size_t waiting_local_tells_max = 65'536;
-constexpr std::chrono::microseconds local_retry_interval{200};
 
 } // namespace
 
 Outlet::Outlet(net::Runtime& worker, std::shared_ptr<Delivery::Port> port, std::size_t loop)
     : worker_(worker), port_(std::move(port)), loop_(*port_->loops[loop]), local_(port_) {}
+
+void Outlet::post_after(Duration pause, UniqueFunction<void()> action) const {
+    loop_.post([&worker = worker_, pause, action = std::move(action)]() mutable {
+        worker.schedule(worker.monotonic_now() + pause, std::move(action));
+    });
+}
 
 Outlet::Peer& Outlet::peer_at(const Address& address) {
     if (const auto found = peers_.find(address); found != peers_.end()) return found->second;

@@ -14,11 +14,16 @@ namespace muster {
 /// The worker's thread.
 class Outlet : public std::enable_shared_from_this<Outlet> {
 public:
+    /// Until a tell that found a mailbox of this node full is tried again.
+    static constexpr std::chrono::microseconds local_retry_interval{200};
+
     Outlet(net::Runtime& worker, std::shared_ptr<Delivery::Port> port, std::size_t loop);
 
     /// Any thread.
     bool belongs_to(const net::Runtime* worker) const noexcept { return &worker_ == worker; }
     LoopMessaging& loop() const noexcept { return loop_; }
+    /// Runs `action` on the worker, also after the node has stopped. Any thread.
+    void post_after(Duration pause, UniqueFunction<void()> action) const;
 
     TellResult tell(const Address& to, const Tell& tell);
     /// `tell.target_path` is `to.path()`.

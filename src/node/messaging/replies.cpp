@@ -63,7 +63,7 @@ Replies::Replies(NodeAccess node, Metrics& metrics, Duration timeout, std::size_
 
 Replies::Lane Replies::lane_of(const Tell& reply) noexcept {
     if (reply.priority) return Lane::Priority;
-    return awaits_answer(reply.target_path) ? Lane::Reply : Lane::Ordinary;
+    return reply.reply || awaits_answer(reply.target_path) ? Lane::Reply : Lane::Ordinary;
 }
 
 Replies::Drop Replies::drop_of(TellResult result) noexcept {

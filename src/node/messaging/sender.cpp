@@ -59,6 +59,17 @@ public:
         }
         return direct_.tell_all(tell, targets);
     }
+    result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override {
+        Outlet* const outlet = sender_->outlet();
+        if (!outlet) return direct_.when_room(refused, std::move(callback));
+        outlet->flush();
+        // A worker puts local tells straight into their mailboxes, which do not report room.
+        const Duration pause = is_local_ ? Duration{Outlet::local_retry_interval} : Duration{};
+        auto on_worker = [own = outlet->shared_from_this(), pause, call = std::move(callback)]() mutable {
+            own->post_after(pause, std::move(call));
+        };
+        return direct_.when_room(refused, std::move(on_worker));
+    }
     std::unique_ptr<Teller> teller() override {
         if (!sender_->outlet()) return direct_.teller();
         return std::make_unique<OutletTeller>(

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "watch_service.hpp"
 
-#include "handler_table.hpp"
+#include "node/common/callbacks.hpp"
+#include "outlet.hpp"
 
 namespace muster {
 
@@ -15,16 +16,16 @@ constexpr std::chrono::milliseconds watch_retry_interval{10};
 class WatchOnWorker final : public Registration::Entry, public std::enable_shared_from_this<WatchOnWorker> {
 public:
     WatchOnWorker(std::weak_ptr<ActorWatch> watch, std::shared_ptr<LoopMessaging> worker,
-                  std::function<void(ActorFate)> callback)
+                  ActorWatch::Callback callback)
         : watch_(std::move(watch)), worker_(std::move(worker)), callback_(std::move(callback)) {}
 
     void end() noexcept override {
         is_over_ = true;
         if (const auto watch = watch_.lock()) watch->end();
     }
-    void notify(ActorFate fate) {
-        const auto call = [self = shared_from_this(), fate] {
-            if (!self->is_over_ && !self->worker_->is_stopped()) self->callback_(fate);
+    void notify(ActorFate fate, std::string_view reason) {
+        const auto call = [self = shared_from_this(), fate, kept = std::string{reason}] {
+            if (!self->is_over_ && !self->worker_->is_stopped()) self->callback_(fate, kept);
         };
         worker_->inbox()->from_loop().add(nullptr,
                                           mail::make_token([worker = worker_, call] { worker->post(call); }));
@@ -33,9 +34,19 @@ public:
 private:
     const std::weak_ptr<ActorWatch> watch_;
     const std::shared_ptr<LoopMessaging> worker_;
-    const std::function<void(ActorFate)> callback_;
+    const ActorWatch::Callback callback_;
     std::atomic<bool> is_over_{false};
 };
+
+/// The incarnation that `actor` names, or else the one at its address, if that is a member.
+std::optional<UniqueAddress> member_hosting(const MembershipState& state, const ActorAddress& actor) {
+    if (const auto uid = actor.uid()) {
+        const UniqueAddress named{actor.node(), *uid};
+        return state.latest().has_member(named) ? std::optional{named} : std::nullopt;
+    }
+    const auto member = member_at(state, actor.node());
+    return member ? std::optional{member->unique_address()} : std::nullopt;
+}
 
 } // namespace
 
@@ -96,7 +107,7 @@ void WatchService::stop() {
 
 // --- watches of actors
 
-Registration WatchService::watch_actor(const ActorAddress& actor, std::function<void(ActorFate)> callback,
+Registration WatchService::watch_actor(const ActorAddress& actor, ActorWatch::Callback callback,
                                        LoopMessaging& loop) {
     auto added = std::make_shared<ActorWatch>();
     added->actor = actor;
@@ -113,7 +124,9 @@ Registration WatchService::watch_actor(const ActorAddress& actor, std::function<
         added->callback = std::move(callback);
     } else {
         auto on_worker = std::make_shared<WatchOnWorker>(added, loop.shared_from_this(), std::move(callback));
-        added->callback = [on_worker](ActorFate fate) { on_worker->notify(fate); };
+        added->callback = [on_worker](ActorFate fate, std::string_view reason) {
+            on_worker->notify(fate, reason);
+        };
         entry = std::move(on_worker);
     }
     post([added](WatchService& service) { service.add(added); });
@@ -122,10 +135,10 @@ Registration WatchService::watch_actor(const ActorAddress& actor, std::function<
 
 void WatchService::add(const std::shared_ptr<ActorWatch>& watch) {
     if (is_stopped_ || watch->is_over) return;
-    if (const auto member = member_at(*port_->published.state(), watch->actor.node()))
-        actor_watches_.add(watch, member->unique_address());
+    if (const auto member = member_hosting(*port_->published.state(), watch->actor))
+        actor_watches_.add(watch, *member);
     else if (!watch->is_over.exchange(true))
-        watch->callback(ActorFate::NodeRemoved);
+        watch->callback(ActorFate::NodeRemoved, {});
     tend_actor_watches();
 }
 
@@ -137,19 +150,46 @@ void WatchService::on_removed(const UniqueAddress& node) {
 
 std::optional<std::uint64_t> WatchService::watched_handler(std::string_view path) {
     const auto handlers = port_->handlers.lock();
-    const auto life = handlers ? handlers->life_of(path) : nullptr;
-    if (!life) return std::nullopt;
-    if (life->on_end) return life->id;
-    life->id = ++watched_handlers_;
-    life->on_end = [weak = weak_from_this(), id = life->id] {
+    std::shared_ptr<ActorLife> life;
+    try {
+        if (handlers) life = handlers->life_of(path);
+    } catch (...) {
+        note_thrown(*port_->node.gate, std::current_exception());
+    }
+    return life ? std::optional{id_of(*life)} : std::nullopt;
+}
+
+/// on_life_ended() follows, also for a life that has ended already.
+std::uint64_t WatchService::id_of(ActorLife& life) {
+    std::unique_lock lock{life.mutex_};
+    if (life.reason_) {
+        lock.unlock(); // the reason never changes again
+        on_life_ended(++watched_handlers_, *life.reason_);
+        return watched_handlers_;
+    }
+    std::erase_if(life.watched_, [](const ActorLife::Watched& one) { return one.service.expired(); });
+    const auto self = weak_from_this();
+    for (const auto& [service, id] : life.watched_)
+        if (!service.owner_before(self) && !self.owner_before(service)) return id;
+    life.watched_.push_back({self, ++watched_handlers_});
+    return watched_handlers_;
+}
+
+void WatchService::on_life_ended(std::uint64_t id, std::string reason) {
+    const mail::Token notice = mail::make_token([weak = weak_from_this(), id, reason = std::move(reason)] {
         const auto self = weak.lock();
         if (!self) return;
-        self->post([id](WatchService& service) {
-            service.actor_watches_.on_handler_ended(id);
+        self->post([id, reason](WatchService& service) {
+            service.actor_watches_.on_handler_ended(id, reason);
             service.tend_actor_watches();
         });
-    };
-    return life->id;
+    });
+    // The notice must follow the tells that a worker has gathered. This call may come from inside its Outlet.
+    port_->node.pass([&](net::Runtime&, const Sender& sender) {
+        if (Outlet* const outlet = sender.outlet())
+            outlet->loop().post(
+                [outlet = outlet->shared_from_this(), notice] { outlet->keep_until_sent(notice); });
+    });
 }
 
 bool WatchService::on_watch_tell(const ReceivedTell& tell) {
@@ -194,7 +234,7 @@ void WatchService::tend_actor_watches() {
     if (auto notices = actor_watches_.take_notices(); !notices.empty())
         runtime_.post([notices = std::move(notices)] { // a callback may do anything
             for (const auto& [watch, fate] : notices)
-                if (!watch->is_over.exchange(true)) watch->callback(fate);
+                if (!watch->is_over.exchange(true)) watch->callback(fate, watch->reason);
         });
 
     if (actor_watches_.has_unsent() && !std::exchange(actor_watch_retries_, true)) {

@@ -15,8 +15,9 @@ public:
         : runtime_(runtime), port_(std::move(port)) {}
 
     /// As ClusterDaemonHandle::watch. The callback runs on `loop`, and must not throw. Any thread.
-    Registration watch_actor(const ActorAddress& actor, std::function<void(ActorFate)> callback,
-                             LoopMessaging& loop);
+    Registration watch_actor(const ActorAddress& actor, ActorWatch::Callback callback, LoopMessaging& loop);
+    /// The actor that this node knows by `id` has ended. Any thread.
+    void on_life_ended(std::uint64_t id, std::string reason);
     /// After stop() it may be called on any thread.
     void watch_node(std::shared_ptr<Watch> watch);
 
@@ -34,6 +35,7 @@ private:
     void post(Action action);
     void add(const std::shared_ptr<ActorWatch>& watch);
     std::optional<std::uint64_t> watched_handler(std::string_view path);
+    std::uint64_t id_of(ActorLife& life);
     bool send_watch_message(const UniqueAddress& to, const WatchMessage& message);
     void tend_actor_watches();
     void tell_watchers(std::vector<Watches::Told> told);
@@ -44,7 +46,7 @@ private:
     Watches watches_;
     net::TimerId watch_timer_ = net::TimerId::None;
     ActorWatches actor_watches_;
-    std::uint64_t watched_handlers_ = 0; ///< the last HandlerLife::id
+    std::uint64_t watched_handlers_ = 0; ///< the last id of an ActorLife
     bool actor_watch_retries_ = false;   ///< its timer is set
     bool actor_watch_repeats_ = false;   ///< its timer is set
 };

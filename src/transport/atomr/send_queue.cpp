@@ -46,6 +46,24 @@ void SendQueue::tell_when_room(const Tell& tell, Done done) {
     complete(std::move(done), result);
 }
 
+result<void> SendQueue::when_room(const Tell& refused, UniqueFunction<void()> callback) {
+    const std::scoped_lock lock{mutex_};
+    if (!context_) return route_has_ended();
+    if (room_waiters_.size() >= TellRoute::room_waiters_max) return too_many_room_waiters();
+    room_waiters_.emplace_back(refused, std::move(callback));
+    report_room();
+    return {};
+}
+
+void SendQueue::report_room() {
+    if (!context_ || room_waiters_.empty()) return;
+    const std::size_t quarter = context_->options.queue_bytes_max / 4;
+    const auto is_ready = [&](const RoomWaiter& waiter) {
+        return is_closed_ || (waiting_.empty() && has_room(std::max(waiter.frame_bytes, quarter)));
+    };
+    for (auto& callback : take_ready(room_waiters_, is_ready)) context_->runtime.post(std::move(callback));
+}
+
 /// Leaves `tell` in the form in which it travels.
 TellResult SendQueue::try_append(Tell& tell) {
     if (is_closed_ || needs_member(tell)) return TellResult::NoRoute;
@@ -120,6 +138,7 @@ void SendQueue::release(const Chunk& chunk) {
             admitted.push_back(std::move(next.done));
             waiting_.pop_front();
         }
+        report_room();
     }
     for (Done& done : admitted) complete(std::move(done), TellResult::Queued);
 }
@@ -137,6 +156,7 @@ std::size_t SendQueue::drop_all(TellResult result) {
         chunks_.clear();
         refused.swap(waiting_);
         waiting_bytes_ = 0;
+        report_room();
     }
     for (Waiting& waiting : refused) complete(std::move(waiting.done), counted(result));
     return tells;
@@ -145,6 +165,7 @@ std::size_t SendQueue::drop_all(TellResult result) {
 void SendQueue::close() {
     const std::scoped_lock lock{mutex_};
     is_closed_ = true;
+    report_room();
 }
 
 bool SendQueue::is_closed() const {
@@ -156,6 +177,8 @@ void SendQueue::detach() {
     wakeup_->close();
     const std::scoped_lock lock{mutex_};
     context_->counters.queued_bytes.add(-static_cast<std::int64_t>(std::exchange(bytes_, 0)));
+    is_closed_ = true;
+    report_room();
     context_ = nullptr;
 }
 

@@ -3,6 +3,7 @@
 /// The encoded tells for one atomr-cluster peer.
 #include "context.hpp"
 #include "path_rules.hpp"
+#include "transport/sending/room_waiters.hpp"
 #include "wakeup.hpp"
 #include <deque>
 #include <mutex>
@@ -24,6 +25,7 @@ public:
     SendQueue(Context& context, net::Notifier& ready);
 
     TellResult tell(const Tell& tell) override;
+    result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override;
     /// As ClusterTransport::tell_when_room. Only before detach().
     void tell_when_room(const Tell& tell, Done done);
 
@@ -45,10 +47,11 @@ private:
         Done done;
         std::size_t memory_bytes() const noexcept { return sizeof(Waiting) + frame.bytes.size(); }
     };
-    // The first three need the mutex.
+    // The first four need the mutex.
     TellResult try_append(Tell& tell);
     bool has_room(std::size_t frame_bytes) const noexcept;
     void charge(std::size_t frame_bytes);
+    void report_room();
     TellResult counted(TellResult result) const;
     void complete(Done done, TellResult result);
 
@@ -60,6 +63,7 @@ private:
     std::size_t bytes_ = 0; ///< of chunks_, and of the chunk that is being written
     std::deque<Waiting> waiting_;
     std::size_t waiting_bytes_ = 0;
+    std::vector<RoomWaiter> room_waiters_;
     bool is_closed_ = false;
 };
 

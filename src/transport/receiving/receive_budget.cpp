@@ -4,6 +4,7 @@
 namespace muster::transport {
 
 std::shared_ptr<void> ReceiveAccount::hold() {
+    if (is_reply_lane()) return nullptr;
     holds_.fetch_add(1, std::memory_order_acq_rel);
     return {this, [self = shared_from_this()](void*) {
                 if (self->holds_.fetch_sub(1, std::memory_order_acq_rel) == 1) self->released_();
@@ -20,10 +21,9 @@ std::shared_ptr<ReceiveAccount> ReceiveBudget::account(const Address& peer, std:
     auto on_loop = [this, alive = context_.weak_from_this(), peer] {
         if (const auto keep = alive.lock()) released_(peer);
     };
-    auto made =
-        std::make_shared<ReceiveAccount>(kept_, lane.has_value(), [lifeline = context_.lifeline, on_loop] {
-            lifeline->use([&](net::Runtime& runtime, Counters&) { runtime.post(on_loop); });
-        });
+    auto made = std::make_shared<ReceiveAccount>(kept_, lane, [lifeline = context_.lifeline, on_loop] {
+        lifeline->use([&](net::Runtime& runtime, Counters&) { runtime.post(on_loop); });
+    });
     slot = made;
     return made;
 }

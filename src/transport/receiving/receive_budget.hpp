@@ -11,12 +11,14 @@ namespace muster::transport {
 /// What sinks keep of the tells of one lane of one address, and whether they pause it. Thread-safe.
 class ReceiveAccount final : public DeliveryGate, public std::enable_shared_from_this<ReceiveAccount> {
 public:
-    /// `released` is called on the thread that ends the last hold.
-    ReceiveAccount(std::shared_ptr<RetainedBytes> total, bool has_session, std::function<void()> released)
-        : kept_(0, std::move(total)), has_session_(has_session), released_(std::move(released)) {}
+    /// `lane` is empty outside of sessions. `released` is called on the thread that ends the last hold.
+    ReceiveAccount(std::shared_ptr<RetainedBytes> total, std::optional<wire::Lane> lane,
+                   std::function<void()> released)
+        : kept_(0, std::move(total)), lane_(lane), released_(std::move(released)) {}
 
     std::shared_ptr<void> hold() override;
-    bool has_session() const noexcept override { return has_session_; }
+    bool has_session() const noexcept override { return lane_.has_value(); }
+    bool is_reply_lane() const noexcept override { return lane_ == wire::Lane::Reply; }
     bool is_held() const noexcept { return holds_.load(std::memory_order_acquire) != 0; }
     /// Keeps the account alive, so a peer that reconnects finds its balance again.
     std::shared_ptr<RetainedBytes> kept() { return {shared_from_this(), &kept_}; }
@@ -24,7 +26,7 @@ public:
 
 private:
     RetainedBytes kept_;
-    const bool has_session_;
+    const std::optional<wire::Lane> lane_;
     const std::function<void()> released_;
     std::atomic<std::size_t> holds_{0};
 };

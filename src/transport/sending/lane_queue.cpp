@@ -116,6 +116,27 @@ void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)
     });
 }
 
+/// The waiters belong to the loop, where room is freed, so none can miss that.
+result<void> LaneQueue::when_room(RoomWaiter waiter) {
+    if (room_awaited_.fetch_add(1, std::memory_order_relaxed) >= TellRoute::room_waiters_max) {
+        room_awaited_.fetch_sub(1, std::memory_order_relaxed);
+        return too_many_room_waiters();
+    }
+    auto add = [this, owner = owner_.shared_from_this(), added = std::move(waiter)]() mutable {
+        if (!has_room_for(added)) return room_waiters_.push_back(std::move(added));
+        room_awaited_.fetch_sub(1, std::memory_order_relaxed);
+        added.callback();
+    };
+    bool is_posted = false;
+    lifeline_.use([&](net::Runtime& runtime, Counters&) {
+        runtime.post(std::move(add));
+        is_posted = true;
+    });
+    if (is_posted) return {};
+    room_awaited_.fetch_sub(1, std::memory_order_relaxed);
+    return route_has_ended();
+}
+
 void LaneQueue::wake_runner() {
     bool here = false;
     lifeline_.use([&](net::Runtime& runtime, Counters&) {
@@ -198,6 +219,12 @@ void LaneQueue::take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken
 void LaneQueue::release(const Taken& taken) {
     const bool granted = taken.of_outbox != 0 && outbox_.sent(taken.of_outbox);
     if (large_.sent(taken.of_large) || granted) complete_granted();
+    report_room();
+}
+
+void LaneQueue::set_closed(bool closed) {
+    outbox_.set_closed(closed);
+    report_room();
 }
 
 bool LaneQueue::sleep() {
@@ -239,6 +266,7 @@ std::size_t LaneQueue::drop_waiting(TellResult result) {
     large_.drop_waiting(failed);
     const std::size_t count = failed.size();
     complete(std::move(failed), result);
+    report_room();
     return count;
 }
 
@@ -253,6 +281,23 @@ void LaneQueue::complete(std::vector<Outbox::Done> calls, TellResult result) {
 void LaneQueue::complete_granted() {
     complete(outbox_.take_granted(), TellResult::Queued);
     complete(large_.take_granted(), TellResult::Queued);
+    report_room();
+}
+
+bool LaneQueue::has_room_for(const RoomWaiter& waiter) {
+    if (large_.takes(waiter.recipient, waiter.frame_bytes))
+        return large_.probe(waiter.recipient, waiter.frame_bytes) != Outbox::Put::Full;
+    return outbox_.is_worth_retrying(waiter.frame_bytes);
+}
+
+void LaneQueue::report_room() {
+    if (room_waiters_.empty()) [[likely]]
+        return;
+    auto ready = take_ready(room_waiters_, [this](const RoomWaiter& waiter) { return has_room_for(waiter); });
+    room_awaited_.fetch_sub(static_cast<std::uint32_t>(ready.size()), std::memory_order_relaxed);
+    lifeline_.use([&](net::Runtime& runtime, Counters&) {
+        for (auto& callback : ready) runtime.post(std::move(callback));
+    });
 }
 
 } // namespace muster::transport

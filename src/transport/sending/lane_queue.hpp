@@ -3,6 +3,7 @@
 /// The queued and unconfirmed tells of one lane.
 #include "large_tells.hpp"
 #include "outbox.hpp"
+#include "room_waiters.hpp"
 #include "transport/common/lifeline.hpp"
 
 namespace muster::transport {
@@ -46,6 +47,8 @@ public:
     TellBatchResult tell_batch(std::span<const Tell> tells);
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets);
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done);
+    /// As TellRoute::when_room.
+    result<void> when_room(RoomWaiter waiter);
 
     /// What take() gave. It counts against the limits until release().
     struct Taken {
@@ -67,6 +70,8 @@ public:
     /// Makes the next tell wake the owner. False: there is something to take.
     bool sleep();
     void wake();
+    /// While closed, tells answer NoRoute.
+    void set_closed(bool closed);
 
     // These return how many tells they dropped.
     /// The tell of which only some fragments were taken.
@@ -96,6 +101,8 @@ private:
     void take_large(std::vector<Slice>& out, std::size_t bytes_max, Taken& taken);
     void complete(std::vector<Outbox::Done> calls, TellResult result);
     void complete_granted();
+    bool has_room_for(const RoomWaiter& waiter);
+    void report_room();
 
     QueueOwner& owner_;
     Lifeline& lifeline_;
@@ -104,6 +111,8 @@ private:
     Slice definitions_; ///< of the texts in what was queued before begin()
     std::uint64_t mark_ = 0;
     bool interns_ = false;
+    std::atomic<std::uint32_t> room_awaited_{0}; ///< room_waiters_, and those on their way to the loop
+    std::vector<RoomWaiter> room_waiters_;
 };
 
 } // namespace muster::transport

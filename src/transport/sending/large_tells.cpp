@@ -85,6 +85,12 @@ LargeTells::Put LargeTells::refusal(const Kept& kept, std::string_view recipient
     return has_room(kept, frame_bytes) && !waits ? Put::Queued : Put::Full;
 }
 
+LargeTells::Put LargeTells::probe(std::string_view recipient, std::size_t frame_bytes) {
+    Kept& to = kept();
+    const std::scoped_lock lock{to.mutex};
+    return refusal(to, recipient, frame_bytes);
+}
+
 LargeTells::Put LargeTells::put(const Tell& tell, std::size_t frame_bytes) {
     Kept& to = kept();
     std::unique_lock lock{to.mutex};

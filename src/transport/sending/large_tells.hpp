@@ -50,6 +50,8 @@ public:
         return in_parts_.load(std::memory_order_relaxed) ? tell_bytes_max_.load(std::memory_order_relaxed)
                                                          : outbox_.limits().body_bytes_max;
     }
+    /// Whether put() would accept such a tell now.
+    Put probe(std::string_view recipient, std::size_t frame_bytes);
     /// Queues a sendable tell whose plain frame has `frame_bytes` bytes.
     Put put(const Tell& tell, std::size_t frame_bytes);
     /// Queues the tell, now or once there is room, in the order of calls. Full: too many wait. `done` is

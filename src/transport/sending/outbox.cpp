@@ -50,6 +50,11 @@ Outbox::Put Outbox::probe(std::size_t size) const {
     return refusal(size);
 }
 
+bool Outbox::is_worth_retrying(std::size_t size) const {
+    const std::scoped_lock lock{mutex_};
+    return closed_ || (takes(size) && is_quarter_free());
+}
+
 Outbox::Put Outbox::put(Slice frame) {
     const std::scoped_lock lock{mutex_};
     if (const Put refused = refusal(frame.size()); refused != Put::Queued) return refused;
@@ -223,8 +228,7 @@ bool Outbox::sent(std::size_t bytes) {
 
 /// Waiting tells come in when a quarter of the room is free: whoever waits then wakes once for many frames.
 void Outbox::admit_waiting() {
-    if (first_waiting_ == waiting_.size() || queued_bytes() > limits_.bytes_max - limits_.bytes_max / 4)
-        return;
+    if (first_waiting_ == waiting_.size() || !is_quarter_free()) return;
     while (first_waiting_ < waiting_.size() && has_room(waiting_[first_waiting_].frame.size())) {
         reserve_more(pieces_, 2);
         reserve_more(granted_, 1);

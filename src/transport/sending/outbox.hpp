@@ -81,6 +81,8 @@ public:
     Put put(std::span<const std::byte> head, Slice payload, std::span<const std::byte> tail);
     /// Whether put() of `size` bytes would be accepted now: before the work of encoding a large frame.
     Put probe(std::size_t size) const;
+    /// Whether it is closed, or takes `size` bytes and has a quarter of its room free.
+    bool is_worth_retrying(std::size_t size) const;
 
     // --- a Teller, which writes frames outside of the lock
     struct NumberedText {
@@ -214,6 +216,9 @@ private:
         const std::size_t queued = queued_bytes();
         return MUSTER_MUTANT(queue_limit_ignored) || queued == 0 ||
                (size <= limits_.bytes_max && queued <= limits_.bytes_max - size);
+    }
+    bool is_quarter_free() const noexcept {
+        return queued_bytes() <= limits_.bytes_max - limits_.bytes_max / 4;
     }
     Put refusal(std::size_t size) const noexcept;
     Put accepted() noexcept { return std::exchange(asleep_, false) ? Put::Wake : Put::Queued; }

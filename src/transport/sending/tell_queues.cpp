@@ -56,7 +56,7 @@ TellBatchResult TellQueues::tell_batch(std::span<const Tell> tells) {
 
 TellBatchResult TellQueues::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
     if (std::ranges::any_of(targets, wire::is_ask_path)) return Target::tell_all(tell, targets);
-    return queue_for({.priority = tell.priority}).tell_all(tell, targets);
+    return queue_for({.priority = tell.priority, .reply = tell.reply}).tell_all(tell, targets);
 }
 
 std::unique_ptr<Teller> TellQueues::teller() {
@@ -103,7 +103,7 @@ void TellQueues::limit(std::uint64_t tell_bytes_max) {
 void TellQueues::set_closed(bool closed) {
     const std::scoped_lock lock{mutex_};
     closed_ = closed;
-    for_each([&](LaneQueue& queue) { queue.outbox().set_closed(closed); });
+    for_each([&](LaneQueue& queue) { queue.set_closed(closed); });
 }
 
 } // namespace muster::transport

@@ -19,13 +19,16 @@ public:
     TellBatchResult tell_batch(std::span<const Tell> tells) override;
     TellBatchResult tell_all(const Tell& tell, std::span<const std::string_view> targets) override;
     std::unique_ptr<Teller> teller() override;
+    result<void> when_room(const Tell& refused, UniqueFunction<void()> callback) override {
+        return queue_for(refused).when_room({refused, std::move(callback)});
+    }
     void tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
         queue_for(tell).tell_when_room(tell, std::move(done));
     }
     wire::Lane lane_for(const Tell& tell) const noexcept {
         if (tell.priority) [[unlikely]]
             return wire::Lane::Priority;
-        if (!is_reply(tell)) [[likely]]
+        if (!tell.reply && !is_reply(tell)) [[likely]]
             return wire::Lane::Ordinary;
         return shares_stream_.load(std::memory_order_relaxed) ? wire::Lane::Ordinary : wire::Lane::Reply;
     }

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The path of an actor of one incarnation: "/temp/ask/uid/UID/user/x" (wire.md, Incarnation paths).
+#include <charconv>
+#include <muster/address.hpp>
+#include <optional>
+#include <string_view>
+
+namespace muster {
+
+/// No release lets a program register a handler below this prefix.
+inline constexpr std::string_view reserved_path_front = "/temp/ask/";
+inline constexpr std::string_view incarnation_path_front = "/temp/ask/uid/";
+
+struct IncarnationPath {
+    Uid uid;
+    std::string_view path; ///< begins with '/'
+};
+
+/// `text` has no address in front. Nothing for other paths.
+inline std::optional<IncarnationPath> parse_incarnation_path(std::string_view text) noexcept {
+    if (!text.starts_with(incarnation_path_front)) return std::nullopt;
+    const char* const end = text.data() + text.size();
+    Uid uid;
+    const auto [rest, error] = std::from_chars(text.data() + incarnation_path_front.size(), end, uid.value);
+    if (error != std::errc{} || rest == end || *rest != '/') return std::nullopt;
+    return IncarnationPath{uid, {rest, end}};
+}
+
+} // namespace muster
