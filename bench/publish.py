@@ -16,7 +16,7 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, builds, entities, markdown, published, workers  # noqa: E402
+from suite import actor_report, actors, builds, caf, entities, markdown, published, workers  # noqa: E402
 
 PERFORMANCE = "src/doc/performance.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
@@ -25,6 +25,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
                   ("README.md", "actors", actor_report.headline)],
     workers.NAME: [(PERFORMANCE, "workers", workers.details)],
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
+    caf.NAME: [(PERFORMANCE, "caf", caf.details)],
     **{name: [(PERFORMANCE, name, published.ratio_table)] for name in published.RATIOS},
     **{name: [(PERFORMANCE, name, one.render)] for name, one in published.TABLES.items()},
 }
@@ -39,6 +40,8 @@ def render(result: dict[str, Any], root: Path, pages: dict[Path, str]) -> None:
         raise ValueError("a --quick run measures nothing")
     if "workloads" in result and actors.failures(result):
         raise ValueError(f"a program failed: {actors.failures(result)[0]}")
+    if result["question"] == caf.NAME and not result["comparisons"]:
+        raise ValueError("CAF was not installed")
     for page, name, content_of in BLOCKS[result["question"]]:
         text = pages.get(root / page) or (root / page).read_text(encoding="utf-8")
         origin = f"\n\n{builds.provenance(result)}" if page == PERFORMANCE else ""

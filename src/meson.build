@@ -174,6 +174,7 @@ if with_tools
 endif
 if not meson.is_subproject()
   subdir('examples/bank')
+  subdir('examples/caf')
 endif
 if get_option('examples')
   subdir('examples')

@@ -2,15 +2,18 @@
 // The traffic of actor_workloads between the event-based actors of two CAF 0.17 systems. Prints one JSON
 // line.
 //
-//     peer_caf_actors actors=1000 schedulers=1 workers=0 sharing=1
+//     peer_caf_actors actors=1000 network=caf schedulers=1 workers=0 sharing=1
 //
+// network=muster replaces CAF's own network layer by muster, through src/examples/caf. The actors are the same.
 // The last three replace CAF's defaults: scheduler threads, deserialising threads, and work sharing.
-// CAF's sends have no backpressure. The senders limit their lead by reading the receiver's count from shared
+// CAF's own layer has no backpressure. On both networks the senders limit their lead by reading the receiver's count from shared
 // memory, which costs CAF no messages.
+#include <boost/asio/use_future.hpp>
 #include <caf/all.hpp>
 #include <caf/io/all.hpp>
 
-#include "../actor_meter.hpp"
+#include "../actor_node.hpp"
+#include "bridge.hpp"
 
 namespace {
 
@@ -22,13 +25,61 @@ constexpr std::uint64_t in_flight_max = 4'000;
 
 struct Config : caf::actor_system_config {
     explicit Config(const Options& options) {
-        load<caf::io::middleman>();
         set("logger.verbosity", caf::atom("quiet"));
         if (const long count = options.number("schedulers", -1); count >= 0)
             set("scheduler.max-threads", count);
         if (const long count = options.number("workers", -1); count >= 0) set("middleman.workers", count);
         if (options.number("sharing", 0) != 0) set("scheduler.policy", caf::atom("sharing"));
     }
+};
+
+/// An actor system on the network that the options name.
+class Network {
+public:
+    /// `peer_port` is 0 for the first process.
+    Network(const Options& options, std::uint16_t peer_port) : config_(options), peer_port_(peer_port) {
+        const std::string network = options.text("network", "caf");
+        if (network == "caf")
+            config_.load<caf::io::middleman>();
+        else if (network == "muster")
+            join();
+        else
+            fail(program, "network: use caf or muster");
+        system_.emplace(config_);
+    }
+    caf::actor_system& system() { return *system_; }
+    /// Returns the port.
+    std::uint16_t publish(const caf::actor& actor) {
+        if (!node_) return checked(system_->middleman().publish(actor, 0, "127.0.0.1"));
+        if (const auto error = bridge_->publish("directory", actor)) fail(program, system_->render(error));
+        return *node_->address().port;
+    }
+    caf::actor lookup() {
+        return checked(node_ ? bridge_->lookup(loopback_node(peer_port_), "directory")
+                             : system_->middleman().remote_actor("127.0.0.1", peer_port_));
+    }
+
+private:
+    void join() {
+        runtime_ = muster::make_runtime().value();
+        node_.emplace(muster::ClusterRemoteAdapter::start(*runtime_, NodeSetup::config(), bridge_).value());
+        runtime_->start_thread();
+        node_->join(peer_port_ == 0 ? node_->address() : loopback_node(peer_port_));
+        node_->async_up(boost::asio::use_future).get().value();
+        bridge_->install(config_, *node_).value();
+    }
+    template <class T>
+    T checked(caf::expected<T> outcome) const {
+        if (!outcome) fail(program, system_->render(outcome.error()));
+        return std::move(*outcome);
+    }
+
+    std::unique_ptr<muster::net::Runtime> runtime_;
+    const std::shared_ptr<caf_bridge::Bridge> bridge_ = std::make_shared<caf_bridge::Bridge>();
+    std::optional<muster::Node> node_;
+    Config config_;
+    const std::uint16_t peer_port_;
+    std::optional<caf::actor_system> system_;
 };
 
 std::string text_of(const Message& message) {
@@ -48,25 +99,21 @@ caf::behavior client() {
 }
 
 void run_receiver(const Options& options, const Workload& workload, Meter& meter) {
-    Config config{options};
-    caf::actor_system system{config};
+    Network network{options, 0};
+    caf::actor_system& system = network.system();
     Actors accounts;
     for (std::size_t i = 0; i < workload.actors; ++i)
         accounts.push_back(system.spawn<caf::lazy_init>(account, &workload, &meter));
     const caf::actor directory =
         system.spawn([&]() -> caf::behavior { return {[&](caf::get_atom) { return accounts; }}; });
-    const auto port = system.middleman().publish(directory, 0, "127.0.0.1");
-    if (!port) fail(program, system.render(port.error()));
-    meter.port = *port;
+    meter.port = network.publish(directory);
     for (;;) pause();
 }
 
-Actors fetch_accounts(caf::actor_system& system, std::uint16_t port) {
-    const auto directory = system.middleman().remote_actor("127.0.0.1", port);
-    if (!directory) fail(program, system.render(directory.error()));
+Actors fetch_accounts(caf::actor_system& system, const caf::actor& directory) {
     Actors accounts;
     const caf::scoped_actor self{system};
-    self->request(*directory, caf::infinite, caf::get_atom::value)
+    self->request(directory, caf::infinite, caf::get_atom::value)
         .receive([&](Actors& all) { accounts = std::move(all); },
                  [&](const caf::error& error) { fail(program, system.render(error)); });
     return accounts;
@@ -85,9 +132,9 @@ void ask(caf::event_based_actor* self, const Actors& accounts, Traffic& traffic,
 }
 
 void run_sender(const Options& options, const Workload& workload, Meter& meter) {
-    Config config{options};
-    caf::actor_system system{config};
-    const Actors accounts = fetch_accounts(system, meter.port);
+    Network network{options, meter.port};
+    caf::actor_system& system = network.system();
+    const Actors accounts = fetch_accounts(system, network.lookup());
     if (workload.asks != 0) {
         // An actor for each ask in flight: CAF searches an actor's pending requests on every reply.
         std::vector<Traffic> traffic;

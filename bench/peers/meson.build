@@ -9,14 +9,13 @@ zeromq = dependency('libzmq', required: false)
 if zeromq.found()
   executable('peer_zeromq', files('zeromq.cpp'), dependencies: [zeromq, fmt, threads])
 endif
-caf_core = cpp.find_library('caf_core', required: false)
 caf_io = cpp.find_library('caf_io', required: false)
-if caf_core.found() and caf_io.found()
+if get_variable('has_caf', false) and caf_io.found()
   # Its headers warn.
   executable('peer_caf', files('caf.cpp'), override_options: ['warning_level=0'],
     dependencies: [caf_core, caf_io, fmt, threads])
   executable('peer_caf_actors', files('caf_actors.cpp'), override_options: ['warning_level=0'],
-    dependencies: [caf_core, caf_io, fmt, threads])
+    dependencies: [caf_bridge, caf_io, fmt, threads])
 endif
 erlc = find_program('erlc', required: false)
 if erlc.found()

@@ -4,7 +4,7 @@
 from dataclasses import dataclass, replace
 from typing import Any, Union
 
-from . import actors, entities, workers
+from . import actors, caf, entities, workers
 from .markdown import figure, table
 from .questions import EPOLL, QUESTIONS, URING, URING_BATCH, Question
 from .scaling import SCALINGS, Scaling
@@ -72,7 +72,7 @@ TABLES = {
 RATIOS = ("tells", "ping-pong", "tells-tls")
 
 # What `bench/run --messages` measures.
-MESSAGES = [actors.NAME, workers.NAME, entities.NAME, *RATIOS]
+MESSAGES = [actors.NAME, workers.NAME, entities.NAME, caf.NAME, *RATIOS]
 NAMES = [*MESSAGES, *TABLES]
 
 

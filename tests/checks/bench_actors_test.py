@@ -129,6 +129,14 @@ class Suite(unittest.TestCase):
         self.assertIn('| `actor-1k` | 6.00 M/s | 6.00 M/s | 3.00 M/s | 0.300 M/s | 1.20 M/s | | 20.0 M/s |', page)
         self.assertIn('| `actor-1k` | 0.30 | 0.30 | 0.15 | 40.0 ns | 40.0 ns | 40.0 ns |', page)
 
+    def test_each_network_of_caf_runs_with_its_own_fastest_tuning(self):
+        self.program(actors.CAF.file, 'case "$*" in network=caf*sharing*) rate=2e5;; network=caf*) rate=1e5;; '
+                                      '*sharing*) rate=3e5;; *) rate=7e5;; esac\n' + REPORT)
+        _, output = self.measure(only='caf')
+        self.assertIn('| `send` | 0.200 M/s | 0.700 M/s | 3.5 |', output)
+        (self.build / actors.CAF.file).unlink()
+        self.assertIn('Not run: CAF is not installed.', self.measure(only='caf')[1])
+
     def measure_workers(self, *arguments):
         for file in workers.TARGETS[1:]:
             self.program(file, 'rate=8e6; case "$*" in *"workers=1 work_ns=1000 "*) rate=9e5;; '
@@ -188,7 +196,7 @@ class Suite(unittest.TestCase):
     def test_messages_leaves_out_the_membership_benchmarks(self):
         done = self.tool('run', '--messages', '--only=joins', '--build', self.root)
         self.assertEqual(done.returncode, 2)
-        self.assertIn('there are actors, workers, entities, tells, ping-pong, tells-tls\n', done.stderr)
+        self.assertIn('there are actors, workers, entities, caf, tells, ping-pong, tells-tls\n', done.stderr)
 
     def test_a_table_by_node_count_has_units_and_empty_cells(self):
         self.write_joins(('muster', 12.34), ('memberlist', 2345.6))

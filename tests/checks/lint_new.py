@@ -66,11 +66,13 @@ def cpp_units(root, build, files):
 
 
 def unbuilt_peers(root, build, files):
-    """The benchmark peers that the build leaves out because their library is not installed."""
+    """The benchmark peers and the CAF example, if the build leaves them out because their library is not installed."""
     entries = json.loads((build / 'compile_commands.json').read_text('utf-8'))
     built = {pathlib.Path(entry['directory'], entry['file']).resolve() for entry in entries}
-    return [file for file in files if file.parent == root / 'bench/peers' and file.suffix == '.cpp'
-            and file not in built]
+    caf = root / 'src/examples/caf'
+    has_caf = any(file.parent == caf for file in built)
+    return [file for file in files if (file.parent == root / 'bench/peers' and file.suffix == '.cpp' and file not in built)
+            or (file.parent == caf and file.suffix in ('.cpp', '.hpp') and not has_caf)]
 
 
 def clang_tidy(root, build, unit, flags, files):

@@ -26,6 +26,21 @@ stage_readme() {
 }
 
 # The manual's C++ blocks compile, and the commands of guide/service.md work as written.
+# CAF's actors over muster: the example in src/examples/caf.
+stage_caf() {
+    need default || return
+    local folder=src/examples/caf
+    if ! grep -q "$folder/bridge_test" build-test/build.ninja; then # CAF may have been installed since
+        meson setup --reconfigure build-test >"$logs/caf.configure" 2>&1
+    fi
+    if ! grep -q "$folder/bridge_test" build-test/build.ninja; then
+        fail caf "CAF 0.17 is not installed; run src/tools/setup bench" "$logs/caf.configure"
+        return
+    fi
+    compile build-test "$folder/calculator" "$folder/bridge_test" || return
+    counted caf "build-test/$folder/bridge_test"
+}
+
 stage_manual() {
     need default || return
     local installed=$root/build-test/prefix out=$root/build-manual page=src/doc/guide/service.md

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The actors of other nodes that this process knows.
+#include "proxy.hpp"
+#include <caf/proxy_registry.hpp>
+#include <caf/scoped_execution_unit.hpp>
+
+namespace caf_bridge {
+
+/// Keeps a proxy until its actor exits, and a Peer until it is removed. Thread-safe.
+class RemoteActors final : public caf::proxy_registry::backend,
+                           public std::enable_shared_from_this<RemoteActors> {
+public:
+    explicit RemoteActors(std::shared_ptr<Context> context);
+
+    std::shared_ptr<Peer> peer(const muster::UniqueAddress& node);
+    caf::strong_actor_ptr proxy(const caf::node_id& node, caf::actor_id id) { return proxies_.get_or_put(node, id); }
+    /// For deserializers, which turn handles into proxies with it.
+    caf::execution_unit& unit() noexcept { return unit_; }
+    /// Kills all proxies.
+    void clear();
+
+    caf::strong_actor_ptr make_proxy(caf::node_id node, caf::actor_id id) override;
+    void set_last_hop(caf::node_id* /*node*/) override {} // all members reach each other directly
+
+private:
+    caf::error exit_reason_of(muster::ActorFate fate, std::string_view reason);
+
+    const std::shared_ptr<Context> context_;
+    std::mutex peers_mutex_;
+    std::map<muster::UniqueAddress, std::shared_ptr<Peer>> peers_;
+    caf::proxy_registry proxies_;
+    caf::scoped_execution_unit unit_;
+};
+
+} // namespace caf_bridge
