@@ -4,10 +4,10 @@
 //
 //     peer_caf_actors actors=1000 network=caf schedulers=1 workers=0 sharing=1
 //
-// network=muster replaces CAF's own network layer by muster, through src/examples/caf. The actors are the same.
-// The last three replace CAF's defaults: scheduler threads, deserialising threads, and work sharing.
-// CAF's own layer has no backpressure. On both networks the senders limit their lead by reading the receiver's count from shared
-// memory, which costs CAF no messages.
+// network=muster replaces CAF's own network layer by muster, through src/examples/caf. The actors are the
+// same. The last three replace CAF's defaults: scheduler threads, deserialising threads, and work sharing.
+// CAF's own layer has no backpressure. On both networks the senders limit their lead by reading the
+// receiver's count from shared memory, which costs CAF no messages.
 #include <boost/asio/use_future.hpp>
 #include <caf/all.hpp>
 #include <caf/io/all.hpp>

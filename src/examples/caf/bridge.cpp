@@ -45,7 +45,8 @@ Bridge::Bridge(const Limits& limits) : limits_(limits) {
 
 muster::result<void> Bridge::install(caf::actor_system_config& config, muster::ClusterDaemonHandle& node) {
     if (!node.snapshot().joined)
-        return muster::Error{muster::Errc::invalid_argument, "CAF bridge", "wait for async_up() before install()"};
+        return muster::Error{muster::Errc::invalid_argument, "CAF bridge",
+                             "wait for async_up() before install()"};
     config.module_factories.emplace_back([self = shared_from_this(), &node](caf::actor_system& system) {
         return new Module(self, system, node); // CAF owns it
     });
@@ -64,7 +65,8 @@ Bridge::Parts Bridge::exchange_parts(Parts next) {
 
 caf::error Bridge::publish(const std::string& name, const caf::actor& actor) {
     const auto context = parts().context;
-    if (!context || !actor || actor.node() != context->system.node()) return caf::sec::cannot_publish_invalid_actor;
+    if (!context || !actor || actor.node() != context->system.node())
+        return caf::sec::cannot_publish_invalid_actor;
     context->locals->publish(name, caf::actor_cast<caf::strong_actor_ptr>(actor));
     return {};
 }
@@ -72,22 +74,27 @@ caf::error Bridge::publish(const std::string& name, const caf::actor& actor) {
 caf::expected<caf::actor> Bridge::lookup(const muster::Address& member, const std::string& name,
                                          std::chrono::milliseconds timeout) {
     const Parts own = parts();
-    if (!own.context) return caf::make_error(caf::sec::remote_lookup_failed, "no actor system uses this bridge");
+    if (!own.context)
+        return caf::make_error(caf::sec::remote_lookup_failed, "no actor system uses this bridge");
     const muster::Tell question{.target_path = names_path, .payload = muster::payload_of(name)};
     const auto answer = own.context->node.async_ask(member, question, timeout, boost::asio::use_future).get();
     if (!answer) return caf::make_error(caf::sec::remote_lookup_failed, answer.error().message());
     const caf::actor_id id = parse_actor_id(answer->payload.text());
     const caf::node_id node = node_id_of(answer->from);
     caf::strong_actor_ptr actor;
-    if (id != 0) actor = node == own.context->system.node() ? own.context->locals->find(id) : own.remotes->proxy(node, id);
+    if (id != 0)
+        actor =
+            node == own.context->system.node() ? own.context->locals->find(id) : own.remotes->proxy(node, id);
     if (!actor) return caf::make_error(caf::sec::no_actor_published_at_port, name);
     return caf::actor_cast<caf::actor>(std::move(actor));
 }
 
 void Bridge::deliver(std::string_view target_path, std::string_view manifest, const muster::Slice& payload,
                      std::optional<std::string_view> sender_path) {
-    const muster::ReceivedTell tell{
-        .target_path = target_path, .manifest = manifest, .sender_path = sender_path, .payload = payload.bytes()};
+    const muster::ReceivedTell tell{.target_path = target_path,
+                                    .manifest = manifest,
+                                    .sender_path = sender_path,
+                                    .payload = payload.bytes()};
     deliver_batch({&tell, 1});
 }
 

@@ -101,7 +101,9 @@ public:
     }
     Member& at(std::size_t index) { return *members.at(index); }
     /// Spawns a servant on one node, and returns the handle that node 0 has for it.
-    caf::actor servant_on(std::size_t index) { return at(0).import(at(index), at(index).system->spawn(servant)); }
+    caf::actor servant_on(std::size_t index) {
+        return at(0).import(at(index), at(index).system->spawn(servant));
+    }
 
     std::vector<std::unique_ptr<Member>> members;
 };
@@ -124,7 +126,9 @@ TEST_F(CafBridge, ALookupFindsOnlyPublishedActorsThatLive) {
     EXPECT_TRUE(at(0).import(at(0), local) == local);
     const caf::actor remote = servant_on(1);
     EXPECT_EQ(at(0).bridge->publish("proxy", remote), caf::sec::cannot_publish_invalid_actor);
-    const auto look_up = [&](const char* name) { return at(0).bridge->lookup(at(1).node.address(), name, patience); };
+    const auto look_up = [&](const char* name) {
+        return at(0).bridge->lookup(at(1).node.address(), name, patience);
+    };
     EXPECT_EQ(look_up("other").error(), caf::sec::no_actor_published_at_port);
     self->send_exit(remote, caf::exit_reason::user_shutdown);
     self->wait_for(remote);
@@ -162,7 +166,8 @@ TEST_F(CafBridge, AMonitorGetsTheExitReason) {
     const caf::error failure = reason_after(caf::make_error(caf::sec::runtime_error, "disk full"));
     ASSERT_EQ(failure, caf::sec::runtime_error);
     EXPECT_EQ(failure.context().get_as<std::string>(0), "disk full");
-    const caf::error large = reason_after(caf::make_error(caf::sec::runtime_error, std::string(2 * kib, 'x')));
+    const caf::error large =
+        reason_after(caf::make_error(caf::sec::runtime_error, std::string(2 * kib, 'x')));
     ASSERT_EQ(large, caf::sec::runtime_error);
     EXPECT_TRUE(large.context().empty());
 }
@@ -295,21 +300,23 @@ TEST_F(CafBridge, TruncatedAndForeignTellsAreCounted) {
 TEST_F(CafBridge, AStreamReachesItsRemoteSink) {
     start(2, small_backlog);
     const caf::scoped_actor self{*at(0).system};
-    const auto summer = [done = at(1).import(at(0), caf::actor{self})](caf::event_based_actor* sink) -> caf::behavior {
+    const auto summer =
+        [done = at(1).import(at(0), caf::actor{self})](caf::event_based_actor* sink) -> caf::behavior {
         return {[=](caf::stream<int> in) {
             return sink->make_sink(
                 in, [](int& sum) { sum = 0; }, [](int& sum, int value) { sum += value; },
                 [=](int& sum, const caf::error&) { sink->send(done, sum); });
         }};
     };
-    at(0).system->spawn([sink = at(0).import(at(1), at(1).system->spawn(summer))](caf::event_based_actor* source) {
-        source->make_source(
-            sink, [](int& last) { last = 0; },
-            [](int& last, caf::downstream<int>& out, std::size_t demand) {
-                for (; demand != 0 && last < 1000; --demand) out.push(++last);
-            },
-            [](const int& last) { return last == 1000; });
-    });
+    at(0).system->spawn(
+        [sink = at(0).import(at(1), at(1).system->spawn(summer))](caf::event_based_actor* source) {
+            source->make_source(
+                sink, [](int& last) { last = 0; },
+                [](int& last, caf::downstream<int>& out, std::size_t demand) {
+                    for (; demand != 0 && last < 1000; --demand) out.push(++last);
+                },
+                [](const int& last) { return last == 1000; });
+        });
     EXPECT_EQ(next<int>(self), 500'500);
 }
 

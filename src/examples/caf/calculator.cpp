@@ -36,7 +36,8 @@ int calculate(caf::actor_system& system, caf_bridge::Bridge& bridge, const muste
     // From here on nothing is specific to muster.
     const caf::scoped_actor self{system};
     self->monitor(*remote);
-    self->request(*remote, 10s, 2, 3).receive([](int sum) { std::cout << "2 + 3 = " << sum << std::endl; }, print);
+    self->request(*remote, 10s, 2, 3)
+        .receive([](int sum) { std::cout << "2 + 3 = " << sum << std::endl; }, print);
     self->send_exit(*remote, caf::exit_reason::user_shutdown);
     self->receive([&](const caf::down_msg& down) { print(down.reason); });
     return 0;

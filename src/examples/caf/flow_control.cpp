@@ -23,8 +23,9 @@ std::size_t lane_of(const muster::Tell& tell) noexcept {
 FlowControl::Waiting::Waiting(FlowControl& flow) : flow_(flow) {
     const std::scoped_lock lock{flow_.mutex_};
     ++flow_.waiting_senders_;
-    std::erase_if(flow_.holds_,
-                  [this](const auto& held) { return held.first->bytes() <= flow_.limits_.reserve_bytes_max; });
+    std::erase_if(flow_.holds_, [this](const auto& held) {
+        return held.first->bytes() <= flow_.limits_.reserve_bytes_max;
+    });
 }
 
 FlowControl::Waiting::~Waiting() {
@@ -70,7 +71,8 @@ muster::TellResult Outlet::send(const muster::Tell& tell) {
         if (is_on_loop()) return send_without_waiting(tell);
         told = wait_and_send(tell);
     }
-    if (const bool is_full = told == muster::TellResult::Full; has_timed_out != is_full) has_timed_out = is_full;
+    if (const bool is_full = told == muster::TellResult::Full; has_timed_out != is_full)
+        has_timed_out = is_full;
     return told;
 }
 
@@ -98,7 +100,8 @@ muster::TellResult Outlet::wait_and_send(const muster::Tell& tell) {
     for (;;) {
         std::promise<void> room;
         const std::future<void> has_room = room.get_future();
-        const bool waits = route_.when_room(tell, [room = std::move(room)]() mutable { room.set_value(); }).has_value();
+        const bool waits =
+            route_.when_room(tell, [room = std::move(room)]() mutable { room.set_value(); }).has_value();
         const bool is_last_try = !waits || has_room.wait_until(deadline) == std::future_status::timeout;
         const muster::TellResult told = route_.tell(tell);
         if (told != muster::TellResult::Full || is_last_try) return told;

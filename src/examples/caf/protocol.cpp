@@ -55,7 +55,8 @@ caf::actor_id parse_actor_id(std::string_view decimal) noexcept {
     return parse_number<caf::actor_id>(decimal).value_or(0);
 }
 
-caf::error encode_envelope(caf::actor_system& system, caf::mailbox_element& element, std::vector<char>& bytes) {
+caf::error encode_envelope(caf::actor_system& system, caf::mailbox_element& element,
+                           std::vector<char>& bytes) {
     bytes.clear();
     caf::binary_serializer out{system, bytes};
     const bool is_foreign = element.sender && element.sender->node() != system.node();

@@ -45,7 +45,8 @@ struct Envelope {
 };
 
 /// Replaces the content of `bytes`.
-caf::error encode_envelope(caf::actor_system& system, caf::mailbox_element& element, std::vector<char>& bytes);
+caf::error encode_envelope(caf::actor_system& system, caf::mailbox_element& element,
+                           std::vector<char>& bytes);
 /// `unit` provides the proxies. After an error `envelope` has what could be read.
 caf::error decode_envelope(caf::execution_unit& unit, std::span<const std::byte> bytes, Envelope& envelope);
 

@@ -14,7 +14,8 @@ constexpr std::size_t kept_buffer_bytes_max = std::size_t{1} << 20;
 } // namespace
 
 Peer::Peer(Context& context, const muster::UniqueAddress& incarnation)
-    : address(incarnation), id(node_id_of(incarnation)), outlet(context.node, address.address(), context.flow),
+    : address(incarnation), id(node_id_of(incarnation)),
+      outlet(context.node, address.address(), context.flow),
       backlog(std::make_shared<Backlog>(context.flow)) {}
 
 Proxy::Proxy(caf::actor_config& config, std::shared_ptr<Context> context, std::shared_ptr<Peer> peer,
@@ -39,11 +40,12 @@ caf::error Proxy::send(caf::mailbox_element& element) {
     if (is_local(element.sender)) context_->locals->add(element.sender);
     if (auto error = encode_envelope(context_->system, element, bytes)) return error;
     const bool is_response = element.mid.is_response();
-    const muster::TellResult told = peer_->outlet.send({.target_path = target_.path(),
-                                                        .manifest = message_manifest,
-                                                        .payload = std::as_bytes(std::span{bytes}),
-                                                        .priority = element.is_high_priority() && !is_response,
-                                                        .reply = is_response});
+    const muster::TellResult told =
+        peer_->outlet.send({.target_path = target_.path(),
+                            .manifest = message_manifest,
+                            .payload = std::as_bytes(std::span{bytes}),
+                            .priority = element.is_high_priority() && !is_response,
+                            .reply = is_response});
     if (bytes.capacity() > kept_buffer_bytes_max) std::vector<char>{}.swap(bytes);
     if (told == muster::TellResult::Queued) return {};
     return caf::make_error(caf::sec::no_route_to_receiving_node, std::string{to_string(told)});
@@ -83,7 +85,8 @@ void Proxy::send_link(std::string_view manifest, caf::abstract_actor& other) {
             context->if_running([&] { context->locals->observe(linked); });
         });
     const std::string linked = std::to_string(actor->id());
-    const muster::Tell tell{.target_path = target_.path(), .manifest = manifest, .payload = muster::payload_of(linked)};
+    const muster::Tell tell{
+        .target_path = target_.path(), .manifest = manifest, .payload = muster::payload_of(linked)};
     if (peer_->outlet.send_without_waiting(tell) != muster::TellResult::Queued)
         context_->services.count("caf.dropped.unsent");
 }

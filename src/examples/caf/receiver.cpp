@@ -14,7 +14,8 @@ public:
     CountedElement(Envelope&& envelope, std::shared_ptr<Backlog> backlog, const muster::ReceivedTell& tell)
         : mailbox_element(std::move(envelope.sender), envelope.id, std::move(envelope.stages)),
           // CAF expects storage behind an empty message, too.
-          content_(envelope.content.empty() ? caf::message_builder{}.to_message() : std::move(envelope.content)),
+          content_(envelope.content.empty() ? caf::message_builder{}.to_message()
+                                            : std::move(envelope.content)),
           backlog_(std::move(backlog)), amount_(backlog_->add(tell, is_high_priority())) {}
     ~CountedElement() override { backlog_->remove(amount_); }
 
@@ -52,7 +53,8 @@ private:
         if (envelope.sender_id != 0) envelope.sender = remotes_.proxy(peer_->id, envelope.sender_id);
         if (error) {
             context_.services.count("caf.dropped.unreadable");
-            if (!envelope.id.is_response()) return fail_request(envelope.sender, envelope.id, std::move(error));
+            if (!envelope.id.is_response())
+                return fail_request(envelope.sender, envelope.id, std::move(error));
             envelope.content = caf::make_message(std::move(error));
         }
         const caf::strong_actor_ptr actor = context_.locals->find(target);
@@ -66,8 +68,8 @@ private:
     /// Responses are limited by their requests, and streams by their credit.
     caf::mailbox_element_ptr element_of(Envelope&& envelope, const muster::ReceivedTell& tell) const {
         if (envelope.id.is_response() || envelope.id.is_stream_message())
-            return caf::make_mailbox_element(std::move(envelope.sender), envelope.id, std::move(envelope.stages),
-                                             std::move(envelope.content));
+            return caf::make_mailbox_element(std::move(envelope.sender), envelope.id,
+                                             std::move(envelope.stages), std::move(envelope.content));
         return caf::mailbox_element_ptr{new CountedElement(std::move(envelope), peer_->backlog, tell)};
     }
 

@@ -37,11 +37,13 @@ caf::strong_actor_ptr RemoteActors::make_proxy(caf::node_id node, caf::actor_id 
     muster::Registration watch = context_->node.watch(
         target, [weak = weak_from_this(), node, id](muster::ActorFate fate, std::string_view reason) {
             if (const auto self = weak.lock())
-                self->context_->if_running([&] { self->proxies_.erase(node, id, self->exit_reason_of(fate, reason)); });
+                self->context_->if_running(
+                    [&] { self->proxies_.erase(node, id, self->exit_reason_of(fate, reason)); });
         });
     caf::actor_config config;
-    return caf::make_actor<Proxy, caf::strong_actor_ptr>(id, node, &context_->system, config, context_, peer(*incarnation),
-                                                         std::move(target), std::move(watch));
+    return caf::make_actor<Proxy, caf::strong_actor_ptr>(id, node, &context_->system, config, context_,
+                                                         peer(*incarnation), std::move(target),
+                                                         std::move(watch));
 }
 
 caf::error RemoteActors::exit_reason_of(muster::ActorFate fate, std::string_view reason) {

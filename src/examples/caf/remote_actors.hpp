@@ -14,7 +14,9 @@ public:
     explicit RemoteActors(std::shared_ptr<Context> context);
 
     std::shared_ptr<Peer> peer(const muster::UniqueAddress& node);
-    caf::strong_actor_ptr proxy(const caf::node_id& node, caf::actor_id id) { return proxies_.get_or_put(node, id); }
+    caf::strong_actor_ptr proxy(const caf::node_id& node, caf::actor_id id) {
+        return proxies_.get_or_put(node, id);
+    }
     /// For deserializers, which turn handles into proxies with it.
     caf::execution_unit& unit() noexcept { return unit_; }
     /// Kills all proxies.
