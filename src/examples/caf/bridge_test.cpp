@@ -37,7 +37,7 @@ struct Member {
         config.set("scheduler.max-threads", 1);
         config.set("scheduler.policy", caf::atom("sharing"));
         if (!seed) config.add_message_type<Parcel>("Parcel");
-        config.add_message_type<std::vector<int>>("ints");
+        config.add_message_type<int>("int"); // also adds its stream and batch
         bridge->install(config, node).value();
         system.emplace(config).await_actors_before_shutdown(false);
     }

@@ -85,10 +85,14 @@ caf::actor_id LocalActors::id_of(std::string_view name) {
 
 void LocalActors::clear() {
     Entries left; // released without the lock
-    const std::scoped_lock lock{mutex_};
-    left.swap(entries_);
-    exited_.clear();
-    names_.clear();
+    {
+        const std::scoped_lock lock{mutex_};
+        left.swap(entries_);
+        exited_.clear();
+        names_.clear();
+    }
+    // CAF destroys its registry after its scheduler, which an actor needs for its last steps.
+    for (const auto& entry : left) system_.registry().erase(entry.first);
 }
 
 } // namespace caf_bridge

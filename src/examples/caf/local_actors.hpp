@@ -33,7 +33,7 @@ public:
     void publish(const std::string& name, const caf::strong_actor_ptr& actor);
     /// 0 if no actor has the name.
     caf::actor_id id_of(std::string_view name);
-    /// Ends the lives of the remaining actors, without a reason.
+    /// Lets go of the remaining actors, and ends their lives without a reason.
     void clear();
 
 private:

@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # CAF 0.17 over muster. Built on request: by the stage `caf` of tests/run, and for the benchmarks.
 caf_core = cpp.find_library('caf_core', required: false)
-# Later versions of CAF have another interface, and lack this header.
-has_caf = caf_core.found() and cpp.has_header('caf/type_erased_tuple.hpp')
+# Later versions of CAF have another interface.
+has_caf = caf_core.found() and cpp.get_define('CAF_VERSION', prefix: '''
+#if __has_include(<caf/config.hpp>)
+#include <caf/config.hpp>
+#endif
+''').startswith('17')
 if has_caf
   caf_bridge_lib = static_library('caf_bridge',
     files('bridge.cpp', 'flow_control.cpp', 'local_actors.cpp', 'protocol.cpp', 'proxy.cpp', 'receiver.cpp', 'remote_actors.cpp'),
