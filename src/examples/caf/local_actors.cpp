@@ -20,28 +20,27 @@ void LocalActors::observe(caf::actor_id id) {
     std::unique_lock lock{mutex_};
     const auto found = entries_.find(id);
     if (found == entries_.end() || !found->second.actor) return;
-    const caf::strong_actor_ptr actor = found->second.actor;
+    const Entry entry = found->second;
     lock.unlock();
-    system_.registry().put(id, actor); // CAF looks there when a handle comes back in a message
-    actor->get()->attach_functor([weak = weak_from_this(), id](const caf::error& reason) {
-        if (const auto self = weak.lock()) self->on_exit(id, reason);
-    });
+    system_.registry().put(id, entry.actor); // CAF looks there when a handle comes back in a message
+    // The actor keeps its life, because the last one lets the system stop before it calls this function.
+    entry.actor->get()->attach_functor(
+        [&system = system_, weak = weak_from_this(), id, life = entry.life](const caf::error& reason) {
+            if (const auto self = weak.lock()) self->on_exit(id);
+            life->end(encode_exit_reason(system, reason)).value();
+        });
 }
 
-void LocalActors::on_exit(caf::actor_id id, const caf::error& reason) {
-    Entry ended; // released without the lock
-    {
-        const std::scoped_lock lock{mutex_};
-        const auto found = entries_.find(id);
-        if (found == entries_.end()) return;
-        ended = {std::exchange(found->second.actor, nullptr), found->second.life};
-        exited_.push_back(id);
-        if (exited_.size() > exits_max) {
-            entries_.erase(exited_.front());
-            exited_.pop_front();
-        }
-    }
-    ended.life->end(encode_exit_reason(system_, reason)).value();
+void LocalActors::on_exit(caf::actor_id id) {
+    caf::strong_actor_ptr ended; // released without the lock
+    const std::scoped_lock lock{mutex_};
+    const auto found = entries_.find(id);
+    if (found == entries_.end()) return;
+    ended.swap(found->second.actor);
+    exited_.push_back(id);
+    if (exited_.size() <= exits_max) return;
+    entries_.erase(exited_.front());
+    exited_.pop_front();
 }
 
 caf::strong_actor_ptr LocalActors::find(caf::actor_id id) {

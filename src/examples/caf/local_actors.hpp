@@ -33,7 +33,7 @@ public:
     void publish(const std::string& name, const caf::strong_actor_ptr& actor);
     /// 0 if no actor has the name.
     caf::actor_id id_of(std::string_view name);
-    /// Lets go of the remaining actors, and ends their lives without a reason.
+    /// Lets go of the remaining actors. CAF ends those that nothing else refers to.
     void clear();
 
 private:
@@ -43,7 +43,7 @@ private:
     };
     using Entries = boost::unordered_flat_map<caf::actor_id, Entry>;
 
-    void on_exit(caf::actor_id id, const caf::error& reason);
+    void on_exit(caf::actor_id id);
 
     caf::actor_system& system_;
     std::mutex mutex_; ///< never held while CAF is called

@@ -50,7 +50,7 @@ private:
     void on_message(caf::actor_id target, const muster::ReceivedTell& tell) const {
         Envelope envelope;
         caf::error error = decode_envelope(remotes_.unit(), tell.payload, envelope);
-        if (envelope.sender_id != 0) envelope.sender = remotes_.proxy(peer_->id, envelope.sender_id);
+        if (envelope.sender_id != 0) envelope.sender = remotes_.sender(*peer_, envelope.sender_id);
         if (error) {
             context_.services.count("caf.dropped.unreadable");
             if (!envelope.id.is_response())

@@ -34,16 +34,27 @@ caf::strong_actor_ptr RemoteActors::make_proxy(caf::node_id node, caf::actor_id 
     const auto incarnation = incarnation_of(node);
     if (!incarnation || id == 0) return nullptr;
     muster::ActorAddress target = address_of(*incarnation, id);
-    muster::Registration watch = context_->node.watch(
-        target, [weak = weak_from_this(), node, id](muster::ActorFate fate, std::string_view reason) {
-            if (const auto self = weak.lock())
-                self->context_->if_running(
-                    [&] { self->proxies_.erase(node, id, self->exit_reason_of(fate, reason)); });
-        });
+    const std::shared_ptr<Peer> owner = peer(*incarnation);
+    const auto on_exit = [weak = weak_from_this(), owner, id](muster::ActorFate fate,
+                                                              std::string_view reason) {
+        if (const auto self = weak.lock())
+            self->context_->if_running([&] { self->kill(*owner, id, self->exit_reason_of(fate, reason)); });
+    };
+    muster::Registration watch = context_->node.watch(target, on_exit);
     caf::actor_config config;
-    return caf::make_actor<Proxy, caf::strong_actor_ptr>(id, node, &context_->system, config, context_,
-                                                         peer(*incarnation), std::move(target),
-                                                         std::move(watch));
+    return caf::make_actor<Proxy, caf::strong_actor_ptr>(id, node, &context_->system, config, context_, owner,
+                                                         std::move(target), std::move(watch));
+}
+
+caf::strong_actor_ptr RemoteActors::sender(const Peer& peer, caf::actor_id id) {
+    caf::strong_actor_ptr& known = senders_[key_of(peer.address, id)];
+    if (!known) known = proxy(peer.id, id);
+    return known;
+}
+
+void RemoteActors::kill(const Peer& peer, caf::actor_id id, caf::error reason) {
+    senders_.erase(key_of(peer.address, id));
+    proxies_.erase(peer.id, id, std::move(reason));
 }
 
 caf::error RemoteActors::exit_reason_of(muster::ActorFate fate, std::string_view reason) {
@@ -56,6 +67,7 @@ caf::error RemoteActors::exit_reason_of(muster::ActorFate fate, std::string_view
 }
 
 void RemoteActors::clear() {
+    senders_.clear();
     proxies_.clear();
     const std::scoped_lock lock{peers_mutex_};
     peers_.clear();

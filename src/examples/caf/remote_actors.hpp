@@ -17,21 +17,30 @@ public:
     caf::strong_actor_ptr proxy(const caf::node_id& node, caf::actor_id id) {
         return proxies_.get_or_put(node, id);
     }
+    /// proxy(), without CAF's lock and search. Only inside Context::if_running.
+    caf::strong_actor_ptr sender(const Peer& peer, caf::actor_id id);
     /// For deserializers, which turn handles into proxies with it.
     caf::execution_unit& unit() noexcept { return unit_; }
-    /// Kills all proxies.
+    /// Kills all proxies. Only after Context::stop.
     void clear();
 
     caf::strong_actor_ptr make_proxy(caf::node_id node, caf::actor_id id) override;
     void set_last_hop(caf::node_id* /*node*/) override {} // all members reach each other directly
 
 private:
+    using SenderKey = std::array<std::uint64_t, 3>;
+
+    static SenderKey key_of(const muster::UniqueAddress& node, caf::actor_id id) noexcept {
+        return {node.key().low, node.key().high, id};
+    }
+    void kill(const Peer& peer, caf::actor_id id, caf::error reason);
     caf::error exit_reason_of(muster::ActorFate fate, std::string_view reason);
 
     const std::shared_ptr<Context> context_;
     std::mutex peers_mutex_;
     std::map<muster::UniqueAddress, std::shared_ptr<Peer>> peers_;
     caf::proxy_registry proxies_;
+    boost::unordered_flat_map<SenderKey, caf::strong_actor_ptr> senders_; ///< some of proxies_
     caf::scoped_execution_unit unit_;
 };
 
