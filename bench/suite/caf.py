@@ -33,8 +33,8 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
         say(workload)
         pilots = {network: {tuning: run(workload, network, tuning)["msgs_per_s"] for tuning in CAF.tunings}
                   for network in NETWORKS}
-        own, muster = (rounds.Side(network, functools.partial(run, workload, network, max(rates, key=rates.__getitem__)))
-                       for network, rates in pilots.items())
+        fastest = {network: max(rates, key=rates.__getitem__) for network, rates in pilots.items()}
+        own, muster = (rounds.Side(name, functools.partial(run, workload, name, fastest[name])) for name in NETWORKS)
         measured, repeated = rounds.measure(own, [muster], operator.itemgetter("msgs_per_s"), method.rounds)
         return {"pilots": pilots, "rounds_repeated": repeated, "runs": {side.name: side.runs for side in measured}}
 

@@ -134,7 +134,7 @@ class Suite(unittest.TestCase):
                                       '*sharing*) rate=3e5;; *) rate=7e5;; esac\n' + REPORT)
         _, output = self.measure(only='caf')
         self.assertIn('| `send` | 0.200 M/s | 0.700 M/s | 3.5 |', output)
-        (self.build / actors.CAF.file).unlink()
+        (self.root / actors.CAF.file).unlink()
         self.assertIn('Not run: CAF is not installed.', self.measure(only='caf')[1])
 
     def measure_workers(self, *arguments):

@@ -71,7 +71,8 @@ def unbuilt_peers(root, build, files):
     built = {pathlib.Path(entry['directory'], entry['file']).resolve() for entry in entries}
     caf = root / 'src/examples/caf'
     has_caf = any(file.parent == caf for file in built)
-    return [file for file in files if (file.parent == root / 'bench/peers' and file.suffix == '.cpp' and file not in built)
+    return [file for file in files
+            if (file.parent == root / 'bench/peers' and file.suffix == '.cpp' and file not in built)
             or (file.parent == caf and file.suffix in ('.cpp', '.hpp') and not has_caf)]
 
 

@@ -3,8 +3,8 @@
 /// The queued and unconfirmed tells of one lane.
 #include "large_tells.hpp"
 #include "outbox.hpp"
-#include "room_waiters.hpp"
 #include "transport/common/lifeline.hpp"
+#include "transport/common/room_waiters.hpp"
 
 namespace muster::transport {
 
