@@ -2,7 +2,7 @@
 #include <muster/transport/inprocess.hpp>
 
 #include "link/quarantine_list.hpp"
-#include "transport/common/room_waiters.hpp"
+#include "link/room_waiters.hpp"
 #include <exception>
 #include <fmt/format.h>
 #include <muster/net/runtime.hpp>

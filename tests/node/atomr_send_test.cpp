@@ -119,6 +119,17 @@ TEST_F(AtomrSend, AFullQueueRefusesTellsAndLetsSomeWaitInOrder) {
     EXPECT_EQ(count("tells.refused.full"), 3);
 }
 
+TEST_F(AtomrSend, ARouteReportsWhenItsQueueHasRoom) {
+    start_nodes([](AtomrOptions& options) { options.queue_bytes_max = 1500; });
+    const std::string payload(1000, 'a');
+    EXPECT_EQ(tell_peer(payload), TellResult::Queued);
+    EXPECT_EQ(tell_peer(payload), TellResult::Full);
+    std::vector<TellResult> retries;
+    ASSERT_TRUE(node(0).route(peer).when_room(text(payload), [&] { retries.push_back(tell_peer(payload)); }));
+    EXPECT_TRUE(peer_receives(atomr_tell(path, payload) + atomr_tell(path, payload)));
+    EXPECT_EQ(retries, std::vector{TellResult::Queued});
+}
+
 TEST_F(AtomrSend, DropsTheQueueOfAPeerThatStaysUnreachable) {
     start_nodes([](AtomrOptions& options) { options.queue_bytes_max = 1; });
     mock.reset();

@@ -49,7 +49,8 @@ void SendQueue::tell_when_room(const Tell& tell, Done done) {
 result<void> SendQueue::when_room(const Tell& refused, UniqueFunction<void()> callback) {
     const std::scoped_lock lock{mutex_};
     if (!context_) return route_has_ended();
-    if (room_waiters_.size() >= TellRoute::room_waiters_max) return too_many_room_waiters();
+    if (room_waiters_.size() >= TellRoute::room_waiters_max)
+        return too_many_room_waiters(TellRoute::room_waiters_max);
     room_waiters_.emplace_back(refused, std::move(callback));
     report_room();
     return {};

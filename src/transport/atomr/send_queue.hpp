@@ -3,7 +3,7 @@
 /// The encoded tells for one atomr-cluster peer.
 #include "context.hpp"
 #include "path_rules.hpp"
-#include "transport/common/room_waiters.hpp"
+#include "transport/link/room_waiters.hpp"
 #include "wakeup.hpp"
 #include <deque>
 #include <mutex>

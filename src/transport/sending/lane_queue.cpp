@@ -120,7 +120,7 @@ void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)
 result<void> LaneQueue::when_room(RoomWaiter waiter) {
     if (room_awaited_.fetch_add(1, std::memory_order_relaxed) >= TellRoute::room_waiters_max) {
         room_awaited_.fetch_sub(1, std::memory_order_relaxed);
-        return too_many_room_waiters();
+        return too_many_room_waiters(TellRoute::room_waiters_max);
     }
     auto add = [this, owner = owner_.shared_from_this(), added = std::move(waiter)]() mutable {
         if (!has_room_for(added)) return room_waiters_.push_back(std::move(added));

@@ -4,7 +4,7 @@
 #include "large_tells.hpp"
 #include "outbox.hpp"
 #include "transport/common/lifeline.hpp"
-#include "transport/common/room_waiters.hpp"
+#include "transport/link/room_waiters.hpp"
 
 namespace muster::transport {
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The callbacks of TellRoute::when_room that wait for one queue.
-#include <muster/transport/transport.hpp>
+#include <muster/error.hpp>
+#include <muster/unique_function.hpp>
 #include <muster/wire/frame.hpp>
+#include <muster/wire/tell.hpp>
 #include <string>
 #include <vector>
 
@@ -29,9 +31,9 @@ std::vector<UniqueFunction<void()>> take_ready(std::vector<RoomWaiter>& waiters,
     return ready;
 }
 
-inline Error too_many_room_waiters() {
+inline Error too_many_room_waiters(std::size_t max) {
     return {Errc::limit_reached, "when_room",
-            "at most " + std::to_string(TellRoute::room_waiters_max) + " callbacks wait for one queue"};
+            "at most " + std::to_string(max) + " callbacks wait for one queue"};
 }
 
 inline Error route_has_ended() { return {Errc::closed, "when_room", "this node has stopped"}; }
