@@ -204,6 +204,9 @@ endif
 if toml.found() and with_store and not meson.is_subproject()
   subdir('examples/game')
 endif
+if not meson.is_subproject()
+  subdir('examples/caf')
+endif
 if get_option('examples')
   subdir('examples')
 endif

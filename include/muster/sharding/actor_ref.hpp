@@ -143,8 +143,9 @@ public:
 
     /// Succeeds if the message is queued.
     ///
-    /// Errors: limit_reached (too many messages wait for the key or its shard), too_large, unreachable (its host has just been removed), closed (this node
-    /// has left), not_found (the type is not started on this node), and those of its Serializer.
+    /// Errors: limit_reached (too many messages wait for the key or its shard), too_large, unreachable (its
+    /// host has just been removed), closed (this node has left), not_found (the type is not started on this
+    /// node), and those of its Serializer.
     template <class Message>
     [[nodiscard]] result<void> tell(std::string_view key, const Message& message) const {
         return link_.tell(key, detail::message_for<Self>(message));

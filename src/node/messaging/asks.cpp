@@ -23,6 +23,10 @@ result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
     if (tell.manifest != ask_failed_manifest)
         return Answer{std::string{tell.manifest}, tell.retain(),
                       tell.from ? *tell.from : UniqueAddress{to.node(), Uid{}}};
+
+    const std::optional<Uid> named = to.uid();
+    if (named && tell.from && *named != tell.from->uid() && tell.from->address() == to.node())
+        return peer_ended(to);
     return read_ask_failure(Slice{tell.payload}.text(), to.to_string());
 }
 

@@ -75,7 +75,7 @@ struct ActorContext {
     std::shared_ptr<ShardGroup::Impl> group;
     std::shared_ptr<ActorSender> sender;
     std::shared_ptr<ActorRegistry> registry;
-    std::shared_ptr<Storage> storage; ///< null without a store
+    std::shared_ptr<Storage> storage;       ///< null without a store
     std::shared_ptr<Generation> generation; ///< as `storage`
     std::shared_ptr<Takeovers> takeovers;
 

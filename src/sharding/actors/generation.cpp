@@ -69,7 +69,9 @@ EntityStore::Done<T> Generation::then(Next next) {
 void Generation::start() {
     if (!storage_->store()) return;
     const std::optional<ClusterId> id = node_.cluster_id();
-    if (!id) return node_.call_after(identity_poll_interval, [self = shared_from_this()] { self->start(); }).detach();
+    if (!id)
+        return node_.call_after(identity_poll_interval, [self = shared_from_this()] { self->start(); })
+            .detach();
     identity_ = std::to_string(id->formed_at_ms) + '/' + std::to_string(id->number);
     {
         const std::scoped_lock lock{mutex_};
@@ -90,8 +92,8 @@ void Generation::take_number(const std::string& suffix) {
 
 void Generation::read() {
     if (const auto store = storage_->store())
-        store->load(row_,
-                    then<StoredState>([](Generation& self, const result<StoredState>& row) { self.on_read(*row); }));
+        store->load(row_, then<StoredState>(
+                              [](Generation& self, const result<StoredState>& row) { self.on_read(*row); }));
 }
 
 void Generation::on_read(const StoredState& row) {

@@ -28,7 +28,8 @@ template <class T>
 T Row::check(result<T> outcome) {
     if (!outcome && outcome.error() == Errc::fenced) {
         cell_.doom(Cell::Fate::Fenced);
-        if (Generation& generation = *cell_.host().context().generation; generation.known() != 0) generation.refresh();
+        if (Generation& generation = *cell_.host().context().generation; generation.known() != 0)
+            generation.refresh();
     }
     return std::move(outcome).value();
 }
@@ -37,8 +38,10 @@ boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
     Generation& generations = *cell_.host().context().generation;
     fence_.generation = generations.known();
     if (fence_.generation == 0) {
-        auto ask = storage().call<std::uint64_t>([&generations](EntityStore&, EntityStore::Done<std::uint64_t> done) { generations.get(std::move(done));
-        });
+        auto ask = storage().call<std::uint64_t>(
+            [&generations](EntityStore&, EntityStore::Done<std::uint64_t> done) {
+                generations.get(std::move(done));
+            });
         auto generation = co_await std::move(ask);
         fence_.generation = check(std::move(generation));
     }

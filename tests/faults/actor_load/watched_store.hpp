@@ -45,7 +45,8 @@ public:
                      });
     }
     void save(muster::KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override {
-        if (!is_entity(claim)) return store_->save(std::move(claim), version, std::move(state), std::move(done));
+        if (!is_entity(claim))
+            return store_->save(std::move(claim), version, std::move(state), std::move(done));
         Save call{std::move(claim), version, std::move(state), std::move(done)};
         std::unique_lock lock{mutex_};
         if (holds_) {
@@ -69,7 +70,8 @@ public:
                         Done<void> done) override {
         store_->clear_reminder(filter(claim), std::move(name), sequence, std::move(done));
     }
-    void reminders_of(muster::KeyClaim claim, muster::WallTime due_by, Done<std::vector<muster::StoredReminder>> done) override {
+    void reminders_of(muster::KeyClaim claim, muster::WallTime due_by,
+                      Done<std::vector<muster::StoredReminder>> done) override {
         store_->reminders_of(filter(claim), due_by, std::move(done));
     }
     void take_due(std::shared_ptr<const muster::StoreScope> scope, muster::WallTime now,

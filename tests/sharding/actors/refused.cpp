@@ -10,7 +10,6 @@ enum class Case { none, unlisted, no_handler, wrong_reply, no_manifest, same_man
 #endif
 #define IS(name) (Case::CASE == Case::name)
 
-
 struct Get {
     using Reply = int;
     static constexpr auto manifest = "get";

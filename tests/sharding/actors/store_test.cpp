@@ -77,13 +77,15 @@ TEST_F(Stored, ASavedStateSurvivesACrashAndARestartOfTheCluster) {
 
 TEST_F(Stored, ASecondClusterFencesTheFirstOnlyWhileItLives) {
     form(2);
-    const std::string key = key_on(types.at(1).group().runs(0) ? 2 : 1); // its host does not notice the silence itself
+    const std::string key =
+        key_on(types.at(1).group().runs(0) ? 2 : 1); // its host does not notice the silence itself
     ASSERT_TRUE(run(key, "save"));
     world.add_host();
     isolate(3);
     RemoteAdapterConfig config = world.config(3);
     config.daemon.cluster.seed_nodes = {world.address_of(3)};
-    types.emplace(3, Actors<Probe>::start(world.start(3, config).daemon(), options, std::ref(scripts), 3U).value());
+    types.emplace(
+        3, Actors<Probe>::start(world.start(3, config).daemon(), options, std::ref(scripts), 3U).value());
     EXPECT_EQ(await(send(key, with<Do>("save"), 3)).value(), "ss");
     run_for(2min);
     EXPECT_THAT(run(key, "save"), FailsWith(Errc::fenced, testing::_));

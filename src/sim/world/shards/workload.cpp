@@ -159,7 +159,8 @@ private:
         const auto& heirs = heirs_[host.process()];
         const auto is_heir = [&](const auto& one) { return heirs.contains(one.second->process()); };
         const bool is_safe = has_left && std::ranges::any_of(hosts_, is_heir);
-        if (!is_safe && host.is_voting() && clusters_.has_traced(node)) history_of(host).failed(host.process());
+        if (!is_safe && host.is_voting() && clusters_.has_traced(node))
+            history_of(host).failed(host.process());
     }
 
     void report(std::string invariant, std::string detail) {
