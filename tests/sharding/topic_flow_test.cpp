@@ -379,14 +379,12 @@ TEST_F(TopicFlow, MalformedMessagesAreCounted) {
 class TopicsWithGateways : public TopicFlow {
 protected:
     void SetUp() override {}
-    void start_cluster(std::size_t gateways, Duration acceptable_pause = 3s) {
+    void start_cluster(std::size_t gateways) {
         for (std::size_t i = 0; i < 3 + gateways; ++i) world.add_host();
         for (std::size_t i = 0; i < 3 + gateways; ++i) {
             auto config = world.config(i);
             config.daemon.sbr->stable_after = 20s;
-            config.daemon.cluster.failure_detector.acceptable_heartbeat_pause =
-                std::chrono::duration_cast<std::chrono::milliseconds>(acceptable_pause);
-            if (i >= 3) config.daemon.cluster.roles = {"muster:non-voting"};
+            config.daemon.cluster.voting = i < 3;
             world.start(i, config);
         }
         ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
@@ -432,7 +430,7 @@ TEST_F(TopicsWithGateways, OneThatRespondsIsAwaited) {
 }
 
 TEST_F(TopicsWithGateways, TwoThatCannotReachEachOtherHarmNobody) {
-    start_cluster(2, 1000s);
+    start_cluster(2);
     keep(topics[0]->subscribe("news", in_order()));
     ASSERT_TRUE(wait(subscribed(0, "news")));
     ASSERT_TRUE(subscribe_within(4, "news", 1s));

@@ -30,9 +30,8 @@ bool is_link_unmonitored(const MembershipState& state, const UniqueAddress& node
     const Member* const self = state.latest().find(state.self);
     const Member* const other = state.latest().find(node);
     if (self == nullptr || other == nullptr || self == other) return false;
-    const bool self_votes = !self->has_role("muster:non-voting");
-    const bool other_votes = !other->has_role("muster:non-voting");
-    return state.is_own_dc(*other) ? !self_votes && !other_votes : !self_votes || !other_votes;
+    if (state.is_own_dc(*other)) return !self->is_voting() && !other->is_voting();
+    return !self->is_voting() || !other->is_voting();
 }
 
 bool is_out_of_reach(const MembershipState& state, const UniqueAddress& node, bool is_silent) {

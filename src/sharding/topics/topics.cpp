@@ -185,7 +185,7 @@ private:
         for (const Member& member : now.members()) {
             const UniqueAddress& node = member.unique_address();
             const bool is_reachable = now.state->latest().reachability().is_reachable(node);
-            if (member.has_role("muster:non-voting") && (!is_reachable || is_silent(node, time))) continue;
+            if (!member.is_voting() && (!is_reachable || is_silent(node, time))) continue;
             // An unreachable member that had no Topics is not waited for.
             if (node != now.self() && member.status() != MemberStatus::Down &&
                 !directory_.is_known_to(node, topic, is_reachable ? since : 0) &&
