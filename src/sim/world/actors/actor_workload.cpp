@@ -56,10 +56,6 @@ public:
     void finish() override {
         stage_.is_busy = false;
         store_.heal();
-        if (is_fenced_for_good()) {
-            stage_.is_finished = true;
-            return;
-        }
         // Before any further message, which would start the singleton and the entities with reminders.
         const std::uint64_t ticks = stage_.singleton_ticks;
         if (!world_.run_until([&] { return stage_.singleton_ticks > ticks; }, recovery_max))
@@ -92,14 +88,6 @@ private:
                snapshot.self_status() == MemberStatus::Up;
     }
 
-    /// A cluster that was bootstrapped later has claimed keys, and then stopped (guide/persistence.md,
-    /// Fencing).
-    bool is_fenced_for_good() {
-        return stage_.settings.has_store && std::ranges::any_of(running(), [this](const Process& process) {
-                   return clusters_.of(process->node()) < latest_cluster_;
-               });
-    }
-
     std::optional<std::pair<std::string, std::string>> first_debt() const {
         if (stage_.history.is_graceful() && open_leaves_ > 0)
             return {{"shard-leave-failed", "a leave has not completed"}};
@@ -123,7 +111,7 @@ private:
     void send_round() {
         for (const Process& process : running()) {
             if (process->node().runtime->paused() || !process->node().snapshot().joined) continue;
-            latest_cluster_ = std::max(latest_cluster_, clusters_.of(process->node()));
+            clusters_.of(process->node());
             // The lower of two, so that some keys are busy and others become idle.
             const std::size_t first = stage_.random.below(ActorKey::per_type);
             const std::size_t index = std::min<std::size_t>(first, stage_.random.below(ActorKey::per_type));
@@ -178,7 +166,6 @@ private:
     SlowStore store_;
     ClusterTrace clusters_;
     std::map<std::size_t, std::weak_ptr<ActorProcess>> processes_; ///< the latest, by node
-    std::size_t latest_cluster_ = 0;
     std::size_t open_leaves_ = 0;
     int burst_left_ = 0;
 };
