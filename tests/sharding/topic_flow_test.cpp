@@ -221,7 +221,7 @@ TEST_F(TopicFlow, WaitingPublicationsAreLimitedInBytesAndLeaveRoomForOtherTopics
 
 TEST_F(TopicFlow, CancelledPublicationsFreeTheirRoomAndAreNotSent) {
     stall();
-    const std::string large(100'000, 'x');
+    const std::string large(100'000, '0');
     const auto publish_and_cancel = [&] {
         const Outcome outcome = std::make_shared<Outcome::element_type>();
         boost::asio::cancellation_signal signal;
