@@ -16,7 +16,7 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, builds, caf, entities, markdown, published, workers  # noqa: E402
+from suite import actor_report, actors, builds, caf, entities, markdown, published, store, workers  # noqa: E402
 
 PERFORMANCE = "src/doc/performance.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
@@ -25,6 +25,7 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
                   ("README.md", "actors", actor_report.headline)],
     workers.NAME: [(PERFORMANCE, "workers", workers.details)],
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
+    store.NAME: [(PERFORMANCE, "store", store.details)],
     caf.NAME: [(PERFORMANCE, "caf", caf.details)],
     **{name: [(PERFORMANCE, name, published.ratio_table)] for name in published.RATIOS},
     **{name: [(PERFORMANCE, name, one.render)] for name, one in published.TABLES.items()},
