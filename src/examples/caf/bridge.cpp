@@ -41,12 +41,14 @@ Bridge::Bridge(const Limits& limits) : limits_(limits) {
     if (limits.reserve_bytes_max < limits.backlog_bytes_max)
         throw muster::ErrorException{
             {muster::Errc::invalid_argument, "reserve_bytes_max", "use at least backlog_bytes_max"}};
+    if (limits.stall_timeout.count() <= 0)
+        throw muster::ErrorException{{muster::Errc::invalid_argument, "stall_timeout", "use at least 1 ms"}};
 }
 
 muster::result<void> Bridge::install(caf::actor_system_config& config, muster::ClusterDaemonHandle& node) {
-    if (!node.snapshot().joined)
+    if (node.snapshot().self_status() != muster::MemberStatus::Up)
         return muster::Error{muster::Errc::invalid_argument, "CAF bridge",
-                             "wait for async_up() before install()"};
+                             "the node is not Up; wait for async_up() before install()"};
     config.module_factories.emplace_back([self = shared_from_this(), &node](caf::actor_system& system) {
         return new Module(self, system, node); // CAF owns it
     });

@@ -20,12 +20,14 @@ class RemoteActors;
 ///     caf::actor_system system{caf_config};
 class Bridge final : public muster::RemoteMessageSink, public std::enable_shared_from_this<Bridge> {
 public:
-    /// Throws muster::ErrorException if the reserve is less than the backlog's limit.
+    /// Throws muster::ErrorException if the reserve is less than the backlog's limit, or stall_timeout is not
+    /// positive.
     explicit Bridge(const Limits& limits = {});
 
     /// Adds the bridge to the actor system that is made from `config`, which must not load CAF's middleman.
     /// `node` has this bridge as its sink, and must outlive that system.
-    /// Error: invalid_argument if the node has not joined, because its uid may change until then.
+    /// Error: invalid_argument if the node is not Up. Before that its uid may change, and members may not
+    /// know it.
     muster::result<void> install(caf::actor_system_config& config, muster::ClusterDaemonHandle& node);
 
     /// Lets lookup() find an actor of this system, until it exits or another actor takes the name.

@@ -4,6 +4,7 @@
 #include "protocol.hpp"
 #include <boost/asio/use_future.hpp>
 #include <caf/all.hpp>
+#include <future>
 #include <gtest/gtest.h>
 #include <muster/node/remote_adapter.hpp>
 #include <muster/runtime.hpp>
@@ -26,11 +27,21 @@ using caf_bridge::Limits;
 
 constexpr std::chrono::seconds patience{60};
 constexpr std::size_t kib = 1024;
-constexpr Limits small_backlog{.backlog_bytes_max = 256 * kib};
+constexpr Limits small_backlog{.backlog_bytes_max = 256 * kib, .stall_timeout = 1h};
+
+muster::Node start_node(muster::net::Runtime& runtime, std::shared_ptr<muster::RemoteMessageSink> sink,
+                        std::uint16_t port = 0) {
+    muster::RemoteAdapterConfig settings;
+    settings.transport.cluster_name = "caf";
+    settings.transport.listen_host = "127.0.0.1";
+    settings.transport.listen_port = port;
+    settings.transport.association_bytes_max = 256 * kib;
+    return muster::ClusterRemoteAdapter::start(runtime, settings, std::move(sink)).value();
+}
 
 struct Member {
     Member(const Limits& limits, const std::optional<muster::Address>& seed, std::uint16_t port)
-        : bridge(std::make_shared<caf_bridge::Bridge>(limits)), node(start(port)) {
+        : bridge(std::make_shared<caf_bridge::Bridge>(limits)), node(start_node(*runtime, bridge, port)) {
         runtime->start_thread();
         node.join(seed.value_or(node.address()));
         node.async_up(boost::asio::use_future).get().value();
@@ -40,14 +51,6 @@ struct Member {
         config.add_message_type<int>("int"); // also adds its stream and batch
         bridge->install(config, node).value();
         system.emplace(config).await_actors_before_shutdown(false);
-    }
-    muster::Node start(std::uint16_t port) const {
-        muster::RemoteAdapterConfig settings;
-        settings.transport.cluster_name = "caf";
-        settings.transport.listen_host = "127.0.0.1";
-        settings.transport.listen_port = port;
-        settings.transport.association_bytes_max = 256 * kib;
-        return muster::ClusterRemoteAdapter::start(*runtime, settings, bridge).value();
     }
     /// The handle by which this node knows an actor of `owner`.
     caf::actor import(Member& owner, const caf::actor& actor) const {
@@ -61,6 +64,46 @@ struct Member {
     muster::Node node;
     caf::actor_system_config config;
     std::optional<caf::actor_system> system;
+};
+
+/// A node that has not joined. It has no actor system, and one life stands for all its actors.
+struct Newcomer {
+    struct Sink final : muster::RemoteMessageSink {
+        void deliver(std::string_view, std::string_view, const muster::Slice&,
+                     std::optional<std::string_view>) override {
+            if (++tells == 1) first_tell.set_value();
+        }
+        std::shared_ptr<muster::ActorLife> life_of(std::string_view) override { return life; }
+
+        const std::shared_ptr<muster::ActorLife> life = std::make_shared<muster::ActorLife>();
+        int tells = 0;
+        std::promise<void> first_tell;
+    };
+
+    Newcomer() { runtime->start_thread(); }
+    /// Sends a request to `self`, and returns the proxy of its sender. `self` responds.
+    caf::actor introduce(Member& to, const caf::scoped_actor& self) {
+        EXPECT_FALSE(to.bridge->publish("host", caf::actor{self}));
+        std::vector<char> bytes;
+        const auto request = caf::make_mailbox_element(self->ctrl(), caf::make_message_id(1), {}, 1);
+        EXPECT_FALSE(caf_bridge::encode_envelope(*to.system, *request, bytes));
+        node.tell(caf_bridge::address_of(to.node.unique_address(), self->id()),
+                  {.manifest = caf_bridge::message_manifest, .payload = std::as_bytes(std::span{bytes})});
+        caf::actor sender;
+        self->receive(
+            [&](int value) {
+                sender = caf::actor_cast<caf::actor>(self->current_sender());
+                // The loop has then answered the proxy's first watch.
+                EXPECT_TRUE(to.bridge->lookup(to.node.address(), "host", patience));
+                return value;
+            },
+            caf::after(patience) >> [] { throw std::runtime_error{"no request has arrived"}; });
+        return sender;
+    }
+
+    const std::unique_ptr<muster::net::Runtime> runtime = muster::make_runtime().value();
+    const std::shared_ptr<Sink> sink = std::make_shared<Sink>();
+    muster::Node node = start_node(*runtime, sink);
 };
 
 caf::behavior servant(caf::event_based_actor* self) {
@@ -196,7 +239,7 @@ TEST_F(CafBridge, ALinkSignalsAnExitOnceInEitherDirection) {
 }
 
 TEST_F(CafBridge, ARestartEndsMonitorsAndNoOldHandleReachesTheSuccessor) {
-    start(2);
+    start(2, {.watch_timeout = 1h}); // a removal does not wait for it
     const caf::scoped_actor self{*at(0).system};
     const caf::actor old = servant_on(1);
     self->monitor(old);
@@ -219,7 +262,7 @@ TEST_F(CafBridge, ARestartEndsMonitorsAndNoOldHandleReachesTheSuccessor) {
 }
 
 TEST_F(CafBridge, AStuckActorGetsABoundedBacklogAndStillItsResponses) {
-    start(2, {.backlog_bytes_max = 256 * kib, .send_timeout = 500ms});
+    start(2, {.backlog_bytes_max = 256 * kib, .send_timeout = 500ms, .stall_timeout = 1h});
     const caf::scoped_actor stuck{*at(0).system};
     const caf::actor remote = servant_on(1);
     const caf::actor target = at(1).import(at(0), caf::actor{stuck});
@@ -229,6 +272,105 @@ TEST_F(CafBridge, AStuckActorGetsABoundedBacklogAndStillItsResponses) {
     EXPECT_LT(accepted, 1000);
     EXPECT_EQ(call<int>(stuck, remote, 2, 3).value(), 5);
     for (std::int64_t i = 0; i < accepted; ++i) ASSERT_EQ(next<std::string>(stuck).size(), kib);
+}
+
+TEST_F(CafBridge, SkippedMessagesDoNotHoldUpWhatTheirActorWaitsFor) {
+    start(2, {.backlog_bytes_max = 256 * kib, .stall_timeout = 20ms});
+    const caf::scoped_actor self{*at(0).system};
+    constexpr int count = 2000;
+    const auto flood_and_delegate = [](caf::event_based_actor* flooder) -> caf::behavior {
+        return {[=](const caf::actor& requester, const caf::actor& adder) {
+            for (int i = 0; i < count; ++i)
+                flooder->send(requester, std::to_string(i) + std::string(kib, ' '));
+            return flooder->delegate(adder, 20, 22);
+        }};
+    };
+    const caf::actor remote = at(0).import(at(1), at(1).system->spawn(flood_and_delegate));
+    ASSERT_EQ(call<int>(self, remote, caf::actor{self}, at(0).system->spawn(servant)).value(), 42);
+    EXPECT_GT(at(0).metric("caf.backlog.stalls"), 0);
+    EXPECT_LE(at(0).metric("caf.backlog.stalls"), 4); // each doubles the backlog
+    for (int i = 0; i < count; ++i) ASSERT_EQ(std::stoi(next<std::string>(self)), i);
+}
+
+TEST_F(CafBridge, StallsRaiseABacklogOnlyToTheReserve) {
+    start(2, {.backlog_bytes_max = 256 * kib,
+              .reserve_bytes_max = 1024 * kib,
+              .send_timeout = 500ms,
+              .stall_timeout = 1ms});
+    const caf::scoped_actor stuck{*at(0).system};
+    const caf::actor target = at(1).import(at(0), caf::actor{stuck});
+    constexpr int count = 5000;
+    for (int i = 0; i < count; ++i) caf::anon_send(target, std::string(kib, 'x'));
+    const std::int64_t accepted = count - at(1).metric("caf.dropped.unsent");
+    EXPECT_LT(accepted, 2000);
+    for (std::int64_t i = 0; i < accepted; ++i) ASSERT_EQ(next<std::string>(stuck).size(), kib);
+}
+
+TEST_F(CafBridge, UrgentMessagesHaveTheirOwnLimitAndNeverPauseThePriorityLane) {
+    start(2, {.backlog_bytes_max = kib, .reserve_bytes_max = kib});
+    const caf::scoped_actor stuck{*at(0).system};
+    const caf::scoped_actor self{*at(1).system};
+    const caf::actor target = at(1).import(at(0), caf::actor{stuck});
+    const caf::actor adder = at(1).import(at(0), at(0).system->spawn(servant));
+    const auto add_urgently = [&] {
+        caf::error failure;
+        self->request<caf::message_priority::high>(adder, patience, 1, 2)
+            .receive([](int) {}, [&](caf::error& error) { failure = std::move(error); });
+        return failure;
+    };
+    caf::anon_send(target, std::string(2 * kib, 'o'));
+    stuck->await_data(); // the ordinary backlog now exceeds the reserve
+    ASSERT_FALSE(add_urgently());
+    for (int i = 0; i < 10; ++i) caf::anon_send<caf::message_priority::high>(target, std::string(kib, 'u'));
+    ASSERT_EQ(add_urgently(), caf::sec::runtime_error);
+    EXPECT_EQ(at(0).metric("caf.dropped.urgent"), 10); // all but the first, and the request
+    EXPECT_EQ(next<std::string>(stuck).size() + next<std::string>(stuck).size(), 3 * kib);
+    EXPECT_FALSE(add_urgently());
+}
+
+TEST_F(CafBridge, AProxyWaitsForItsNodeToBecomeAMember) {
+    start(1, {.watch_timeout = 1h});
+    const caf::scoped_actor self{*at(0).system};
+    Newcomer newcomer;
+    const std::future<void> response = newcomer.sink->first_tell.get_future();
+    self->monitor(newcomer.introduce(at(0), self));
+    ASSERT_EQ(at(0).metric("caf.dropped.dead_proxy"), 0);
+    ASSERT_EQ(response.wait_for(patience), std::future_status::ready);
+    newcomer.sink->life->end(caf_bridge::encode_exit_reason(*at(0).system, caf::sec::runtime_error)).value();
+    newcomer.node.join(at(0).node.address());
+    EXPECT_EQ(next<caf::down_msg>(self).reason, caf::sec::runtime_error);
+}
+
+TEST_F(CafBridge, AProxyOfANonMemberDiesAndCountsWhatItDrops) {
+    start(1, {.watch_timeout = 100ms});
+    const caf::scoped_actor self{*at(0).system};
+    Newcomer newcomer;
+    const caf::actor proxy = newcomer.introduce(at(0), self);
+    self->monitor(proxy);
+    EXPECT_EQ(next<caf::down_msg>(self).reason, caf::exit_reason::remote_link_unreachable);
+    const std::int64_t before = at(0).metric("caf.dropped.dead_proxy");
+    proxy->enqueue(self->ctrl(), caf::make_message_id(2).response_id(), caf::make_message(1), nullptr);
+    EXPECT_EQ(at(0).metric("caf.dropped.dead_proxy"), before + 1);
+}
+
+TEST_F(CafBridge, OnlyANodeThatIsUpTakesAnActorSystem) {
+    start(2);
+    at(1).runtime->stop(); // without convergence a new member does not become Up
+    Newcomer newcomer;
+    const auto bridge = std::make_shared<caf_bridge::Bridge>();
+    caf::actor_system_config config;
+    EXPECT_FALSE(bridge->install(config, newcomer.node));
+    newcomer.node.join(at(0).node.address());
+    const auto deadline = std::chrono::steady_clock::now() + patience;
+    while (!newcomer.node.snapshot().joined && std::chrono::steady_clock::now() < deadline)
+        std::this_thread::sleep_for(1ms);
+    ASSERT_TRUE(newcomer.node.snapshot().joined);
+    EXPECT_FALSE(bridge->install(config, newcomer.node));
+}
+
+TEST(CafLimits, ThatCannotWorkAreRefused) {
+    EXPECT_THROW(caf_bridge::Bridge({.reserve_bytes_max = kib}), muster::ErrorException);
+    EXPECT_THROW(caf_bridge::Bridge({.stall_timeout = 0ms}), muster::ErrorException);
 }
 
 TEST_F(CafBridge, ASenderWaitsForItsReceiverAndLosesNothing) {

@@ -21,42 +21,80 @@ std::size_t lane_of(const muster::Tell& tell) noexcept {
 // --- receiving
 
 FlowControl::Waiting::Waiting(FlowControl& flow) : flow_(flow) {
+    if (flow_.waiting_senders_++ != 0) return;
     const std::scoped_lock lock{flow_.mutex_};
-    ++flow_.waiting_senders_;
-    std::erase_if(flow_.holds_, [this](const auto& held) {
-        return held.first->bytes() <= flow_.limits_.reserve_bytes_max;
-    });
+    for (const auto& weak : flow_.backlogs_)
+        if (const auto backlog = weak.lock()) backlog->resume_within_reserve();
 }
 
-FlowControl::Waiting::~Waiting() {
-    const std::scoped_lock lock{flow_.mutex_};
-    --flow_.waiting_senders_;
-}
-
-void FlowControl::pause_if_over_limit(const Backlog& backlog, muster::DeliveryGate& gate, bool is_urgent) {
+void FlowControl::add(const std::shared_ptr<Backlog>& backlog) {
     const std::scoped_lock lock{mutex_};
-    const bool has_reserve = is_urgent || waiting_senders_ != 0;
-    // The backlog is read under the lock, so the resume() that it causes later finds this hold.
-    if (backlog.bytes() <= (has_reserve ? limits_.reserve_bytes_max : limits_.backlog_bytes_max)) return;
-    if (auto hold = gate.hold()) holds_[&backlog].push_back(std::move(hold));
+    std::erase_if(backlogs_, [](const auto& weak) { return weak.expired(); });
+    backlogs_.push_back(backlog);
 }
 
-void FlowControl::resume(const Backlog& backlog) {
+Backlog::Share Backlog::add(const muster::ReceivedTell& tell) {
     const std::scoped_lock lock{mutex_};
-    holds_.erase(&backlog);
+    const Share share{.bytes = tell.payload.size() + message_overhead_bytes, .stalls_before = stalls_};
+    recent_bytes_ += share.bytes;
+    // Read under the lock, so that a sender that starts to wait later finds this hold.
+    const bool is_full = recent_bytes_ > std::max(flow_->limits().backlog_bytes_max, stalled_bytes_) &&
+                         !flow_->has_waiting_sender();
+    if (tell.gate == nullptr || !(is_full || exceeds_reserve())) return share;
+    if (auto hold = (*tell.gate)->hold()) holds_.push_back(std::move(hold));
+    if (!is_check_due_) check_progress_later();
+    return share;
 }
 
-std::size_t Backlog::add(const muster::ReceivedTell& tell, bool is_urgent) {
-    const std::size_t amount = tell.payload.size() + message_overhead_bytes;
-    if (bytes_.fetch_add(amount) + amount > flow_->limits().backlog_bytes_max && tell.gate != nullptr)
-        flow_->pause_if_over_limit(*this, **tell.gate, is_urgent);
-    return amount;
+std::optional<Backlog::Share> Backlog::add_urgent(const muster::ReceivedTell& tell) {
+    const Share share{.bytes = tell.payload.size() + message_overhead_bytes, .is_urgent = true};
+    const std::scoped_lock lock{mutex_};
+    if (urgent_bytes_ >= flow_->limits().reserve_bytes_max) return std::nullopt;
+    urgent_bytes_ += share.bytes;
+    return share;
 }
 
-void Backlog::remove(std::size_t amount) {
-    const std::size_t half = flow_->limits().backlog_bytes_max / 2;
-    const std::size_t before = bytes_.fetch_sub(amount);
-    if (before > half && before - amount <= half) flow_->resume(*this);
+void Backlog::remove(const Share& share) {
+    Holds lifted;
+    const std::scoped_lock lock{mutex_};
+    if (share.is_urgent) {
+        urgent_bytes_ -= share.bytes;
+        return;
+    }
+    (share.stalls_before == stalls_ ? recent_bytes_ : stalled_bytes_) -= share.bytes;
+    has_progressed_ = true;
+    if (recent_bytes_ <= flow_->limits().backlog_bytes_max / 2 && !exceeds_reserve()) lifted.swap(holds_);
+}
+
+void Backlog::resume_within_reserve() {
+    Holds lifted;
+    const std::scoped_lock lock{mutex_};
+    if (!exceeds_reserve()) lifted.swap(holds_);
+}
+
+bool Backlog::exceeds_reserve() const noexcept {
+    return recent_bytes_ + stalled_bytes_ > flow_->limits().reserve_bytes_max;
+}
+
+void Backlog::check_progress_later() {
+    is_check_due_ = true;
+    has_progressed_ = false;
+    const auto check = [weak = weak_from_this()] {
+        if (const auto self = weak.lock()) self->check_progress();
+    };
+    services_.call_after(flow_->limits().stall_timeout, check).detach();
+}
+
+void Backlog::check_progress() {
+    Holds lifted;
+    const std::scoped_lock lock{mutex_};
+    is_check_due_ = false;
+    if (holds_.empty()) return;
+    if (has_progressed_ || exceeds_reserve()) return check_progress_later();
+    ++stalls_;
+    stalled_bytes_ += std::exchange(recent_bytes_, 0);
+    services_.count("caf.backlog.stalls");
+    lifted.swap(holds_);
 }
 
 // --- sending

@@ -4,10 +4,10 @@
 #include <array>
 #include <atomic>
 #include <chrono>
-#include <map>
 #include <memory>
 #include <muster/node/services.hpp>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 namespace caf_bridge {
@@ -15,15 +15,20 @@ namespace caf_bridge {
 struct Limits {
     /// A peer's lane pauses while so many bytes of its messages are unhandled, until half of them are left.
     std::size_t backlog_bytes_max = std::size_t{2} << 20;
-    /// The limit instead while a sender of this node waits for room, and for urgent messages.
+    /// The limit instead while a sender of this node waits for room, and the most that stalls can add up to.
+    /// A peer's urgent messages may take as much again, and are dropped beyond that.
     std::size_t reserve_bytes_max = std::size_t{256} << 20;
     /// How long a send waits for room. Then messages are dropped until the queue accepts one again.
     std::chrono::milliseconds send_timeout{30'000};
+    /// A paused lane resumes when none of the peer's messages was handled for so long.
+    std::chrono::milliseconds stall_timeout{1000};
+    /// How long a proxy lives while its node and this one do not know each other as members.
+    std::chrono::milliseconds watch_timeout{30'000};
 };
 
 class Backlog;
 
-/// The lanes that one node has paused. Thread-safe.
+/// What the senders and the backlogs of one node share. Thread-safe.
 ///
 /// An actor that waits for room does not empty its mailbox. If its node paused the peer meanwhile, two nodes
 /// that flood each other would wait for each other. So a waiting sender lifts the pauses, up to the reserve.
@@ -33,7 +38,7 @@ public:
     class Waiting {
     public:
         explicit Waiting(FlowControl& flow);
-        ~Waiting();
+        ~Waiting() { --flow_.waiting_senders_; }
         Waiting(const Waiting&) = delete;
         Waiting& operator=(const Waiting&) = delete;
 
@@ -43,28 +48,58 @@ public:
 
     explicit FlowControl(const Limits& limits) : limits_(limits) {}
     const Limits& limits() const noexcept { return limits_; }
-    void pause_if_over_limit(const Backlog& backlog, muster::DeliveryGate& gate, bool is_urgent);
-    void resume(const Backlog& backlog);
+    bool has_waiting_sender() const noexcept { return waiting_senders_ != 0; }
+    /// Lets waiting senders lift the pauses of `backlog`, for as long as it exists.
+    void add(const std::shared_ptr<Backlog>& backlog);
 
 private:
     const Limits limits_;
+    std::atomic<std::size_t> waiting_senders_{0};
     std::mutex mutex_;
-    std::size_t waiting_senders_ = 0;
-    std::map<const Backlog*, std::vector<std::shared_ptr<void>>> holds_;
+    std::vector<std::weak_ptr<Backlog>> backlogs_;
 };
 
 /// The bytes of one peer's messages that are in mailboxes or being handled. Thread-safe.
-class Backlog {
+///
+/// An actor may skip messages until one arrives that is behind the pause. So after a stall the messages that
+/// are here count only against the reserve, and as many bytes again may arrive.
+class Backlog : public std::enable_shared_from_this<Backlog> {
 public:
-    explicit Backlog(std::shared_ptr<FlowControl> flow) noexcept : flow_(std::move(flow)) {}
-    /// Pauses the lane of `tell` at the limit. Returns the amount to pass to remove().
-    std::size_t add(const muster::ReceivedTell& tell, bool is_urgent);
-    void remove(std::size_t amount);
-    std::size_t bytes() const noexcept { return bytes_.load(); }
+    /// One message's part of the backlog.
+    struct Share {
+        std::size_t bytes = 0;
+        std::uint64_t stalls_before = 0;
+        bool is_urgent = false;
+    };
+
+    Backlog(std::shared_ptr<FlowControl> flow, muster::NodeServices services) noexcept
+        : flow_(std::move(flow)), services_(std::move(services)) {}
+    /// Pauses the lane of `tell` at the limit.
+    Share add(const muster::ReceivedTell& tell);
+    /// Nothing at the limit. It never pauses the priority lane, which muster's leases and shards need.
+    std::optional<Share> add_urgent(const muster::ReceivedTell& tell);
+    void remove(const Share& share);
+    void resume_within_reserve();
 
 private:
+    /// Destroyed without the lock.
+    using Holds = std::vector<std::shared_ptr<void>>;
+
+    void check_progress();
+    // These need the lock.
+    bool exceeds_reserve() const noexcept;
+    void check_progress_later();
+
     const std::shared_ptr<FlowControl> flow_;
-    std::atomic<std::size_t> bytes_{0};
+    const muster::NodeServices services_;
+    std::mutex mutex_;
+    std::size_t recent_bytes_ = 0;  ///< arrived since the last stall
+    std::size_t stalled_bytes_ = 0; ///< arrived before it
+    std::size_t urgent_bytes_ = 0;
+    std::uint64_t stalls_ = 0;
+    bool is_check_due_ = false;
+    bool has_progressed_ = false; ///< since the check was scheduled
+    Holds holds_;
 };
 
 /// Sends to one node, and makes the calling thread wait while the queue is full. Thread-safe.

@@ -16,7 +16,9 @@ constexpr std::size_t kept_buffer_bytes_max = std::size_t{1} << 20;
 Peer::Peer(Context& context, const muster::UniqueAddress& incarnation)
     : address(incarnation), id(node_id_of(incarnation)),
       outlet(context.node, address.address(), context.flow),
-      backlog(std::make_shared<Backlog>(context.flow)) {}
+      backlog(std::make_shared<Backlog>(context.flow, context.services)) {
+    context.flow->add(backlog);
+}
 
 Proxy::Proxy(caf::actor_config& config, std::shared_ptr<Context> context, std::shared_ptr<Peer> peer,
              muster::ActorAddress target, muster::Registration watch)
@@ -24,9 +26,11 @@ Proxy::Proxy(caf::actor_config& config, std::shared_ptr<Context> context, std::s
       watch_(std::move(watch)) {}
 
 void Proxy::enqueue(caf::mailbox_element_ptr element, caf::execution_unit* /*unit*/) {
-    if (getf(is_terminated_flag))
-        return fail_request(element->sender, element->mid, caf::sec::request_receiver_down);
     if (is_exit_of_link(*element)) return;
+    if (getf(is_terminated_flag)) {
+        context_->services.count("caf.dropped.dead_proxy");
+        return fail_request(element->sender, element->mid, caf::sec::request_receiver_down);
+    }
     caf::error error = send(*element);
     if (!error) return;
     context_->services.count("caf.dropped.unsent");

@@ -28,6 +28,8 @@ public:
     bool add_backlink(caf::abstract_actor* other) override;
     bool remove_backlink(caf::abstract_actor* other) override;
     void kill_proxy(caf::execution_unit* unit, caf::error reason) override;
+    /// Only inside Context::if_running.
+    void replace_watch(muster::Registration watch) noexcept { watch_ = std::move(watch); }
 
 private:
     caf::error send(caf::mailbox_element& element);
@@ -38,7 +40,7 @@ private:
     const std::shared_ptr<Context> context_;
     const std::shared_ptr<Peer> peer_;
     const muster::ActorAddress target_;
-    const muster::Registration watch_;
+    muster::Registration watch_;
 };
 
 } // namespace caf_bridge

@@ -11,13 +11,13 @@ namespace {
 /// A message that counts in its peer's Backlog until CAF has handled or dropped it.
 class CountedElement final : public caf::mailbox_element {
 public:
-    CountedElement(Envelope&& envelope, std::shared_ptr<Backlog> backlog, const muster::ReceivedTell& tell)
+    CountedElement(Envelope&& envelope, std::shared_ptr<Backlog> backlog, const Backlog::Share& share)
         : mailbox_element(std::move(envelope.sender), envelope.id, std::move(envelope.stages)),
           // CAF expects storage behind an empty message, too.
           content_(envelope.content.empty() ? caf::message_builder{}.to_message()
                                             : std::move(envelope.content)),
-          backlog_(std::move(backlog)), amount_(backlog_->add(tell, is_high_priority())) {}
-    ~CountedElement() override { backlog_->remove(amount_); }
+          backlog_(std::move(backlog)), share_(share) {}
+    ~CountedElement() override { backlog_->remove(share_); }
 
     caf::type_erased_tuple& content() override { return content_; }
     const caf::type_erased_tuple& content() const override { return content_; }
@@ -27,7 +27,7 @@ public:
 private:
     caf::message content_;
     const std::shared_ptr<Backlog> backlog_;
-    const std::size_t amount_;
+    const Backlog::Share share_;
 };
 
 /// Handles the tells of one peer.
@@ -62,15 +62,24 @@ private:
             context_.services.count("caf.dropped.no_actor");
             return fail_request(envelope.sender, envelope.id, caf::sec::request_receiver_down);
         }
-        actor->enqueue(element_of(std::move(envelope), tell), nullptr);
+        if (auto element = admit(std::move(envelope), tell)) actor->enqueue(std::move(element), nullptr);
     }
 
-    /// Responses are limited by their requests, and streams by their credit.
-    caf::mailbox_element_ptr element_of(Envelope&& envelope, const muster::ReceivedTell& tell) const {
+    /// Null if the message is dropped. Responses are limited by their requests, and streams by their credit.
+    caf::mailbox_element_ptr admit(Envelope&& envelope, const muster::ReceivedTell& tell) const {
         if (envelope.id.is_response() || envelope.id.is_stream_message())
             return caf::make_mailbox_element(std::move(envelope.sender), envelope.id,
                                              std::move(envelope.stages), std::move(envelope.content));
-        return caf::mailbox_element_ptr{new CountedElement(std::move(envelope), peer_->backlog, tell)};
+        Backlog& backlog = *peer_->backlog;
+        const std::optional<Backlog::Share> share =
+            envelope.id.is_urgent_message() ? backlog.add_urgent(tell) : backlog.add(tell);
+        if (share)
+            return caf::mailbox_element_ptr{new CountedElement(std::move(envelope), peer_->backlog, *share)};
+        context_.services.count("caf.dropped.urgent");
+        fail_request(
+            envelope.sender, envelope.id,
+            caf::make_error(caf::sec::runtime_error, "unhandled urgent messages exceed reserve_bytes_max"));
+        return nullptr;
     }
 
     /// If the actor has exited, the peer learns that from its watch.

@@ -2,12 +2,19 @@
 #include "remote_actors.hpp"
 
 #include "protocol.hpp"
+#include <algorithm>
 #include <caf/actor_config.hpp>
 #include <caf/exit_reason.hpp>
 #include <caf/make_actor.hpp>
 #include <caf/sec.hpp>
 
 namespace caf_bridge {
+namespace {
+
+constexpr std::chrono::milliseconds rewatch_delay_min{50};
+constexpr std::chrono::milliseconds rewatch_delay_max{1000};
+
+} // namespace
 
 RemoteActors::RemoteActors(std::shared_ptr<Context> context)
     : context_(std::move(context)), proxies_(context_->system, *this), unit_(&context_->system) {
@@ -20,30 +27,60 @@ std::shared_ptr<Peer> RemoteActors::peer(const muster::UniqueAddress& node) {
     auto made = std::make_shared<Peer>(*context_, node);
     peers_.emplace(node, made);
     lock.unlock();
-    const auto forget = [weak = weak_from_this(), node](muster::NodeFate) {
+    watch_peer(node, {});
+    return made;
+}
+
+void RemoteActors::watch_peer(const muster::UniqueAddress& node, std::chrono::milliseconds waited) {
+    const auto retry = [node](RemoteActors& self, std::chrono::milliseconds total) {
+        self.watch_peer(node, total);
+    };
+    const auto forget = [weak = weak_from_this(), node, waited, retry](muster::NodeFate) {
         const auto self = weak.lock();
-        if (!self) return;
-        const std::scoped_lock held{self->peers_mutex_};
+        if (!self || self->retry_later(node, waited, retry)) return;
+        const std::scoped_lock lock{self->peers_mutex_};
         self->peers_.erase(node);
     };
     context_->node.watch_node(node, forget).detach();
-    return made;
+}
+
+muster::Registration RemoteActors::watch_actor(const std::shared_ptr<Peer>& owner, caf::actor_id id,
+                                               std::chrono::milliseconds waited) {
+    const auto on_end = [weak = weak_from_this(), owner, id, waited](muster::ActorFate fate,
+                                                                     std::string_view reason) {
+        const auto self = weak.lock();
+        if (!self) return;
+        const auto retry = [owner, id](RemoteActors& actors, std::chrono::milliseconds total) {
+            if (const caf::strong_actor_ptr known = actors.proxies_.get(owner->id, id))
+                static_cast<Proxy*>(known->get())->replace_watch(actors.watch_actor(owner, id, total));
+        };
+        const bool may_live = fate == muster::ActorFate::NodeRemoved || fate == muster::ActorFate::Refused;
+        if (may_live && self->retry_later(owner->address, waited, retry)) return;
+        self->context_->if_running([&] { self->kill(*owner, id, self->exit_reason_of(fate, reason)); });
+    };
+    return context_->node.watch(address_of(owner->address, id), on_end);
+}
+
+bool RemoteActors::retry_later(const muster::UniqueAddress& node, std::chrono::milliseconds waited,
+                               Retry retry) {
+    const std::chrono::milliseconds left = context_->flow->limits().watch_timeout - waited;
+    if (left.count() <= 0 || context_->services.snapshot().state->latest().is_tombstoned(node)) return false;
+    const auto delay = std::min(left, std::clamp(waited, rewatch_delay_min, rewatch_delay_max));
+    const auto call = [weak = weak_from_this(), retry = std::move(retry), total = waited + delay] {
+        if (const auto self = weak.lock()) self->context_->if_running([&] { retry(*self, total); });
+    };
+    context_->services.call_after(delay, call).detach();
+    return true;
 }
 
 caf::strong_actor_ptr RemoteActors::make_proxy(caf::node_id node, caf::actor_id id) {
     const auto incarnation = incarnation_of(node);
     if (!incarnation || id == 0) return nullptr;
-    muster::ActorAddress target = address_of(*incarnation, id);
     const std::shared_ptr<Peer> owner = peer(*incarnation);
-    const auto on_exit = [weak = weak_from_this(), owner, id](muster::ActorFate fate,
-                                                              std::string_view reason) {
-        if (const auto self = weak.lock())
-            self->context_->if_running([&] { self->kill(*owner, id, self->exit_reason_of(fate, reason)); });
-    };
-    muster::Registration watch = context_->node.watch(target, on_exit);
     caf::actor_config config;
     return caf::make_actor<Proxy, caf::strong_actor_ptr>(id, node, &context_->system, config, context_, owner,
-                                                         std::move(target), std::move(watch));
+                                                         address_of(*incarnation, id),
+                                                         watch_actor(owner, id, {}));
 }
 
 caf::strong_actor_ptr RemoteActors::sender(const Peer& peer, caf::actor_id id) {

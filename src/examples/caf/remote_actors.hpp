@@ -8,6 +8,9 @@
 namespace caf_bridge {
 
 /// Keeps a proxy until its actor exits, and a Peer until it is removed. Thread-safe.
+///
+/// A message can be faster than the gossip about its node. muster ends a watch at once unless both nodes know
+/// each other as members, so such a watch is repeated.
 class RemoteActors final : public caf::proxy_registry::backend,
                            public std::enable_shared_from_this<RemoteActors> {
 public:
@@ -29,10 +32,18 @@ public:
 
 private:
     using SenderKey = std::array<std::uint64_t, 3>;
+    using Retry = std::function<void(RemoteActors&, std::chrono::milliseconds waited)>;
 
     static SenderKey key_of(const muster::UniqueAddress& node, caf::actor_id id) noexcept {
         return {node.key().low, node.key().high, id};
     }
+    // `waited` is the time since the first attempt.
+    void watch_peer(const muster::UniqueAddress& node, std::chrono::milliseconds waited);
+    muster::Registration watch_actor(const std::shared_ptr<Peer>& owner, caf::actor_id id,
+                                     std::chrono::milliseconds waited);
+    /// Calls `retry` later inside Context::if_running, with the new `waited`. False, without a call, if
+    /// `node` is known to be removed or Limits::watch_timeout is over.
+    bool retry_later(const muster::UniqueAddress& node, std::chrono::milliseconds waited, Retry retry);
     void kill(const Peer& peer, caf::actor_id id, caf::error reason);
     caf::error exit_reason_of(muster::ActorFate fate, std::string_view reason);
 
