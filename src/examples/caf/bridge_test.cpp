@@ -314,7 +314,8 @@ TEST_F(CafBridge, UrgentMessagesHaveTheirOwnLimitAndNeverPauseThePriorityLane) {
     const caf::actor adder = at(1).import(at(0), at(0).system->spawn(servant));
     const auto add_urgently = [&] {
         caf::error failure;
-        self->request<caf::message_priority::high>(adder, patience, 1, 2)
+        // CAF 0.17 loses the priority of a request whose timeout is a std::chrono::duration.
+        self->request<caf::message_priority::high>(adder, caf::duration{patience}, 1, 2)
             .receive([](int) {}, [&](caf::error& error) { failure = std::move(error); });
         return failure;
     };
@@ -324,7 +325,10 @@ TEST_F(CafBridge, UrgentMessagesHaveTheirOwnLimitAndNeverPauseThePriorityLane) {
     for (int i = 0; i < 10; ++i) caf::anon_send<caf::message_priority::high>(target, std::string(kib, 'u'));
     ASSERT_EQ(add_urgently(), caf::sec::runtime_error);
     EXPECT_EQ(at(0).metric("caf.dropped.urgent"), 10); // all but the first, and the request
-    EXPECT_EQ(next<std::string>(stuck).size() + next<std::string>(stuck).size(), 3 * kib);
+    std::size_t received = 0; // one receive() can handle an urgent and an ordinary message
+    while (received < 3 * kib)
+        stuck->receive([&](const std::string& text) { received += text.size(); },
+                       caf::after(patience) >> [] { throw std::runtime_error{"a message is missing"}; });
     EXPECT_FALSE(add_urgently());
 }
 
