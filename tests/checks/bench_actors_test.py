@@ -196,7 +196,7 @@ class Suite(unittest.TestCase):
     def test_messages_leaves_out_the_membership_benchmarks(self):
         done = self.tool('run', '--messages', '--only=joins', '--build', self.root)
         self.assertEqual(done.returncode, 2)
-        self.assertIn('there are actors, workers, entities, store, caf, tells, ping-pong, tells-tls\n', done.stderr)
+        self.assertIn('there are actors, workers, entities, caf, tells, ping-pong, tells-tls\n', done.stderr)
 
     def test_a_table_by_node_count_has_units_and_empty_cells(self):
         self.write_joins(('muster', 12.34), ('memberlist', 2345.6))

@@ -123,7 +123,10 @@ result<void> LaneQueue::when_room(RoomWaiter waiter) {
         return too_many_room_waiters(TellRoute::room_waiters_max);
     }
     auto add = [this, owner = owner_.shared_from_this(), added = std::move(waiter)]() mutable {
-        if (!has_room_for(added)) return room_waiters_.push_back(std::move(added));
+        if (!has_room_for(added)) {
+            if (!room_waiters_) room_waiters_ = std::make_unique<std::vector<RoomWaiter>>();
+            return room_waiters_->push_back(std::move(added));
+        }
         room_awaited_.fetch_sub(1, std::memory_order_relaxed);
         added.callback();
     };
@@ -291,9 +294,11 @@ bool LaneQueue::has_room_for(const RoomWaiter& waiter) {
 }
 
 void LaneQueue::report_room() {
-    if (room_waiters_.empty()) [[likely]]
+    if (!room_waiters_) [[likely]]
         return;
-    auto ready = take_ready(room_waiters_, [this](const RoomWaiter& waiter) { return has_room_for(waiter); });
+    auto ready =
+        take_ready(*room_waiters_, [this](const RoomWaiter& waiter) { return has_room_for(waiter); });
+    if (room_waiters_->empty()) room_waiters_.reset();
     room_awaited_.fetch_sub(static_cast<std::uint32_t>(ready.size()), std::memory_order_relaxed);
     lifeline_.use([&](net::Runtime& runtime, Counters&) {
         for (auto& callback : ready) runtime.post(std::move(callback));

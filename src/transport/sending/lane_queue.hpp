@@ -112,7 +112,7 @@ private:
     std::uint64_t mark_ = 0;
     bool interns_ = false;
     std::atomic<std::uint32_t> room_awaited_{0}; ///< room_waiters_, and those on their way to the loop
-    std::vector<RoomWaiter> room_waiters_;
+    std::unique_ptr<std::vector<RoomWaiter>> room_waiters_; ///< null while none waits
 };
 
 } // namespace muster::transport

@@ -248,11 +248,11 @@ private:
     bool compact_ = false;
     std::uint64_t compact_until_ = 0; // the end of the last CompactTell
     std::uint32_t misses_ = 0;        // tells with a text for which no number was free
+    bool takes_traces_ = false;
     bool takes_all_ = false;
     std::uint64_t told_all_until_ = 0; // the end of the last TellAll
     bool takes_questions_ = false;
     std::uint64_t asked_until_ = 0; // the end of the last frame with a numbered text
-    bool takes_traces_ = false;
     std::uint64_t marked_ = 0; // by mark(), last
 
     std::vector<Piece> pieces_; // from first_piece_ on
