@@ -51,6 +51,7 @@ def details(result: Result) -> str:
 
     return "\n\n".join([
         f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, with {figure(rates['keys'])} keys.",
-        table(["Case", "Updates"], ([label, f"{figure(statistics.median(rates[name]))}/s"] for name, label in CASES.items())),
+        table(["Case", "Updates"],
+              ([label, f"{figure(statistics.median(rates[name]))}/s"] for name, label in CASES.items())),
         table(["Ratio within a round", "Median", "Lowest", "Highest"],
               ([label, *spread(above, below)] for label, above, below in RATIOS))])

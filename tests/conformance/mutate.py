@@ -105,7 +105,7 @@ MUTATIONS = [
      "return (all_own || lookup.own_dc(observer)) && !lookup.is_down(observer);",
      "return (all_own || lookup.own_dc(observer)) && (MUTATED || !lookup.is_down(observer));"),
     ("8", "unreachable Down and Exiting members do not block convergence", "state/membership.cpp",
-     "               skip_unreachable.contains(lookup.status(node));", "               (!MUTATED && skip_unreachable.contains(lookup.status(node)));"),
+     "skip_unreachable.contains(lookup.status(node)) ||", "(!MUTATED && skip_unreachable.contains(lookup.status(node))) ||"),
     ("8", "in bootstrap the members of all data centers must have seen", "state/membership.cpp",
      "bootstrap ? bootstrap_seers.contains(all[i].status())", "bootstrap ? bootstrap_seers.contains(all[i].status()) && (!MUTATED || state.is_own_dc(all[i]))"),
     ("8", "a Leaving member with a number ends bootstrap, one without does not", "state/membership.cpp",

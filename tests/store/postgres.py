@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs muster-postgres-tests against a private PostgreSQL and PgBouncer, and disturbs the server when a test asks for it.
+"""Runs muster-postgres-tests against a private PostgreSQL and PgBouncer, and disturbs the server on request.
 
     postgres.py PROGRAM [--gtest_filter=PATTERN]
 """

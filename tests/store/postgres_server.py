@@ -171,8 +171,9 @@ class Postgres(Server):
         self.launch(self.command("postgres", "-D", self.data, *settings), is_ready)
 
     def sql(self, statements, database=DATABASE):
-        """Runs statements as the superuser, also while TCP is cut off. Returns a line per row, with | between columns."""
-        return run(find_program("psql"), "--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1",
+        """Runs statements as the superuser, also while TCP is cut off. Returns lines of columns split by |."""
+        return run(find_program("psql"), "--no-psqlrc", "--quiet", "--no-align", "--tuples-only",
+                   "--set=ON_ERROR_STOP=1",
                    f"--host={self.folder}", f"--port={self.port}", "--username=postgres", f"--dbname={database}",
                    input=statements).strip()
 

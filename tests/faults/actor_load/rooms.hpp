@@ -80,7 +80,8 @@ awaitable<void> play(Client client, muster::ActorsRef<Room<release>> rooms) {
         const auto opened = co_await rooms.ask(key, open, patience);
         if (!client.journal.check(key, opened)) co_return;
         long points = 0;
-        for (const Score<release> score{1, 1}; round % 2 == 1; ++points) {
+        for (const Score<release> score{1, 1};; ++points) {
+            if (round % 2 == 0) break;
             const auto scored = co_await rooms.ask(key, score, patience);
             if (!client.journal.check(key, scored) || !*scored) break;
         }
