@@ -130,7 +130,7 @@ class Server:
         """Shuts the server down in order, without waiting for its clients."""
         if self.is_running():
             self.process.send_signal(how)
-            self.process.wait()
+            self.process.wait(60)
 
     def close(self):
         self.stop(signal.SIGQUIT)
@@ -233,6 +233,10 @@ class PgBouncer(Server):
     def __init__(self, server):
         super().__init__(server.host)
         self.server = server
+
+    def stop(self, how=None):
+        """It has no data, and no handler for SIGQUIT, which the processes of a background job ignore."""
+        super().stop(signal.SIGKILL)
 
     def create(self):
         def is_ready():
