@@ -164,26 +164,41 @@ bool Cell::step() {
 }
 
 const Letter* Cell::next_letter() {
+    if (is_doomed()) refuse_awaited_interleavers();
     if (fate_ >= Fate::Erased || turns_ >= turns_per_key_max) return nullptr;
     if (phase_ != Phase::Running && stop_reason_ != StopReason::Moved) return nullptr;
     const Backlog& backlog = pending_->backlog;
     if (!must_end()) return exclusive_ ? backlog.first_interleaving() : backlog.first();
-    if (fate_ == Fate::Idle) return exclusive_ ? backlog.first_interleaving() : nullptr;
-    return next_before_move();
+    return next_before_end();
 }
 
 /// The entity needs a moment without turns, but its turns may await its letters. Only interleaving coroutines
 /// can keep that moment away, so only those are held back, and not for ever.
-const Letter* Cell::next_before_move() {
+const Letter* Cell::next_before_end() {
     const Backlog& backlog = pending_->backlog;
     if (const Letter* const letter = backlog.first_interleaving()) {
         const bool is_plain =
             letter->source == Letter::Source::Sender && !host_.context().find(letter->manifest)->is_coroutine;
         if (is_plain || (exclusive_ && !pending_->is_prolonged) || is_admitted()) return letter;
     }
-    if (exclusive_ || phase_ != Phase::Running || backlog.exclusive().empty()) return nullptr;
+    // After passivate() the ordinary letters are for the next entity.
+    if (exclusive_ || phase_ != Phase::Running || fate_ == Fate::Idle || backlog.exclusive().empty())
+        return nullptr;
     pending_->is_prolonged = true;
     return &backlog.exclusive().front();
+}
+
+/// A doomed entity handles nothing, and ends only after its turns, which may be waiting for these askers.
+void Cell::refuse_awaited_interleavers() {
+    if (!pending_->backlog.first_interleaving()) return;
+    const ActorContext& context = host_.context();
+    pending_->backlog.remove_if([&](const Letter& letter) {
+        const detail::ActorHandler* const handler =
+            letter.chain.empty() ? nullptr : context.find(letter.manifest);
+        if (!handler || !handler->interleaves) return false;
+        context.drop(key(), letter, {Errc::closed, {}, "the entity is being discarded after a failure"});
+        return true;
+    });
 }
 
 bool Cell::is_admitted() {

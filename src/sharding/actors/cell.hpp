@@ -115,7 +115,8 @@ private:
     void notify_if_busy(const UniqueAddress& sender, const detail::ActorHandler* handler);
     bool step();
     const Letter* next_letter();
-    const Letter* next_before_move();
+    const Letter* next_before_end();
+    void refuse_awaited_interleavers();
     bool is_admitted();
     void run(Letter letter);
     void run(const detail::ActorHandler& handler, const Incoming& message, Turn::Kind kind);

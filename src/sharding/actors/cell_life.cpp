@@ -254,6 +254,7 @@ void Cell::retire(std::optional<Inheritance> next, const std::optional<Error>& f
     Pending& state = pending();
     state.backlog.remove_if([](const Letter& letter) { return letter.source != Letter::Source::Sender; });
     state.admitted = 0;
+    state.is_prolonged = false;
     state.not_before = {};
     if (context.type.is_singleton) {
         (next ? *next : next.emplace()).starts_at_once = true;

@@ -149,6 +149,23 @@ TEST_F(Turns, WithRestartTheWaitingMessagesGoToANewEntity) {
     EXPECT_THAT(scripts.stops["a"], ElementsAre());
 }
 
+TEST_F(Turns, AnEntityThatIsToEndDoesNotLeaveItsLastTurnWaitingForAnInterleavingMessage) {
+    options.on_failure = OnFailure::Restart;
+    define("quit", [](Probe& self) { self.passivate(); });
+    scripts.by_name["self"] = [](Probe& self) -> awaitable<result<std::string>> {
+        co_await self.sleep(100ms);
+        const auto beside = with<AddBeside>("i");
+        co_return co_await self.actors().ask(self.key(), beside);
+    };
+    form(1);
+    const auto passivated = send("a", with<DoBeside>("self"));
+    send("a", with<Do>("quit"));
+    const auto restarted = send("b", with<DoBeside>("self"));
+    send("b", with<Add>("throw"));
+    EXPECT_EQ(await(passivated).value(), "i");
+    EXPECT_THAT(await(restarted), FailsWith(Errc::closed, HasSubstr("being discarded")));
+}
+
 TEST_F(Turns, ATurnIsCancelledAtItsDeadline) {
     options.turn_timeout = 2s;
     define_nap(1h);
