@@ -253,7 +253,7 @@ private:
     std::uint64_t told_all_until_ = 0; // the end of the last TellAll
     bool takes_questions_ = false;
     std::uint64_t asked_until_ = 0; // the end of the last frame with a numbered text
-    std::uint64_t marked_ = 0; // by mark(), last
+    std::uint64_t marked_ = 0;      // by mark(), last
 
     std::vector<Piece> pieces_; // from first_piece_ on
     std::size_t first_piece_ = 0;
