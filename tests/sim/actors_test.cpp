@@ -55,6 +55,16 @@ TEST(SimActors, ANodeThatStopsDuringACensusLeavesNoCoroutine) {
     EXPECT_TRUE(outcome.ok()) << outcome.detail;
 }
 
+TEST(SimActors, AGroupThatOutlastsItsShutdownPhasesLeavesNoTimer) {
+    const Outcome outcome = run(drawn_actors(22538));
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+}
+
+TEST(SimActors, ARunIsJudgedOnlyAfterItsLastLeave) {
+    const Outcome outcome = run(drawn_actors(20793));
+    EXPECT_TRUE(outcome.ok()) << outcome.detail;
+}
+
 TEST(SimActors, ASeedGivesTheSameRun) {
     const Outcome first = run(drawn_actors(2));
     EXPECT_TRUE(first.ok()) << first.detail;

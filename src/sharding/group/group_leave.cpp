@@ -103,6 +103,7 @@ void ShardGroup::Impl::note_halt() {
 void ShardGroup::Impl::finish() {
     is_finished_ = true;
     takeover_.end();
+    set_timer(Instant::max());
     const std::string subject = "shard group " + options_.name;
     const bool is_refused = core_ && core_->refusal();
     router_->close(is_refused ? *core_->refusal() : Error{Errc::closed, subject, "this node has stopped"});

@@ -153,7 +153,10 @@ public:
         calm();
         world_->run_for(s_.quiet);
         // Scenarios with shards have hardly any quiet time, and no nodes at all would agree, too.
-        if (shards_) world_->run_until([this] { return !is_restart_due() && world_->agreed(); }, patience);
+        const auto is_settled = [this] {
+            return !is_restart_due() && !is_leave_under_way() && world_->agreed();
+        };
+        if (shards_) world_->run_until(is_settled, patience);
         if (!world_->run_until_agreed(patience))
             throw Violation("no-agreement", world_->disagreement(), world_->now());
         if (shards_) shards_->finish();
@@ -854,6 +857,13 @@ private:
             if ((*world_)[n].end == End::Stopped && (back_after_.contains(n) || !gone_.contains(n)))
                 return true;
         return !planned_.empty();
+    }
+
+    /// A leaver is still Up while it hands its shards over.
+    bool is_leave_under_way() const {
+        return std::ranges::any_of(world_->running(), [this](std::size_t node) {
+            return (*world_)[node].snapshot().shutdown_reason.has_value();
+        });
     }
 
     void start_planned() {
