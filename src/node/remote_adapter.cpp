@@ -37,6 +37,7 @@ result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, 
                                                          std::shared_ptr<RemoteMessageSink> sink) {
     if (auto ok = config.validate(); !ok) return ok.error();
     const std::size_t frame_bytes_max = config.transport.frame_bytes_max;
+    const std::size_t association_bytes_max = config.transport.association_bytes_max;
     const wire::TellLimits limits{config.transport.tell_bytes_max, config.transport.assembly_bytes_max};
     if (!config.daemon.cluster.gossip_bytes_max)
         config.daemon.cluster.gossip_bytes_max = frame_bytes_max / gossip_frame_share;
@@ -56,7 +57,7 @@ result<ClusterRemoteAdapter> ClusterRemoteAdapter::start(net::Runtime& runtime, 
     }
     auto daemon = spawn_daemon(runtime, std::move(outermost), std::move(config.daemon), std::move(sink));
     if (!daemon) return daemon.error();
-    note_tell_bytes_max(*daemon, limits.completed(frame_bytes_max).tell_bytes_max);
+    note_send_limits(*daemon, limits.completed(frame_bytes_max).tell_bytes_max, association_bytes_max);
     ClusterRemoteAdapter node(std::move(address), std::move(*daemon));
     node.atomr_address_ = std::move(atomr_address);
     return node;

@@ -117,7 +117,7 @@ protected:
 TEST_F(TopicFlow, AFullMailboxHoldsBackOnlyItsTopic) {
     keep(topics[1]->subscribe("quick", [&](const Delivery& said) { paths.emplace_back(said.path()); }));
     stall();
-    EXPECT_NEAR(static_cast<double>(sent * 20'000), Topics::window_bytes, 500'000);
+    EXPECT_NEAR(static_cast<double>(sent * 20'000), Topics::window_bytes + (8 << 20), 500'000);
     EXPECT_TRUE(answers_within(1, 100ms));
     for (int i = 0; i < 500; ++i) {
         ASSERT_EQ(topics[0]->publish("quick", text(std::string(20'000, 'x'))).value().queued, 1U);
@@ -125,6 +125,42 @@ TEST_F(TopicFlow, AFullMailboxHoldsBackOnlyItsTopic) {
     }
     EXPECT_EQ(paths, std::vector<std::string>(500, "/system/topic/quick"));
     EXPECT_EQ(topics[0]->publish("slow", {}).value().dropped, 1U);
+}
+
+TEST_F(TopicFlow, ABurstMayFillTheTransportsQueue) {
+    keep(topics[1]->subscribe("burst", [this](const Delivery&) { ++heard; }));
+    ASSERT_TRUE(wait(subscribed(1, "burst")));
+    const std::string payload(200, 'x');
+    for (int burst = 0; burst < 2; ++burst) {
+        const std::size_t before = sent;
+        while (topics[0]->publish("burst", text(payload)).value().queued == 1) ++sent;
+        EXPECT_GT(sent - before, Topics::window_bytes / payload.size());
+        EXPECT_EQ(world[0].daemon().tell(world[1].actor("/user/x"), text(payload + payload)),
+                  TellResult::Full);
+        ASSERT_TRUE(world.run_until([&] { return heard == sent; }));
+        world.network.run_for(1s);
+    }
+}
+
+TEST_F(TopicFlow, AsyncPublishGoesOnBesideTellsThatAlwaysWaitForRoom) {
+    keep(topics[1]->subscribe("news", in_order()));
+    keep(world[1].daemon().receive("/user/sink", [](const Delivery&) {}));
+    ASSERT_TRUE(wait(subscribed(1, "news")));
+    const std::string bulk(100'000, 'x');
+    std::size_t streams = 100;
+    const std::function<void(const result<void>&)> stream = [&](const result<void>& queued) {
+        if (!queued || sent == 500) return static_cast<void>(--streams);
+        world[0].daemon().async_tell(world[1].actor("/user/sink"), text(bulk), stream);
+    };
+    const std::function<void(const result<void>&)> publish = [&](const result<void>& queued) {
+        ASSERT_TRUE(queued);
+        if (sent == 500) return;
+        for (int i = 1; i < 50; ++i) publish_later("news");
+        topics[0]->async_publish("news", text(next_text()), publish);
+    };
+    for (std::size_t i = 0; i < streams; ++i) stream({});
+    publish({});
+    EXPECT_TRUE(world.run_until([&] { return heard == 500 && streams == 0; }, 2s)) << heard;
 }
 
 TEST_F(TopicFlow, AFullSharedMailboxPausesNoLane) {
@@ -204,10 +240,10 @@ TEST_F(TopicFlow, WaitingPublicationsAreLimitedInBytesAndLeaveRoomForOtherTopics
     keep(topics[1]->subscribe("other", [](const Delivery&) {}, {.tells_max = 10, .worker = 0}));
     stall();
     fill("other");
-    const std::string large(100'000, 'x');
+    const std::string large(400'000, 'x');
     const auto waiting_bytes = [&](std::string_view topic) {
-        std::size_t bytes = 500 * large.size();
-        for (int i = 0; i < 500; ++i)
+        std::size_t bytes = 400 * large.size();
+        for (int i = 0; i < 400; ++i)
             topics[0]->async_publish(topic, text(large), [this](const result<void>& done) {
                 if (!done && done.error() == Errc::limit_reached) ++heard;
             });
@@ -215,13 +251,13 @@ TEST_F(TopicFlow, WaitingPublicationsAreLimitedInBytesAndLeaveRoomForOtherTopics
         bytes -= std::exchange(heard, 0) * large.size();
         return static_cast<double>(bytes);
     };
-    EXPECT_NEAR(waiting_bytes("slow"), 32 << 20, 500'000);
-    EXPECT_NEAR(waiting_bytes("other"), 16 << 20, 500'000);
+    EXPECT_NEAR(waiting_bytes("slow"), 128 << 20, 500'000);
+    EXPECT_NEAR(waiting_bytes("other"), 64 << 20, 500'000);
 }
 
 TEST_F(TopicFlow, CancelledPublicationsFreeTheirRoomAndAreNotSent) {
     stall();
-    const std::string large(100'000, '0');
+    const std::string large(400'000, '0');
     const auto publish_and_cancel = [&] {
         const Outcome outcome = std::make_shared<Outcome::element_type>();
         boost::asio::cancellation_signal signal;

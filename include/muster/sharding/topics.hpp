@@ -26,8 +26,8 @@ public:
     static constexpr std::size_t name_bytes_max = 255;
     /// Topics to which one node subscribes at a time.
     static constexpr std::size_t subscribed_max = 16'384;
-    /// How far a publisher may be ahead of one node's subscribers and their mailboxes. A message counts its
-    /// payload, its texts and 64 bytes.
+    /// How far async_publish() may be ahead of one node's subscribers and their mailboxes. A message counts
+    /// its payload, its texts and 64 bytes. publish() may be ahead by association_bytes_max more.
     static constexpr std::size_t window_bytes = std::size_t{4} << 20;
 
     /// The outcome of publish(), in nodes.

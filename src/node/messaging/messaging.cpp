@@ -148,6 +148,11 @@ void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::m
         tell.target_path = to.path();
         tell.sender_path = sender.text();
         tell.ask = sender.number();
+        if (send == Send::WhenRoom)
+            return port_->node.transport->tell_when_room(
+                to.node(), tell, [own = loop.shared_from_this(), number = *number, to](TellResult told) {
+                    if (told != TellResult::Queued) own->fail_ask(number, tell_error(told, to.to_string()));
+                });
         const bool gathers = outlet && send == Send::Gathered;
         const TellResult told =
             gathers ? outlet->tell_actor(to, tell) : port_->node.transport->tell_actor(to, tell);

@@ -14,8 +14,8 @@ namespace muster {
 
 class Messaging {
 public:
-    /// How an ask leaves a worker.
-    enum class Send : std::uint8_t { Gathered, AtOnce };
+    /// How an ask leaves a worker. With WhenRoom it also waits for a full queue.
+    enum class Send : std::uint8_t { Gathered, AtOnce, WhenRoom };
 
     /// `gate` leads to the node's Runtime. `transport` is valid until the gate closes. `random` is a seed.
     Messaging(net::Runtime& runtime, std::vector<net::Runtime*> workers, std::shared_ptr<RuntimeGate> gate,

@@ -12,7 +12,7 @@ namespace muster::topics {
 template <class Item>
 class Backlog {
 public:
-    static constexpr std::size_t bytes_max = std::size_t{64} << 20;
+    static constexpr std::size_t bytes_max = std::size_t{256} << 20;
 
     /// A topic may hold as much as is still free, so it leaves room for others. One item may exceed that.
     bool has_room(TopicKey topic) const {

@@ -11,6 +11,8 @@ namespace muster::topics {
 namespace {
 
 constexpr std::size_t message_overhead_bytes = 64;
+/// Of a tell whose texts have numbers.
+constexpr std::size_t frame_overhead_bytes = 15;
 constexpr std::chrono::seconds mark_timeout{10};
 /// The bookkeeping of a waiting copy. It also limits their number.
 constexpr std::size_t waiting_overhead_bytes = 512;
@@ -91,9 +93,21 @@ Publisher::Publisher(NodeServices services) : services_(std::move(services)) {
 }
 
 /// A message that is too large will be refused, and must not take the room of others meanwhile.
-std::size_t Publisher::cost_of(std::string_view topic, const Tell& message) const noexcept {
-    if (message.payload.size() > services_.messaging().port()->tell_bytes_max) return message_overhead_bytes;
-    return message_overhead_bytes + topic.size() + content_bytes(message) - message.target_path.size();
+Publisher::Cost Publisher::cost_of(std::string_view topic, const Tell& message) const noexcept {
+    if (message.payload.size() > services_.messaging().port()->tell_bytes_max)
+        return {message_overhead_bytes, frame_overhead_bytes};
+    return {message_overhead_bytes + topic.size() + content_bytes(message) - message.target_path.size(),
+            frame_overhead_bytes + message.payload.size() + message.trace_context.size()};
+}
+
+Publisher::Peer& Publisher::peer_of(const UniqueAddress& node) {
+    const std::size_t queue_bytes = services_.messaging().port()->association_bytes_max;
+    return peers_.try_emplace(node, Topics::window_bytes + queue_bytes).first->second;
+}
+
+void Publisher::charge(Peer& peer, TopicKey key, Cost cost) {
+    peer.window.charge(key, cost.window);
+    peer.burst.charge(key, cost.burst);
 }
 
 Topics::Published Publisher::publish(std::string_view topic, const Tell& message,
@@ -103,7 +117,7 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
     SomeNodes told;
     std::unique_lock lock{mutex_};
     for (const Directory::Node& node : nodes)
-        if (peers_[node.address].window.has_room(key)) with_room.push_back(&node);
+        if (peer_of(node.address).burst.has_room(key)) with_room.push_back(&node);
     lock.unlock();
     TopicTell tell{topic, message};
     for (const Directory::Node* const node : with_room) {
@@ -111,11 +125,11 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
         if (services_.messaging().tell(node->address.address(), addressed) == TellResult::Queued)
             told.push_back(node);
     }
-    const std::size_t cost = cost_of(topic, message);
+    const Cost cost = cost_of(topic, message);
     lock.lock();
     for (const Directory::Node* const node : told) {
-        Peer& peer = peers_[node->address];
-        peer.window.charge(key, cost);
+        Peer& peer = peer_of(node->address);
+        charge(peer, key, cost);
         schedule_mark(node->address, peer);
     }
     lock.unlock();
@@ -139,9 +153,9 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
     SomeNodes with_room;
     std::unique_lock lock{mutex_};
     for (const Directory::Node& node : nodes) {
-        Peer& peer = peers_[node.address];
+        Peer& peer = peer_of(node.address);
         if (peer.window.has_room(key)) {
-            peer.window.charge(key, cost_of(topic, message));
+            charge(peer, key, cost_of(topic, message));
             schedule_mark(node.address, peer);
             with_room.push_back(&node);
             continue;
@@ -189,7 +203,7 @@ void Publisher::send_waiting(Peer& peer) {
             continue;
         }
         const Tell& named = copy.message->view();
-        peer.window.charge(copy.key, cost_of(named.target_path, named));
+        charge(peer, copy.key, cost_of(named.target_path, named));
         if (copy.loop == 0) {
             copy.publication->send(named.target_path, named, copy.to);
             continue;
@@ -227,13 +241,16 @@ void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
     Peer& peer = found->second;
     peer.timer_delay.reset();
     peer.window.on_mark_sent();
+    peer.burst.on_mark_sent();
     auto on_answer = [weak = weak_from_this(), node, step,
                       waiting = peer.waiting.lock()](const result<Answer>& answer) {
         if (const auto self = weak.lock()) self->on_receipt(node, step, answer);
     };
-    services_.ask(ActorAddress::of(node.address(), flow_path).value(), {.manifest = mark_manifest},
-                  mark_timeout,
-                  detail::pending_completion<result<Answer>>(std::move(on_answer), services_.executor()));
+    // It waits in line, because a queue refuses everything else while any tell waits for it.
+    services_.messaging().ask(
+        ActorAddress::of(node.address(), flow_path).value(), {.manifest = mark_manifest}, mark_timeout,
+        detail::pending_completion<result<Answer>>(std::move(on_answer), services_.executor()),
+        Messaging::Send::WhenRoom);
 }
 
 void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer) {
@@ -252,6 +269,7 @@ void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const 
     if (!receipt) return on_mark_failed(node, peer);
     peer.is_silent = false;
     peer.window.on_receipt(*receipt);
+    peer.burst.on_receipt(*receipt);
     send_waiting(peer);
     schedule_mark(node, peer);
 }

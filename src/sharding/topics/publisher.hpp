@@ -40,8 +40,18 @@ private:
         std::size_t loop = 0; ///< it is sent from there, behind that loop's earlier tells
     };
     using Copies = Backlog<Copy>;
+    /// What a message takes of each window.
+    struct Cost {
+        std::size_t window = 0;
+        std::size_t burst = 0;
+    };
     struct Peer {
+        explicit Peer(std::size_t burst_bytes) noexcept : burst(burst_bytes) {}
+
         Window window{Topics::window_bytes};
+        /// publish() cannot wait, so it may go beyond `window` by what the transport's queue holds. This one
+        /// counts as that queue does, and shares the marks of the other.
+        Window burst;
         /// The timer or the mark of this peer owns them, so that they fail when the node ends.
         std::weak_ptr<Copies> waiting;
         std::uint64_t step = 0; ///< names the current timer or mark
@@ -49,11 +59,13 @@ private:
         bool is_silent = false; ///< a mark has timed out since the last receipt
     };
 
-    std::size_t cost_of(std::string_view topic, const Tell& message) const noexcept;
+    Cost cost_of(std::string_view topic, const Tell& message) const noexcept;
     void send_mark(const UniqueAddress& node, std::uint64_t step);
     void on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer);
 
     // Under the mutex.
+    Peer& peer_of(const UniqueAddress& node);
+    static void charge(Peer& peer, TopicKey key, Cost cost);
     void schedule_mark(const UniqueAddress& node, Peer& peer);
     void send_waiting(Peer& peer);
     /// An error if a further copy of `key` must not wait for `node`.
