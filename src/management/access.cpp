@@ -60,9 +60,15 @@ Access::Access(AccessOptions options, std::vector<std::string> own_names)
     own_names_.insert(own_names_.end(), options_.host_names.begin(), options_.host_names.end());
 }
 
-bool Access::may_see_names(const Request& request) const noexcept {
+bool Access::may_see_names(const Request& request, Instant now) {
+    const Tokens& tokens = options_.tokens;
     const auto given = bearer(request.authorization);
-    return is_token(options_.tokens.read, given) || is_token(options_.tokens.write, given);
+    if (given.empty() || (tokens.read.empty() && tokens.write.empty())) return false;
+    const std::string network = log_key_of(request.remote);
+    if (is_guessing(network, now)) return false;
+    if (is_token(tokens.read, given) || is_token(tokens.write, given)) return true;
+    count_guess(network, now);
+    return false;
 }
 
 bool Access::may_read(std::string_view authorization) const noexcept {

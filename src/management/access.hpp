@@ -36,8 +36,8 @@ public:
     Access(AccessOptions options, std::vector<std::string> own_names);
 
     Decision judge(const Request& request, Permission wanted, Instant now);
-    /// Whether the request has a valid token, or needs none to read. Counts nothing.
-    bool may_see_names(const Request& request) const noexcept;
+    /// Whether the request has a valid token. Wrong ones count and lock out as in judge().
+    bool may_see_names(const Request& request, Instant now);
     /// Whether a request with this Authorization field may still read. Counts nothing.
     bool may_read(std::string_view authorization) const noexcept;
     void set_tokens(Tokens tokens) { options_.tokens = std::move(tokens); }

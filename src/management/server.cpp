@@ -64,8 +64,9 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
         add_version_route(router, daemon);
         add_metadata_route(router, daemon);
         for (Router* const with_probes : {&router, &probe_router})
-            probes->add_to(*with_probes,
-                           [this](const Request& request) { return access.may_see_names(request); });
+            probes->add_to(*with_probes, [this](const Request& request) {
+                return access.may_see_names(request, runtime.monotonic_now());
+            });
         add_openapi(router);
     }
 

@@ -73,6 +73,16 @@ TEST(Access, WhoGuessesHasToWaitAndOthersHaveNot) {
     EXPECT_EQ(access.wrong_tokens(), 10U) << "a refused guess tells nothing";
 }
 
+TEST(Access, AProbeIsNoWayAroundTheLockout) {
+    Access access(with_tokens(), {});
+    for (int i = 0; i < 20; ++i) EXPECT_FALSE(access.may_see_names(from("10.0.0.1:1"), {}));
+    EXPECT_TRUE(access.may_see_names(from("10.0.0.1:1", read_token), {}));
+    for (int i = 0; i < 10; ++i) EXPECT_FALSE(access.may_see_names(from("10.0.0.1:1", "guess"), {}));
+    EXPECT_EQ(access.wrong_tokens(), 10U);
+    EXPECT_FALSE(access.may_see_names(from("10.0.0.1:1", write_token), {}));
+    EXPECT_TRUE(access.may_see_names(from("10.0.0.1:1", write_token), Instant{10s}));
+}
+
 TEST(Access, RemembersABoundedNumberOfNetworks) {
     Access access(with_tokens(), {});
     const auto guess_from = [&](std::size_t network, Instant now) {
