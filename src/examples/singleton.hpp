@@ -33,7 +33,7 @@ private:
         if (start.origin == muster::StateOrigin::HandedOver) steps_ = std::stoull(start.state);
     }
 
-    /// For a rolling upgrade from 5f064bc, where this class works on the oldest member without a lease.
+    /// For a rolling upgrade from 0.2.0, where this class works on the oldest member without a lease.
     bool older_release_may_work() const {
         const auto oldest = node_.snapshot().oldest();
         if (oldest && muster::NodeServices{node_}.runs_older_release(oldest->unique_address()))
