@@ -83,7 +83,8 @@ protected:
         detail::refuse_awaited_temporary<Message>();
         return set_reminder(name, detail::message_for<Self>(message), after, std::nullopt);
     }
-    /// The same every `period`, until cancel_reminder().
+    /// The same every `period`, until cancel_reminder(). In on_start it leaves an equal reminder as it is, so
+    /// a start postpones none.
     template <class Message>
     [[nodiscard]] boost::asio::awaitable<void> remind_every(std::string_view name, Message&& message,
                                                             std::chrono::milliseconds period) {

@@ -34,7 +34,7 @@ public:
         TimedOut,    ///< the call takes effect, and fails with that code
     };
     /// The halves of a call: the way to the database, and the way back.
-    enum class Step : std::uint8_t { Effect, Completion };
+    enum class Step : std::uint8_t { Execution, Completion };
 
     /// Each hook is optional. It runs without a lock, on the thread of the call or of the previous step.
     struct Hooks {

@@ -96,6 +96,8 @@ boost::asio::awaitable<void> ActorBase::set_reminder(std::string_view name,
     sharding::ReminderRecord record{std::string{message.manifest}, sharding::Encoded{message.body}.text(),
                                     period ? period->count() : 0};
     const WallTime due = cell().host().loop().runtime().wall_now() + std::max(after, {});
+    if (period && cell().is_starting())
+        return cell().row().keep_reminder(std::string{name}, due, std::move(record));
     return cell().row().write_reminder(std::string{name}, due, std::move(record));
 }
 

@@ -58,12 +58,17 @@ result<void> ActorSender::tell(std::string_view key, const detail::ActorMessage&
 
 void ActorSender::ask(const detail::ActorRequest& request, NodeServices::Asker asker) const {
     if (paused_->refuses(request.key, request.interleaves)) [[unlikely]]
-        return asker->complete(refuse_busy(request.key));
+        return fail_ask(asker, refuse_busy(request.key));
     ShardGroup::StartAsk{{}, group_}.start(shard_of_key(request.key, group_->options().count), request.key,
                                            {.manifest = request.manifest,
                                             .payload = payload_of(request.payload),
                                             .trace_context = payload_of(request.trace_context)},
                                            request.timeout, std::move(asker));
+}
+
+void ActorSender::fail_ask(const NodeServices::Asker& asker, Error why) const {
+    group_->node().count("sharding.asks.failed");
+    asker->complete(std::move(why));
 }
 
 void ActorSender::stop() {
@@ -122,7 +127,8 @@ ActorRequest ActorLink::prepare(std::string_view key, const ActorMessage& messag
 }
 
 void ActorRequest::ask(std::shared_ptr<Completable<result<Answer>>> asker) && {
-    if (error) return asker->complete(*std::move(error));
+    if (error)
+        return sender ? sender->fail_ask(asker, *std::move(error)) : asker->complete(*std::move(error));
     sender->ask(*this, std::move(asker));
 }
 

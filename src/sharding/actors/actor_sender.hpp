@@ -12,6 +12,8 @@ public:
     result<void> tell(std::string_view key, const detail::ActorMessage& message,
                       std::span<const std::byte> trace_context) const;
     void ask(const detail::ActorRequest& request, NodeServices::Asker asker) const;
+    /// For an ask that is not sent.
+    void fail_ask(const NodeServices::Asker& asker, Error why) const;
     void stop();
 
     bool is_stopped() const noexcept { return is_stopped_.load(std::memory_order_relaxed); }

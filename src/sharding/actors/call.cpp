@@ -40,6 +40,7 @@ void Call::reply(detail::Encodable value) {
 }
 
 void Call::fail(const Error& why) {
+    has_failed_ = true;
     if (has_asker())
         defer().fail(for_asker(why));
     else
@@ -47,7 +48,7 @@ void Call::fail(const Error& why) {
 }
 
 void Call::reject(const Error& why) {
-    is_rejected_ = true;
+    has_failed_ = true;
     if (why == Errc::mismatch) return report(Trouble::Rejected, why);
     report(
         Trouble::Rejected,

@@ -56,8 +56,8 @@ public:
     std::string chain_trailer() const;
     /// 0 for a plain call, which awaits nothing.
     std::uint64_t id() const noexcept { return id_; }
-    /// Whether reject() was called since the last time.
-    bool take_rejection() noexcept { return std::exchange(is_rejected_, false); }
+    /// Whether fail() or reject() was called since the last time.
+    bool take_failure() noexcept { return std::exchange(has_failed_, false); }
 
 private:
     friend class Turns;
@@ -67,7 +67,7 @@ private:
     std::string_view key_;
     Incoming message_;
     std::uint64_t id_ = 0;
-    bool is_rejected_ = false;
+    bool has_failed_ = false;
 };
 
 } // namespace muster::sharding

@@ -61,7 +61,7 @@ void Cell::receive(const Delivery& message) {
         incoming.chain = parts->chain;
     }
     if (handler && may_run_at_once(*handler)) [[likely]]
-        return run(*handler, incoming, Turn::Kind::Message);
+        return run(*handler, incoming, Turn::Kind::Handler);
     if (closes_cycle(incoming, handler)) return;
     if (incoming.manifest == wake_manifest && pending().backlog.has_wake())
         return Call{context, key(), incoming}.reply({});
@@ -223,7 +223,7 @@ void Cell::run(Letter letter) {
     const ActorContext& context = host_.context();
     if (letter.source == Letter::Source::SaveInterval)
         return run_hook(Turn::Kind::Save, "save_interval", row_->save_if_changed());
-    auto kind = Turn::Kind::Message;
+    auto kind = Turn::Kind::Handler;
     if (letter.source == Letter::Source::Timer) {
         auto timer = timers_->take(letter);
         if (!timer) return;
@@ -256,13 +256,16 @@ void Cell::run(const detail::ActorHandler& handler, const Incoming& message, Tur
         handler.start(*actor_, payload_of(message.payload), call).valid();
     } catch (...) {
         has_failed = true;
-        call.report(Trouble::TurnFailed, error_of_thrown(std::current_exception()));
+        // Not through `call`, whose ask a ReplyTo may have taken.
+        Call{host_.context(), key(), message}.report(Trouble::TurnFailed,
+                                                     error_of_thrown(std::current_exception()));
     }
     note_handled(kind, has_failed);
 }
 
 void Cell::run_hook(Turn::Kind kind, std::string_view name, boost::asio::awaitable<void> job) {
-    run_turn(kind, true, {.manifest = name}, [&job](Turn&) { return std::move(job); });
+    // A save encodes the state before it suspends, so other turns need not wait for the store.
+    run_turn(kind, kind != Turn::Kind::Save, {.manifest = name}, [&job](Turn&) { return std::move(job); });
 }
 
 template <class MakeJob>
@@ -311,7 +314,7 @@ void Cell::finish(Turn& turn) {
 }
 
 void Cell::note_handled(Turn::Kind kind, bool has_failed) {
-    if (kind == Turn::Kind::Message) was_used_ = true;
+    if (kind == Turn::Kind::Handler) was_used_ = true;
     if (has_failed && kind != Turn::Kind::Save) note_failure();
     if (row_) row_->note_turn();
 }

@@ -222,7 +222,7 @@ boost::asio::awaitable<void> Cell::sealing() {
     next.is_unsaved = saves && row_->differs(state);
     next.state = std::move(state);
     if (!next.is_unsaved) co_return;
-    auto write = row_->write(next.state);
+    auto write = row_->write_when_room(next.state);
     co_await std::move(write);
     next.is_unsaved = false;
 }

@@ -13,6 +13,7 @@ namespace {
 
 /// Per loop. Beyond it some are forgotten.
 constexpr std::size_t unfinished_reminders_max = 65'536;
+constexpr std::chrono::milliseconds full_store_pause{100};
 
 } // namespace
 
@@ -70,6 +71,21 @@ boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
     if (version == version_) digest_ = digest;
 }
 
+boost::asio::awaitable<void> Row::write_when_room(const std::string& state) {
+    for (;;) {
+        try {
+            auto attempt = write(state);
+            co_await std::move(attempt);
+            co_return;
+        } catch (const ErrorException& failure) {
+            if (failure.error() != Errc::limit_reached) throw;
+        }
+        auto pause = cell_.host().loop().runtime().sleep_for(full_store_pause);
+        const result<void> slept = co_await std::move(pause);
+        slept.value(); // the turn's deadline ends the loop
+    }
+}
+
 // --- save_interval
 
 bool Row::saves_by_itself() const noexcept {
@@ -94,7 +110,8 @@ void Row::note_turn() {
 
 boost::asio::awaitable<void> Row::save_if_changed() {
     is_save_due_ = false;
-    if (!saves_by_itself()) co_return;
+    if (!saves_by_itself() || is_saving_) co_return;
+    is_saving_ = true;
     try {
         std::string state = cell_.encode_state();
         if (differs(state)) {
@@ -106,9 +123,17 @@ boost::asio::awaitable<void> Row::save_if_changed() {
         cell_.host().context().report(Trouble::SaveFailed, cell_.key(), "save_interval",
                                       error_of_thrown(std::current_exception()));
     }
+    is_saving_ = false;
 }
 
 // --- reminders
+
+boost::asio::awaitable<result<std::vector<StoredReminder>>> Row::read_reminders(WallTime due_by) {
+    return storage().call<std::vector<StoredReminder>>(
+        [this, due_by](EntityStore& store, EntityStore::Done<std::vector<StoredReminder>> done) {
+            store.reminders_of(claim(), due_by, std::move(done));
+        });
+}
 
 boost::asio::awaitable<void> Row::write_reminder(std::string name, WallTime due,
                                                  std::optional<ReminderRecord> record) {
@@ -125,15 +150,24 @@ boost::asio::awaitable<void> Row::write_reminder(std::string name, WallTime due,
     check(std::move(outcome));
 }
 
-/// A reminder stays in the store until its handler has returned, so it is tried again after any failure.
+boost::asio::awaitable<void> Row::keep_reminder(std::string name, WallTime due, ReminderRecord record) {
+    auto read = read_reminders(due);
+    auto stored = co_await std::move(read);
+    const std::string message = encode_record(record);
+    const auto is_same = [&](const StoredReminder& one) {
+        return one.name == name && one.message == message;
+    };
+    if (std::ranges::any_of(check(std::move(stored)), is_same)) co_return;
+    auto commit = write_reminder(std::move(name), due, std::move(record));
+    co_await std::move(commit);
+}
+
+/// A reminder stays in the store until its handler has succeeded, so it is tried again after any failure.
 boost::asio::awaitable<void> Row::run_reminders(Turn& turn, WallTime now) {
     Responder poller = turn.defer();
     now = std::max(now, cell_.host().loop().runtime().wall_now());
     changed_ = std::make_unique<std::set<std::string>>();
-    auto read = storage().call<std::vector<StoredReminder>>(
-        [this, now](EntityStore& store, EntityStore::Done<std::vector<StoredReminder>> done) {
-            store.reminders_of(claim(), now, std::move(done));
-        });
+    auto read = read_reminders(now);
     auto stored = co_await std::move(read);
     if (!stored) turn.report(Trouble::TurnFailed, stored.error());
     std::vector<StoredReminder> reminders = stored ? *std::move(stored) : std::vector<StoredReminder>{};
@@ -165,10 +199,10 @@ boost::asio::awaitable<void> Row::run_reminder(Turn& turn, const StoredReminder&
     if (!handler) co_return turn.reject(record ? ActorContext::unknown(record->manifest) : record.error());
     bool has_returned = false;
     try {
-        turn.take_rejection();
+        turn.take_failure();
         auto job = handler->start(*cell_.actor(), payload_of(record->payload), turn);
         if (job.valid()) co_await std::move(job);
-        if (turn.take_rejection() || cell_.is_doomed()) co_return;
+        if (turn.take_failure() || cell_.is_doomed()) co_return;
         has_returned = true;
         if (std::string state = saves_by_itself() ? cell_.encode_state() : "";
             saves_by_itself() && differs(state)) {

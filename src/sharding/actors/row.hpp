@@ -19,6 +19,8 @@ public:
     std::uint64_t version() const noexcept { return version_; }
     /// Without a state it erases.
     boost::asio::awaitable<void> write(std::optional<std::string> state);
+    /// The same, but it waits while too many calls wait for the store, as when all entities stop at once.
+    boost::asio::awaitable<void> write_when_room(const std::string& state);
 
     // ActorOptions::save_interval
     bool saves_by_itself() const noexcept;
@@ -32,6 +34,8 @@ public:
     /// Without a record it removes the reminder.
     boost::asio::awaitable<void> write_reminder(std::string name, WallTime due,
                                                 std::optional<ReminderRecord> record);
+    /// As write_reminder(), but a stored reminder with the same record keeps its time.
+    boost::asio::awaitable<void> keep_reminder(std::string name, WallTime due, ReminderRecord record);
     /// Handles those that are due at `now` or by this node's clock, and replies.
     boost::asio::awaitable<void> run_reminders(Turn& turn, WallTime now);
 
@@ -39,6 +43,7 @@ private:
     static std::uint64_t digest_of(std::string_view state);
     Storage& storage() const noexcept;
     KeyClaim claim() const;
+    boost::asio::awaitable<result<std::vector<StoredReminder>>> read_reminders(WallTime due_by);
     template <class T>
     T check(result<T> outcome);
     boost::asio::awaitable<void> run_reminder(Turn& turn, const StoredReminder& reminder, WallTime now);
@@ -53,6 +58,7 @@ private:
     std::unique_ptr<std::set<std::string>> changed_;
     bool is_loaded_ = false;
     bool is_save_due_ = false;
+    bool is_saving_ = false;      ///< in save_if_changed()
     bool has_just_saved_ = false; ///< the turn that is ending was save_if_changed()
 };
 

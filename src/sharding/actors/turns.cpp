@@ -171,7 +171,7 @@ void Turns::close(Turn& turn) {
     turn.key_ = {};
     turn.message_ = {};
     turn.thrown = nullptr;
-    turn.has_ended_ = turn.is_overdue = turn.is_rejected_ = false;
+    turn.has_ended_ = turn.is_overdue = turn.has_failed_ = false;
     if (idle_.size() < idle_turns_max) return idle_.push_back(std::move(turn.self_));
     const auto retired = std::move(turn.self_);
     turn.turns_ = nullptr;

@@ -17,7 +17,7 @@ class Turns;
 class Turn final : public Call, public boost::intrusive::list_base_hook<> {
 public:
     enum class Kind : std::uint8_t {
-        Message,
+        Handler,
         Background, ///< it does not count as use of the entity
         Save,       ///< of ActorOptions::save_interval
         Start,
@@ -28,7 +28,7 @@ public:
     Turn(Turns& turns, const ActorContext& context, std::shared_ptr<ActorLoop> loop);
 
     Cell* cell = nullptr;
-    Kind kind = Kind::Message;
+    Kind kind = Kind::Handler;
     std::exception_ptr thrown;
     bool is_overdue = false; ///< and reported
 

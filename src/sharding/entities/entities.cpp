@@ -2,6 +2,7 @@
 #include <muster/sharding/entities.hpp>
 
 #include "../group/group_impl.hpp"
+#include "../group/message_subject.hpp"
 #include "base/setting_limits.hpp"
 #include "ending_shards.hpp"
 #include "hosted_entities.hpp"
@@ -245,8 +246,9 @@ void Entities::StartAsk::start(std::string_view key, const Tell& question, std::
     const std::size_t shard = group.shard_of(key);
     if (impl->ending.would_deadlock(shard, asker)) [[unlikely]] {
         impl->services.count("sharding.asks.refused.own_move");
+        impl->services.count("sharding.asks.failed");
         return asker->complete(Error{Errc::invalid_argument,
-                                     "shard " + std::to_string(shard) + " of " + impl->name,
+                                     sharding::message_subject(impl->name, shard, key),
                                      "it handles no message until this before_end has returned, so the ask "
                                      "would wait for its own move; send a tell instead"});
     }

@@ -35,7 +35,7 @@ public:
         pending_.emplace(flight->id, std::move(call.done));
         lock.unlock();
         const Fault fault = flight->hooks->fault ? flight->hooks->fault(flight->call) : Fault::None;
-        flight->run(Step::Effect, [flight, fault, request = std::move(call.request)]() mutable {
+        flight->run(Step::Execution, [flight, fault, request = std::move(call.request)]() mutable {
             store::Outcome outcome = flight->client->take_effect(std::move(request), fault);
             flight->run(Step::Completion, [flight, outcome = std::move(outcome)]() mutable {
                 flight->client->complete(flight->id, std::move(outcome));

@@ -93,7 +93,10 @@ public:
         return state.substr(state.size() - std::min<std::size_t>(state.size(), 1000));
     }
     std::string on(const AddBeside& message) { return state += message.text; }
-    void on(Later /*message*/, ReplyTo<std::string> asker) { waiting = std::move(asker); }
+    void on(Later /*message*/, ReplyTo<std::string> asker) {
+        if (key() == "throws") throw std::runtime_error{"told to throw"};
+        waiting = std::move(asker);
+    }
 
     using Actor::actors, Actor::singleton, Actor::start_timer, Actor::start_periodic_timer, Actor::remind,
         Actor::remind_every;

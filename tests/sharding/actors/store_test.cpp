@@ -257,6 +257,52 @@ TEST_F(Stored, AStateThatCannotBeSavedAtAStopIsKeptUntilItCan) {
     EXPECT_THAT(leave(2), FailsWith(Errc::unreachable, HasSubstr("not saved")));
 }
 
+TEST_F(Stored, ASlowSaveOfTheIntervalHoldsNoMessageBackAndIsNotRepeatedMeanwhile) {
+    options.save_interval = 100ms;
+    std::vector<UniqueFunction<void()>> steps;
+    form(1);
+    store->set_hooks(
+        {.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
+            is_save(call) && steps.empty() ? steps.push_back(std::move(step)) : step();
+        }});
+    ASSERT_TRUE(add("a", "1"));
+    run_for(200ms);
+    ASSERT_EQ(steps.size(), 1U);
+    const Instant before = world.network.now();
+    ASSERT_TRUE(add("a", "2"));
+    EXPECT_LT(world.network.now() - before, 100ms);
+    run_for(1s);
+    EXPECT_EQ(stored("a"), std::nullopt);
+    steps.front()();
+    EXPECT_EQ(stored("a"), "1");
+    run_for(300ms);
+    EXPECT_EQ(stored("a"), "12");
+    store->set_hooks({});
+}
+
+TEST_F(Stored, TheLastSaveWaitsWhileTheStoreHasTooManyCalls) {
+    options.save_interval = 1h;
+    add_host();
+    ASSERT_TRUE(settle() && add("a", "x"));
+    const KeyClaim other{std::make_shared<const StoreScope>(StoreScope{"test", "default", "other"}), "k", {}};
+    std::vector<UniqueFunction<void()>> steps;
+    store->set_hooks({.schedule = [&](const auto&, auto, UniqueFunction<void()> step) {
+        steps.push_back(std::move(step));
+    }});
+    bool is_full = false;
+    while (!is_full)
+        store->reminders_of(other, {}, [&is_full](const auto& read) { is_full = is_full || !read; });
+    store->set_hooks({});
+    std::optional<result<void>> left;
+    world[0].daemon().async_leave([&left](result<void> outcome) { left = std::move(outcome); });
+    run_for(1s);
+    while (!steps.empty())
+        for (auto& step : std::exchange(steps, {})) step();
+    ASSERT_TRUE(world.run_until([&] { return left.has_value(); }));
+    EXPECT_TRUE(left.value());
+    EXPECT_EQ(stored("a"), "x");
+}
+
 TEST_F(Stored, AnErasedStateStaysErased) {
     options.save_interval = 10ms;
     scripts.by_name["erase"] = [](Probe& self) -> awaitable<result<std::string>> {
@@ -370,11 +416,12 @@ TEST_F(Stored, AReminderWakesItsEntityOnceAfterARestartOfTheCluster) {
     EXPECT_THAT(row("a").value().reminders, ElementsAre());
 }
 
-TEST_F(Stored, AReminderIsRepeatedUntilItsHandlerReturnsAndMaySetItselfAgain) {
+TEST_F(Stored, AReminderIsRepeatedUntilItsHandlerSucceedsAndMaySetItselfAgain) {
     int runs = 0;
     scripts.by_name["again"] = [&runs](Probe& self) -> awaitable<result<std::string>> {
         const auto message = with<Do>("again");
         if (++runs == 2) throw std::runtime_error{"once"};
+        if (runs == 3) co_return Error{Errc::timed_out, "once more", {}};
         if (runs < 5) co_await self.remind("r", message, 1s);
         co_return "";
     };
@@ -398,6 +445,23 @@ TEST_F(Stored, APeriodicReminderOutlivesPassivation) {
     run_for(11s);
     EXPECT_EQ(stored("a"), ".....");
     EXPECT_EQ(scripts.starts["a"].size(), 6U);
+}
+
+TEST_F(Stored, APeriodicReminderThatEveryStartSetsKeepsItsTimeUnlessItHasChanged) {
+    options.idle_timeout = 100ms;
+    options.save_interval = 1h;
+    std::string mark = ".";
+    scripts.on_start = [&mark](Probe& self, StartReason) -> awaitable<void> {
+        const auto message = with<Add>(mark);
+        co_await self.remind_every("r", message, 2s);
+    };
+    form(1);
+    for (int second = 0; second < 7; ++second, run_for(1s)) ASSERT_TRUE(add("a", ""));
+    EXPECT_EQ(stored("a"), "...");
+    mark = "!";
+    ASSERT_TRUE(add("a", ""));
+    run_for(5s);
+    EXPECT_EQ(stored("a"), "...!!");
 }
 
 TEST_F(Stored, MoreDueRemindersThanAPageAreAllHandledPromptly) {

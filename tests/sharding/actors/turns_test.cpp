@@ -233,6 +233,7 @@ TEST_F(Turns, AReplyToAnswersLaterAndFailsTheAskWhenItIsDropped) {
     const auto dropped = send("a", Later{});
     ASSERT_TRUE(run("a", "quit"));
     EXPECT_THAT(await(dropped), FailsWith(Errc::closed, HasSubstr("without a reply")));
+    EXPECT_THAT(await(send("throws", Later{})), FailsWith(Errc::closed, HasSubstr("told to throw")));
 }
 
 TEST_F(Turns, TheTraceContextPassesThroughASuspendedTurnAndAWaitingMessage) {
@@ -303,6 +304,7 @@ TEST_F(Turns, ABusyKeyRefusesItsSendersAndLosesNothingWhileItsShardGoesOn) {
     EXPECT_GE(queued, 4096U);
     EXPECT_LE(queued, 2 * 4096U);
     EXPECT_THAT(add("hot", "x"), FailsWith(Errc::limit_reached, HasSubstr(R"(key "hot")")));
+    EXPECT_EQ(total("sharding.asks.failed"), 1);
     EXPECT_EQ(add("cold", "y").value(), "y");
     EXPECT_EQ(await(send("hot", with<AddBeside>("i"))).value(), "(i");
 
