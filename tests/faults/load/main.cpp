@@ -94,6 +94,7 @@ public:
         : runtime_(runtime), node_(node), recipients_(node), entities_(node, print) {
         node.on_stopped([this](muster::ShutdownReason reason) {
             print_final_report(to_string(reason));
+            muster::stderr_log_sink()->flush(std::chrono::seconds{5}); // the harness reads the log
             std::_Exit(0); // at once: nothing that the node promised may depend on more time
         });
     }
