@@ -64,8 +64,9 @@ protected:
     }
     /// Node 0 publishes, with time for receipts, until a copy is dropped.
     void fill(std::string_view topic) {
+        const std::size_t before = sent;
         while (topics[0]->publish(topic, text(next_text())).value().dropped == 0) {
-            ASSERT_LT(sent, 1000U);
+            ASSERT_LT(sent - before, 1000U);
             world.network.run_for(2ms);
         }
         --sent;
@@ -135,7 +136,8 @@ TEST_F(TopicFlow, ABurstMayFillTheTransportsQueue) {
         const std::size_t before = sent;
         while (topics[0]->publish("burst", text(payload)).value().queued == 1) ++sent;
         EXPECT_GT(sent - before, Topics::window_bytes / payload.size());
-        EXPECT_EQ(world[0].daemon().tell(world[1].actor("/user/x"), text(payload + payload)),
+        EXPECT_EQ(world[0].daemon().tell(ActorAddress::of(world[1].address(), "/user/x").value(),
+                                         text(payload + payload)),
                   TellResult::Full);
         ASSERT_TRUE(world.run_until([&] { return heard == sent; }));
         world.network.run_for(1s);
@@ -150,7 +152,8 @@ TEST_F(TopicFlow, AsyncPublishGoesOnBesideTellsThatAlwaysWaitForRoom) {
     std::size_t streams = 100;
     const std::function<void(const result<void>&)> stream = [&](const result<void>& queued) {
         if (!queued || sent == 500) return static_cast<void>(--streams);
-        world[0].daemon().async_tell(world[1].actor("/user/sink"), text(bulk), stream);
+        world[0].daemon().async_tell(ActorAddress::of(world[1].address(), "/user/sink").value(), text(bulk),
+                                     stream);
     };
     const std::function<void(const result<void>&)> publish = [&](const result<void>& queued) {
         ASSERT_TRUE(queued);
