@@ -4,11 +4,10 @@
 gtest = dependency('gtest_main', version: '>= 1.12')
 gmock = dependency('gmock')
 test_args = ['-DBOOST_ASIO_NO_DEPRECATED']
-# With whole_layers the tests are compiled in units, too; so names in the unnamed namespaces of one program differ. Not those of wire:
-# there a file shows what the archive needs to be included.
+# With whole_layers the tests are compiled in units, too; so names in the unnamed namespaces of one program differ.
 test_units = []
 if get_option('whole_layers')
-  test_units = ['unity=on', 'unity_size=10']
+  test_units = ['unity=on', 'unity_size=24']
   test_args += cpp.get_supported_arguments('-Wno-subobject-linkage')
 endif
 is_sanitized = get_option('b_sanitize') != 'none'

@@ -8,7 +8,7 @@ muster_config_lib = static_library('muster_config',
         'effective_settings.cpp', 'entity_store_settings.cpp', 'given.cpp', 'help.cpp', 'load.cpp',
         'log_output.cpp', 'resolve.cpp', 'security_settings.cpp', 'service.cpp', 'service_reload.cpp', 'setting.cpp',
         'signal_thread.cpp', 'start_checks.cpp', 'store_settings.cpp', 'transport_settings.cpp'),
-  include_directories: includes, cpp_args: layer_args, pic: true, override_options: tool_options + ['unity_size=24'],
+  include_directories: includes, cpp_args: layer_args, pic: true, override_options: tool_options,
   dependencies: [muster_config_text, muster_management, muster_platform, muster_runtime, toml])
 muster_config = declare_dependency(link_with: muster_config_lib,
   dependencies: [muster_config_text, muster_management, muster_platform, muster_runtime, toml])

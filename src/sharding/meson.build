@@ -89,6 +89,6 @@ muster_actors_lib = static_library('muster_actors',
     'store/memory_tables.cpp',
   ),
   include_directories: includes, cpp_args: layer_args, dependencies: [muster_node], pic: true,
-  override_options: layer_options + ['unity_size=32'])
+  override_options: layer_options)
 muster_sharding = declare_dependency(link_with: [muster_actors_lib, muster_sharding_lib], include_directories: includes,
   dependencies: [muster_node])

@@ -63,13 +63,12 @@ cluster_test_sources = files(
   'state/reachability_test.cpp',
   'state/vector_clock_test.cpp',
   'state/incremental_test.cpp',
+  'core/non_voting_test.cpp',
 )
 rapidcheck = cpp.find_library('rapidcheck', has_headers: 'rapidcheck.h')
 cluster_tests = executable('muster-cluster-tests', cluster_test_sources,
   cpp_args: test_args, override_options: test_units, dependencies: [muster_cluster, gtest, gmock, rapidcheck])
 test('cluster', cluster_tests, protocol: 'gtest', suite: 'cluster', timeout: 300, priority: 10)
-test('non-voting-core', executable('muster-non-voting-core-tests', files('core_world.cpp', 'core/non_voting_test.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_cluster, gtest]), protocol: 'gtest', suite: 'cluster')
 
 # Three programs run millions of decisions and schedules, which needs optimised code without sanitizers. A build whose layers are
 # not optimised compiles them once more.

@@ -326,7 +326,7 @@ SbrModel parse_model(const json::object& given) {
 
 json::object no_object() { return {}; }
 
-SbrSettings settings_of(const json::object& given) {
+SbrSettings sbr_settings_of(const json::object& given) {
     const auto* config = optional_field(given, "config");
     return sbr_settings(text_field(given, "strategy"), config == nullptr ? no_object() : config->as_object());
 }
@@ -338,7 +338,7 @@ json::object decision_and_nodes(const DowningStrategy& strategy, const SbrModel&
 }
 
 const Operation sbr_decide{"sbr_decide", [](const json::object& given) -> Outcome {
-                               const auto strategy = make_strategy(settings_of(given));
+                               const auto strategy = make_strategy(sbr_settings_of(given));
                                const auto model = parse_model(given);
                                const auto verdict = strategy->decide(model);
                                auto result = decision_and_nodes(*strategy, model, verdict.decision);
@@ -352,7 +352,7 @@ const Operation sbr_nodes_to_down{
     "sbr_nodes_to_down", [](const json::object& given) -> Outcome {
         const auto decision = parse_downing_decision(text_field(given, "decision"));
         if (!decision) throw BadCase("unknown decision");
-        return decision_and_nodes(*make_strategy(settings_of(given)), parse_model(given), *decision);
+        return decision_and_nodes(*make_strategy(sbr_settings_of(given)), parse_model(given), *decision);
     }};
 
 const Operation sbr_counting{

@@ -41,9 +41,9 @@ private:
 };
 
 /// One process on one machine.
-class Simulated final : public Stage {
+class SimulatedStage final : public Stage {
 public:
-    explicit Simulated(RuntimeOptions options)
+    explicit SimulatedStage(RuntimeOptions options)
         : runtime_(network_.make_runtime(network_.add_host("machine"), std::move(options))) {}
     Runtime& runtime() override { return *runtime_; }
     void run() override { runtime_->run(); }
@@ -57,7 +57,7 @@ private:
 };
 
 std::unique_ptr<Stage> make_sim(RuntimeOptions options) {
-    return std::make_unique<Simulated>(std::move(options));
+    return std::make_unique<SimulatedStage>(std::move(options));
 }
 
 std::unique_ptr<Stage> make_epoll(RuntimeOptions options) {

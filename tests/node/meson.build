@@ -8,26 +8,17 @@ node_tests = executable('muster-node-tests',
         'lease_test.cpp', 'mailbox_test.cpp', 'questions_test.cpp', 'reference_names_test.cpp', 'replay.cpp',
         'replies_test.cpp', 'service_paths_test.cpp', 'sessions_test.cpp', 'shards_test.cpp', 'two_clusters_test.cpp', 'versions_test.cpp',
         'discovery_test.cpp', 'broken_link_test.cpp', 'removed_sides_test.cpp',
-        'atomr_receive_test.cpp', 'atomr_send_test.cpp', 'workers_test.cpp'),
+        'atomr_receive_test.cpp', 'atomr_send_test.cpp', 'workers_test.cpp', 'futures_test.cpp', 'responder_test.cpp', 'sink_test.cpp',
+        'metadata_test.cpp'),
   cpp_args: test_args + ['-DMUSTER_GOLDEN_DIR="@0@"'.format(meson.project_source_root() / 'tests/wire/golden')],
-  override_options: test_units, dependencies: [muster_sharding, muster_sim, boost_json, gtest, gmock, threads])
+  override_options: test_units, dependencies: [muster_sharding, muster_runtime, muster_sim, boost_json, gtest, gmock, threads])
 # Counts what operator new gives, for the whole program.
 ask_allocation_tests = executable('muster-ask-allocation-tests',
   files('../../bench/allocations.cpp', 'ask_allocations_test.cpp', 'tell_allocations_test.cpp', 'typed_allocations_test.cpp'),
-  cpp_args: test_args, dependencies: [muster_node, muster_runtime, gtest, threads])
+  cpp_args: test_args, override_options: test_units, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
-test('responders', executable('muster-responder-tests', files('futures_test.cpp', 'responder_test.cpp'), cpp_args: test_args,
-    override_options: test_units, dependencies: [muster_node, muster_runtime, muster_sim, gtest, gmock, threads]),
-  protocol: 'gtest', suite: 'node')
-# What an actor system with its own mailboxes needs of a node.
-sink_tests = executable('muster-sink-tests', files('sink_test.cpp'),
-  cpp_args: test_args, dependencies: [muster_node, muster_sim, gtest, threads])
-test('sink', sink_tests, protocol: 'gtest', suite: 'node', timeout: 120)
 # Tests of the ownership lease: its values, and whole nodes in the simulated world.
 ownership_tests = executable('muster-ownership-tests', files('ownership/lease_test.cpp', 'ownership/values_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, threads])
 test('ownership', ownership_tests, protocol: 'gtest', suite: 'node', timeout: 120)
-test('metadata', executable('muster-metadata-tests', files('metadata_test.cpp'), cpp_args: test_args,
-    dependencies: [muster_node, muster_sim, gtest, gmock, threads]),
-  protocol: 'gtest', suite: 'node', timeout: 120)

@@ -7,7 +7,7 @@ test('entities', executable('muster-entity-tests',
   protocol: 'gtest', timeout: 120)
 group_tests = executable('muster-group-tests',
   files('group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'protocol_test.cpp', 'router_test.cpp',
-        'late_replies_test.cpp', 'waiting_tells_test.cpp'),
+        'late_replies_test.cpp', 'waiting_tells_test.cpp', 'topic_flow_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim, gtest, gmock, threads])
 test('shard-groups', group_tests, protocol: 'gtest', suite: 'sharding', timeout: 120)
 test('shards', executable('muster-shards-tests', files('shards_test.cpp'), cpp_args: test_args,
@@ -29,6 +29,3 @@ if gcc_12.found()
   test('actors-refused-by-gcc-12', refused, args: [files('actors/refused_by_gcc_12.cpp'), gcc_12.full_path(), refused_args],
     timeout: 300)
 endif
-test('topic-flow', executable('muster-topic-flow-tests', files('topic_flow_test.cpp'), cpp_args: test_args,
-    dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
-  protocol: 'gtest', suite: 'sharding', timeout: 120)

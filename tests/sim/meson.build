@@ -42,10 +42,8 @@ if is_optimised or not is_sanitized
     test('sim-world-' + half, sim_world_tests, protocol: 'gtest', timeout: 900, priority: 20,
       env: ['GTEST_TOTAL_SHARDS=2', 'GTEST_SHARD_INDEX=' + half])
   endforeach
-  test('sim-actors', executable('muster-sim-actor-tests', files('actor_history_test.cpp', 'actors_test.cpp'),
+  test('sim-actors', executable('muster-sim-actor-tests', files('actor_history_test.cpp', 'actors_test.cpp', 'non_voting_test.cpp'),
     cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, gmock, threads]),
-    protocol: 'gtest', timeout: 300)
-  test('non-voting', executable('muster-non-voting-tests', files('non_voting_test.cpp'),
-    cpp_args: test_args, dependencies: [muster_sim_world, gtest, threads]), protocol: 'gtest', timeout: 600)
+    protocol: 'gtest', timeout: 600)
 endif
 subdir('timeline_browser')

@@ -13,13 +13,13 @@ using namespace std::chrono_literals;
 
 enum class Sickness { HearsNothing, HearsAFifth, FlipFlop };
 
-struct Case {
+struct SickCase {
     Sickness sickness;
     std::size_t node;
     std::uint64_t seed;
 };
 
-class SickNode : public testing::TestWithParam<Case> {
+class SickNode : public testing::TestWithParam<SickCase> {
 protected:
     static constexpr std::size_t nodes = 20;
 
@@ -60,20 +60,20 @@ TEST_P(SickNode, GoesAlone) {
 
 /// Only one case of each kind without optimisation or with sanitizers, where a case takes seconds instead of
 /// a third of one.
-std::vector<Case> cases() {
+std::vector<SickCase> cases() {
 #ifdef MUSTER_MANY_WORLDS
     constexpr bool is_fast = true;
 #else
     constexpr bool is_fast = false;
 #endif
-    std::vector<Case> all;
+    std::vector<SickCase> all;
     for (const auto sickness : {Sickness::HearsNothing, Sickness::HearsAFifth, Sickness::FlipFlop})
         for (const std::size_t node : {2, 0, 11})
             for (const std::uint64_t seed : {1, 2})
                 if (is_fast || (node == 2 && seed == 1)) all.push_back({sickness, node, seed});
     return all;
 }
-std::string name_of(const testing::TestParamInfo<Case>& info) {
+std::string name_of(const testing::TestParamInfo<SickCase>& info) {
     static constexpr const char* names[] = {"HearsNothing", "HearsAFifth", "FlipFlop"};
     return std::string(names[static_cast<std::size_t>(info.param.sickness)]) + "Node" +
            std::to_string(info.param.node) + "Seed" + std::to_string(info.param.seed);

@@ -65,15 +65,24 @@ need() { # NAME of a make_NAME function
     return 1
 }
 
+# Programs of build-test that only stages of the CI tier run.
+ci_programs='tests/cluster/muster-(core-schedules|vote-model|.*-enumeration)|tests/(threads|faults|sim/timeline_browser)/.*'
+ci_programs+='|tests/store/muster-postgres-tests|tests/management/status-page-application|src/examples/game/game'
+
 make_default() {
+    local targets
     configure build-test "$clangxx" -Dtests=true -Dwhole_layers=true -Doptimization=0 -Ddebug=false -Doptimize_layers=true \
         -Dprefix="$root/build-test/prefix" -Dlibdir=lib || return
     if [ -n "$layers" ]; then
         compile_programs build-test "tests/($layers)/[^/]*"
     else
-        compile build-test && install_build build-test
+        ninja -C build-test build.ninja >/dev/null 2>&1 # compile reports a failure
+        mapfile -t targets < <(ninja -C build-test -t query all | sed -n '/^  outputs:/q; s/^    //p' | grep -Evx "$ci_programs")
+        compile build-test "${targets[@]}" && install_build build-test
     fi
 }
+
+make_ci-programs() { need default && compile_programs build-test "$ci_programs"; }
 
 sanitized=(-Dtests=true -Dwhole_layers=true -Ddebug=false -Db_lundef=false -Ddefault_library=static)
 asan=("${sanitized[@]}" '-Db_sanitize=address,undefined')

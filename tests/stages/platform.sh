@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
 stage_stores() {
-    need default || return
+    need ci-programs || return
     counted leases-file tests/platform/leases.py --build "$root/build-test" --group file
     counted leases-etcd tests/platform/leases.py --build "$root/build-test" --group etcd
     counted discovery-dns tests/platform/discovery.py --build "$root/build-test" --group dns

@@ -21,7 +21,7 @@ stage_processes() {
 
 stage_faults() {
     local backend long=()
-    need default || return
+    need ci-programs || return
     if [ "$tier" = full ]; then long=(--long); fi
     for backend in epoll uring; do
         counted "faults-$backend" tests/faults/run.py --build "$root/build-test" --backend "$backend" "${long[@]}"
@@ -29,7 +29,7 @@ stage_faults() {
 }
 
 stage_mixed-cluster() {
-    need default || return
+    need ci-programs || return
     counted mixed-cluster tests/compat/mixed_cluster.py --prefix "$root/build-test/prefix" --out "$root/build-mixed-cluster"
     local backend
     for backend in epoll uring; do

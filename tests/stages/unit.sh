@@ -4,13 +4,23 @@
 
 stage_build() { need default; }
 
+# Exhaustive searches, programs that must not compile, and the tests that the stage threads is for.
+long_suites='core-schedules|vote-model|.*-enumeration|.*-refused.*|threads'
+
 stage_unit() {
+    local skipped=timeline-browser
     need default || return
-    suites unit build-test --skip timeline-browser --layers "$layers"
+    [ -n "$layers" ] || skipped+="|$long_suites"
+    suites unit build-test --skip "$skipped" --layers "$layers"
+}
+
+stage_long-tests() {
+    need ci-programs || return
+    suites long build-test --only "$long_suites"
 }
 
 stage_browser() {
-    need default || return
+    need ci-programs || return
     suites browser build-test --only timeline-browser
     counted status-page tests/management/status_page/run "$root/build-test/src/tools/muster-node" \
         "$root/build-test/tests/management/status-page-application"

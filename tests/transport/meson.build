@@ -24,5 +24,5 @@ link_tests = executable('muster-link-tests',
   include_directories: include_directories('../../src/transport'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_transport, gtest, gmock, rapidcheck])
 test('link', link_tests, protocol: 'gtest', suite: 'transport', env: ['RC_PARAMS=max_success=2000'])
-test('transport', transport_tests, protocol: 'gtest', timeout: 300)
+test('transport', transport_tests, protocol: 'gtest', timeout: 300, priority: 30) # it mostly waits
 test('allocations', allocation_tests, protocol: 'gtest', suite: 'transport')

@@ -14,7 +14,7 @@ std::vector<std::byte> written(const auto& tell) {
     EXPECT_EQ(write_tell(frame.data(), tell, frame.size()), frame.data() + frame.size());
     return frame;
 }
-std::span<const std::byte> body_of(std::span<const std::byte> frame) {
+std::span<const std::byte> bytes_behind_header(std::span<const std::byte> frame) {
     EXPECT_EQ(get_frame_length(frame.data()), frame.size() - frame_header_bytes);
     return frame.subspan(frame_header_bytes);
 }
@@ -26,7 +26,7 @@ TEST(Tell, IsWrittenAndParsedInPlaceAtEverySizeOfItsLengths) {
         Tell tell{path, "m", payload, path};
         const auto frame = written(tell);
         Tell parsed;
-        ASSERT_TRUE(parse_tell(body_of(frame), parsed)) << size;
+        ASSERT_TRUE(parse_tell(bytes_behind_header(frame), parsed)) << size;
         EXPECT_EQ(parsed.target_path, path);
         EXPECT_EQ(parsed.manifest, "m");
         EXPECT_TRUE(std::ranges::equal(parsed.payload, payload));
@@ -67,7 +67,7 @@ TEST(Tell, InternedIsWrittenAndParsedInPlace) {
         const auto frame = written(tell);
         InternedTellView parsed;
         parsed.sender = 9;
-        ASSERT_TRUE(parse_tell(body_of(frame), parsed));
+        ASSERT_TRUE(parse_tell(bytes_behind_header(frame), parsed));
         EXPECT_EQ(parsed.target, 1U);
         EXPECT_EQ(parsed.manifest, 70'000U);
         EXPECT_EQ(parsed.sender, sender);
@@ -91,7 +91,7 @@ TEST(Tell, APartMustEndInsideItsTell) {
     };
     TellPartView parsed;
     const auto whole = frame_of(part);
-    ASSERT_TRUE(parse_tell_part(body_of(whole), parsed));
+    ASSERT_TRUE(parse_tell_part(bytes_behind_header(whole), parsed));
     EXPECT_EQ(parsed.tell, 7U);
     EXPECT_EQ(parsed.total_bytes, 1000U);
     EXPECT_EQ(parsed.offset, 995U);
@@ -99,15 +99,15 @@ TEST(Tell, APartMustEndInsideItsTell) {
     for (const std::uint64_t offset : {std::uint64_t{996}, std::uint64_t{1001}, ~std::uint64_t{0}}) {
         part.offset = offset;
         const auto frame = frame_of(part);
-        EXPECT_FALSE(parse_tell_part(body_of(frame), parsed)) << offset;
-        EXPECT_FALSE(decode_frame(Slice{body_of(frame)})) << offset;
+        EXPECT_FALSE(parse_tell_part(bytes_behind_header(frame), parsed)) << offset;
+        EXPECT_FALSE(decode_frame(Slice{bytes_behind_header(frame)})) << offset;
     }
 }
 
 TEST(Tell, OfAnotherVariantOrCutOrFollowedByBytesIsRefused) {
     const auto payload = unhex("0102");
     const auto frame = written(Tell{"t", "m", payload, "s"});
-    const auto body = body_of(frame);
+    const auto body = bytes_behind_header(frame);
     Tell parsed;
     for (std::size_t cut = 0; cut < body.size(); ++cut)
         EXPECT_FALSE(parse_tell(body.first(cut), parsed)) << cut;
@@ -144,7 +144,7 @@ TEST(Tell, WithATraceContextHasAFrameOfItsOwnAndCanForgetIt) {
         auto frame = written(traced);
         EXPECT_TRUE(is_traced(frame));
         Tell parsed;
-        ASSERT_TRUE(parse_tell(body_of(frame), parsed));
+        ASSERT_TRUE(parse_tell(bytes_behind_header(frame), parsed));
         EXPECT_TRUE(std::ranges::equal(parsed.trace_context, context));
         EXPECT_EQ(parsed.target_path, "/user/a");
         EXPECT_EQ(parsed.sender_path, "/user/b");
@@ -164,8 +164,8 @@ TEST(Tell, WithTooLongATraceContextOrAnEmptyOneIsRefused) {
     EXPECT_EQ(check_tell(tell).error().code, Errc::too_large);
     Tell parsed;
     const auto frame = written(tell);
-    EXPECT_FALSE(parse_tell(body_of(frame), parsed));
-    EXPECT_FALSE(decode_frame(Slice{body_of(frame)}));
+    EXPECT_FALSE(parse_tell(bytes_behind_header(frame), parsed));
+    EXPECT_FALSE(decode_frame(Slice{bytes_behind_header(frame)}));
     EXPECT_FALSE(parse_tell(unhex("1f0000000000"), parsed));
 }
 
@@ -200,7 +200,7 @@ TEST(KeptTell, SharesAPayloadThatHasAnOwner) {
 
 TEST(Tell, DecodedFromOwnedBytesSharesThem) {
     const auto payload = unhex("0102");
-    const Slice body = Slice::copy_of(body_of(written(Tell{"t", "m", payload, "s"})));
+    const Slice body = Slice::copy_of(bytes_behind_header(written(Tell{"t", "m", payload, "s"})));
     const auto shared = decode_frame(body);
     ASSERT_TRUE(shared);
     EXPECT_EQ(std::get<RemoteTell>(*shared).payload.owner(), body.owner());

@@ -14,7 +14,7 @@
 namespace muster::wire {
 namespace {
 
-Slice body_of(const Slice& frame) { return frame.sub(frame_header_bytes, frame.size() - frame_header_bytes); }
+Slice body_in(const Slice& frame) { return frame.sub(frame_header_bytes, frame.size() - frame_header_bytes); }
 
 constexpr Agreement version_1{1, features_known};
 
@@ -29,7 +29,7 @@ TEST(FramesOfVersion1, AreStillReadAndWrittenByteForByte) {
     for (const auto& golden : frames_of_version_1()) {
         const auto bytes = unhex(golden.at("frame_hex").as_string());
         const Slice frame{bytes};
-        const auto decoded = decode_frame(body_of(frame), {.agreement = version_1});
+        const auto decoded = decode_frame(body_in(frame), {.agreement = version_1});
         ASSERT_TRUE(decoded) << golden.at("name") << ": " << decoded.error().message();
         const auto again = encode_frame(*decoded, frame_bytes_max_default, version_1);
         ASSERT_TRUE(again) << golden.at("name");
@@ -66,7 +66,7 @@ TEST(FramesOfVersion1, KeepTheirReasons) {
     std::size_t reasons = 0;
     for (const auto& golden : frames_of_version_1()) {
         const auto bytes = unhex(golden.at("frame_hex").as_string());
-        const auto frame = *decode_frame(body_of(Slice{bytes}));
+        const auto frame = *decode_frame(body_in(Slice{bytes}));
         if (const auto* name = golden.as_object().if_contains("refusal")) {
             const auto& reply = std::get<HelloReply>(frame);
             EXPECT_EQ(to_string(std::get<HelloRefused>(reply.answer).reason), name->as_string());
@@ -119,7 +119,7 @@ TEST(FrameTable, WhatVersion1SendsNeedsNoAgreement) {
 }
 
 TEST(FrameTable, AFrameOfAFeatureThatIsNotInForceIsRefused) {
-    const Slice define = body_of(*encode_frame(Define{1, "/user/a"}));
+    const Slice define = body_in(*encode_frame(Define{1, "/user/a"}));
     EXPECT_TRUE(decode_frame(define, {.agreement = {1, feature_interned_tells}}));
     const auto refused = decode_frame(define, {.peer_is_newer = true, .agreement = {1, feature_tell_parts}});
     ASSERT_FALSE(refused);
@@ -139,19 +139,19 @@ TEST(NewerVersion, AnAppendedFieldIsLeftOutForAPeerWithoutIt) {
     const auto to_this = newer::Codec::encode(loaded, *common);
     ASSERT_TRUE(to_this);
     EXPECT_EQ(*to_this, *encode_frame(ClusterMessage{same_heartbeat})) << "the very bytes of this version";
-    EXPECT_TRUE(decode_frame(body_of(*to_this))) << "which refuses anything behind the last field";
+    EXPECT_TRUE(decode_frame(body_in(*to_this))) << "which refuses anything behind the last field";
 }
 
 TEST(NewerVersion, AnAppendedFieldReachesAPeerThatHasIt) {
     const auto frame = newer::Codec::encode(loaded, newer::both_newer);
-    const auto back = newer::Codec::decode(body_of(*frame), {.agreement = newer::both_newer});
+    const auto back = newer::Codec::decode(body_in(*frame), {.agreement = newer::both_newer});
     ASSERT_TRUE(back) << back.error().message();
     EXPECT_EQ(std::get<newer::LoadedHeartbeat>(*back), loaded);
 }
 
 TEST(NewerVersion, AnOlderPeersFrameLeavesTheAppendedFieldAtItsDefault) {
     const auto frame = encode_frame(ClusterMessage{same_heartbeat});
-    const auto back = newer::Codec::decode(body_of(*frame), {.agreement = *agree(newer::offer, Offer{})});
+    const auto back = newer::Codec::decode(body_in(*frame), {.agreement = *agree(newer::offer, Offer{})});
     ASSERT_TRUE(back) << back.error().message();
     EXPECT_EQ(std::get<newer::LoadedHeartbeat>(*back).load, 0U);
     EXPECT_EQ(std::get<newer::LoadedHeartbeat>(*back).sequence_nr, 7);
@@ -166,7 +166,7 @@ TEST(NewerVersion, BytesOfAFrameWithAppendedFieldsDependOnThePeer) {
 
 /// A peer should not send such bytes. If it does, the part that is understood counts.
 TEST(NewerVersion, WhatStandsBehindTheLastFieldIsSkippedFromANewerPeerOnly) {
-    const Slice body = body_of(*newer::Codec::encode(loaded, newer::both_newer));
+    const Slice body = body_in(*newer::Codec::encode(loaded, newer::both_newer));
     bool skipped = false;
     const auto heard = decode_frame(body, {.peer_is_newer = true, .rest_skipped = &skipped});
     ASSERT_TRUE(heard) << heard.error().message();
@@ -183,7 +183,7 @@ TEST(NewerVersion, NothingIsSkippedInFramesThatAreNotExtendedThatWay) {
         const bool grows = (message != nullptr && !carries_gossip) ||
                            std::holds_alternative<Goodbye>(frame) || std::holds_alternative<Define>(frame) ||
                            std::holds_alternative<Credit>(frame) || std::holds_alternative<Proof>(frame);
-        const Slice body = body_of(*encode_frame(frame));
+        const Slice body = body_in(*encode_frame(frame));
         std::vector<std::byte> longer(body.bytes().begin(), body.bytes().end());
         longer.push_back(std::byte{0});
         EXPECT_EQ(decode_frame(Slice{longer}, {.peer_is_newer = true}).has_value(), grows)
@@ -194,7 +194,7 @@ TEST(NewerVersion, NothingIsSkippedInFramesThatAreNotExtendedThatWay) {
 
 TEST(NewerVersion, AMessageOfItsOwnIsUnknownHereAndSkipped) {
     const newer::Probe probe{samples::node(1), "how are you"};
-    const Slice body = body_of(*newer::Codec::encode(probe, newer::both_newer));
+    const Slice body = body_in(*newer::Codec::encode(probe, newer::both_newer));
     EXPECT_EQ(std::get<newer::Probe>(*newer::Codec::decode(body, {.agreement = newer::both_newer})), probe);
     EXPECT_FALSE(newer::Codec::decode(body, {.agreement = *agree(newer::offer, Offer{})}));
     EXPECT_EQ(std::get<UnknownFrame>(*decode_frame(body, {.peer_is_newer = true})).variant, 40U);
@@ -214,7 +214,7 @@ TEST(NewerVersion, IsRecognisedByItsVersionOrByAFeatureWithoutANameHere) {
 
 TEST(Reasons, ANumberWithoutANameIsReadAndHasAMeaning) {
     const auto later = static_cast<GoodbyeReason>(300);
-    const auto goodbye = decode_frame(body_of(*encode_frame(Goodbye{later, "maintenance"})));
+    const auto goodbye = decode_frame(body_in(*encode_frame(Goodbye{later, "maintenance"})));
     ASSERT_TRUE(goodbye) << goodbye.error().message();
     EXPECT_EQ(std::get<Goodbye>(*goodbye), (Goodbye{later, "maintenance"}));
     EXPECT_EQ(meaning_of(later), GoodbyeReason::Link);
@@ -223,7 +223,7 @@ TEST(Reasons, ANumberWithoutANameIsReadAndHasAMeaning) {
     const auto refusal = static_cast<RefusalReason>(9);
     const HelloReply reply{
         .cluster_name = "c", .from = samples::node(1), .answer = HelloRefused{refusal, "not on Sundays"}};
-    const auto back = decode_frame(body_of(*encode_frame(reply)));
+    const auto back = decode_frame(body_in(*encode_frame(reply)));
     ASSERT_TRUE(back) << back.error().message();
     EXPECT_EQ(std::get<HelloReply>(*back), reply);
     EXPECT_EQ(meaning_of(refusal), RefusalReason::Overloaded);

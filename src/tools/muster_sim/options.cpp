@@ -32,7 +32,7 @@ Seeds parse_seeds(const std::string& text) {
     return seeds;
 }
 
-constexpr const char* footer =
+constexpr const char* sim_footer =
     R"(Without --scenario each seed generates a scenario: 2 to 60 nodes, strategy, roles, data centers,
 network, faults. A run that breaks an invariant prints it, the command that replays it, and a
 smaller scenario that breaks the same one, which is also written to muster-sim-SEED.json.
@@ -48,7 +48,7 @@ std::variant<SimOptions, EarlyExit> parse_options(int argc, const char* const* a
     double minutes = 0;
     std::size_t nodes = 0;
     CLI::App app{"Simulates muster clusters under faults and checks their invariants", "muster-sim"};
-    app.footer(footer);
+    app.footer(sim_footer);
     app.set_version_flag("--version", fmt::format("muster-sim {}", version()));
     auto* one =
         app.add_option("--seed", seed, "run one seed; with --minutes, the first seed")->type_name("N");

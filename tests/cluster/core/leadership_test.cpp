@@ -8,7 +8,7 @@
 namespace muster::testing {
 namespace {
 
-MemberStatus status_in(const Gossip& g, const UniqueAddress& n) {
+MemberStatus status_in_gossip(const Gossip& g, const UniqueAddress& n) {
     const Member* m = g.find(n);
     return m == nullptr ? MemberStatus::Removed : m->status();
 }
@@ -19,7 +19,7 @@ TEST(Leadership, MovesJoiningMembersUpAndThenHasNothingToDo) {
     Effects out;
     const auto step = leadership.act({}, WallTime{1}, out);
     ASSERT_TRUE(step.has_value());
-    EXPECT_EQ(status_in(step->next, b), MemberStatus::Up);
+    EXPECT_EQ(status_in_gossip(step->next, b), MemberStatus::Up);
     EXPECT_EQ(counted(out, "cluster.leader.moved"), 1U);
     core.local_change(step->next);
     EXPECT_FALSE(leadership.act({}, WallTime{1}, out).has_value());
@@ -81,7 +81,7 @@ TEST(Leadership, WithoutConvergenceJoiningMembersBecomeWeaklyUpAfterTheirTime) {
     EXPECT_FALSE(leadership.wait(out).weakly_up.has_value());
     const auto wait = leadership.wait(out);
     ASSERT_TRUE(wait.weakly_up.has_value());
-    EXPECT_EQ(status_in(*wait.weakly_up, b), MemberStatus::WeaklyUp);
+    EXPECT_EQ(status_in_gossip(*wait.weakly_up, b), MemberStatus::WeaklyUp);
 }
 
 TEST(Leadership, SaysWhyAfterTwentyTicksAndThatItActsAgain) {

@@ -30,13 +30,13 @@ enum class What : std::uint8_t {
     SinkGoesOn,
 };
 
-struct Step {
+struct DrawnStep {
     What what{};
     std::size_t host = 0;
     int milliseconds = 0;
 };
 
-std::ostream& operator<<(std::ostream& out, const Step& step) {
+std::ostream& operator<<(std::ostream& out, const DrawnStep& step) {
     static constexpr const char* names[] = {
         "tell",  "tell much",  "send",      "send to former", "wait",       "wait long",
         "break", "swallow",    "partition", "heal",           "crash",      "restart",
@@ -45,7 +45,7 @@ std::ostream& operator<<(std::ostream& out, const Step& step) {
                << step.milliseconds << " ms";
 }
 
-rc::Gen<Step> any_step(bool quarantines) {
+rc::Gen<DrawnStep> any_step(bool quarantines) {
     using rc::gen::just;
     auto what = rc::gen::weightedElement<What>({{8, What::Tell},
                                                 {3, What::TellMuch},
@@ -65,12 +65,13 @@ rc::Gen<Step> any_step(bool quarantines) {
                                                 {1, What::CloseInbound},
                                                 {1, What::SinkStops},
                                                 {1, What::SinkGoesOn}});
-    return rc::gen::build<Step>(
-        rc::gen::set(&Step::what, what), rc::gen::set(&Step::host, rc::gen::element<std::size_t>(0, 1)),
-        rc::gen::set(&Step::milliseconds, rc::gen::element(0, 0, 0, 1, 1, 2, 3, 5, 30)));
+    return rc::gen::build<DrawnStep>(
+        rc::gen::set(&DrawnStep::what, what),
+        rc::gen::set(&DrawnStep::host, rc::gen::element<std::size_t>(0, 1)),
+        rc::gen::set(&DrawnStep::milliseconds, rc::gen::element(0, 0, 0, 1, 1, 2, 3, 5, 30)));
 }
 
-void take(LinkWorld& world, const Step& step) {
+void take(LinkWorld& world, const DrawnStep& step) {
     switch (step.what) {
     case What::Tell: world.tell(step.host); break;
     case What::TellMuch: world.tell_much(step.host); break;
@@ -96,9 +97,9 @@ void take(LinkWorld& world, const Step& step) {
 
 void holds(const char* name, bool quarantines, bool both_ways = true) {
     EXPECT_TRUE(rc::check(name, [quarantines, both_ways] {
-        const auto steps = *rc::gen::container<std::vector<Step>>(any_step(quarantines));
+        const auto steps = *rc::gen::container<std::vector<DrawnStep>>(any_step(quarantines));
         LinkWorld world{both_ways};
-        for (const Step& step : steps) take(world, step);
+        for (const DrawnStep& step : steps) take(world, step);
         const auto wrong = world.settle();
         if (!wrong.empty()) RC_FAIL(wrong.front());
     }));

@@ -8,9 +8,9 @@
 namespace muster::transport {
 namespace {
 
-const Address address = Address::remote("akka.tcp", "c", "host", 1);
-const UniqueAddress peer{address, Uid{1}};
-const UniqueAddress restarted{address, Uid{2}};
+const Address own_address = Address::remote("akka.tcp", "c", "host", 1);
+const UniqueAddress peer{own_address, Uid{1}};
+const UniqueAddress restarted{own_address, Uid{2}};
 const UniqueAddress other{Address::remote("akka.tcp", "c", "host", 2), Uid{1}};
 
 /// One message of each kind, all made by `node`.
