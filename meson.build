@@ -18,6 +18,11 @@ add_project_arguments(cpp.get_supported_arguments(
     # Nobody interposes muster's functions: the shared library may inline them as the static one does.
     '-fno-semantic-interposition'), language: 'cpp')
 
+if get_option('optimization') == 'g'
+  # At -Og, g++ cannot inline the functions that xxHash marks always_inline and calls through pointers.
+  add_project_arguments('-DXXH_NO_INLINE_HINTS=1', language: 'cpp')
+endif
+
 if get_option('fuzz')
   if cpp.get_id() != 'clang'
     error('-Dfuzz=true needs clang: its libFuzzer makes the fuzz targets (CXX=clang++-16 meson setup ...)')

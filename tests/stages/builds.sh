@@ -77,7 +77,8 @@ make_default() {
         compile_programs build-test "tests/($layers)/[^/]*"
     else
         ninja -C build-test build.ninja >/dev/null 2>&1 # compile reports a failure
-        mapfile -t targets < <(ninja -C build-test -t query all | sed -n '/^  outputs:/q; s/^    //p' | grep -Evx "$ci_programs")
+        mapfile -t targets < <(ninja -C build-test -t query all | sed -n '/^  outputs:/q; s/^    //p' |
+            grep -Evx "meson-.*-prereq|$ci_programs")
         compile build-test "${targets[@]}" && install_build build-test
     fi
 }
