@@ -166,6 +166,22 @@ TEST_F(TopicFlow, AsyncPublishGoesOnBesideTellsThatAlwaysWaitForRoom) {
     EXPECT_TRUE(world.run_until([&] { return heard == 500 && streams == 0; }, 2s)) << heard;
 }
 
+TEST_F(TopicFlow, AFloodOfPublishDoesNotStarveAsyncPublish) {
+    keep(topics[1]->subscribe("flood", [](const Delivery&) {}));
+    ASSERT_TRUE(wait(subscribed(1, "flood")));
+    const std::string large(100'000, 'x');
+    const auto flood = [&] {
+        while (topics[0]->publish("flood", text(large)).value().dropped == 0) ++sent;
+    };
+    flood();
+    const Outcome outcome = publish_later("flood");
+    world.run_until([&] {
+        flood();
+        return outcome->has_value() || sent > 500;
+    });
+    EXPECT_TRUE(outcome->has_value());
+}
+
 TEST_F(TopicFlow, AFullSharedMailboxPausesNoLane) {
     start(1, MailboxOptions{.tells_max = 10, .worker = 0});
     keep(topics[1]->subscribe("slow", in_order()));

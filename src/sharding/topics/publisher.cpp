@@ -105,6 +105,13 @@ Publisher::Peer& Publisher::peer_of(const UniqueAddress& node) {
     return peers_.try_emplace(node, Topics::window_bytes + queue_bytes).first->second;
 }
 
+/// A flood that stayed beyond the window would keep the waiting copies from ever finding room.
+bool Publisher::may_publish(const Peer& peer, TopicKey key) {
+    if (peer.window.has_room(key)) return true;
+    const std::shared_ptr<Copies> waiting = peer.waiting.lock();
+    return (!waiting || waiting->items().empty()) && peer.burst.has_room(key);
+}
+
 void Publisher::charge(Peer& peer, TopicKey key, Cost cost) {
     peer.window.charge(key, cost.window);
     peer.burst.charge(key, cost.burst);
@@ -117,7 +124,7 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
     SomeNodes told;
     std::unique_lock lock{mutex_};
     for (const Directory::Node& node : nodes)
-        if (peer_of(node.address).burst.has_room(key)) with_room.push_back(&node);
+        if (may_publish(peer_of(node.address), key)) with_room.push_back(&node);
     lock.unlock();
     TopicTell tell{topic, message};
     for (const Directory::Node* const node : with_room) {

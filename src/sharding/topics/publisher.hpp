@@ -65,6 +65,7 @@ private:
 
     // Under the mutex.
     Peer& peer_of(const UniqueAddress& node);
+    static bool may_publish(const Peer& peer, TopicKey key);
     static void charge(Peer& peer, TopicKey key, Cost cost);
     void schedule_mark(const UniqueAddress& node, Peer& peer);
     void send_waiting(Peer& peer);
