@@ -303,6 +303,7 @@ void Cell::finish(Turn& turn) {
         if (kind != Turn::Kind::Start && kind != Turn::Kind::Seal) turn.report(Trouble::TurnFailed, *failure);
     }
     host_.turns().close(turn);
+    if (kind == Turn::Kind::Save) row_->note_save_ended();
     if (kind == Turn::Kind::Start)
         on_started(failure);
     else if (kind == Turn::Kind::Stop)

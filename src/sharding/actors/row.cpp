@@ -110,8 +110,8 @@ void Row::note_turn() {
 
 boost::asio::awaitable<void> Row::save_if_changed() {
     is_save_due_ = false;
-    if (!saves_by_itself() || is_saving_) co_return;
-    is_saving_ = true;
+    ++saves_;
+    if (saves_ > 1 || !saves_by_itself()) co_return;
     try {
         std::string state = cell_.encode_state();
         if (differs(state)) {
@@ -123,7 +123,6 @@ boost::asio::awaitable<void> Row::save_if_changed() {
         cell_.host().context().report(Trouble::SaveFailed, cell_.key(), "save_interval",
                                       error_of_thrown(std::current_exception()));
     }
-    is_saving_ = false;
 }
 
 // --- reminders

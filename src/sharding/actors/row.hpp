@@ -30,6 +30,8 @@ public:
     void note_turn();
     /// Reports a failure, and leaves the state for the next attempt.
     boost::asio::awaitable<void> save_if_changed();
+    /// Its turn has ended, or was abandoned.
+    void note_save_ended() noexcept { --saves_; }
 
     /// Without a record it removes the reminder.
     boost::asio::awaitable<void> write_reminder(std::string name, WallTime due,
@@ -58,7 +60,7 @@ private:
     std::unique_ptr<std::set<std::string>> changed_;
     bool is_loaded_ = false;
     bool is_save_due_ = false;
-    bool is_saving_ = false;      ///< in save_if_changed()
+    std::uint8_t saves_ = 0;      ///< turns of save_if_changed(); a second one ends at once
     bool has_just_saved_ = false; ///< the turn that is ending was save_if_changed()
 };
 
