@@ -101,7 +101,8 @@ Publisher::Cost Publisher::cost_of(std::string_view topic, const Tell& message) 
 }
 
 Publisher::Peer& Publisher::peer_of(const UniqueAddress& node) {
-    const std::size_t queue_bytes = services_.messaging().port()->association_bytes_max;
+    const auto queue_bytes = // an unlimited queue must not overflow the window's sums
+        std::min<std::size_t>(services_.messaging().port()->association_bytes_max, SIZE_MAX / 8);
     return peers_.try_emplace(node, Topics::window_bytes + queue_bytes).first->second;
 }
 
@@ -272,7 +273,8 @@ void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const 
     const auto found = peers_.find(node);
     if (found == peers_.end() || found->second.step != step) return;
     Peer& peer = found->second;
-    if (!answer && answer.error() == Errc::timed_out) peer.is_silent = true;
+    if (!answer && (answer.error() == Errc::timed_out || answer.error() == Errc::unreachable))
+        peer.is_silent = true;
     if (!receipt) return on_mark_failed(node, peer);
     peer.is_silent = false;
     peer.window.on_receipt(*receipt);

@@ -56,7 +56,7 @@ private:
         std::weak_ptr<Copies> waiting;
         std::uint64_t step = 0; ///< names the current timer or mark
         std::optional<std::chrono::milliseconds> timer_delay;
-        bool is_silent = false; ///< a mark has timed out since the last receipt
+        bool is_silent = false; ///< a mark has found no response since the last receipt
     };
 
     Cost cost_of(std::string_view topic, const Tell& message) const noexcept;
