@@ -24,6 +24,7 @@ HEAD = '''\
 #include <boost/asio/use_awaitable.hpp>
 #include <fstream>
 #include <iostream>
+#include <muster/config/service.hpp>
 #include <muster/management/server.hpp>
 #include <muster/muster.hpp>
 #include <muster/node/typed.hpp>
