@@ -22,7 +22,7 @@ SHARED = re.compile(r'(?:guard variable for )?boost::asio::(?:detail::call_stack
                     r'error::get_\w+_category\(\)::instance$)')
 # Two of these do no harm: services are found by type_info, tables and constants hold the same in both.
 HARMLESS = re.compile(r'(?:guard variable for )?boost::asio::(?:detail::execution_context_service_base<.*>::id$|'
-                      r'detail::posix_global_impl<boost::asio::system_context>::|(?:execution|deferred|detail::\w+_t<)|.*::(?:loc|fns|fns_with_execute|fns_with_blocking_execute)$)|'
+                      r'detail::posix_global_impl<boost::asio::system_context>::|(?:execution|deferred|use_awaitable$|detail::\w+_t<)|.*::(?:loc|fns|fns_with_execute|fns_with_blocking_execute)$)|'
                       r'(?:guard variable for )?boost::beast::.*::loc(?:_\d+)?$|(?:vtable|VTT|typeinfo|typeinfo name) for ')
 DATA = 'bBdDuVvrRgGsS'
 
