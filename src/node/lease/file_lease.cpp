@@ -143,7 +143,8 @@ std::optional<Content> parse(std::string_view text, milliseconds own) {
     if (is_1) return Content{{std::string(*owner), *serial, own, false}, {}, true};
     const auto time_to_live = take_number(text, milliseconds{setting_duration_max}.count());
     if (!time_to_live || *time_to_live == 0) return std::nullopt;
-    return Content{{std::string(*owner), *serial, milliseconds{*time_to_live}, false}, take_id(text), false};
+    Grant grant{std::string(*owner), *serial, milliseconds{*time_to_live}, false};
+    return Content{std::move(grant), take_id(text), false};
 }
 
 /// The answer to a failed operation.
