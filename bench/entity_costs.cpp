@@ -123,7 +123,7 @@ int main(int argc, char** argv) {
     const std::string mode{options.text("mode", "idle")};
     const std::size_t count = bench::BoundedNumber{program, options}("count", 100'000, 1, 10'000'000);
     Bench bench;
-    bench.counts.pause = 200ms + std::chrono::milliseconds{count / (mode == "timers" ? 200 : 40)};
+    bench.counts.pause = 200ms + std::chrono::milliseconds{count / (mode == "timers" ? 70 : 40)};
     if (mode == "idle") {
         measure<Touch>(bench, count);
     } else if (mode == "timers") {
