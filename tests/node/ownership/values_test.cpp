@@ -50,6 +50,15 @@ protected:
         }
         publish(events);
     }
+    /// The processes of all `removed` have ended.
+    bool loses_majority(const std::vector<std::size_t>& removed) const {
+        std::vector<ClusterEvent> events;
+        events.reserve(removed.size());
+        for (const std::size_t i : removed)
+            events.emplace_back(
+                MemberRemoved{member(i, MemberStatus::Removed), MemberStatus::Down, 0s, true});
+        return protocol.view().loses_majority(events);
+    }
     /// The messages that `message` causes.
     Outbox receive(std::size_t from, Message message) {
         message.to = node(0).uid();
@@ -81,6 +90,22 @@ TEST_F(OwnershipProtocol, GrantsNothingToADownMemberANonMemberOrForAnotherIncarn
     down(4);
     EXPECT_TRUE(receive(4, {.kind = Kind::Renew}).empty());
     EXPECT_TRUE(receive(7, {.kind = Kind::Renew}).empty());
+}
+
+class OwnershipUnderKeepOldest : public OwnershipProtocol {
+protected:
+    OwnershipUnderKeepOldest() : OwnershipProtocol(std::make_shared<KeepOldestStrategy>()) {}
+};
+
+TEST_F(OwnershipUnderKeepOldest, AMajorityIsNotLostWhileAQuorumRemains) {
+    EXPECT_FALSE(loses_majority({2, 3, 4}));
+    EXPECT_TRUE(loses_majority({0, 1, 2}));
+}
+
+TEST_F(OwnershipUnderKeepOldest, HalfOfTheMembersAreNoLostMajorityEvenWithTheQuorum) {
+    remove({4});
+    ASSERT_FALSE(protocol.view().keeps_quorum_without(std::vector{node(0), node(1)}));
+    EXPECT_FALSE(loses_majority({0, 1}));
 }
 
 TEST_F(OwnershipProtocol, CountsTheLeaseFromTheRequestAndNotFromTheGrant) {
