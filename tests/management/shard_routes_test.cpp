@@ -5,6 +5,7 @@
 #include "sharding/report.hpp"
 #include "wire/service_path.hpp"
 #include <boost/json/parse.hpp>
+#include <gmock/gmock.h>
 #include <muster/sharding/actors.hpp>
 #include <muster/sharding/entities.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
