@@ -11,21 +11,24 @@ StreamWatch::StreamWatch(Context& context, LiveLink& link, const OutboundSession
       timer_(context.runtime, [this] { check(); }) {}
 
 void StreamWatch::arm() {
-    if (timer_.is_set() || !session_.sender()) return;
+    if (timer_.is_set()) return;
+    if (!session_.sender()) return release_side();
     const Instant now = context_.now();
-    if (!session_.awaits_confirmation() && !session_.sender()->stalled(now)) return stop();
+    if (!session_.awaits_confirmation() && !session_.sender()->stalled(now)) return release_side();
     due_ = now + interval;
     timer_.set(due_);
 }
 
-void StreamWatch::stop() {
-    timer_.set(std::nullopt);
+void StreamWatch::stop() { timer_.set(std::nullopt); }
+
+void StreamWatch::release_side() {
     if (const auto side = side_.lock()) side->set_needed(false);
 }
 
 void StreamWatch::check() {
     const SessionSender* const sender = session_.sender();
-    if (!sender || !link_.is_open() || context_.cancelled()) return stop();
+    if (!sender) return release_side();
+    if (!link_.is_open() || context_.cancelled()) return;
     const Instant now = context_.now();
     // After a stall of this process the acknowledgements may be waiting in the socket.
     excused_ = !excused_ && now - due_ > interval;
@@ -34,7 +37,7 @@ void StreamWatch::check() {
     const bool is_overdue = sender->overdue(now) >= side_channel_after;
     const std::shared_ptr<SideChannel> side = side_.lock();
     if (side)
-        side->set_needed(is_overdue);
+        side->set_needed(is_overdue || !sender->is_attached());
     else if (is_overdue && link_.link().about().via == Link::Via::Network &&
              context_.reporter.is_member(link_.peer()))
         side_ = SideChannel::open(context_, link_.peer());

@@ -20,9 +20,11 @@ public:
 
     /// To be called whenever the session may have taken or sent something.
     void arm();
+    /// The side channel stays in use, since the next link may be stuck before it can carry a heartbeat.
     void stop();
 
 private:
+    void release_side();
     void check();
     void replace(Duration stalled);
 

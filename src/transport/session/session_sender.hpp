@@ -49,6 +49,8 @@ public:
     std::uint64_t consumed(wire::Lane lane) const noexcept { return lanes_[lane].acked.consumed; }
 
     bool is_connected() const noexcept { return state_ != State::Detached; }
+    /// The peer has replied on this connection.
+    bool is_attached() const noexcept { return state_ == State::Attached; }
     /// Whether the peer has ever accepted this session.
     bool is_established() const noexcept { return established_; }
     /// Whether everything appended was consumed.

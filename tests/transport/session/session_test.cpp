@@ -107,14 +107,14 @@ protected:
     bool arrives(const std::string& path) {
         return within(1s, [&] { return b.sink->next[path] == told[path]; });
     }
-    /// The longest gap between heartbeats that `a` sends every 100 ms for ten seconds.
-    Duration longest_silence() {
+    /// The longest gap between heartbeats that `a` sends every 100 ms for that long.
+    Duration longest_silence(Duration time = 10s) {
         Duration longest{};
         Instant last = network.now();
         b.handler.also = [&] {
             longest = std::max(longest, network.now() - std::exchange(last, network.now()));
         };
-        for (int i = 0; i < 100; ++i) {
+        for (int i = 0; i < time / 100ms; ++i) {
             a.transport->send(Destination{b.address()}, Heartbeat{a.address(), i, 0});
             network.run_for(100ms);
         }
@@ -203,6 +203,26 @@ TEST_F(Sessions, MoveHeartbeatsToASecondConnectionWhileTheStreamIsStuck) {
     EXPECT_TRUE(all_arrive());
     network.run_for(6s);
     EXPECT_EQ(b.metric("transport.links.inbound"), 1);
+}
+
+TEST_F(Sessions, KeepHeartbeatsOnTheSecondConnectionWhileTheStreamHasNoReplacement) {
+    black_hole = true;
+    tell(a, "/x", 5000);
+    network.run_for(1s);
+    refuses = true;
+    EXPECT_LT(longest_silence(5s), 200ms);
+    EXPECT_EQ(a.metric("transport.links.stalled"), 1);
+}
+
+TEST_F(Sessions, KeepBothSecondConnectionsWhileOneSideWaitsForItsResumption) {
+    black_hole = true;
+    tell(a, "/x", 5000);
+    const std::string large(5000, '0');
+    const Tell back{.target_path = "/x", .payload = std::as_bytes(std::span{large})};
+    ASSERT_EQ(b.transport->tell(a.address(), back), TellResult::Queued);
+    network.run_for(41s);
+    EXPECT_EQ(a.metric("transport.side_channels.opened") + b.metric("transport.side_channels.opened"), 2);
+    EXPECT_EQ(a.metric("transport.links.inbound") + b.metric("transport.links.inbound"), 3);
 }
 
 TEST_F(Sessions, PauseOneLaneOfOnePeerForAsLongAsItsGateIsHeld) {
