@@ -327,7 +327,8 @@ TEST_F(Stored, ALentTurnSavesAndTheNextOwnerClaimsBeforeItsFirstTurn) {
     EXPECT_TRUE(await(saved));
     EXPECT_EQ(state_of(key), "saved and more");
     EXPECT_GT(row(key).value().fence, before);
-    EXPECT_EQ(run(key, "save").value(), stored(key));
+    const std::string state = run(key, "save").value();
+    EXPECT_EQ(stored(key), state);
 }
 
 TEST_F(Stored, AHandedOverStateSurvivesAFailedClaim) {
