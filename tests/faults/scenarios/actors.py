@@ -34,6 +34,25 @@ def actors_pay_each_other_through_joins_and_leaves(c):
     cluster.check(rules.exact_balances, cluster.read("account", ACCOUNTS))
 
 
+def unfinished_turns(cluster):
+    records = cluster.records()
+    turns = collections.Counter(r.process for r in rules.of(records, "begin"))
+    turns.subtract(r.process for r in rules.of(records, "end"))
+    return turns
+
+
+def freeze_in_turns(cluster, node):
+    """Each of its loops may still end one turn when it wakes, so more must be open."""
+    def is_caught():
+        node.freeze()
+        if unfinished_turns(cluster)[node.number] > max(cluster.c.workers, 1):
+            return True
+        node.signal(signal.SIGCONT)
+        return False
+
+    wait_until(f"{node.name} is frozen in its turns", is_caught)
+
+
 @scenario("workers")
 def actors_run_one_turn_at_a_time_through_a_leave_a_freeze_and_a_crash(c):
     cluster = ActorCluster(c, "lists")
@@ -56,19 +75,19 @@ def actors_run_one_turn_at_a_time_through_a_leave_a_freeze_and_a_crash(c):
     cluster.client.call("send", group="list", clients=LISTS)
     cluster.wait_for_records("acknowledged", keys=LISTS)
     frozen = cluster.busiest_host("list")
-    frozen.freeze()
+    freeze_in_turns(cluster, frozen)
     replace(frozen)
     frozen.signal(signal.SIGCONT)
     frozen.wait_event("stopped", timeout=90)
 
     killed = cluster.busiest_host("list")
+    freeze_in_turns(cluster, killed)
     killed.kill()
     replace(killed)
     cluster.client.call("stop", group="list")
     cluster.count("begin", "start")
     cluster.check(rules.one_turn_at_a_time, {frozen.number: max(c.workers, 1)})
-    unfinished = collections.Counter(r.process for r in rules.of(cluster.records(), "begin"))
-    unfinished.subtract(r.process for r in rules.of(cluster.records(), "end"))
+    unfinished = unfinished_turns(cluster)
     assert unfinished[frozen.number] and unfinished[killed.number], f"a fault met no turn: {unfinished}"
 
 
