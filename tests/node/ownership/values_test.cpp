@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The rules of the ownership lease that need an exact order of events, and its messages.
 #include "node/ownership/protocol.hpp"
+#include <algorithm>
 #include <gtest/gtest.h>
 
 namespace muster::ownership {
