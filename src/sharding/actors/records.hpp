@@ -5,6 +5,7 @@
 #include "return_address.hpp"
 #include <boost/serialization/version.hpp>
 #include <cstdint>
+#include <map>
 #include <muster/error.hpp>
 #include <muster/sharding/fencing_token.hpp>
 #include <muster/time.hpp>
@@ -191,6 +192,11 @@ struct BusyKey {
 struct Wake {
     std::int64_t now_ms = 0;
     MUSTER_RECORD_FIELDS(now_ms)
+};
+/// Sent only if a sender is to pause. Since 0.5.0.
+struct WakeReply {
+    std::map<std::string, std::int64_t> pause_ms; ///< by sender_name()
+    MUSTER_RECORD_FIELDS(pause_ms)
 };
 
 /// From the host that fetches the reminders to the others, and back. Since 0.5.0.

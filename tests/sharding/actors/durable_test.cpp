@@ -239,6 +239,24 @@ TEST_F(DurableNodes, SendsThatPileUpSlowTheirSender) {
     EXPECT_TRUE(await(next));
 }
 
+TEST_F(DurableNodes, SendsThatPileUpBehindARelaySlowTheFirstSender) {
+    plays.by_text["x"] = [](Journal&) -> result<void> { return application_error(1, "not yet"); };
+    play("!", [](Journal& self) {
+        for (int count = 0; count < 1100; ++count) self.send("relay", with<Add>("stuck<x"));
+    });
+    add_journals(1);
+    ASSERT_TRUE(write("a", "!"));
+    run_for(500ms);
+    ASSERT_TRUE(write("a", "relay<stuck<x"));
+    run_for(100ms);
+    const auto next = begin("a", with<Add>("."));
+    EXPECT_TRUE(write("b", "."));
+    run_for(1s);
+    EXPECT_FALSE(*next);
+    run_for(2s);
+    EXPECT_TRUE(*next && **next);
+}
+
 TEST_F(DurableNodes, LargeSendsToAKeyThatCannotStartSlowTheirSender) {
     plays.on_start = [](Journal& self) {
         if (self.key() == "broken") throw std::runtime_error{"no"};

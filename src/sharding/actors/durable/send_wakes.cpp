@@ -55,7 +55,7 @@ void SendWakes::wake(Piles::iterator pile) {
     auto done = [this, pile, covered = pile->second.sends, rows = pile->second.rows,
                  senders = std::exchange(pile->second.senders, {})](const result<Answer>& answer) {
         if (!answer) return wake_later(pile);
-        pause_blocked(senders, answer->payload.text());
+        pause_senders(senders, answer->payload.text());
         pile->second.failures = 0;
         pile->second.sends -= covered;
         pile->second.rows -= rows;
@@ -81,15 +81,17 @@ void SendWakes::wake_later(Piles::iterator pile) {
     host_.loop().set(retry, host_.loop().now() + sender_back_off.after(pile->second.failures++));
 }
 
-/// `blocked` has the sender_name() of each entity with many sends behind a failing one.
-void SendWakes::pause_blocked(const std::set<std::string, std::less<>>& senders,
-                              std::string_view blocked) const {
-    if (blocked.empty()) return;
+void SendWakes::pause_senders(const std::set<std::string, std::less<>>& senders,
+                              std::string_view reply) const {
+    if (reply.empty()) return;
+    const auto pauses = decode_record<WakeReply>(reply);
+    if (!pauses) return;
     const ActorOptions& options = host_.context().options;
     for (const std::string& key : senders) {
         const Cell* const cell = host_.find(static_cast<Shard>(shard_of_key(key, options.count)), key);
-        if (cell && cell->commits() && blocked.find(sender_name(options.name, key)) != std::string_view::npos)
-            cell->commits()->pause(sender_back_off.longest);
+        const auto pause = pauses->pause_ms.find(sender_name(options.name, key));
+        if (cell && cell->commits() && pause != pauses->pause_ms.end())
+            cell->commits()->pause(std::chrono::milliseconds{pause->second});
     }
 }
 

@@ -47,7 +47,7 @@ private:
 
     void wake(Piles::iterator pile);
     void wake_later(Piles::iterator pile);
-    void pause_blocked(const std::set<std::string, std::less<>>& senders, std::string_view blocked) const;
+    void pause_senders(const std::set<std::string, std::less<>>& senders, std::string_view reply) const;
 
     ActorHost& host_;
     Piles piles_;

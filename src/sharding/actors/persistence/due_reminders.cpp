@@ -18,6 +18,7 @@ constexpr std::int64_t suspect_after_ms = 2000;
 constexpr std::int64_t late_reminder_ms = 5000;
 /// A sender with this many sends behind a failing one is slowed down.
 constexpr std::size_t blocked_sends_max = 1024;
+constexpr std::int64_t blocked_sender_pause_ms = 5000;
 
 } // namespace
 
@@ -56,15 +57,28 @@ void DueReminders::skip_blocked() {
     }
 }
 
+/// A paused entity still handles sends, so it passes its pause on. Half of it, so that a cycle comes to rest.
+WakeReply DueReminders::pauses_of_senders() const {
+    WakeReply reply;
+    if (const auto until = cell_.commits() ? cell_.commits()->paused_until() : std::nullopt) {
+        const std::int64_t half_ms = (*until - cell_.host().loop().now()) / std::chrono::milliseconds{2};
+        for (const DueRow& row : rows_)
+            if (row.is_send()) reply.pause_ms[row.sender()] = half_ms;
+    }
+    for (const auto& [sender, sends] : blocked_)
+        if (sends >= blocked_sends_max) reply.pause_ms[sender] = blocked_sender_pause_ms;
+    return reply;
+}
+
 void DueReminders::end_pass() {
     std::size_t waiting = 0;
     for (const auto& [sender, sends] : blocked_) waiting += sends;
     if (waiting > 0) cell_.host().context().meter->note_blocked_sends(cell_.key(), waiting);
-    std::string senders;
-    for (const auto& [sender, sends] : std::exchange(blocked_, {}))
-        if (sends >= blocked_sends_max) senders += sender;
+    const WakeReply pauses = pauses_of_senders();
+    const std::string reply = pauses.pause_ms.empty() ? "" : encode_record(pauses);
     for (Responder& waker : std::exchange(wakers_, {}))
-        waker.reply({.manifest = reply_manifest, .payload = payload_of(senders)});
+        waker.reply({.manifest = reply_manifest, .payload = payload_of(reply)});
+    blocked_.clear();
     rows_.clear();
     next_ = 0;
     suspects_one_ = true;

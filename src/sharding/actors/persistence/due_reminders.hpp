@@ -48,6 +48,7 @@ private:
     WallTime now() const noexcept;
     void queue_step();
     void skip_blocked();
+    WakeReply pauses_of_senders() const;
     void end_pass();
     boost::asio::awaitable<void> read();
     boost::asio::awaitable<void> handle(Turn& turn, DueRow& row);
