@@ -179,6 +179,7 @@ private:
     bool start_if_due();
     bool wants_start();
     boost::asio::awaitable<void> starting();
+    boost::asio::awaitable<bool> answer_wakes_without_entity();
     void adopt_state(std::string_view bytes, bool is_inherited);
     void on_started(const std::optional<Error>& failure);
     bool must_end() const noexcept;

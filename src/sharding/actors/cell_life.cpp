@@ -170,6 +170,12 @@ boost::asio::awaitable<void> Cell::starting() {
             state = stored.state ? std::string_view{*stored.state} : std::string_view{};
         }
     }
+    const bool may_be_erased = context.type.is_durable && !is_inherited && !stored.state && stored.version > 0;
+    if (may_be_erased && !heir.starts_at_once && pending_->backlog.has_only_wakes()) {
+        auto attempt = answer_wakes_without_entity();
+        const bool is_answered = co_await std::move(attempt);
+        if (is_answered || exclusive_->is_overdue) co_return;
+    }
     constructing_cell = this;
     const auto forget = [](Cell* /*cell*/) { constructing_cell = nullptr; };
     if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget}) actor_ = context.type.create();
@@ -191,8 +197,24 @@ boost::asio::awaitable<void> Cell::starting() {
     for (auto& step : rest) co_await std::move(step);
 }
 
+/// The expiry of a kept reply must not run on_start, which could bring an erased entity back.
+boost::asio::awaitable<bool> Cell::answer_wakes_without_entity() {
+    std::size_t wakes = pending_->backlog.size(); // a later one needs a later read
+    auto removal = row_->remove_expired_replies();
+    const bool is_all = co_await std::move(removal);
+    if (!is_all) co_return false;
+    pending_->backlog.remove_if([&](const EntityLetter& letter) {
+        if (wakes == 0 || letter.manifest != wake_manifest) return false;
+        --wakes;
+        host_.context().responder(letter.asker).reply({.manifest = reply_manifest});
+        return true;
+    });
+    co_return true;
+}
+
 void Cell::on_started(const std::optional<Error>& failure) {
     const ActorContext& context = host_.context();
+    if (!failure && !actor_) return retire(std::nullopt);
     if (!failure && !is_doomed()) {
         phase_ = Phase::Running;
         if (pending_->order) doom(Fate::Idle);

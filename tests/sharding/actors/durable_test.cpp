@@ -429,6 +429,21 @@ TEST_F(DurableNodes, AStartKeepsItsPeriodicReminderAndAnEraseCommits) {
     EXPECT_EQ(read("a"), "");
 }
 
+TEST_F(DurableNodes, AnErasedEntityStartsForASendOrAReminderButNotForAReplyThatExpires) {
+    std::string started;
+    plays.on_start = [&started](Journal& self) { started += self.key(); };
+    play("erase", [](Journal& self) { self.erase(); });
+    play("remind", [](Journal& self) { self.remind("r", with<Add>("a<s"), 62min); });
+    add_journals(1);
+    ASSERT_TRUE(write("a", "erase", "first") && write("b", "remind") && write("b", "erase"));
+    run_for(61min + 30s);
+    EXPECT_THAT(store->row({"test", "default", "probes"}, "a").value().reminders, ElementsAre());
+    EXPECT_EQ(started, "ab");
+    run_for(1min);
+    EXPECT_EQ(started, "abba");
+    EXPECT_EQ(read("a"), "s");
+}
+
 TEST_F(DurableNodes, ItReplacesAnActorNodeByNodeAndNeedsAStore) {
     options.store = store;
     durable.placement = options.placement;

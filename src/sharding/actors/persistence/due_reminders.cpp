@@ -11,8 +11,6 @@ namespace {
 
 /// The asks of further ones fail, and they wake the key again.
 constexpr std::size_t wakers_max = 16'384;
-/// A waker's clock may be this far ahead, and its reminders are still on time.
-constexpr std::int64_t clock_lead_ms_max = 1000;
 /// A reminder that is this late may have failed, or ended its process.
 constexpr std::int64_t suspect_after_ms = 2000;
 constexpr std::int64_t late_reminder_ms = 5000;

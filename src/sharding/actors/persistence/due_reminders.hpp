@@ -10,6 +10,9 @@ namespace muster::sharding {
 /// A row stays in the store until its handler has succeeded.
 class DueReminders {
 public:
+    /// A waker's clock may be this far ahead, and its reminders are still on time.
+    static constexpr std::int64_t clock_lead_ms_max = 1000;
+
     explicit DueReminders(Cell& cell) noexcept : cell_(cell) {}
 
     /// `waker` gets a reply after a pass that begins later.

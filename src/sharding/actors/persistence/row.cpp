@@ -4,6 +4,7 @@
 #include "generation.hpp"
 #include "sharding/actors/actor_host.hpp"
 #include "sharding/actors/cell.hpp"
+#include "sharding/actors/durable/row_names.hpp"
 #include <algorithm>
 #include <muster/hash.hpp>
 
@@ -193,6 +194,21 @@ boost::asio::awaitable<result<std::vector<StoredReminder>>> Row::read_reminders(
         [this, due_by](EntityStore& store, EntityStore::Done<std::vector<StoredReminder>> done) {
             store.reminders_of(claim(), due_by, std::move(done));
         });
+}
+
+boost::asio::awaitable<bool> Row::remove_expired_replies() {
+    const WallTime now = cell_.host().loop().runtime().wall_now();
+    auto read = read_reminders(WallTime{now.ms + DueReminders::clock_lead_ms_max});
+    auto outcome = co_await std::move(read);
+    TurnChanges changes;
+    for (const StoredReminder& row : check(std::move(outcome))) {
+        if (!row.name.starts_with(reply_name_front)) co_return false;
+        if (row.due <= now) changes.reminders.push_back({.name = row.name});
+    }
+    if (changes.reminders.empty()) co_return true;
+    auto removal = commit(std::move(changes));
+    co_await std::move(removal);
+    co_return true;
 }
 
 boost::asio::awaitable<void> Row::write_reminder(ReminderChange change) {

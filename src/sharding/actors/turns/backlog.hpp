@@ -41,6 +41,7 @@ public:
     std::size_t size() const noexcept { return exclusive_.size() + interleaving_.size(); }
     bool empty() const noexcept { return size() == 0; }
     bool has_wake() const noexcept { return wakes_ > 0; }
+    bool has_only_wakes() const noexcept { return has_wake() && wakes_ == size(); }
     bool has_ask() const noexcept { return asks_ > 0; }
     /// By EntityLetter::handler.
     std::span<const std::uint32_t> counts() const noexcept { return {counts_.data(), counts_.size()}; }
