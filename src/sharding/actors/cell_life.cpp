@@ -194,7 +194,7 @@ boost::asio::awaitable<void> Cell::starting() {
     if (hook.valid()) co_await std::move(hook);
     if (!commits()) co_return;
     auto rest = std::exchange(commits()->after_start, {});
-    for (auto& step : rest) co_await std::move(step);
+    for (auto& step : rest) co_await std::move(step.second);
 }
 
 /// The expiry of a kept reply must not run on_start, which could bring an erased entity back.

@@ -55,11 +55,12 @@ boost::asio::awaitable<void> EntityContext::remind_at(std::string_view name,
     const sharding::Cell& cell = entity_->cell();
     sharding::ReminderRecord record{std::string{message.manifest}, sharding::Encoded{message.body}.text(),
                                     period ? period->count() : 0};
-    if (!period || !cell.is_starting())
-        return cell.row().change_reminder(std::string{name}, due, sharding::encode_record(record));
-    auto keep = cell.row().keep_reminder(std::string{name}, due, std::move(record));
+    const std::string reminder{name};
+    if (!period || !cell.is_starting() || (cell.commits() && cell.commits()->has_changed(reminder)))
+        return cell.row().change_reminder(reminder, due, sharding::encode_record(record));
+    auto keep = cell.row().keep_reminder(reminder, due, std::move(record));
     if (!cell.host().context().type.is_durable) return keep;
-    sharding::Commits::of_turn(cell).after_start.push_back(std::move(keep));
+    sharding::Commits::of_turn(cell).after_start.emplace(reminder, std::move(keep));
     return {};
 }
 

@@ -39,7 +39,8 @@ struct Journal : DurableActor<Journal, Add, Do, Later> {
     std::string on(Later /*message*/) const { return state; }
 
     using DurableActor::send, DurableActor::remind, DurableActor::remind_every, DurableActor::erase,
-        DurableActor::actors, DurableActor::passivate, DurableActor::entity_context;
+        DurableActor::cancel_reminder, DurableActor::actors, DurableActor::passivate,
+        DurableActor::entity_context;
     std::string state;
     Plays& plays;
 };
@@ -427,6 +428,22 @@ TEST_F(DurableNodes, AStartKeepsItsPeriodicReminderAndAnEraseCommits) {
     for (int second = 0; second < 7; ++second, run_for(1s)) read("a");
     EXPECT_EQ(write("a", "erase").value(), "...erase");
     EXPECT_EQ(read("a"), "");
+}
+
+TEST_F(DurableNodes, TheLastChangeOfAReminderInOnStartCounts) {
+    durable.idle_timeout = 100ms;
+    plays.on_start = [](Journal& self) {
+        self.cancel_reminder("restarted");
+        self.remind_every("restarted", Later{}, 1h);
+        self.remind_every("cancelled", Later{}, 1h);
+        self.cancel_reminder("cancelled");
+    };
+    add_journals(1);
+    for (int start = 0; start < 2; ++start, run_for(1s)) {
+        read("a");
+        EXPECT_THAT(store->row({"test", "default", "probes"}, "a").value().reminders,
+                    ElementsAre(testing::Field(&StoredReminder::name, "restarted")));
+    }
 }
 
 TEST_F(DurableNodes, AnErasedEntityStartsForASendOrAReminderButNotForAReplyThatExpires) {

@@ -63,6 +63,7 @@ void Commits::change_reminder(ReminderChange change) {
     if (change.name.size() > store::name_bytes_max) return; // no such reminder can exist
     if (change.message) charge(change.message->size());
     const std::string name = change.name;
+    after_start.erase(name);
     turn().reminders.insert_or_assign(name, std::move(change));
 }
 

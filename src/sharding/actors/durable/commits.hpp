@@ -23,6 +23,9 @@ public:
     // For the running turn. These throw ErrorException.
     static Commits& of_turn(const Cell& cell);
     void change_reminder(ReminderChange change);
+    bool has_changed(const std::string& reminder) const {
+        return after_start.contains(reminder) || (turn_ && turn_->reminders.contains(reminder));
+    }
     void send(const detail::ActorLink& to, std::string_view key, const detail::ActorMessage& message);
     void erase() { turn().erases = true; }
     void hold(Output output) { turn().outputs.push_back(std::move(output)); }
@@ -54,8 +57,8 @@ public:
     /// Its own reminders that a read of the store may not reflect yet.
     std::vector<const ReminderChange*> unsettled() const;
 
-    /// What on_start's calls of remind_every() have left to do.
-    std::vector<boost::asio::awaitable<void>> after_start;
+    /// What on_start's calls of remind_every() have left to do, by name. A later change cancels that.
+    std::map<std::string, boost::asio::awaitable<void>> after_start;
 
 private:
     struct Batch {
