@@ -323,6 +323,15 @@ void Cell::refuse_awaited_interleavers() {
     });
 }
 
+/// Without the kept replies they cannot run, and would hold up the letters behind them.
+void Cell::refuse_idempotent_asks(const Error& why) {
+    pending().backlog.remove_if([&](const EntityLetter& letter) {
+        if (!lacks_replies(*commits(), letter.chain)) return false;
+        host_.context().drop(key(), letter, why);
+        return true;
+    });
+}
+
 bool Cell::is_admitted() {
     Pending& state = *pending_;
     if (state.admitted == 0 && state.not_before == Instant{})
@@ -472,6 +481,8 @@ void Cell::finish(Turn& turn) {
         on_sealed(failure);
     else if (kind == Turn::Kind::Commit)
         commits()->on_commit_ended(failure);
+    else if (kind == Turn::Kind::Load && failure)
+        refuse_idempotent_asks(*failure);
     else if (kind != Turn::Kind::Verify && kind != Turn::Kind::Load)
         note_handled(kind, failure.has_value());
 }

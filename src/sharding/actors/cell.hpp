@@ -165,6 +165,7 @@ private:
     const EntityLetter* next_before_end();
     bool step_durable(Commits& commits);
     void refuse_awaited_interleavers();
+    void refuse_idempotent_asks(const Error& why);
     bool is_admitted();
     void run(EntityLetter letter);
     void run(const detail::ActorHandler& handler, Incoming& message, Turn::Kind kind);

@@ -92,6 +92,7 @@ protected:
     DurableNodes() {
         store->set_hooks({.fault =
                               [this](const Store::Call& call) {
+                                  if (call.kind == Store::CallKind::RemindersOf) return fault_of_reminders;
                                   if (!is_commit(call)) return Store::Fault::None;
                                   ++commits;
                                   return next_fault();
@@ -145,6 +146,7 @@ protected:
 
     int commits = 0;
     int actions = 0;
+    Store::Fault fault_of_reminders = Store::Fault::None;
     std::function<Store::Fault()> next_fault = [] { return Store::Fault::None; };
     std::function<Duration(bool)> delay_of = [](bool) { return 1ms; };
     const std::shared_ptr<Store> store = std::make_shared<Store>();
@@ -418,6 +420,18 @@ TEST_F(DurableNodes, ARepeatedAskGetsItsReplyWithoutATurnForAnHour) {
         if (request % 100 == 99) run_for(20ms);
     }
     EXPECT_EQ(store->row({"test", "default", "probes"}, "b").value().reminders.size(), 4096U);
+}
+
+TEST_F(DurableNodes, AnAskWhoseKeptReplyCannotBeReadFailsWithTheCauseAndHoldsUpNoOther) {
+    play("stop", [](Journal& self) { self.passivate(); });
+    add_journals(1);
+    ASSERT_TRUE(write("a", "stop", "first"));
+    fault_of_reminders = Store::Fault::DiskFull;
+    const auto repeated = begin("a", with<Add>("stop"), "first");
+    EXPECT_EQ(read("a"), "stop");
+    EXPECT_THAT(await(repeated), FailsWith(Errc::io, testing::_));
+    fault_of_reminders = Store::Fault::None;
+    EXPECT_EQ(write("a", "stop", "first").value(), "stop");
 }
 
 TEST_F(DurableNodes, AStartKeepsItsPeriodicReminderAndAnEraseCommits) {

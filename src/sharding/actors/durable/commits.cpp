@@ -93,12 +93,8 @@ void Commits::send(const detail::ActorLink& to, std::string_view key, const deta
 boost::asio::awaitable<void> Commits::load_replies() {
     auto read = cell_.row().read_reminders(now() + 2 * KeptReplies::kept_for);
     auto rows = co_await std::move(read);
-    if (!rows) {
-        auto failure = cell_.row().fail_after_pause(rows.error());
-        co_return co_await std::move(failure);
-    }
     std::multimap<std::int64_t, KeptReplies::Reply> by_age;
-    for (const StoredReminder& row : *rows)
+    for (const StoredReminder& row : rows.value())
         if (row.name.starts_with(reply_name_front))
             if (auto record = decode_record<ReminderRecord>(row.message))
                 by_age.emplace(record->time_ms,

@@ -85,15 +85,11 @@ boost::asio::awaitable<void> Row::verify() {
         verification_ = Verification::Stale;
         cell_.doom(Cell::Fate::Reload);
     } else {
-        auto failure = fail_after_pause(outcome.error());
-        co_await std::move(failure);
+        // The cell would repeat it at once.
+        auto pause = cell_.host().loop().runtime().sleep_for(full_store_pause);
+        static_cast<void>(co_await std::move(pause));
+        throw ErrorException{outcome.error()};
     }
-}
-
-boost::asio::awaitable<void> Row::fail_after_pause(Error why) {
-    auto pause = cell_.host().loop().runtime().sleep_for(full_store_pause);
-    static_cast<void>(co_await std::move(pause));
-    throw ErrorException{std::move(why)};
 }
 
 boost::asio::awaitable<void> Row::commit(TurnChanges changes) {

@@ -41,8 +41,6 @@ public:
 
     /// Waits in the same way.
     boost::asio::awaitable<void> commit(TurnChanges changes);
-    /// For a step that its cell would repeat at once.
-    boost::asio::awaitable<void> fail_after_pause(Error why);
 
     // ActorOptions::save_interval
     bool saves_by_itself() const noexcept;
