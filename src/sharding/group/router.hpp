@@ -31,6 +31,10 @@ public:
              const Asker& asker);
     void tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
                         std::chrono::milliseconds timeout, Caller caller);
+    bool is_too_large(std::string_view key, const Tell& message) const noexcept {
+        const Asker none;
+        return is_too_large({key, message, none, {}, {}});
+    }
     /// Refuses further messages; asks and waiting tells fail with `why`. The first call counts.
     void close(Error why);
     /// After close(). Also forgets the unconfirmed messages. Returns how many buffered ones were dropped.

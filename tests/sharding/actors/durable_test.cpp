@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// DurableActor: turns as transactions, sends and idempotency keys.
 #include "probe_nodes.hpp"
+#include <muster/node/services.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 #include <muster/sharding/topics.hpp>
 #include <muster/sim/random.hpp>
@@ -359,8 +360,13 @@ TEST_F(DurableNodes, APublishedTellIsCopiedInTheCall) {
 TEST_F(DurableNodes, AMessageThatCannotArriveFailsItsTurn) {
     play("large", [](Journal& self) { self.send("b", with<Add>(std::string(1 << 20, 'x'))); });
     play("tell", [](Journal& self) { self.actors().tell(std::string(1025, 'k'), Later{}).value(); });
+    play("large tell", [this](Journal& self) {
+        const std::size_t bytes = NodeServices{world[0].daemon()}.messenger().tell_bytes_max();
+        self.actors().tell("b", with<Add>(std::string(bytes, 'x'))).value();
+    });
     add_journals(2);
     EXPECT_THAT(write("a", "large"), FailsWith(Errc::too_large, HasSubstr("1 MiB")));
+    EXPECT_THAT(write("a", "large tell"), FailsWith(Errc::too_large, HasSubstr("tell-bytes-max")));
     EXPECT_THAT(write("a", "tell"), FailsWith(Errc::too_large, HasSubstr("1024")));
 
     const auto clerks = Actors<Clerk>::start(world[0].daemon(), {.name = "clerks", .store = store}).value();
@@ -370,6 +376,21 @@ TEST_F(DurableNodes, AMessageThatCannotArriveFailsItsTurn) {
     const auto proxy = Actors<Ledger>::start_proxy(world[0].daemon(), elsewhere).value();
     run_for(2s);
     EXPECT_THAT(ask(clerks, "a", with<Add>("1")), FailsWith(Errc::mismatch, HasSubstr("same database")));
+}
+
+TEST_F(DurableNodes, ACommittedTellThatFindsNoRoomIsLoggedAndAnUndoneOneIsNot) {
+    durable.turn_timeout = 100s;
+    const auto tell = [](Journal& self) { self.actors().tell("busy", with<Add>("t")).value(); };
+    play("!", tell);
+    play("error", tell, application_error(1, "no"));
+    add_journals(1);
+    ASSERT_TRUE(journals.at(0).tell("busy", with<Do>("70")));
+    while (journals.at(0).tell("busy", with<Add>(std::string(500'000, 'x')))) run_for(10ms);
+    EXPECT_FALSE(write("a", "error"));
+    ASSERT_TRUE(write("a", "!"));
+    run_for(61s);
+    EXPECT_EQ(total("sharding.key.dropped_message"), 1);
+    EXPECT_THAT(logged("sharding.key.dropped_message"), HasSubstr("name=probes key=busy during=add"));
 }
 
 TEST_F(DurableNodes, ASingletonTakesSendsOnlyWithoutAKeyAndKeepsItsRepliesInAMove) {

@@ -206,7 +206,7 @@ public:
         return *this;
     }
 
-    /// Succeeds if the message is queued.
+    /// Succeeds if the message is queued, or waits for a DurableActor's commit (guide/entities.md, Overload).
     ///
     /// Errors: limit_reached (too many messages wait for the key or its shard), too_large, unreachable (its
     /// host has just been removed), closed (this node has left), not_found (the type is not started on this

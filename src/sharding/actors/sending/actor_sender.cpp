@@ -21,11 +21,36 @@ Commits* current_commits() noexcept {
     return call ? call->commits : nullptr;
 }
 
-/// For a tell whose turn has ended. The group counts its failure.
-class NoCaller final : public detail::Completable<result<void>> {
-    void complete(result<void> /*outcome*/) override {}
+/// Stands in for the caller of a tell whose turn has committed, and reports the tell's loss.
+class CommittedTell final : public detail::Completable<result<void>> {
+public:
+    explicit CommittedTell(const detail::ActorRequest& request)
+        : node_(request.sender->group().node()), type_(request.type), key_(request.key),
+          manifest_(request.manifest) {}
+
+    void complete(result<void> outcome) override {
+        if (outcome) return;
+        constexpr std::string_view code = "sharding.key.dropped_message";
+        node_.count(code);
+        node_.log(LogLevel::Warning, code,
+                  {{"name", type_},
+                   {"key", key_},
+                   {"during", std::string{manifest_}},
+                   {"error", outcome.error().message()}});
+    }
     bool is_over() const noexcept override { return false; }
+
+private:
+    NodeServices node_;
+    std::string type_;
+    std::string key_;
+    std::string_view manifest_;
 };
+
+Error too_large_tell(const ActorSender& sender, std::string_view key) {
+    return sender.paused_keys().error_of(key, Errc::too_large,
+                                         "use a key of at most 1024 bytes, and a message within tell-bytes-max");
+}
 
 /// Makes the request wait for the commit of the running turn, unless that awaits it.
 template <class Caller>
@@ -127,9 +152,7 @@ result<void> ActorSender::tell(std::string_view key, const detail::ActorMessage&
     if (told == TellResult::Full)
         return paused_->error_of(key, Errc::limit_reached,
                                  "too many messages wait for its shard; send less, or use async_tell");
-    if (told == TellResult::TooLarge)
-        return paused_->error_of(key, Errc::too_large,
-                                 "use a key of at most 1024 bytes, and a message within tell-bytes-max");
+    if (told == TellResult::TooLarge) return too_large_tell(*this, key);
     if (!group_->router().is_closed())
         return paused_->error_of(key, Errc::unreachable, "its host is gone, and it has no new one yet");
     return paused_->error_of(key, Errc::closed, "the type has stopped on this node, or was refused");
@@ -181,11 +204,18 @@ result<void> ActorLink::tell(std::string_view key, const ActorMessage& message) 
         return sharding::not_started(*this);
     if (!sharding::current_commits() && idempotency_key.empty()) [[likely]]
         return sender->tell(key, message, sharding::trace_context_for(*this));
-    if (key.size() > ShardGroup::key_bytes_max)
-        return sender->paused_keys().error_of(key, Errc::too_large, "use a key of at most 1024 bytes");
     ActorRequest request = prepare(key, message, sharding::committed_tell_timeout, Purpose::Tell);
     if (request.error) return *std::move(request.error);
-    std::move(request).tell(std::make_shared<sharding::NoCaller>());
+    const Tell tell{.manifest = request.manifest,
+                    .payload = payload_of(request.payload),
+                    .trace_context = payload_of(request.trace_context)};
+    if (key.size() > ShardGroup::key_bytes_max || sender->group().router().is_too_large(key, tell))
+        return sharding::too_large_tell(*sender, key);
+    sharding::current_commits()->hold([held = std::move(request)](const Error* failure) mutable {
+        if (failure) return;
+        auto caller = std::make_shared<sharding::CommittedTell>(held);
+        std::move(held).tell(std::move(caller));
+    });
     return {};
 }
 
