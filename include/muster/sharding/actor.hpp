@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Actor: an entity whose handlers may await, with timers and a state that moves and can be stored
+/// Actor: an entity whose turns may await, with timers and a state that moves and can be stored
 /// (guide/entities.md). This header is enough to define and to call entities; actors.hpp starts them.
 #include <muster/sharding/actor/ref.hpp>
 #include <string_view>

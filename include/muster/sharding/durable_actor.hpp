@@ -7,10 +7,10 @@ namespace muster {
 
 /// An Actor with a `state`, and without save(). A turn's changes to the state and the reminders, and its
 /// sends, commit together. Its reply, tells and publications wait for that. A turn that throws, returns an
-/// error or is cancelled is undone. Declare a handler `const` if it only reads.
+/// error or is cancelled is undone. Declare an on() `const` if it only reads.
 ///
-/// A coroutine handler starts when all earlier turns have committed. What it awaits happens at once, and is
-/// not undone. No message interleaves, and no handler takes a ReplyTo.
+/// A coroutine on() starts when all earlier turns have committed. What it awaits happens at once, and is
+/// not undone. No message interleaves, and no on() takes a ReplyTo.
 ///
 ///     struct Account : muster::DurableActor<Account, Pay, Credit> {
 ///         long state = 100;

@@ -227,9 +227,9 @@ public:
                           detail::is_awaited<Token> ? Purpose::AwaitedTell : Purpose::Tell));
     }
 
-    /// Completes with the handler's result. A message without a Reply completes when its turn has ended.
+    /// Completes with the result of on(). A message without a Reply completes when its turn has ended.
     ///
-    /// Errors: those of tell() and of ClusterDaemonHandle::async_ask; what the handler returns; closed with
+    /// Errors: those of tell() and of ClusterDaemonHandle::async_ask; what on() returns; closed with
     /// the text of its exception; timed_out if its turn was cancelled; invalid_argument if the ask would wait
     /// for its own call chain; mismatch or malformed if the host cannot read the message.
     template <class Message>
@@ -325,7 +325,7 @@ private:
     ActorsRef<Self> actors_;
 };
 
-/// The second parameter of a plain handler that replies later. Movable; any thread. The first call counts. If
+/// The second parameter of a plain on() that replies later. Movable; any thread. The first call counts. If
 /// it is destroyed before, as when its entity moves, the ask fails with Errc::closed.
 template <class Reply>
 class ReplyTo {

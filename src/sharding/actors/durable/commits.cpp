@@ -48,7 +48,7 @@ Commits& Commits::of_turn(const Cell& cell) {
     const Call* const call = Call::current();
     if (!call || !call->commits || call->commits != cell.commits())
         throw ErrorException{{Errc::invalid_argument, "entities " + cell.host().context().options.name,
-                              "only a handler or hook can do this"}};
+                              "only on() or a hook can do this"}};
     return *call->commits;
 }
 
