@@ -170,7 +170,8 @@ boost::asio::awaitable<void> Cell::starting() {
             state = stored.state ? std::string_view{*stored.state} : std::string_view{};
         }
     }
-    const bool may_be_erased = context.type.is_durable && !is_inherited && !stored.state && stored.version > 0;
+    const bool may_be_erased =
+        context.type.is_durable && !is_inherited && !stored.state && stored.version > 0;
     if (may_be_erased && !heir.starts_at_once && pending_->backlog.has_only_wakes()) {
         auto attempt = answer_wakes_without_entity();
         const bool is_answered = co_await std::move(attempt);

@@ -48,8 +48,8 @@ private:
 };
 
 Error too_large_tell(const ActorSender& sender, std::string_view key) {
-    return sender.paused_keys().error_of(key, Errc::too_large,
-                                         "use a key of at most 1024 bytes, and a message within tell-bytes-max");
+    return sender.paused_keys().error_of(
+        key, Errc::too_large, "use a key of at most 1024 bytes, and a message within tell-bytes-max");
 }
 
 /// Makes the request wait for the commit of the running turn, unless that awaits it.
