@@ -25,6 +25,9 @@ struct Savings {
 BOOST_DESCRIBE_STRUCT(Savings, (), (coins))
 
 struct Jar : Actor<Jar, Coins> {
+    boost::asio::awaitable<void> on_start(StartReason /*reason*/) {
+        if (key() == "ticking") co_await remind_every("tick", Coins{}, 1s);
+    }
     boost::asio::awaitable<int> on(Coins coins) {
         if (coins.count == 0) co_return state.coins;
         co_await sleep(std::chrono::seconds{coins.seconds});
@@ -159,6 +162,16 @@ TEST_F(KeyRoute, EraseWaitsForTheRunningTurnButNotForTheMessagesBehindIt) {
     EXPECT_EQ(show("a")["waitingMessages"], 1);
     EXPECT_EQ(order("erase", "a")["erasedState"], true);
     EXPECT_EQ(add("a", 0).value(), 1);
+}
+
+TEST_F(KeyRoute, TheWakesThatHaveWaitedBehindASlowTurnDoNotUndoAnErase) {
+    type = "jars";
+    jars.tell("ticking", Coins{1, 6}).value();
+    world.network.run_for(5s);
+    EXPECT_EQ(order("erase", "ticking")["erasedReminders"], 2);
+    world.network.run_for(5s);
+    EXPECT_EQ(show("ticking")["reminderCount"], 0);
+    EXPECT_EQ(starts(), 1);
 }
 
 TEST_F(KeyRoute, EraseAlsoDropsAStateThatWasHandedOver) {

@@ -170,9 +170,7 @@ boost::asio::awaitable<void> Cell::starting() {
             state = stored.state ? std::string_view{*stored.state} : std::string_view{};
         }
     }
-    const bool may_be_erased =
-        context.type.is_durable && !is_inherited && !stored.state && stored.version > 0;
-    if (may_be_erased && !heir.starts_at_once && pending_->backlog.has_only_wakes()) {
+    if (row_ && reason == without_state && !heir.starts_at_once && pending_->backlog.has_only_wakes()) {
         auto attempt = answer_wakes_without_entity();
         const bool is_answered = co_await std::move(attempt);
         if (is_answered || exclusive_->is_overdue) co_return;
@@ -198,7 +196,7 @@ boost::asio::awaitable<void> Cell::starting() {
     for (auto& step : rest) co_await std::move(step.second);
 }
 
-/// The expiry of a kept reply must not run on_start, which could bring an erased entity back.
+/// An outdated Wake, or one for a kept reply, must not run on_start, which could bring an erased entity back.
 boost::asio::awaitable<bool> Cell::answer_wakes_without_entity() {
     std::size_t wakes = pending_->backlog.size(); // a later one needs a later read
     auto removal = row_->remove_expired_replies();

@@ -74,12 +74,6 @@ void Cell::end_order(const std::optional<Error>& failure) {
     phase_ = Phase::Absent;
     retire(failure ? std::move(pending_->inheritance) : std::nullopt, failure);
     if (failure) return order->asker.fail(for_asker(*failure));
-    // A wake for an erased reminder would run on_start, which may set it again.
-    pending_->backlog.remove_if([&](const EntityLetter& letter) {
-        if (!order->erases || order->sends > 0 || letter.manifest != wake_manifest) return false;
-        host_.context().responder(letter.asker).reply({.manifest = reply_manifest});
-        return true;
-    });
     std::string text = fmt::format(R"({{"stopped":{})", order->was_in_memory);
     if (order->erases)
         text += fmt::format(R"(,"erasedState":{},"erasedReminders":{},"sendCount":{})", order->had_state,

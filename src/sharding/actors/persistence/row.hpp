@@ -55,7 +55,7 @@ public:
     void note_save_ended() noexcept { --saves_; }
 
     boost::asio::awaitable<result<std::vector<StoredReminder>>> read_reminders(WallTime due_by);
-    /// For a DurableActor that has not started. False, without a change, if a reminder or a send is due.
+    /// For an entity that has not started. False, without a change, if a reminder or a send is due.
     boost::asio::awaitable<bool> remove_expired_replies();
     /// For a DurableActor it only joins the turn's changes.
     boost::asio::awaitable<void> write_reminder(ReminderChange change);
