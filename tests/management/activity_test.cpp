@@ -17,10 +17,14 @@ struct Toil {
 };
 struct Chime {
     static constexpr auto manifest = "chime";
+    std::string tune; ///< only an empty one can fail
+    std::string padding;
 };
 struct ArrangeChimes {
     static constexpr auto manifest = "arrange";
     int sends = 0;
+    Chime chime{};
+    int due_in_s = 1;
 };
 struct Mill : DurableActor<Mill, Toil, Chime, ArrangeChimes> {
     static inline bool is_cracked = false;
@@ -31,13 +35,13 @@ struct Mill : DurableActor<Mill, Toil, Chime, ArrangeChimes> {
         if (toil.ms > 0) co_await sleep(std::chrono::milliseconds{toil.ms});
         co_return ++state;
     }
-    void on(Chime /*message*/) {
-        if (is_cracked) throw std::runtime_error{"cracked"};
+    void on(const Chime& chime) {
+        if (is_cracked && chime.tune.empty()) throw std::runtime_error{"cracked"};
         ++state;
     }
-    void on(ArrangeChimes chimes) {
-        if (chimes.sends == 0) remind("noon", Chime{}, 1s);
-        for (int i = 0; i < chimes.sends; ++i) send("belfry", Chime{});
+    void on(const ArrangeChimes& chimes) {
+        if (chimes.sends == 0) remind("noon", chimes.chime, std::chrono::seconds{chimes.due_in_s});
+        for (int i = 0; i < chimes.sends; ++i) send("belfry", chimes.chime);
     }
 };
 
@@ -138,6 +142,16 @@ TEST_F(Activity, ListsFailingRemindersAndSendsBetweenTheirAttemptsUntilTheySucce
     pass(20s);
     EXPECT_EQ(problems(), "");
     EXPECT_EQ(metric("type_pending_sends"), 0);
+}
+
+TEST_F(Activity, CountsTheSendsThatAreStuckWhileThoseOfAnotherSenderSucceed) {
+    Mill::is_cracked = true;
+    mills.tell("ringer", ArrangeChimes{3, {.padding = std::string(100'000, 'p')}}).value();
+    pass(30s);
+    mills.tell("other", ArrangeChimes{1, {.tune = "fine"}}).value();
+    pass(100ms);
+    EXPECT_THAT(problems(), testing::HasSubstr(R"(Failing send: key "belfry", send chime)"));
+    EXPECT_EQ(metric("type_pending_sends"), 3);
 }
 
 TEST_F(Activity, ShowsAnOutageOfAnIdleStoreAndTheRemindersThatItHasDelayed) {

@@ -74,10 +74,13 @@ void TypeMeter::note_attempt(std::string_view key, std::string_view during, std:
 }
 
 void TypeMeter::note_blocked_sends(std::string_view key, std::size_t sends) {
+    if (!has_retries_) return;
     const std::scoped_lock lock{mutex_};
-    for (auto at = state_.retries.lower_bound(Retries::key_type{key, "send "});
-         at != state_.retries.end() && at->first.first == key; ++at)
-        at->second.sends = std::exchange(sends, 0);
+    const auto first = state_.retries.lower_bound(Retries::key_type{key, "send "});
+    const auto last =
+        std::find_if(first, state_.retries.end(), [key](const auto& one) { return one.first.first != key; });
+    if (sends == 0) return static_cast<void>(state_.retries.erase(first, last));
+    for (auto at = first; at != last; ++at) at->second.sends = std::exchange(sends, 0);
 }
 
 TypeMeter::Reading TypeMeter::read(Instant now) {

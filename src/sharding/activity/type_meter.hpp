@@ -73,6 +73,7 @@ public:
     void note_failed_ask(const Error& why);
     /// Without a `pause` before the next attempt, it has succeeded or is cancelled.
     void note_attempt(std::string_view key, std::string_view during, std::optional<Duration> pause);
+    /// Only 0 ends the key's failing sends, since one that succeeds may be another sender's.
     void note_blocked_sends(std::string_view key, std::size_t sends);
     Reading read(Instant now);
 

@@ -45,13 +45,18 @@ boost::asio::awaitable<void> DueReminders::step(Turn& turn) {
     return read();
 }
 
+void DueReminders::block(const std::string& sender, std::string_view message) {
+    blocked_[sender] += SendWakes::weight_of(message);
+    ++blocked_rows_;
+}
+
 void DueReminders::skip_blocked() {
     for (; has_next() && rows_[next_].is_send(); ++next_) {
         const DueRow& send = rows_[next_];
         if (changed_.contains(send.name)) continue;
         const bool waits = send.record.attempts > 0 && send.record.time_ms > now().ms;
         if (!waits && (blocked_.empty() || !blocked_.contains(send.sender()))) return;
-        blocked_[send.sender()] += SendWakes::weight_of(send.record.payload);
+        block(send.sender(), send.record.payload);
     }
 }
 
@@ -69,14 +74,14 @@ WakeReply DueReminders::pauses_of_senders() const {
 }
 
 void DueReminders::end_pass() {
-    std::size_t waiting = 0;
-    for (const auto& [sender, sends] : blocked_) waiting += sends;
-    if (waiting > 0) cell_.host().context().meter->note_blocked_sends(cell_.key(), waiting);
+    // Without rows the read may have failed.
+    if (!rows_.empty()) cell_.host().context().meter->note_blocked_sends(cell_.key(), blocked_rows_);
     const WakeReply pauses = pauses_of_senders();
     const std::string reply = pauses.pause_ms.empty() ? "" : encode_record(pauses);
     for (Responder& waker : std::exchange(wakers_, {}))
         waker.reply({.manifest = reply_manifest, .payload = payload_of(reply)});
     blocked_.clear();
+    blocked_rows_ = 0;
     rows_.clear();
     next_ = 0;
     suspects_one_ = true;
@@ -91,8 +96,8 @@ bool DueReminders::on_step_ended() {
             meter.note_attempt(cell_.key(), row.title(),
                                row.unreadable ? reminder_back_off.longest
                                               : reminder_back_off.after(row.record.attempts));
-        if (has_succeeded()) meter.note_attempt(cell_.key(), row.title(), std::nullopt);
-        if (row.is_send() && !has_succeeded()) ++blocked_[row.sender()];
+        if (has_succeeded() && !row.is_send()) meter.note_attempt(cell_.key(), row.title(), std::nullopt);
+        if (row.is_send() && !has_succeeded()) block(row.sender(), row.record.payload);
         if (is_in_handler())
             cell_.host().context().node.count(row.is_send() ? "sharding.sends.failed"
                                                             : "sharding.reminders.failed");
@@ -123,7 +128,7 @@ boost::asio::awaitable<void> DueReminders::read() {
          cell_.commits() ? cell_.commits()->unsettled() : std::vector<const ReminderChange*>{}) {
         changed_.insert(change->name);
         if (change->message && change->name.starts_with(send_name_front))
-            blocked_[change->name.substr(0, sender_name_bytes)] = 1;
+            block(change->name.substr(0, sender_name_bytes), *change->message);
     }
     auto reading = cell_.row().read_reminders(now());
     auto stored = co_await std::move(reading);

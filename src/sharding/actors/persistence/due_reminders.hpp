@@ -50,6 +50,7 @@ private:
 
     WallTime now() const noexcept;
     void queue_step();
+    void block(const std::string& sender, std::string_view message);
     void skip_blocked();
     WakeReply pauses_of_senders() const;
     void end_pass();
@@ -63,8 +64,9 @@ private:
     std::vector<DueRow> rows_;
     std::size_t next_ = 0;
     std::set<std::string> changed_;
-    std::map<std::string, std::size_t>
-        blocked_;                   ///< the senders with a failing send, and how many wait behind it
+    /// The senders with a failing send, and the weight of their sends that wait.
+    std::map<std::string, std::size_t> blocked_;
+    std::size_t blocked_rows_ = 0;
     std::vector<Responder> wakers_; ///< of this pass
     std::vector<Responder> next_wakers_;
     WallTime woken_for_{};
