@@ -154,6 +154,18 @@ TEST_F(Activity, CountsTheSendsThatAreStuckWhileThoseOfAnotherSenderSucceed) {
     EXPECT_EQ(metric("type_pending_sends"), 3);
 }
 
+TEST_F(Activity, ForgetsAFailingReminderThatIsErasedOrReplaced) {
+    Mill::is_cracked = true;
+    for (const char* key : {"erased", "replaced"}) mills.tell(key, ArrangeChimes{}).value();
+    pass(80s);
+    ASSERT_EQ(metric("type_failing_reminders"), 2);
+    world.ask(
+        get("/cluster/entity", ManagedWorld::write_token, "PUT", "type=mills&operation=erase&key=erased"));
+    mills.tell("replaced", ArrangeChimes{.due_in_s = 3600}).value();
+    pass(1s);
+    EXPECT_EQ(problems(), "");
+}
+
 TEST_F(Activity, ShowsAnOutageOfAnIdleStoreAndTheRemindersThatItHasDelayed) {
     mills.tell("tower", ArrangeChimes{}).value();
     pass(100ms);

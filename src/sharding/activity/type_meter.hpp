@@ -71,7 +71,7 @@ public:
     /// `during` is a manifest or a hook. Without it, `key` is ignored.
     void note(Mishap mishap, const Error& why, std::string_view key = {}, std::string_view during = {});
     void note_failed_ask(const Error& why);
-    /// Without a `pause` before the next attempt, it has succeeded or is cancelled.
+    /// Without a `pause` before the next attempt, it has succeeded, or is cancelled or replaced.
     void note_attempt(std::string_view key, std::string_view during, std::optional<Duration> pause);
     /// Only 0 ends the key's failing sends, since one that succeeds may be another sender's.
     void note_blocked_sends(std::string_view key, std::size_t sends);

@@ -50,6 +50,7 @@ boost::asio::awaitable<void> Cell::erasing() {
             continue;
         }
         if (!row.name.starts_with(reply_name_front)) ++order.reminders;
+        host_.context().meter->note_attempt(key(), "reminder " + row.name, std::nullopt);
         if (!host_.context().type.is_durable) { // its store may lack commit_turns()
             auto removal = row_->write_reminder({.name = row.name});
             co_await std::move(removal);

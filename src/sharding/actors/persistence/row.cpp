@@ -223,7 +223,7 @@ boost::asio::awaitable<void> Row::write_reminder(ReminderChange change) {
 
 boost::asio::awaitable<void> Row::change_reminder(std::string name, WallTime due,
                                                   std::optional<std::string> message) {
-    if (!message) cell_.host().context().meter->note_attempt(cell_.key(), "reminder " + name, std::nullopt);
+    cell_.host().context().meter->note_attempt(cell_.key(), "reminder " + name, std::nullopt);
     ReminderChange change{.name = std::move(name), .due = due, .wake_at = due, .message = std::move(message)};
     if (!cell_.host().context().type.is_durable) return write_and_note(std::move(change));
     if (due_reminders) due_reminders->note_changed(change.name);
