@@ -112,6 +112,8 @@ Access::Decision Access::judge(const Request& request, Permission wanted, Instan
         return {std::move(refusal), {}};
     }
     const Tokens& tokens = options_.tokens;
+    if (wanted == Permission::PartlyUserData)
+        wanted = request.authorization.empty() ? Permission::Read : Permission::UserData;
     if (wanted == Permission::UserData && tokens.write.empty()) wanted = Permission::Read;
     if (wanted == Permission::Read && tokens.read.empty()) return {{}, "anybody"};
     const auto given = bearer(request.authorization);

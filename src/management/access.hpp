@@ -10,10 +10,11 @@ namespace muster::management {
 
 /// What a route asks of its caller.
 enum class Permission : std::uint8_t {
-    Open,     ///< nothing: probes
-    Read,     ///< a read or write token, if there are any
-    UserData, ///< as Read, but it needs a token also if only write tokens are set
-    Write,    ///< writes must be on, and it takes a write token
+    Open,           ///< nothing: probes
+    Read,           ///< a read or write token, if there are any
+    UserData,       ///< as Read, but it needs a token also if only write tokens are set
+    PartlyUserData, ///< as UserData for a request with a token, and else as Read
+    Write,          ///< writes must be on, and it takes a write token
 };
 
 /// Whether `given` is one of `tokens`. Takes the same time whatever byte differs.

@@ -86,20 +86,16 @@ boost::json::object merge_without_keys(const Address& self, const std::vector<Me
 } // namespace
 
 void add_activity_route(Router& router, net::Runtime& runtime, ClusterDaemonHandle& daemon, Access& access) {
-    const auto handler = [&runtime, &daemon, &access,
-                          whole = std::make_shared<Survey>(runtime, sharding::activity_path, merge_activity),
-                          keyless =
-                              std::make_shared<Survey>(runtime, sharding::activity_path, merge_without_keys)](
-                             const Request& request, const std::string&, Responder answer) {
-        const bool shows_keys =
-            !access.has_tokens() || access.may_see_names(request, runtime.monotonic_now());
-        if (!shows_keys && !request.authorization.empty())
-            return answer(message(401, "this token is not valid"));
-        (shows_keys ? whole : keyless)->answer(daemon, std::move(answer));
-    };
+    const auto handler =
+        [&daemon, &access, whole = std::make_shared<Survey>(runtime, sharding::activity_path, merge_activity),
+         keyless = std::make_shared<Survey>(runtime, sharding::activity_path, merge_without_keys)](
+            const Request& request, const std::string&, Responder answer) {
+            const bool shows_keys = !access.has_tokens() || !request.authorization.empty();
+            (shows_keys ? whole : keyless)->answer(daemon, std::move(answer));
+        };
     router.add({Method::Get,
                 "/cluster/activity",
-                Permission::Read,
+                Permission::PartlyUserData,
                 "Problems, turns, keys and stores of the last 5 to 10 seconds",
                 "Activity",
                 {},

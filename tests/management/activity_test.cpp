@@ -121,6 +121,7 @@ TEST_F(Activity, NamesTheSlowAndTheBusyKeyOfAllHostsAndThenForgetsThem) {
 
 TEST_F(Activity, NamesAHangingTurnButOnlyToAClientWithAToken) {
     EXPECT_EQ(world.ask(get("/cluster/activity", "mistyped-mistyped")).first, 401);
+    EXPECT_EQ(world[0].log->count("management.token.wrong"), 1U);
     ask("alice", 9000);
     pass(2s);
     EXPECT_THAT(problems(), testing::HasSubstr(R"(Slow key: key "alice")"));
