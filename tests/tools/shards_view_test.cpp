@@ -35,6 +35,11 @@ TEST(ActivityView, ShowsTheWorstProblemOfEachKindAndKeysAsText) {
     EXPECT_EQ(activity_view({}, false), "");
 }
 
+TEST(ActivityView, NamesAHostThatHasNotReported) {
+    EXPECT_EQ(problems_view(boost::json::parse(R"({"unanswered":["x://s@d:1"]})"), false),
+              "no response from d:1\n\n");
+}
+
 TEST(OwnerView, TellsARunningShardFromOneThatIsCutOffOrRunsNowhere) {
     const auto view = [](const std::string& more) {
         return owner_view(boost::json::parse(R"({"type":"a\u001b","shard":7)" + more + "}"), false);

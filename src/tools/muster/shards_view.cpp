@@ -53,6 +53,15 @@ std::string activity_table(const boost::json::array& rows, bool coloured,
     return rows.empty() ? "" : table.text(coloured) + '\n';
 }
 
+std::string unanswered_view(const boost::json::value& survey, bool coloured) {
+    std::string text;
+    for (const boost::json::value& node : list_at(survey, "unanswered"))
+        text += in_colour("no response from " + for_terminal(short_address(text_of(node))), Colour::Red,
+                          coloured) +
+                '\n';
+    return text;
+}
+
 } // namespace
 
 std::string shards_view(const boost::json::value& shards, bool coloured) {
@@ -60,11 +69,7 @@ std::string shards_view(const boost::json::value& shards, bool coloured) {
     for (const boost::json::value& type : list_at(shards, "types"))
         text += (text.empty() ? "" : "\n") + shard_type_view(type, coloured);
     if (text.empty()) text = "no member reports shards\n";
-    for (const boost::json::value& node : list_at(shards, "unanswered"))
-        text += in_colour("no response from " + for_terminal(short_address(text_of(node))), Colour::Red,
-                          coloured) +
-                '\n';
-    return text;
+    return text + unanswered_view(shards, coloured);
 }
 
 std::string owner_view(const boost::json::value& owner, bool coloured) {
@@ -78,7 +83,7 @@ std::string owner_view(const boost::json::value& owner, bool coloured) {
 }
 
 std::string problems_view(const boost::json::value& activity, bool coloured) {
-    std::string text;
+    std::string text = unanswered_view(activity, coloured);
     std::set<std::string> shown; // a screen has room for the worst of each kind
     for (const boost::json::value& problem : list_at(activity, "problems"))
         if (const auto title = text_at(problem, "cause") + ": " + text_at(problem, "name");
