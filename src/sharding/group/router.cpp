@@ -26,6 +26,10 @@ constexpr std::size_t stripes_max = 1024;
 constexpr std::size_t framing_bytes_max = 128;
 constexpr const char* refused_backlog = "sharding.messages.refused.backlog";
 
+bool has_reserve(const Unconfirmed& sent) noexcept {
+    return sent.size() < 2 * limits::window_messages && sent.bytes() < 2 * limits::window_bytes;
+}
+
 } // namespace
 
 /// Only the copy of a KeptTell owns its memory.
@@ -83,12 +87,13 @@ Error Router::refusal_of(std::size_t shard, TellResult told) const {
 }
 
 void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
-                 std::chrono::milliseconds timeout, const Asker& asker) {
+                 std::chrono::milliseconds timeout, const Asker& asker, Urgency urgency) {
     if (auto ok = check(shard, key); !ok) return asker->complete(std::move(ok).error());
     const auto limit = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
     Instant now{};
     node_.with_runtime([&now](net::Runtime& runtime) { now = runtime.monotonic_now(); });
-    const TellResult told = submit(static_cast<Shard>(shard), {key, question, asker, now, now + limit});
+    const TellResult told = submit(static_cast<Shard>(shard),
+                                   {key, question, asker, now, now + limit, urgency == Urgency::Urgent});
     if (told != TellResult::Queued) asker->complete(refusal_of(shard, told));
 }
 
@@ -98,8 +103,8 @@ TellResult Router::submit(Shard shard, const Outgoing& out) {
         const Sending sending{*this, shard};
         if (is_closed_) return TellResult::NoRoute;
         Path& path = used_path(shard);
-        placed =
-            path.traffic->tells.empty() ? place(shard, path, out) : Placed{TellResult::Full, refused_backlog};
+        placed = path.traffic->tells.empty() || out.is_urgent ? place(shard, path, out)
+                                                              : Placed{TellResult::Full, refused_backlog};
     }
     if (placed.counter) node_.count(placed.counter);
     return placed.told;
@@ -113,7 +118,7 @@ Router::Path& Router::used_path(Shard shard) {
 
 Router::Placed Router::place(Shard shard, Path& path, const Outgoing& out) {
     if (path.owner && !path.owner->is_held && path.traffic->buffer.empty()) [[likely]] {
-        if (has_room(path)) [[likely]] {
+        if (has_room(path) || (out.is_urgent && has_reserve(path.traffic->sent))) [[likely]] {
             const TellResult told = path.owner->is_congested ? TellResult::Full : send(shard, path, out);
             return {told, nullptr, told == TellResult::Full};
         }

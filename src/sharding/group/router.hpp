@@ -27,8 +27,10 @@ public:
 
     // Any thread.
     TellResult tell(std::size_t shard, std::string_view key, const Tell& message);
+    /// An Urgent ask passes the tells that wait for room, and may use a second window's worth.
+    enum class Urgency : bool { Ordinary, Urgent };
     void ask(std::size_t shard, std::string_view key, const Tell& question, std::chrono::milliseconds timeout,
-             const Asker& asker);
+             const Asker& asker, Urgency urgency = Urgency::Ordinary);
     void tell_when_room(std::size_t shard, std::string_view key, const Tell& message,
                         std::chrono::milliseconds timeout, Caller caller);
     bool is_too_large(std::string_view key, const Tell& message) const noexcept {
@@ -98,6 +100,7 @@ private:
         const Asker& asker; ///< null for a tell
         Instant now;        ///< of an ask
         Instant deadline;
+        bool is_urgent = false;
     };
     struct Waiting {
         explicit Waiting(const Outgoing& out);

@@ -107,6 +107,30 @@ TEST_F(Moves, ALentKeyFindsItsShardAfterSeveralMovesAndALargeStateComesWhole) {
     EXPECT_EQ(run("a", "read").value(), expected);
 }
 
+TEST_F(Moves, ALentKeyReturnsWhileItsHolderFloodsTheShardForSeconds) {
+    options.count = 1;
+    workers = 1;
+    define_nap(2s);
+    define("read", [](Probe&) {});
+    define("spin", [this](Probe& self) {
+        dynamic_cast<sim::Runtime&>(*world[self.node].daemon().workers().front()).spend(700us);
+    });
+    form(2);
+    const std::string state(40'000, 's'); // a Return of two parts
+    ASSERT_TRUE(add("a", state));
+    send("a", with<Do>("nap"));
+    const std::size_t holder = owner_of("a").value();
+    move_away("a");
+    std::function<void(result<void>)> flood = [&](const result<void>& told) {
+        if (told) types.at(holder).async_tell("b", with<Do>("spin"), 60s, flood);
+    };
+    for (int producer = 0; producer < 1000; ++producer) flood({});
+    const auto read = run("a", "read");
+    EXPECT_TRUE(world.run_until([&] { return world[holder].stopped.has_value(); }, 200s));
+    EXPECT_TRUE(read && *read == state + "()");
+    EXPECT_EQ(total("sharding.key.lost"), 0);
+}
+
 TEST_F(Moves, TwoLentKeysThatAwaitEachOtherGoOn) {
     options.count = 1;
     scripts.by_name["credit"] = [](Probe& self) -> awaitable<result<std::string>> {

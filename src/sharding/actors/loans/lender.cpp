@@ -8,7 +8,8 @@ namespace {
 
 constexpr std::size_t return_part_bytes = std::size_t{32} << 10;
 constexpr std::size_t returns_per_shard_max = 256;
-constexpr std::chrono::seconds return_timeout{2};
+/// A Return waits in the shard's queue, however long that is. So its timeout grows.
+constexpr BackOff return_timeouts{std::chrono::seconds{2}, std::chrono::seconds{64}};
 constexpr std::chrono::milliseconds return_retry_after{20};
 
 } // namespace
@@ -74,10 +75,12 @@ void Lender::send_returns(Shard shard) {
                                      loan.parcel.substr(loan.received, return_part_bytes)});
         ++returns.under_way;
         host_.context().group->router().ask(
-            shard, loan.name.key, {.manifest = return_manifest, .payload = payload_of(part)}, return_timeout,
+            shard, loan.name.key, {.manifest = return_manifest, .payload = payload_of(part)},
+            return_timeouts.after(loan.timeouts),
             host_.loop().asker([this, shard, number](const result<Answer>& answer) {
                 on_return_reply(shard, number, answer);
-            }));
+            }),
+            Router::Urgency::Urgent);
     }
     if (returns.waiting.empty() && returns.under_way == 0) returns_.erase(shard);
 }
@@ -93,6 +96,7 @@ void Lender::on_return_reply(Shard shard, std::uint64_t number, const result<Ans
         host_.context().loans.note_returned();
     } else {
         if (reply) found->second.received = reply->received;
+        if (!reply && reply.error() == Errc::timed_out) ++found->second.timeouts;
         if (!reply) host_.loop().set(returns.retry, host_.loop().now() + return_retry_after);
         returns.waiting.push_back(number);
     }

@@ -27,7 +27,8 @@ private:
         RelayMark taken{};
         std::string parcel{};
         std::size_t received = 0; ///< by the owner
-        bool is_unsaved = false;  ///< as the Inheritance in `parcel`
+        unsigned timeouts = 0;
+        bool is_unsaved = false; ///< as the Inheritance in `parcel`
     };
     /// The Returns to one shard, so that a shard without an owner holds up no other.
     struct PendingReturns {

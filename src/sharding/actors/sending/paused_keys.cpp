@@ -67,7 +67,8 @@ void PausedKeys::ask_for_room(const std::string& key, unsigned failures) {
                          node_loop_asker(group_->node(), weak_from_this(),
                                          [key, failures](PausedKeys& self, const result<Answer>& answer) {
                                              self.on_room(key, failures, answer);
-                                         }));
+                                         }),
+                         Router::Urgency::Urgent);
 }
 
 void PausedKeys::on_room(const std::string& key, unsigned failures, const result<Answer>& answer) {
