@@ -162,7 +162,6 @@ boost::asio::awaitable<void> Cell::starting() {
         auto load = row_->load(host_.next_fence(shard()), heir.version);
         stored = co_await std::move(load);
         if (exclusive_->is_overdue) co_return;
-        row_->note_loaded();
         // A write that the previous entity did not make is newer than what it has handed over.
         if (!heir.has_state || stored.version > heir.version) {
             is_inherited = false;
@@ -175,6 +174,7 @@ boost::asio::awaitable<void> Cell::starting() {
         const bool is_answered = co_await std::move(attempt);
         if (is_answered || exclusive_->is_overdue) co_return;
     }
+    if (row_) row_->note_loaded();
     constructing_cell = this;
     const auto forget = [](Cell* /*cell*/) { constructing_cell = nullptr; };
     if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget}) actor_ = context.type.create();

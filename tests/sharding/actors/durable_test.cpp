@@ -496,6 +496,20 @@ TEST_F(DurableNodes, AnErasedEntityStartsForASendOrAReminderButNotForAReplyThatE
     EXPECT_EQ(read("a"), "s");
 }
 
+TEST_F(DurableNodes, ATellOutlastsAStartThatCannotReadWhatIsDue) {
+    add_journals(1);
+    delay_of = [](bool) { return 100ms; };
+    fault_of_reminders = Store::Fault::DiskFull;
+    ASSERT_TRUE(write("b", "a<s"));
+    run_for(300ms); // "a" has loaded, and reads its rows
+    ASSERT_TRUE(journals.at(0).tell("a", with<Add>("t")));
+    run_for(200ms);
+    ASSERT_EQ(total("sharding.key.start_failed"), 1);
+    fault_of_reminders = Store::Fault::None;
+    run_for(10s);
+    EXPECT_THAT(read("a"), testing::AnyOf("st", "ts"));
+}
+
 TEST_F(DurableNodes, ItReplacesAnActorNodeByNodeAndNeedsAStore) {
     options.store = store;
     durable.placement = options.placement;
