@@ -364,6 +364,19 @@ TEST(Serializer, EncodesChronoTypesUnlessTheProgramDoes) {
     expect_bytes(Fortnights{1}, "ff021c");
 }
 
+TEST(Serializer, KeepsATimeOfDayWhoseUnitIsNoDecimalFraction) {
+    using Frames = std::chrono::duration<long, std::ratio<1, 30>>;
+    using Time = std::chrono::hh_mm_ss<Frames>;
+    for (const long frames : {-1, 0, 1, 2, 3}) {
+        const Time time{Frames{frames}};
+        wire::PayloadSink sink;
+        ASSERT_TRUE(Serializer<Time>::encode(time, sink));
+        Time decoded;
+        ASSERT_TRUE(Serializer<Time>::decode(decoded, sink.finish().bytes()));
+        EXPECT_EQ(decoded.to_duration().count(), time.to_duration().count());
+    }
+}
+
 TEST(Serializer, KeepsTheLimitsOfTheArchive) {
     Chain chain;
     const auto lengthen = [&chain] { chain.next = std::make_unique<Chain>(std::exchange(chain, {})); };

@@ -109,7 +109,12 @@ inline constexpr bool is_chrono = !std::is_void_v<decltype(detail::chrono_fields
 
 template <class Duration, class Precision>
 void set_time_of_day(std::chrono::hh_mm_ss<Duration>& value, Precision since_midnight) {
-    value = std::chrono::hh_mm_ss{std::chrono::duration_cast<Duration>(since_midnight)};
+    namespace chrono = std::chrono;
+    if constexpr (chrono::treat_as_floating_point_v<typename Duration::rep>)
+        value = chrono::hh_mm_ss{chrono::duration_cast<Duration>(since_midnight)};
+    else // hh_mm_ss has truncated a unit that is no decimal fraction, such as 1/30 s
+        value = chrono::hh_mm_ss{since_midnight < Precision::zero() ? chrono::floor<Duration>(since_midnight)
+                                                                    : chrono::ceil<Duration>(since_midnight)};
 }
 
 template <class Archive, class T>
