@@ -5,7 +5,7 @@
 #include <boost/asio/post.hpp>
 #include <utility>
 
-namespace muster::mail {
+namespace muster::detail::mail {
 namespace {
 
 /// After so many tells a job lets other work of its executor run.
@@ -139,4 +139,4 @@ std::shared_ptr<ExecutorRunner> ExecutorRunners::of(const boost::asio::any_io_ex
     return runner;
 }
 
-} // namespace muster::mail
+} // namespace muster::detail::mail

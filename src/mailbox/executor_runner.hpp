@@ -9,7 +9,7 @@
 #include <mutex>
 #include <vector>
 
-namespace muster::mail {
+namespace muster::detail::mail {
 
 /// The ready mailboxes of one executor, which its jobs take in turn. While a mailbox is ready, one job is
 /// posted and has not started. So a handler that blocks a thread of a pool holds up no other mailbox.
@@ -75,4 +75,4 @@ private:
     std::vector<std::weak_ptr<ExecutorRunner>> latest_;
 };
 
-} // namespace muster::mail
+} // namespace muster::detail::mail

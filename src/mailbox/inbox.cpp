@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace muster::mail {
+namespace muster::detail::mail {
 namespace {
 
 /// A slice serves the blocks for this long, and then as long the ready mailboxes, and the feeds.
@@ -409,4 +409,4 @@ void Inbox::close() noexcept {
     for (const auto& mailbox : std::exchange(retiring_, {})) mailbox->close(Drop::ExecutorStopped);
 }
 
-} // namespace muster::mail
+} // namespace muster::detail::mail

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace muster::mail {
+namespace muster::detail::mail {
 
 /// One thread's letters for one Inbox, which must outlive it. Not thread-safe.
 class LetterBatch {
@@ -164,4 +164,4 @@ private:
     std::atomic<Duration> busy_{};
 };
 
-} // namespace muster::mail
+} // namespace muster::detail::mail

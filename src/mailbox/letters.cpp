@@ -7,7 +7,7 @@
 #include <new>
 #include <utility>
 
-namespace muster::mail {
+namespace muster::detail::mail {
 namespace {
 
 constexpr std::size_t shared_payload_bytes_min = std::size_t{128} << 10;
@@ -162,4 +162,4 @@ void LetterQueue::append(LetterQueue& other) noexcept {
     blocks_.splice(blocks_.end(), other.blocks_);
 }
 
-} // namespace muster::mail
+} // namespace muster::detail::mail

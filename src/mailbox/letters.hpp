@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-namespace muster::mail {
+namespace muster::detail::mail {
 
 class Mailbox;
 
@@ -170,4 +170,9 @@ private:
     Blocks blocks_; ///< only a single block may be empty
 };
 
-} // namespace muster::mail
+} // namespace muster::detail::mail
+
+namespace muster {
+/// Not in an installed header, where it would clash with users' own names.
+namespace mail = detail::mail; // NOLINT(misc-unused-alias-decls)
+} // namespace muster

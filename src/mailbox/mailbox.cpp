@@ -7,7 +7,7 @@
 #include <thread>
 #include <utility>
 
-namespace muster::mail {
+namespace muster::detail::mail {
 namespace {
 
 /// Further lanes count against reserve_bytes_max, so that a series of new sessions cannot exhaust memory.
@@ -390,4 +390,4 @@ void Mailbox::wait() const noexcept {
         std::this_thread::sleep_for(std::chrono::microseconds{50});
 }
 
-} // namespace muster::mail
+} // namespace muster::detail::mail

@@ -15,7 +15,7 @@
 #include <variant>
 #include <vector>
 
-namespace muster::mail {
+namespace muster::detail::mail {
 
 class ExecutorRunner;
 class Inbox;
@@ -221,4 +221,4 @@ private:
     const std::string name_;
 };
 
-} // namespace muster::mail
+} // namespace muster::detail::mail

@@ -7,7 +7,11 @@
 #include <malloc.h>
 #include <muster/cluster/compat/membership.hpp>
 #include <muster/node/daemon.hpp>
+#include <muster/node/services.hpp>
 #include <muster/sim/world/scenario.hpp>
+
+// A program's own name, which must not become ambiguous.
+constexpr bool mail = true;
 
 // Freed memory is poisoned and never reused, so a dangling view is detected without a sanitizer.
 constexpr unsigned char poison = 0xdd;
@@ -23,6 +27,7 @@ void operator delete(void* memory, std::size_t /*size*/) noexcept { operator del
 namespace {
 
 using namespace muster;
+static_assert(mail);
 
 UniqueAddress node(std::uint16_t port) {
     return {Address::remote("akka.tcp", "shop", "127.0.0.1", port), Uid{port}};

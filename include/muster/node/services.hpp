@@ -13,10 +13,10 @@ namespace muster {
 
 class Messaging;
 struct ClusterId;
-namespace mail {
+namespace detail::mail {
 class Inbox;
 struct Origin;
-} // namespace mail
+} // namespace detail::mail
 
 /// A reference to a node. Copyable, for any thread. It may outlive the node, its handle and its Runtime, and
 /// does not keep the node running.
@@ -99,7 +99,7 @@ public:
         bool post(std::size_t loop, UniqueFunction<void()> action) const;
         const boost::asio::any_io_executor& executor(std::size_t loop) const noexcept;
         /// It runs the mailboxes of that loop.
-        const std::shared_ptr<mail::Inbox>& inbox(std::size_t loop) const noexcept;
+        const std::shared_ptr<detail::mail::Inbox>& inbox(std::size_t loop) const noexcept;
         /// As NodeServices::with_runtime.
         bool with_runtime(const std::function<void(net::Runtime&)>& use) const;
 
@@ -117,7 +117,7 @@ public:
         /// Inside the handler of `tell`: it and the following tells that have arrived with it.
         std::span<const ReceivedTell> batch_from(const ReceivedTell& tell) const noexcept;
         /// For Mailbox::put_from_loop. Valid until the next call.
-        const mail::Origin& origin_of(const ReceivedTell& tell) const;
+        const detail::mail::Origin& origin_of(const ReceivedTell& tell) const;
         /// Passes a kept tell to the handler of its path again, and logs what that throws.
         void dispatch(const ReceivedTell& tell) const noexcept;
 
