@@ -64,6 +64,26 @@ struct Ledger : DurableActor<Ledger, Add, Later> {
     CountedText state;
 };
 
+/// Its load() expects a new object, as a Serializer may.
+struct Labels {
+    void serialize(auto& archive, unsigned /*version*/) {
+        auto stored = by_name;
+        archive& stored;
+        by_name.insert(stored.begin(), stored.end());
+    }
+    std::map<std::string, std::string> by_name;
+};
+/// Add sets its label, and then fails for "x".
+struct Shelf : DurableActor<Shelf, Add, Later> {
+    result<std::string> on(const Add& add) {
+        state.by_name["label"] = add.text;
+        if (add.text == "x") return application_error(1, "no");
+        return add.text;
+    }
+    std::string on(Later /*message*/) const { return state.by_name.at("label"); }
+    Labels state;
+};
+
 /// An application's store from before commit_turns().
 struct StoreWithoutCommits : EntityStore {
     void generation(std::string, std::string, Done<std::uint64_t>) override {}
@@ -179,6 +199,14 @@ TEST_F(DurableNodes, ATurnThatFailsLeavesNoTraceAndWritesNothing) {
     run_for(10s);
     EXPECT_EQ(read("a") + read("witness"), "12");
     EXPECT_EQ(actions, 0);
+}
+
+TEST_F(DurableNodes, AFailedTurnIsUndoneAlsoIfItsLoadKeepsWhatTheStateHolds) {
+    add_journals(1);
+    const auto shelves = Actors<Shelf>::start(world[0].daemon(), {.name = "shelves", .store = store}).value();
+    ASSERT_TRUE(ask(shelves, "a", with<Add>("1")));
+    EXPECT_FALSE(ask(shelves, "a", with<Add>("x")));
+    EXPECT_EQ(ask(shelves, "a", Later{}).value(), "1");
 }
 
 TEST_F(DurableNodes, NothingIsSeenBeforeItsCommitAndOneWriteCoversTheTurnsMeanwhile) {

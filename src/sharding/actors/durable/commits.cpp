@@ -166,16 +166,21 @@ result<void> Commits::take_state() try {
     return Error{refusal.error().code, {}, "its state cannot be encoded: " + refusal.error().message()};
 }
 
-/// False also for a load() that appends to what the state holds.
+bool Commits::is_unchanged() const try {
+    return cell_.encode_state() == state_;
+} catch (const ErrorException&) {
+    return false;
+}
+
+/// False also for a load() that keeps some of what the state holds, or for a hash table in a new order.
 bool Commits::restore_state() const try {
-    return cell_.host().context().type.decode_state(*cell_.actor(), payload_of(state_)) &&
-           cell_.encode_state().size() == state_.size();
+    return cell_.host().context().type.decode_state(*cell_.actor(), payload_of(state_)) && is_unchanged();
 } catch (const ErrorException&) {
     return false;
 }
 
 void Commits::undo_turn(bool is_const) {
-    if (!is_const && !restore_state()) cell_.doom(Cell::Fate::Reload);
+    if (!is_const && !is_unchanged() && !restore_state()) cell_.doom(Cell::Fate::Reload);
     const Error why{Errc::cancelled, {}, "its turn has failed"};
     release(std::move(turn_), &why);
 }

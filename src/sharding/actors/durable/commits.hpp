@@ -78,6 +78,7 @@ private:
     WallTime now() const noexcept;
     void charge(std::size_t bytes);
     result<void> take_state();
+    bool is_unchanged() const;
     bool restore_state() const;
     void undo_turn(bool is_const);
     void merge_turn();
