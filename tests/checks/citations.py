@@ -26,7 +26,7 @@ SUFFIXES = {'.hpp', '.cpp', '.h', '.ipp', '.py', '.sh', '.md', '.build', '.js', 
 NOT_SCANNED = {'LICENSE', 'tests/checks/citations.py'}
 # Tells of what was.
 HISTORY = 'src/doc/CHANGELOG.md'
-FORWARDING = 'Moved: stays here until 1.0'
+FORWARDING = 'Moved: this path keeps working in every release'
 
 DOCUMENT = re.compile(r'(?<![\w/.-])([\w./-]*\w\.md)\b')
 SOURCE = re.compile(r'(?<![\w/.<-])((?:[\w-]+/)*\w+\.(?:hpp|cpp|ipp|py))\b')
@@ -261,7 +261,7 @@ SELF_TEST_TREE = {
     'README.md': '# R\n',
     'tests/b_test.cpp': 'TEST(Suite, DoesWhatItSays) {}\n',
     'src/b/b.hpp': '#pragma once\n',
-    'include/moved.hpp': '/// Moved: stays here until 1.0.\n',
+    'include/moved.hpp': '/// Moved: this path keeps working in every release.\n',
 }
 
 

@@ -87,7 +87,7 @@ ALLOWED = {
     'testing': {'base'},
     'runtime': {'base', 'net', 'uring', 'net/asio'},
     'umbrella': BELOW_TRANSPORT | SHARDING | {'tls', 'transport', 'node', 'runtime'},
-    # Headers at their old paths, kept until 1.0 for programs outside.
+    # Headers at their old paths, kept for programs outside.
     'moved': CLUSTER | {'node'},
 }
 # Tools, examples, benchmarks and tests are users: they may include everything.

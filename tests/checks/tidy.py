@@ -24,7 +24,7 @@ INSTALLS = f'{FORMATTER} is missing: src/tools/setup installs it (Debian 12: apt
 COLUMNS = 110
 CPP = {'.cpp', '.hpp', '.ipp'}
 TESTS_AND_BENCHES = ('tests', 'bench')
-FORWARDING = 'Moved: stays here until 1.0'
+FORWARDING = 'Moved: this path keeps working in every release'
 SPDX = 'SPDX-License-Identifier: Apache-2.0'
 
 # Names that are called, specialised or required by somebody else's code, each with who that is.
@@ -292,7 +292,7 @@ SELF_TEST = [
     ('src/a/dead.hpp', S, 'unincluded'),
     ('src/a/own.hpp', S, 'unincluded'),
     ('include/muster/a.hpp', S, 'unincluded'),
-    ('include/muster/c.hpp', S + '/// Moved: stays here until 1.0.\n', None),
+    ('include/muster/c.hpp', S + '/// Moved: this path keeps working in every release.\n', None),
     ('src/a/notes.txt', 'x\n', 'unnamed'),
     ('tests/run', '#!/bin/sh\n' + P + '# tests/run: notes.txt\n', None),
     ('tests/run', '#!/bin/sh\n# tests/run\n', 'licence'),

@@ -1,4 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Moved: stays here until 1.0.
+/// Moved: this path keeps working in every release.
 #include <muster/cluster/state/gossip.hpp> // IWYU pragma: export

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Moved: stays here until 1.0.
+/// Moved: this path keeps working in every release.
 #include <muster/cluster/compat/heartbeat_sender.hpp>     // IWYU pragma: export
 #include <muster/cluster/failure/cross_dc_heartbeats.hpp> // IWYU pragma: export
 #include <muster/cluster/failure/heartbeat_monitor.hpp>   // IWYU pragma: export

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Moved: stays here until 1.0.
+/// Moved: this path keeps working in every release.
 #include <muster/cluster/compat/leader.hpp>     // IWYU pragma: export
 #include <muster/cluster/protocol/settings.hpp> // IWYU pragma: export
