@@ -89,6 +89,7 @@ public:
     metadata::Service& member_metadata() const noexcept { return *metadata_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
+    unsigned patience() const noexcept { return core_.local_health().patience(); }
     bool are_removals_settled();
     std::vector<std::shared_ptr<const SbrDecisionRecord>> decisions() const;
     std::vector<UniqueAddress> monitored() const;

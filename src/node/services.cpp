@@ -50,6 +50,8 @@ bool NodeServices::runs_older_release(const UniqueAddress& member) const {
 
 std::optional<ClusterId> NodeServices::cluster_id() const { return daemon_->cluster_id(); }
 
+unsigned NodeServices::patience() const noexcept { return daemon_->patience(); }
+
 DaemonSnapshot NodeServices::snapshot() const { return daemon_->snapshot(); }
 
 TellResult NodeServices::tell(const Address& to, const Tell& message) const {

@@ -48,6 +48,10 @@ public:
     bool runs_older_release(const UniqueAddress& member) const;
     /// Absent until the node has learned it. On the Runtime's thread only.
     std::optional<ClusterId> cluster_id() const;
+    /// The factor by which this node stretches its waits because it is late itself (protocol.md §12.9): 1
+    /// while it is punctual, and at most 8. Multiply retransmission times by it. On the Runtime's thread
+    /// only.
+    unsigned patience() const noexcept;
 
     // As the functions of ClusterDaemonHandle. On a worker they send at once, and keep no order with the
     // tells that it has gathered.

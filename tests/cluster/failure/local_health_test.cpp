@@ -81,6 +81,7 @@ TEST_F(LocalHealthTest, SumsOnlyLatenessBeyondTheAcceptablePauseAsStalled) {
 
 TEST_F(LocalHealthTest, StretchesNothingAfterASingleEvent) {
     refute(1);
+    EXPECT_EQ(health.patience(), 1U);
     EXPECT_EQ(health.stretch(200ms), 200ms);
     EXPECT_EQ(health.retransmissions(), 0s);
     EXPECT_EQ(health.silence_max(), settings.alone_after);

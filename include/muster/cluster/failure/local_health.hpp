@@ -45,8 +45,10 @@ public:
     Duration lag(Instant now) const noexcept;
 
     // --- stretched times; at level 0 each is the configured one
-    /// `base` times level() + 1.
-    Duration stretch(Duration base) const noexcept { return base * (level() + 1); }
+    /// Lifeguard's local health multiplier: 1 to score_max.
+    unsigned patience() const noexcept { return level() + 1; }
+    /// `base` times patience().
+    Duration stretch(Duration base) const noexcept { return base * patience(); }
     /// One TCP retransmission timeout per level.
     Duration retransmissions() const noexcept;
     /// The longest that a member may be silent when nothing shows that it lives. At most detection_max().
