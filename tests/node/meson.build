@@ -19,6 +19,7 @@ ask_allocation_tests = executable('muster-ask-allocation-tests',
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
 # Tests of the ownership lease: its values, and whole nodes in the simulated world.
-ownership_tests = executable('muster-ownership-tests', files('ownership/lease_test.cpp', 'ownership/values_test.cpp'),
+ownership_tests = executable('muster-ownership-tests',
+  files('ownership/fallback_test.cpp', 'ownership/lease_test.cpp', 'ownership/values_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, threads])
 test('ownership', ownership_tests, protocol: 'gtest', suite: 'node', timeout: 120)

@@ -6,6 +6,9 @@
 namespace muster::ownership {
 namespace {
 
+/// Sessions deliver a Claim to a member that is merely slow. It is repeated only in case that it was dropped.
+constexpr Duration repeat_after_max = std::chrono::seconds{4};
+
 /// Seconds since 2020, below 2^30. It orders two epochs if no member that knew the first one is left.
 std::uint64_t epoch_by_clock(WallTime now) noexcept {
     constexpr std::int64_t year_2020 = 1'577'836'800;
@@ -44,8 +47,10 @@ void Claims::on_members_changed(bool has_removals, const View& view, const Ledge
                                 Outbox& out) {
     std::erase_if(accepted_, [&](const auto& claim) { return view.find(claim.first) == nullptr; });
     answer_waiting(view, ledger, now, out);
-    if (has_removals) round_.reset();               // the answers so far do not cover them
-    if (round_) round_->repeat_at = Instant::min(); // with the new digest
+    if (has_removals) round_.reset(); // the answers so far do not cover them
+    if (!round_ || round_->members == 0 || round_->members == view.digest()) return;
+    round_->repeat_at = Instant::min();
+    round_->repeat_after = renewal_interval;
 }
 
 void Claims::on_claim(const UniqueAddress& from, const Message& claim, const View& view, const Ledger& ledger,
@@ -114,10 +119,12 @@ std::optional<Claims::Progress> Claims::advance(const View& view, const Ledger& 
     if (!round_ || round_->is_refused) start_round(*call, round_ ? rank_in(view) : 0, view, now.wall);
     if (!round_->missing.empty()) {
         if (now.monotonic < round_->repeat_at) return std::nullopt;
-        round_->repeat_at = now.monotonic + renewal_interval;
-        const std::uint64_t members = call->takes_over ? view.digest() : 0;
+        round_->repeat_at = now.monotonic + round_->repeat_after;
+        round_->repeat_after = std::min(2 * round_->repeat_after, repeat_after_max);
+        round_->members = call->takes_over ? view.digest() : 0;
         for (const UniqueAddress& node : round_->missing)
-            out.push_back({node, {.kind = Message::Kind::Claim, .epoch = round_->epoch, .members = members}});
+            out.push_back(
+                {node, {.kind = Message::Kind::Claim, .epoch = round_->epoch, .members = round_->members}});
         return std::nullopt;
     }
     refusals_ = 0;

@@ -44,7 +44,9 @@ private:
     struct Round {
         std::uint64_t call = 0;
         std::uint64_t epoch = 0;
+        std::uint64_t members = 0; ///< the digest in the latest Claim; 0 unless the call takes over
         Instant repeat_at = Instant::min();
+        Duration repeat_after = renewal_interval;
         bool is_refused = false;
         std::optional<Instant> retry_at{}; ///< after a refusal
         std::set<UniqueAddress> missing{};

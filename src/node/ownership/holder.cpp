@@ -10,13 +10,15 @@ namespace {
 
 /// The time that a thawed node gives the others to tell it that it is Down.
 constexpr Duration distrust_length = std::chrono::seconds{2};
-/// Counting takes O(members), so a large cluster counts only this often per round.
-constexpr std::size_t counts_per_round = 16;
+/// Counting takes O(members), so a large cluster counts at most this often per round.
+constexpr std::size_t counts_per_round = 32;
 
 } // namespace
 
 void Holder::set_wanted(bool is_wanted, const View& view, Instant now, Outbox& out) {
-    if (std::exchange(is_wanted_, is_wanted) != is_wanted) on_members_changed(view, now, out);
+    if (std::exchange(is_wanted_, is_wanted) == is_wanted) return;
+    fallback_ = {};
+    on_members_changed(view, now, out);
 }
 
 void Holder::release() noexcept {
@@ -34,69 +36,128 @@ void Holder::on_members_changed(const View& view, Instant now, Outbox& out) {
     std::erase_if(grants_, [&](const auto& grant) { return !view.is_live(grant.first); });
     std::erase_if(waiting_, [&](const auto& request) { return !view.is_live(request.first); });
     count_grants(view, now, out);
-    if (due_ == Instant::max() || valid_until() <= now) renew(view, now, out);
+    // The relays may have ignored a joiner that they did not know yet.
+    if (!has_joined_ && view.has_self_joined()) asked_relays_.clear();
+    has_joined_ = view.has_self_joined();
+    if (due_ == Instant::max()) return renew(false, view, now, out);
+    if (valid_until() > now || !is_needed(now)) return;
+    if (now >= due_) return on_time(view, now, out);
+
+    // Many changes may come within one interval, so nobody is asked twice.
+    grant_self(view, now);
+    if (is_relaying(now) || view.is_relay(view.self()))
+        now < next_round_at_ ? ask_unasked(view, now, out) : start_round(view, now, out);
+    ask_relays(view, now, out);
+    count_grants(view, now, out);
 }
 
 void Holder::on_time(const View& view, Instant now, Outbox& out) {
     if (now < due_) return;
-    renew(view, now, out);
-    was_lagging_ = due_ != Instant::max() && is_lagging(now);
+    if (fresh_grants_ > 1) count_grants(view, now, out);
+    const bool is_late = now - due_ > interval() / 4;
+    renew(is_wanted_ && fallback_.on_renewal(valid_until(), is_late, view, interval(), now), view, now, out);
 }
 
-void Holder::renew(const View& view, Instant now, Outbox& out) {
-    if (is_released_ || !(is_wanted_ || is_relaying(now))) {
+void Holder::renew(bool is_falling_back, const View& view, Instant now, Outbox& out) {
+    if (!is_needed(now)) {
         due_ = Instant::max();
         return;
     }
-    count_grants(view, now, out);
     grant_self(view, now);
-    const std::vector<UniqueAddress> relays = view.relays();
-    const bool is_relay = is_relaying(now) || sorted_contains(relays, view.self());
-    const bool relays_fail = relays.empty() || (was_lagging_ && is_lagging(now));
-    if (is_relay || relays_fail) ask_everybody(view, now, out);
-    // A relay asks the other one, too, which may reach a quorum that it cannot.
-    if (is_wanted_)
-        for (const UniqueAddress& relay : relays)
-            if (relay != view.self())
-                out.push_back({relay, {.kind = Message::Kind::RelayRenew, .asked_at = now}});
-    count_grants(view, now, out);
+    const bool asks_all = is_falling_back || is_relaying(now) || view.is_relay(view.self());
+    if (asks_all) start_round(view, now, out);
+    asked_relays_.clear();
+    ask_relays(view, now, out);
+
+    const bool is_served = !asks_all && !is_lagging(relayed_until_, now);
+    if (is_served) is_unanswered_ = false;
+    // Its own grant may suffice, but under a quorum rule it takes O(members) to find that out.
+    if (!is_served || view.is_margin_rule()) count_grants(view, now, out);
 }
 
 void Holder::grant_self(const View& view, Instant now) {
     const bool has_stalled = due_ != Instant::max() && now - due_ >= length_ - interval();
     if (has_stalled && !view.peers().empty()) distrusts_until_ = now + distrust_length;
     if (due_ == Instant::max() || now >= due_) due_ = now + interval();
-    grants_[view.self()] = now + asked_length();
+    note_grant(view.self(), now + asked_length());
 }
 
-void Holder::ask_everybody(const View& view, Instant now, Outbox& out) {
+/// A relay asks the other one, too, which may reach a quorum that it cannot.
+void Holder::ask_relays(const View& view, Instant now, Outbox& out) {
+    if (!is_wanted_) return;
+    const auto ask = [&](const UniqueAddress& relay) {
+        if (relay == view.self() || !view.is_live(relay) || sorted_contains(asked_relays_, relay)) return;
+        sorted_insert(asked_relays_, relay);
+        out.push_back({relay, {.kind = Message::Kind::RelayRenew, .asked_at = now}});
+    };
+    for (const UniqueAddress& relay : view.relays()) ask(relay);
+    if (const UniqueAddress* const substitute = fallback_.substitute(interval(), now)) ask(*substitute);
+}
+
+void Holder::start_round(const View& view, Instant now, Outbox& out) {
     if (!view.has_self_joined()) return;
     next_round_at_ = now + interval();
-    for (const Member& peer : view.peers())
-        if (peer.status() != MemberStatus::Down)
-            out.push_back({peer.unique_address(),
-                           {.kind = Message::Kind::Renew, .asked_at = now, .length = asked_length()}});
+    asked_members_.clear();
+    ask_unasked(view, now, out);
+    is_unanswered_ = true;
     round_trip_ -= round_trip_ / 8;
+}
+
+void Holder::ask_unasked(const View& view, Instant now, Outbox& out) {
+    const Message renew{.kind = Message::Kind::Renew,
+                        .asked_at = now,
+                        .length = asked_length(),
+                        .is_failing = is_unanswered_ && is_lagging(direct_until_, now)};
+    std::vector<UniqueAddress> members;
+    for (const Member& peer : view.peers()) {
+        if (peer.status() == MemberStatus::Down) continue;
+        members.push_back(peer.unique_address());
+        if (!sorted_contains(asked_members_, members.back())) out.push_back({members.back(), renew});
+    }
+    asked_members_ = std::move(members);
+}
+
+void Holder::on_round_of(const UniqueAddress& from, bool is_failing, const View& view, Instant now,
+                         Outbox& out) {
+    if (is_released_ || !is_wanted_) return;
+    // At once, so that the lease grows before the next wave of holders begins.
+    if (fallback_.on_round_of(from, is_failing, view, interval(), now)) ask_relays(view, now, out);
 }
 
 void Holder::on_grant(const UniqueAddress& from, Instant asked_at, Duration length, const View& view,
                       Instant now, Outbox& out) {
     if (is_released_ || asked_at > now || asked_at <= now - lease_length) return;
     round_trip_ = std::max(round_trip_, now - asked_at);
-    Instant& end = grants_.try_emplace(from, asked_at).first->second;
-    end = std::max(end, asked_at + length);
-    if (++uncounted_ > view.voters() / (2 * counts_per_round)) count_grants(view, now, out);
+    note_grant(from, asked_at + length);
+    if (fresh_grants_ >= count_at_) count_grants(view, now, out);
+}
+
+void Holder::note_grant(const UniqueAddress& grantor, Instant until) {
+    Instant& end = grants_.try_emplace(grantor, Instant::min()).first->second;
+    if (end <= counted_until_ && until > counted_until_) ++fresh_grants_;
+    end = std::max(end, until);
+}
+
+void Holder::count_grants(const View& view, Instant now, Outbox& out) {
+    extend_direct_lease(view, now, out);
+    counted_until_ = std::max(now, direct_until_);
+    fresh_grants_ = static_cast<std::size_t>(
+        std::ranges::count_if(grants_, [this](const auto& grant) { return grant.second > counted_until_; }));
+    // The next quorum is probably as large as the last. If it is much smaller, the next renewal finds it.
+    const std::size_t step = 1 + view.voters() / counts_per_round;
+    const std::size_t expected = direct_until_ > now ? quorum_size_ - std::min(quorum_size_, step) : 0;
+    count_at_ = std::max(fresh_grants_ + step, expected);
 }
 
 /// The lease ends at the latest time until which a sufficient set of members has granted.
-void Holder::count_grants(const View& view, Instant now, Outbox& out) {
-    uncounted_ = 0;
+void Holder::extend_direct_lease(const View& view, Instant now, Outbox& out) {
     std::vector<Instant> times;
     for (const auto& [grantor, end] : grants_)
         if (end > std::max(now, direct_until_)) times.push_back(end);
     times = sorted_unique(std::move(times));
+    std::vector<UniqueAddress> grantors;
     for (; !times.empty(); times.pop_back()) {
-        std::vector<UniqueAddress> grantors;
+        grantors.clear();
         for (const auto& [grantor, end] : grants_)
             if (end >= times.back()) grantors.push_back(grantor);
         const bool is_alone = grantors.size() == 1 && grantors.front() == view.self();
@@ -104,6 +165,9 @@ void Holder::count_grants(const View& view, Instant now, Outbox& out) {
     }
     if (times.empty()) return;
     direct_until_ = times.back();
+    quorum_size_ = grantors.size();
+    is_unanswered_ = false;
+    if (view.is_relay(view.self())) fallback_.on_regular_lease(direct_until_);
     for (const auto& [holder, asked_at] : std::exchange(waiting_, {}))
         out.push_back(
             {holder,
@@ -122,12 +186,15 @@ void Holder::on_relay_renew(const UniqueAddress& from, Instant asked_at, const V
     waiting_[from] = asked_at;
     if (now < next_round_at_) return;
     grant_self(view, now);
-    ask_everybody(view, now, out);
+    start_round(view, now, out);
     count_grants(view, now, out);
 }
 
-void Holder::on_relay_grant(Instant asked_at, Duration length, Instant now) noexcept {
-    if (!is_released_ && asked_at <= now) relayed_until_ = std::max(relayed_until_, asked_at + length);
+void Holder::on_relay_grant(const UniqueAddress& from, Instant asked_at, Duration length, const View& view,
+                            Instant now) {
+    if (is_released_ || asked_at > now) return;
+    relayed_until_ = std::max(relayed_until_, asked_at + length);
+    if (view.is_relay(from)) fallback_.on_regular_lease(asked_at + length);
 }
 
 } // namespace muster::ownership

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Renewal of this node's lease, for itself and as a relay (protocol.md §23.1).
+#include "fallback.hpp"
 #include "message.hpp"
 #include "view.hpp"
 #include <map>
@@ -21,7 +22,10 @@ public:
                   Outbox& out);
     void on_relay_renew(const UniqueAddress& from, Instant asked_at, const View& view, Instant now,
                         Outbox& out);
-    void on_relay_grant(Instant asked_at, Duration length, Instant now) noexcept;
+    void on_relay_grant(const UniqueAddress& from, Instant asked_at, Duration length, const View& view,
+                        Instant now);
+    /// `from` has sent Renew.
+    void on_round_of(const UniqueAddress& from, bool is_failing, const View& view, Instant now, Outbox& out);
 
     /// Instant::min() if there is no lease.
     Instant valid_until() const noexcept { return std::max(direct_until_, relayed_until_); }
@@ -34,28 +38,41 @@ public:
 
 private:
     bool is_relaying(Instant now) const noexcept { return now < relays_until_; }
-    Duration interval() const noexcept { return length_ / (lease_length / renewal_interval); }
+    bool is_needed(Instant now) const noexcept { return !is_released_ && (is_wanted_ || is_relaying(now)); }
+    Duration interval() const noexcept { return length_ / renewals_per_lease; }
     /// A relayed lease has lost two round trips when it arrives.
     Duration asked_length() const noexcept { return std::min(lease_length, length_ + 2 * round_trip_); }
-    /// While its relay is healthy, it loses at most two intervals besides.
-    bool is_lagging(Instant now) const noexcept { return valid_until() < now + length_ - 3 * interval(); }
-    void renew(const View& view, Instant now, Outbox& out);
+    bool is_lagging(Instant until, Instant now) const noexcept {
+        return ownership::is_lagging(until, interval(), now);
+    }
+    void renew(bool is_falling_back, const View& view, Instant now, Outbox& out);
     void grant_self(const View& view, Instant now);
-    void ask_everybody(const View& view, Instant now, Outbox& out);
+    void ask_relays(const View& view, Instant now, Outbox& out);
+    void start_round(const View& view, Instant now, Outbox& out);
+    void ask_unasked(const View& view, Instant now, Outbox& out);
+    void note_grant(const UniqueAddress& grantor, Instant until);
     void count_grants(const View& view, Instant now, Outbox& out);
+    void extend_direct_lease(const View& view, Instant now, Outbox& out);
 
     Duration length_ = lease_length;
     Duration round_trip_{}; ///< the longest of a grant; it decays with each round
     bool is_wanted_ = false;
     bool is_released_ = false;
-    bool was_lagging_ = false; ///< at the last tick
+    bool has_joined_ = false;    ///< at the last change of the members
+    bool is_unanswered_ = false; ///< the direct lease has not grown since the last round began
+    Fallback fallback_;
+    std::vector<UniqueAddress> asked_relays_;  ///< in this renewal interval; sorted
+    std::vector<UniqueAddress> asked_members_; ///< in the last round; sorted
     Instant due_ = Instant::max();
     Instant direct_until_ = Instant::min();
     Instant relayed_until_ = Instant::min();
     Instant relays_until_ = Instant::min();    ///< others have asked this node to relay
     Instant next_round_at_ = Instant::min();   ///< before it, a request to relay starts no round
     Instant distrusts_until_ = Instant::min(); ///< after a stall, its own grant alone does not count
-    std::size_t uncounted_ = 0;                ///< grants since count_grants()
+    Instant counted_until_ = Instant::min();   ///< a grant that ends later is fresh: it may extend the lease
+    std::size_t fresh_grants_ = 0;             ///< members with such a grant
+    std::size_t count_at_ = 0;                 ///< so many of them are worth a count
+    std::size_t quorum_size_ = 0;              ///< the grantors of the direct lease
     std::map<UniqueAddress, Instant> grants_;  ///< by grantor: the end of its latest grant
     std::map<UniqueAddress, Instant> waiting_; ///< requests to relay, until the own lease is renewed
 };

@@ -33,6 +33,7 @@ std::string Message::encode() const {
     for (const FormerLease& former : formers)
         words.insert(words.end(), {former.node.high, former.node.low,
                                    former.is_over ? former_is_over : word_of(former.remaining)});
+    if (is_failing) words.push_back(1);
     std::string bytes(words.size() * word_bytes, '\0');
     std::byte* out = std::as_writable_bytes(std::span{bytes}).data();
     for (const std::uint64_t word : words) out = wire::put_question(out, word);
@@ -62,6 +63,8 @@ std::optional<Message> Message::decode(std::span<const std::byte> bytes) {
         message.formers.push_back(
             {{word(at), word(at + 1)}, duration_of(is_over ? 0 : word(at + 2)), is_over});
     }
+    const std::size_t end = head_words + message.formers.size() * former_words;
+    message.is_failing = message.kind == Kind::Renew && end < words && word(end) == 1;
     return message;
 }
 

@@ -39,6 +39,7 @@ struct Message {
     std::uint64_t epoch = 0;            ///< of a claim and its answer
     std::uint64_t members = 0;          ///< Claim: View::digest() to wait for; 0: answer at once
     std::vector<FormerLease> formers{}; ///< ClaimGranted
+    bool is_failing = false;            ///< Renew: the sender's rounds find no quorum, so it cannot relay
 
     bool operator==(const Message&) const = default;
     std::string encode() const;

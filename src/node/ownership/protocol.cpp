@@ -18,8 +18,8 @@ Duration granted_length(const Message& grant) noexcept {
 void Protocol::release() {
     holder_.release();
     if (!is_in_use_ || !view_.is_live(view_.self())) return;
-    for (const Member& peer : view_.peers())
-        out_.push_back({peer.unique_address(), {.kind = Message::Kind::Release}});
+    for (const UniqueAddress& witness : view_.witnesses())
+        out_.push_back({witness, {.kind = Message::Kind::Release}});
 }
 
 bool Protocol::on_published(std::shared_ptr<const MembershipState> state,
@@ -63,12 +63,13 @@ bool Protocol::on_message(const UniqueAddress& from, const Message& message, Ins
     switch (message.kind) {
     case Kind::Renew:
         out_.push_back({from, {.kind = Kind::Grant, .asked_at = message.asked_at, .length = message.length}});
+        holder_.on_round_of(from, message.is_failing, view_, now, out_);
         break;
     case Kind::Grant:
         holder_.on_grant(from, message.asked_at, granted_length(message), view_, now, out_);
         break;
     case Kind::RelayRenew: holder_.on_relay_renew(from, message.asked_at, view_, now, out_); break;
-    case Kind::RelayGrant: holder_.on_relay_grant(message.asked_at, message.length, now); break;
+    case Kind::RelayGrant: holder_.on_relay_grant(from, message.asked_at, message.length, view_, now); break;
     case Kind::Release: claims_.on_released(); break;
     case Kind::Claim: claims_.on_claim(from, message, view_, ledger_, now, out_); break;
     case Kind::ClaimGranted:

@@ -4,11 +4,14 @@
 #include "base/sorted_vector.hpp"
 #include "cluster/sbr/electorate.hpp"
 #include <algorithm>
+#include <tuple>
 
 namespace muster::ownership {
 namespace {
 
 constexpr std::size_t relays_max = 2;
+/// One witness is enough. The others are for the case that it leaves or fails, too.
+constexpr std::size_t witnesses_max = 4;
 
 } // namespace
 
@@ -17,6 +20,9 @@ void View::set(std::shared_ptr<const MembershipState> state, const SbrModel* mod
         voters_ = static_cast<std::size_t>(std::ranges::count_if(members, &Member::is_voting));
     state_ = std::move(state);
     model_ = model;
+    relays_.reset();
+    substitute_rank_.reset();
+    digest_.reset();
 }
 
 const Member* View::find(const UniqueAddress& node) const noexcept {
@@ -38,22 +44,59 @@ std::vector<Member> View::peers() const {
     return peers;
 }
 
-std::vector<UniqueAddress> View::relays() const {
+const std::vector<UniqueAddress>& View::relays() const {
+    if (relays_) return *relays_;
+    const Reachability reachability = state_->dc_reach_excl_downed();
     std::vector<UniqueAddress> relays;
-    for (const Member& member : state_->latest().members()) {
-        const UniqueAddress& node = member.unique_address();
-        if (!takes_part(*state_, member) || member.status() != MemberStatus::Up) continue;
-        if (state_->is_reachable_excluding_downed_observers(node)) relays.push_back(node);
-        if (relays.size() == relays_max) break;
+    for (const StatusSet statuses :
+         {status_set(MemberStatus::Up), leader_status, status_set(MemberStatus::Exiting)}) {
+        for (const Member& member : state_->latest().members()) {
+            if (!takes_part(*state_, member) || !statuses.contains(member.status())) continue;
+            if (reachability.is_reachable(member.unique_address())) relays.push_back(member.unique_address());
+            if (relays.size() == relays_max) break;
+        }
+        if (!relays.empty()) break;
     }
-    return relays;
+    return relays_.emplace(std::move(relays));
+}
+
+bool View::is_relay(const UniqueAddress& node) const { return sorted_contains(relays(), node); }
+
+std::size_t View::substitute_rank() const {
+    if (substitute_rank_) return *substitute_rank_;
+    const Reachability reachability = state_->dc_reach_excl_downed();
+    const auto is_before = [&](const Member& member) {
+        const UniqueAddress& node = member.unique_address();
+        return substitutes_before(node, self()) && takes_part(*state_, member) && has_joined(member) &&
+               member.status() != MemberStatus::Down && !is_relay(node) && reachability.is_reachable(node);
+    };
+    return substitute_rank_.emplace(
+        static_cast<std::size_t>(std::ranges::count_if(state_->latest().members(), is_before)));
+}
+
+std::vector<UniqueAddress> View::witnesses() const {
+    const Reachability reachability = state_->dc_reach_excl_downed();
+    // After the relays come the oldest members, which run the coordinators and so make the takeovers.
+    const auto preference = [&](const Member& member) {
+        const UniqueAddress& node = member.unique_address();
+        return std::tuple{!is_relay(node), !reachability.is_reachable(node),
+                          member.status() != MemberStatus::Up, member.up_number(), node};
+    };
+    std::vector<Member> members = peers();
+    std::erase_if(members, [](const Member& member) { return member.status() == MemberStatus::Down; });
+    const std::span chosen = std::span{members}.first(std::min(witnesses_max, members.size()));
+    std::ranges::partial_sort(members, members.begin() + std::ssize(chosen), {}, preference);
+    std::vector<UniqueAddress> witnesses;
+    for (const Member& member : chosen) witnesses.push_back(member.unique_address());
+    return witnesses;
 }
 
 std::uint64_t View::digest() const {
+    if (digest_) return *digest_;
     Hasher hasher{"ownership members"};
     for (const Member& member : state_->latest().members())
         if (takes_part(*state_, member) && has_joined(member)) hasher.add(member.unique_address().key());
-    return hasher.finish().low | 1U;
+    return digest_.emplace(hasher.finish().low | 1U);
 }
 
 bool View::suffice(std::span<const UniqueAddress> grantors) const {

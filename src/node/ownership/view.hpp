@@ -6,6 +6,7 @@
 #include <muster/cluster/sbr/strategy.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <muster/time.hpp>
+#include <optional>
 #include <vector>
 
 namespace muster::ownership {
@@ -13,6 +14,7 @@ namespace muster::ownership {
 /// The default and the longest. A constant, because members that disagreed on it would be unsafe.
 inline constexpr Duration lease_length = std::chrono::seconds{5};
 inline constexpr Duration renewal_interval = std::chrono::milliseconds{500};
+inline constexpr auto renewals_per_lease = lease_length / renewal_interval;
 /// How long a grantor takes a grant to last. Each clock may run 5 % fast or slow.
 constexpr Duration grant_length_of(Duration lease) noexcept { return lease * 9 / 8; }
 inline constexpr Duration grant_length = grant_length_of(lease_length);
@@ -24,6 +26,12 @@ inline bool takes_part(const MembershipState& state, const Member& member) noexc
 
 inline bool has_joined(const Member& member) noexcept {
     return member.status() != MemberStatus::Joining && member.status() != MemberStatus::WeaklyUp;
+}
+
+/// The order in which holders stand in for the relays. It goes by hash, because members with neighbouring
+/// addresses tend to fail together.
+inline bool substitutes_before(const UniqueAddress& a, const UniqueAddress& b) noexcept {
+    return a.key() < b.key();
 }
 
 class View {
@@ -45,7 +53,13 @@ public:
     /// The members of this data center, in order, without this node.
     std::vector<Member> peers() const;
     /// The two members that renew at a quorum on behalf of the others; fewer if fewer are Up and reachable.
-    std::vector<UniqueAddress> relays() const;
+    /// If none is, members of a later status serve, as while the whole cluster shuts down.
+    const std::vector<UniqueAddress>& relays() const;
+    bool is_relay(const UniqueAddress& node) const;
+    /// How many reachable members, relays and joiners aside, substitute before this node.
+    std::size_t substitute_rank() const;
+    /// The few members that this node tells of its release: those most likely to stay and to be connected.
+    std::vector<UniqueAddress> witnesses() const;
     /// Equal on two nodes if they know the same members, joiners aside. Never 0.
     std::uint64_t digest() const;
 
@@ -64,6 +78,10 @@ private:
     std::shared_ptr<const MembershipState> state_ = std::make_shared<const MembershipState>();
     const SbrModel* model_ = nullptr;
     std::size_t voters_ = 0; ///< of all data centers
+    // Computed on demand, once per state.
+    mutable std::optional<std::vector<UniqueAddress>> relays_;
+    mutable std::optional<std::size_t> substitute_rank_;
+    mutable std::optional<std::uint64_t> digest_;
 };
 
 } // namespace muster::ownership

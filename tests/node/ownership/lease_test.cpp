@@ -288,6 +288,14 @@ TEST(Takeover, DoesNotWaitForAMemberThatLeftGracefully) {
     EXPECT_LT(cluster.take_over(2), 100ms);
 }
 
+TEST(Takeover, DoesNotWaitOnAMemberThatWasNoWitnessOfTheRelease) {
+    LeaseCluster cluster{8};
+    cluster.hold_all();
+    cluster.world.leave(0);
+    ASSERT_TRUE(cluster.run_until_removed(7, 0));
+    EXPECT_LT(cluster.take_over(7), 100ms);
+}
+
 TEST(Takeover, WaitsForAnExitingMemberThatIsCutOff) {
     LeaseCluster cluster{3};
     cluster.hold_all();

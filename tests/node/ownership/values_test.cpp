@@ -236,6 +236,10 @@ TEST(OwnershipMessage, IsReadBackAndRefusedIfTruncatedOrOutOfRange) {
     EXPECT_EQ(decode(bytes + "a later field"), message);
     for (std::size_t size = 0; size < bytes.size(); ++size)
         EXPECT_FALSE(decode(bytes.substr(0, size))) << size;
+    const Message failing{.kind = Kind::Renew, .is_failing = true};
+    EXPECT_EQ(decode(failing.encode()), failing);
+    EXPECT_TRUE(failing.encode().starts_with(Message{.kind = Kind::Renew}.encode()))
+        << "0.5.0 reads that much";
     EXPECT_FALSE(decode(Message{}.encode()));
     EXPECT_FALSE(decode(Message{.kind = Kind::RelayGrant, .length = lease_length + 1ns}.encode()));
     EXPECT_FALSE(decode(Message{.kind = Kind::Claim, .epoch = ~std::uint64_t{0}}.encode()));
