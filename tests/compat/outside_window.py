@@ -7,7 +7,7 @@ import sys
 import time
 
 from harness import HERE, Report, mp, parse_arguments, using
-from releases import PREVIOUS, installation
+from releases import OUTSIDE, PREVIOUS, installation
 
 SHARDS = 20
 LEFT, REFUSED = 0, 3  # exit codes of window_node
@@ -86,7 +86,7 @@ class Cluster:
 
     def expect_reason_in(self, nodes):
         lines = [line for node in nodes for line in node.log.read_text().splitlines()]
-        names = [f'127.0.0.1:{node.port} runs muster 0.3.0' for node in self.started if node.release == 'old']
+        names = [f'127.0.0.1:{node.port} runs muster {OUTSIDE}' for node in self.started if node.release == 'old']
         assert any(name in line and f'to {PREVIOUS} first' in line for line in lines for name in names), \
             f'no log names the old node and the step to take; see {self.folder}'
 
@@ -139,7 +139,7 @@ def run_cases(report, old, new, out):
 
 
 def main():
-    new, out, versions = parse_arguments(__doc__, ['0.3.0'])
+    new, out, versions = parse_arguments(__doc__, [OUTSIDE])
     report = Report()
     for old in versions:
         report.case(f'{old} and {PREVIOUS} are installed', run_cases, report, old, new, out)

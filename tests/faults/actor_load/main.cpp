@@ -2,6 +2,7 @@
 /// muster-actor-load: a host or a client of Actors, for actor_cluster.py. It reads lines "COMMAND JSON", and
 /// answers each with a line of JSON. It outlives its node, so that held saves can still reach the database.
 #include "accounts.hpp"
+#include "bank.hpp"
 #include "lists.hpp"
 #include "rooms.hpp"
 #include "watched_store.hpp"
@@ -13,10 +14,6 @@
 #include <muster/config/service.hpp>
 #include <muster/store/open.hpp>
 #include <thread>
-#if __has_include(<muster/sharding/durable_actor.hpp>) // release 0.4.0 has none
-#define HAS_DURABLE_ACTOR
-#include "bank.hpp"
-#endif
 
 namespace actor_load {
 namespace {
@@ -95,11 +92,9 @@ public:
         else if (options.type == "reminded-lists") // WatchedStore would hide what a release adds to a store
             workload_ = start<Items>(node, options, {.name = "load", .store = database}, append<patience>,
                                      journal, true, true);
-#ifdef HAS_DURABLE_ACTOR
         else if (options.type == "bank")
             workload_ = start<bank::Statement>(
                 node, options, muster::DurableActorOptions{.name = "load", .store = database}, bank::pay);
-#endif
         else if (options.type == "rooms-1")
             workload_ = start<void>(node, options, type, play<1>, journal);
         else

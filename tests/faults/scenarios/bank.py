@@ -18,9 +18,10 @@ UNHANDLED = "SELECT count(*) FROM muster_reminders WHERE due < {:.0f}"
 
 
 class Bank(ActorCluster):
-    def __init__(self, c, database, *flags):
+    def __init__(self, c, database, *flags, program=None):
         self.database = database(c)
-        super().__init__(c, "bank", "--entity-store", self.database.location, *flags, namespaces=c.options.long)
+        super().__init__(c, "bank", "--entity-store", self.database.location, *flags, namespaces=c.options.long,
+                         program=program)
         self.outage_seconds = c.pick(1, 15)  # the long one outlasts the timeouts of the store and of a turn
 
     def endure(self, *faults):

@@ -6,6 +6,7 @@ import released
 from actor_cluster import Postgres, Sqlite
 from catalog import MIXED_SIZES, scenario
 from load_node import require, wait_until
+from scenarios.bank import FAILOVER, Bank
 from scenarios.entities import Entities
 from scenarios.resets import reset_with_a_backlog
 from scenarios.stored_actors import GROUPS, KEYS, StoredLists
@@ -133,7 +134,7 @@ def upgrade_with_a_store(c, database):
     assert both_ways <= crossings(lists, "reminded", lambda r: r.values[0]), "reminders have not crossed likewise"
 
 
-@scenario("plain", tls=False)
+@scenario(tls=False)
 def the_release_upgrades_and_rolls_back_on_one_sqlite_file(c):
     upgrade_with_a_store(c, Sqlite)
 
@@ -141,3 +142,47 @@ def the_release_upgrades_and_rolls_back_on_one_sqlite_file(c):
 @scenario("workers")
 def the_release_upgrades_and_rolls_back_on_one_postgres(c):
     upgrade_with_a_store(c, Postgres)
+
+
+def replace_in_bank(bank, host):
+    """Restarts a node with `bank.program`. The client first awaits its replies."""
+    node = next(node for node in bank.c.live() if node.host == host)
+    if node.is_client:
+        node.call("stop", group="account")
+    node.leave()
+    bank.settle()
+    successor = bank.start(host, is_client=node.is_client)
+    if node.is_client:
+        bank.client = successor
+        bank.send()
+    bank.wait_for_payments()
+
+
+def upgrade_a_bank(c, database, *flags):
+    old, new = released.load_program(c.options.build, folder="actor_load"), c.options.actor_load
+
+    def upgrade_and_roll_back(bank):
+        for program, hosts in (new, (2, 0, 3, 1)), (old, (1, 2, 3, 0)):
+            bank.program = program
+            for host in hosts:
+                replace_in_bank(bank, host)
+        bank.check(rules.nothing_fails)
+
+    def crash_into_each_release(bank):
+        """Each release finds the sends and reminders that the other one has left waiting."""
+        bank.program = new
+        bank.restart_all()
+        bank.send()
+        bank.program = old  # for the crash with which every run of a bank ends
+
+    Bank(c, database, *flags, program=old).endure(upgrade_and_roll_back, crash_into_each_release)
+
+
+@scenario("plain", tls=False)
+def a_bank_upgrades_and_rolls_back_on_one_sqlite_file(c):
+    upgrade_a_bank(c, Sqlite)
+
+
+@scenario(tls=False, workers=True)
+def a_bank_upgrades_and_rolls_back_on_one_postgres_with_failover_after(c):
+    upgrade_a_bank(c, Postgres, *FAILOVER)
