@@ -70,8 +70,6 @@ Response key_refusal(const Error& why, bool is_write) {
     if (why == Errc::not_found) return message(404, "this type is no Actor or DurableActor");
     const std::string text =
         to_utf8(why.advice.empty() || why == Errc::timed_out ? why.message() : why.advice);
-    if (text.find("no message of Actors") != std::string::npos)
-        return message(503, "the host runs muster 0.4.0; upgrade it first");
     if (why == Errc::invalid_argument || why == Errc::too_large || why == Errc::not_supported)
         return message(400, text);
     return message(503, is_write && why == Errc::timed_out ? text + "; it may still take effect" : text);

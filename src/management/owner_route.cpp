@@ -74,10 +74,9 @@ private:
         if (silent_ != 0)
             return responder_(message(
                 503, fmt::format("no member that responds runs '{}'; {} did not respond", type_, silent_)));
-        responder_(
-            message(404, fmt::format("no member of this data center runs '{}' on muster 0.4.0 or later; "
-                                     "/cluster/shards lists the types",
-                                     type_)));
+        responder_(message(404, fmt::format("no member of this data center runs '{}'; "
+                                            "/cluster/shards lists the types",
+                                            type_)));
     }
 
     ClusterDaemonHandle& daemon_; ///< valid while the route lives

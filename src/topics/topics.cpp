@@ -232,8 +232,7 @@ private:
         }
         if (message.manifest() == topic_goodbye_manifest)
             return directory_.on_goodbye(*message.from(), update->from);
-        if (message.manifest() != topic_update_manifest)
-            return message.fail("topics need release 0.4.0 or later");
+        if (message.manifest() != topic_update_manifest) return message.fail("this is no topic update");
         if (!directory_.on_update(*message.from(), *update))
             return message.fail("the sender is not a member here, or subscribes to too many topics");
         const std::string bytes = encode(topics::Update{directory_.instance(), update->from});
@@ -243,7 +242,6 @@ private:
     void on_answer(const UniqueAddress& peer, std::uint64_t id, const result<Answer>& answer) {
         if (!answer && answer.error() == Errc::not_found) return directory_.on_absent(peer, id);
         const bool is_from_peer = answer && answer->from == peer;
-        if (is_from_peer && answer->manifest != topic_update_manifest) return directory_.on_absent(peer, id);
         if (const auto ack = is_from_peer ? topics::decode_update(answer->payload.text()) : std::nullopt)
             return directory_.on_acknowledged(peer, id, ack->from);
         if (const auto now = runtime_now()) directory_.on_failed(peer, id, *now);

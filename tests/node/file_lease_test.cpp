@@ -254,29 +254,29 @@ TEST(LeaseFile, ItsIdIsEqualByEveryPathAndDiffersForAnotherFile) {
     EXPECT_NE(id_at("other"), id);
 }
 
-TEST(LeaseFile, AnIdThatAnOlderReleaseDropsIsRestoredWithoutChangingTheGrant) {
+TEST(LeaseFile, ACheckAddsAMissingIdWithoutChangingTheGrant) {
     const TemporaryDirectory directory;
     const std::string path = directory.file("lease");
     Machine b(path, "b:1", 0s);
-    b.check();
-    const std::string id = b.lease.record_identity().id;
     const std::string grant = "muster-lease 2\na:1\n7\n120000\n";
     write(path, grant);
     Machine watcher(path, "c:1", 0s);
     EXPECT_EQ(watcher.acquire().outcome, LeaseOutcome::Watching);
     b.check();
+    const std::string id = b.lease.record_identity().id;
     EXPECT_EQ(content(path), grant + "id " + id + '\n');
     watcher.pass(ttl);
     EXPECT_EQ(watcher.acquire().outcome, LeaseOutcome::Held) << "its watch has not started again";
     EXPECT_EQ(watcher.lease.record_identity().id, id);
 }
 
-TEST(LeaseFile, ACheckLeavesAFileOfVersionOneAsItIs) {
+TEST(LeaseFile, ACheckConvertsAFileOfVersionOneAndKeepsItsOwner) {
     const TemporaryDirectory directory;
     const std::string path = directory.file("lease");
-    write(path, "muster-lease 1\n\n0\n");
-    Machine(path, "a:1", 0s).check();
-    EXPECT_EQ(content(path), "muster-lease 1\n\n0\n");
+    write(path, "muster-lease 1\na:1\n7\n");
+    Machine b(path, "b:1", 0s);
+    b.check();
+    EXPECT_EQ(content(path), "muster-lease 2\na:1\n7\n120000\nid " + b.lease.record_identity().id + '\n');
 }
 
 TEST(LeaseFile, ANeighbourWithALongerTimeToLiveIsNotWaitedForBeyondOnesOwn) {

@@ -390,23 +390,6 @@ TEST_F(TopicFlow, ARestartedProcessGetsNothingThatWasForItsPredecessor) {
     EXPECT_THAT(paths, ElementsAre("own"));
 }
 
-TEST_F(TopicFlow, AMemberOutsideTheUpgradeWindowCountsAsWithoutTopics) {
-    constexpr const char* path = "/temp/ask/muster/topics";
-    keep(world[2].daemon().receive(path, [](const Delivery& ask) {
-        const topics::Update update = topics::decode_update(ask.text()).value();
-        EXPECT_THAT(update.changes, IsEmpty());
-        ask.reply("update", payload_of(encode(topics::Update{topics::Instance{1}, update.from})));
-    }));
-    const std::string bytes =
-        encode(topics::Update{topics::Instance{1}, topics::Instance{1}, {{"news", true}}});
-    world[2].daemon().tell(world[1].address(),
-                           {.target_path = path, .manifest = "update", .payload = payload_of(bytes)});
-    keep(topics[1]->subscribe("news", in_order()));
-    EXPECT_TRUE(wait(subscribed(1, "news")));
-    world.network.run_for(1s);
-    EXPECT_EQ(topics[1]->subscribing_nodes("news"), 1U);
-}
-
 TEST_F(TopicFlow, MalformedMessagesAreCounted) {
     for (const char* path : {"/temp/ask/muster/topic/12", "/temp/ask/muster/topic-flow"})
         world[0].daemon().tell(world[1].address(), {.target_path = path});

@@ -33,8 +33,7 @@ constexpr std::string_view magic = "muster-lease 2\n";
 constexpr std::string_view magic_1 = "muster-lease 1\n"; // owner and expiry by the wall clock
 constexpr std::size_t file_bytes_max = 4096;             // of which one write is never torn in practice
 constexpr std::int64_t serial_max = std::int64_t{1} << 62U;
-/// The line with the file's id follows the grant. Releases before 0.4.0 ignore it, and drop it when they
-/// write.
+/// The line with the file's id follows the grant. A file from before 0.4.0 lacks it.
 constexpr std::string_view id_prefix = "id ";
 constexpr std::size_t id_digits = 32;
 /// Others hold the lock for one small read and a synchronous write, which a busy disk can delay.
@@ -92,7 +91,6 @@ struct Grant {
 struct Content {
     Grant grant;
     std::string id; // empty: none
-    bool is_version_1 = false;
 };
 
 /// Takes the text up to the next line break, and that too. nullopt: there is none.
@@ -133,18 +131,18 @@ std::int64_t first_serial(WallTime now) { return std::clamp<std::int64_t>(now.ms
 
 /// Parses a lease file; nullopt: it is none. Version 1 lacks the time to live, for which `own` is used.
 std::optional<Content> parse(std::string_view text, milliseconds own) {
-    if (text.empty()) return Content{{{}, 0, own, true}, {}, false};
+    if (text.empty()) return Content{{{}, 0, own, true}, {}};
     const bool is_1 = text.starts_with(magic_1);
     if (!is_1 && !text.starts_with(magic)) return std::nullopt;
     text.remove_prefix(magic.size());
     const auto owner = take_line(text);
     const auto serial = owner ? take_number(text, serial_max) : std::nullopt;
     if (!serial) return std::nullopt;
-    if (is_1) return Content{{std::string(*owner), *serial, own, false}, {}, true};
+    if (is_1) return Content{{std::string(*owner), *serial, own, false}, {}};
     const auto time_to_live = take_number(text, milliseconds{setting_duration_max}.count());
     if (!time_to_live || *time_to_live == 0) return std::nullopt;
     Grant grant{std::string(*owner), *serial, milliseconds{*time_to_live}, false};
-    return Content{std::move(grant), take_id(text), false};
+    return Content{std::move(grant), take_id(text)};
 }
 
 /// The answer to a failed operation.
@@ -304,11 +302,8 @@ std::optional<LeaseAnswer> FileLease::File::read(int descriptor, Content& conten
 std::optional<LeaseAnswer> FileLease::File::identify(int descriptor, Content& content, Operation operation,
                                                      WallTime now) {
     Grant& grant = content.grant;
-    const bool is_missing = content.id.empty();
-    if (is_missing && !grant.is_new_file) content.id = id; // an older release has dropped it
-    // Nodes of 0.1.0 may share a file of version 1, and cannot read version 2.
-    if (is_missing && operation == Operation::Check && !content.is_version_1) {
-        if (content.id.empty()) content.id = random_id();
+    if (content.id.empty() && operation == Operation::Check) {
+        content.id = random_id();
         if (std::exchange(grant.is_new_file, false)) grant.serial = first_serial(now);
         if (auto failure = write_grant(descriptor, path, grant, content.id)) return failure;
     }

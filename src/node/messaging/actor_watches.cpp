@@ -11,7 +11,7 @@ constexpr std::size_t watch_head_bytes = 1 + sizeof(std::uint64_t);
 /// Per peer and flush(), so that a mass of watches does not hold the loop.
 constexpr int watch_messages_per_flush = 1024;
 
-// 0.3.0 accepts as many bytes behind the head of any message, and reads them only in a Watch.
+// decode() accepts as many bytes behind the head of any message as a path may have.
 static_assert(ActorLife::reason_bytes_max <= ActorAddress::path_bytes_max);
 
 } // namespace

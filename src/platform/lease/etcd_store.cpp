@@ -92,7 +92,7 @@ public:
 
 private:
     /// Two etcd clusters with equal settings have equal cluster ids, so the value keeps the stamp of the
-    /// write that created it, as `origin`. Releases before 0.4.0 drop that field.
+    /// write that created it, as `origin`. A value from before 0.4.0 lacks that field.
     static void set_id(Record& record, const boost::json::value& reply, const std::string& origin) {
         record.id = fmt::format("{}/{}/{}", string_at(reply, "/header/cluster_id"), record.identity, origin);
         record.object = boost::json::object{{"origin", origin}};

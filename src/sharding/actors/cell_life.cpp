@@ -45,7 +45,7 @@ std::string Cell::encode_state() const {
 void Cell::adopt_state(std::string_view bytes, bool is_inherited) {
     const detail::ActorType& type = host_.context().type;
     const auto decoded = type.decode_state ? type.decode_state(*actor_, payload_of(bytes)) : result<void>{};
-    // A node of 0.4.0 does not say that its program has no `state`.
+    // A key that has not started since it left a host of 0.4.0 lacks `is_stateless`, however often it moves.
     if (!decoded && !(bytes.empty() && is_inherited)) {
         const auto converted = type.convert_state ? type.convert_state(*actor_, payload_of(bytes)) : decoded;
         if (converted) return;

@@ -39,14 +39,14 @@ inline constexpr std::string_view busy_manifest = "busy";
 inline constexpr std::string_view relay_manifest = "relay";
 inline constexpr std::string_view census_manifest = "census";
 inline constexpr std::string_view pulse_manifest = "pulse";
-// An operator's asks, with a key as their payload and JSON as their reply. Since 0.5.0.
+// An operator's asks, with a key as their payload and JSON as their reply.
 inline constexpr std::string_view show_manifest = "show";
 inline constexpr std::string_view stop_manifest = "stop";
 inline constexpr std::string_view erase_manifest = "erase";
 
 inline constexpr std::string_view reply_manifest = "reply";
 
-/// How long an asker waits, by this node's clock. A tell and an ask of 0.4.0 have no deadline.
+/// How long an asker waits, by this node's clock. A tell has no deadline.
 struct AskTime {
     explicit operator bool() const noexcept { return deadline != Instant::max(); }
 
@@ -96,7 +96,7 @@ struct Inheritance {
     bool starts_at_once = false;
     std::vector<TimerRecord> timers{};
     bool is_passivated = false; ///< the state is only kept because its save has failed
-    bool is_stateless = false;  ///< the program that left it has no `state`. Since 0.5.0.
+    bool is_stateless = false;  ///< the program that left it has no `state`
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
@@ -193,13 +193,13 @@ struct Wake {
     std::int64_t now_ms = 0;
     MUSTER_RECORD_FIELDS(now_ms)
 };
-/// Sent only if a sender is to pause. Since 0.5.0.
+/// Sent only if a sender is to pause.
 struct WakeReply {
     std::map<std::string, std::int64_t> pause_ms; ///< by sender_name()
     MUSTER_RECORD_FIELDS(pause_ms)
 };
 
-/// From the host that fetches the reminders to the others, and back. Since 0.5.0.
+/// From the host that fetches the reminders to the others, and back.
 struct Pulse {
     std::int64_t wall_ms = 0;
     bool is_reply = false;
@@ -214,7 +214,7 @@ struct ReminderRecord {
     std::string manifest;
     std::string payload;
     std::int64_t period_ms = 0; ///< 0: a single one
-    // Since 0.5.0.
+    // A record that 0.4.0 has stored ends here.
     std::uint64_t attempts = 0; ///< that have not succeeded
     /// A reminder's time before those postponed it. A send's or kept reply's creation, or a send's next
     /// attempt.

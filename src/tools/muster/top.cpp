@@ -122,8 +122,7 @@ MusterExit run_top(Client& client, const MusterOptions& options) {
         const auto why = look(client, "/cluster/why", trouble);
         const auto peers = look(client, "/cluster/peers", trouble);
         const auto metrics = client.get("/metrics");
-        const bool lacks_route = report && report->status == 404; // a node of 0.4.0
-        const auto activity = lacks_route ? boost::json::value{} : look(report, trouble);
+        const auto activity = look(report, trouble);
         std::string frame = in_colour("muster top", Colour::Bold, true) + "   q quits\n\n";
         if (!trouble.empty()) frame += in_colour(for_terminal(trouble), Colour::Red, true) + "\n\n";
         if (!members.is_null())

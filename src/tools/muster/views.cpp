@@ -46,7 +46,6 @@ std::string bytes_of(const json::value& number) {
 Cell waiting_for(const json::value& peer) {
     const std::string messages = text_at(peer, "waitingMessages");
     const std::string bytes = bytes_of(at(peer, "waitingBytes"));
-    if (messages.empty()) return bytes; // an older node
     if (messages == "0" && bytes == "0 B") return "nothing";
     return {messages == "0" ? bytes : fmt::format("{} and {} messages", bytes, messages), Colour::Yellow};
 }
@@ -88,7 +87,7 @@ std::string_view short_address(std::string_view address) noexcept {
 
 std::string members_view(const json::value& members, bool coloured) {
     if (!has_joined(members)) return not_joined(coloured) + '\n';
-    // A node of 0.3.0 or earlier reports no versions.
+    // They are missing if the request for /cluster/versions has failed.
     const bool has_versions = !at(list_at(members, "members").front(), "appVersion").is_null();
     std::vector<std::string> heads{"NODE", "STATUS", "ROLES", "", "UNREACHABLE FOR"};
     if (has_versions) heads.insert(heads.begin() + 3, {"MUSTER", "APP"});

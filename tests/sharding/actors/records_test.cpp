@@ -9,8 +9,7 @@ namespace muster::sharding {
 namespace {
 
 TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
-    const std::string bytes{"\xff\x12\x04tick\x02hi\x78"};
-    // 0.5.0 appends the attempts, which 0.4.0 skips.
+    const std::string bytes{"\xff\x12\x04tick\x02hi\x78"}; // as 0.4.0 has stored it, without the attempts
     EXPECT_EQ(encode_record(ReminderRecord{"tick", "hi", 60, 3, 4}), "\xff\x19\x01\x04tick\x02hix\x03\x08");
     const ReminderRecord read = decode_record<ReminderRecord>(bytes).value();
     EXPECT_EQ(read.manifest, "tick");

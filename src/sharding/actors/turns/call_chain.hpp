@@ -3,7 +3,7 @@
 /// A call chain: the turns that await an ask, oldest first. Each has its id (8 bytes), the length of its name
 /// (1) and the name. The chain follows the payload of an ask, and its length (2 bytes) follows it.
 /// The ask's timeout is a last entry without a name, whose id has the milliseconds and the highest byte 255.
-/// A node of 0.4.0 takes it for a turn. An idempotency key is the name of a first entry with the id 0.
+/// An idempotency key is the name of a first entry with the id 0.
 #include <chrono>
 #include <cstdint>
 #include <fmt/format.h>
