@@ -27,7 +27,7 @@ def postgres(folder):
 
 @contextlib.contextmanager
 def postgres_with_least_privileges(folder):
-    """The user has only what the manual of 0.4.0 asks for once the tables exist."""
+    """The user has only what the manual of the release asks for once the tables exist."""
     with pg.Postgres() as server:
         server.sql((folder / 'postgres.sql').read_text())
         server.sql(f'ALTER DATABASE {pg.DATABASE} OWNER TO postgres; REVOKE CREATE ON SCHEMA public FROM PUBLIC;'
