@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Tests of src/tools/setup with stand-ins for dpkg-query, apt-get, id and sudo: nothing is installed.
+# Tests of src/tools/setup with stand-ins for dpkg-query, apt-get, apt-cache, id and sudo: nothing is installed.
 set -u
 unset MUSTER_SETUP
 setup=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)/src/tools/setup
@@ -14,23 +14,33 @@ stand_in() { # NAME BODY
     printf '#!/bin/bash\n%s\n' "$2" >"$scratch/bin/$1"
     chmod +x "$scratch/bin/$1"
 }
-# installed-packages is the stand-in's database; apt-get adds to it and notes its calls.
-fresh_machine() {
-    rm -rf "$scratch/bin" "$scratch/calls" "$scratch/servers" && mkdir -p "$scratch/bin"
+debian_12='g++=4:12.2.0-3 meson=1.0.1-5 libboost-dev=1.74.0.3 libboost1.74-dev=1.74.0+ds1-21 libboost1.81-dev=1.81.0-5 clang=1:14.0-55
+    clang-format-16=1:16.0.6-15 chromium-headless-shell=140.0 chromium=140.0 postgresql=15+248'
+debian_13='g++=4:14.2.0-1 meson=1.7.0-1 libboost-dev=1.83.0.2 libboost1.83-dev=1.83.0-4 libboost1.88-dev=1.88.0-1 clang=1:19.0-63
+    chromium-headless-shell=140.0 chromium=140.0 postgresql=17+278'
+# installed-packages is the stand-in's database; apt-get adds to it and notes its calls. As in a new container, apt-cache knows only
+# the installed packages until apt-get has updated its lists.
+fresh_machine() { # [PACKAGE=VERSION..]: what apt offers
+    rm -rf "$scratch/bin" "$scratch/calls" "$scratch/servers" "$scratch/lists" && mkdir -p "$scratch/bin"
     : >"$scratch/calls"
-    : >"$scratch/installed-packages"
-    printf 'ID=debian\nVERSION_ID="12"\n' >"$scratch/os-release"
+    echo dpkg >"$scratch/installed-packages"
+    echo "${1:-$debian_12}" >"$scratch/offers"
+    stand_in apt-cache 'cd "${0%/bin/*}" && for offer in $(<offers); do
+    name=${offer%=*} version=${offer#*=} installed="(none)"
+    if grep -qx -- "$name" installed-packages; then installed=$version; elif [ ! -f lists ]; then continue; fi
+    printf "%s:\n  Installed: %s\n  Candidate: %s\n  Version table:\n     %s 500\n" "$name" "$installed" "$version" "$version"
+done'
     stand_in dpkg-query "grep -qx -- \"\${@: -1}\" '$scratch/installed-packages' && echo installed"
     stand_in apt-get "echo \"apt-get as \${RUN_BY:-root}: \$*\" >>'$scratch/calls'
-for word; do case \$word in install) found=1 ;; *) [ -n \"\${found:-}\" ] && echo \"\$word\" >>'$scratch/installed-packages' ;; esac; done; true"
+for word; do case \$word in update) : >'$scratch/lists' ;; install) found=1 ;; *) [ -n \"\${found:-}\" ] && echo \"\$word\" >>'$scratch/installed-packages' ;; esac; done; true"
     stand_in dpkg-deb '[ "$1" != -f ] || { echo "postgresql-common, libicu72 (>= 72), libllvm14, libxml2"; exit; }
 mkdir -p "$3/usr/bin" && : >"$3/usr/bin/etcd" && chmod +x "$3/usr/bin/etcd"'
     stand_in sudo 'RUN_BY=sudo exec "$@"'
     stand_in id 'echo 0'
-    for tool in bash sed grep env true cat mkdir rm mv chmod; do ln -sf "$(command -v $tool)" "$scratch/bin/$tool"; done
+    for tool in bash sed grep env true cat mkdir rm mv chmod sort; do ln -sf "$(command -v $tool)" "$scratch/bin/$tool"; done
 }
 run_setup() {
-    PATH=$scratch/bin MUSTER_OS_RELEASE=$scratch/os-release "$scratch/bin/bash" "$setup" "$@" >"$scratch/out" 2>&1
+    PATH=$scratch/bin "$scratch/bin/bash" "$setup" "$@" >"$scratch/out" 2>&1
 }
 expect() { # TEXT CONDITION..
     local text=$1
@@ -92,10 +102,10 @@ fresh_machine
 stand_in id 'echo 1000'
 rm "$scratch/bin/sudo"
 expect "it fails without root and sudo" eval '! run_setup'
-expect "it then tells the command" says 'apt-get install -y .*meson'
+expect "it then tells the command" says 'apt-get install -y $(src/tools/setup --list)'
 
 fresh_machine
-echo libboost1.74-dev >"$scratch/installed-packages"
+echo libboost1.74-dev >>"$scratch/installed-packages"
 expect "it refuses Boost 1.74" eval '! run_setup'
 expect "it tells why and the way out" eval 'says "needs Boost >= 1.81" && says "apt-get remove"'
 expect "it touches nothing then" silent
@@ -105,27 +115,44 @@ expect "tests/run gets its compiler and test libraries" eval 'run_setup unit && 
 expect "but no browser, linter or benchmark library" eval '! called "chromium\|tidy\|mypy\|benchmark\|doxygen"'
 expect "docs has doxygen" eval 'run_setup docs && called "install doxygen$"'
 
-for system in debian:13 ubuntu:24.04; do
-    fresh_machine
-    printf 'ID=%s\nVERSION_ID="%s"\n' "${system%:*}" "${system#*:}" >"$scratch/os-release"
-    expect "$system gets its default Boost and clang" eval 'run_setup && called " libboost-dev .* clang " && ! called "1\.81"'
-    expect "$system accepts that Boost afterwards" eval 'run_setup && says "nothing to do"'
-done
+fresh_machine "$debian_13"
+expect "a newer system gets its default Boost and clang" eval 'run_setup && called " libboost-dev .* clang " && ! called "1\.8\|-16"'
+expect "it gets its own PostgreSQL" called 'download postgresql-17 postgresql-client-17'
+expect "it accepts that Boost afterwards" eval 'run_setup && says "nothing to do"'
+expect "it does so without package lists, too" eval 'rm "$scratch/lists" && run_setup && says "nothing to do"'
 
-fresh_machine
-printf 'NAME="Fedora Linux"\nID=fedora\nVERSION_ID=40\n' >"$scratch/os-release"
-stand_in rpm 'exit 1'
-stand_in dnf "echo \"dnf \$*\" >>'$scratch/calls'"
+fresh_machine "$debian_13"
+echo libboost1.88-dev >>"$scratch/installed-packages"
+expect "a usable Boost that is installed stays" eval 'run_setup build && called " libboost-json1.88-dev " && ! called " libboost-dev"'
+
+fresh_machine 'g++=4:16.1.0-1 meson=1.10.1-1 libboost-dev=1.100.0.1 clang=1:21.1-1 postgresql=18+290'
+expect "a system of the future needs no entry" eval 'run_setup && called " libboost-dev .* chromium-browser " && called "postgresql-18"'
+
+fresh_machine 'g++=4:11.2.0-1 meson=0.61.2-1 libboost-dev=1.74.0.3 libboost1.74-dev=1.74.0-14 libssl-dev=3.0.2-0'
+expect "it refuses a system that is too old" eval '! run_setup build && ! called " install "'
+expect "it names each package that is too old, and no other" \
+    eval 'says "g++ 11.2.0-1, but muster needs 12.2" && says "meson 0.61" && says "libboost-dev 1.74" && ! says "offers libssl"'
+expect "that system can still get Doxygen" run_setup docs
+
+fedora() { # VERSION of every package. apt is there too, but manages nothing.
+    fresh_machine
+    : >"$scratch/installed-packages"
+    stand_in rpm 'exit 1'
+    stand_in dnf "case \$* in *repoquery*) echo $1 ;; *) echo \"dnf \$*\" >>'$scratch/calls' ;; esac"
+}
+fedora 14.2.1
 expect "Fedora uses dnf and its own names" eval 'run_setup && called "^dnf .* gcc-c++ .* boost-devel fmt-devel"'
 expect "no Debian name is left" eval '! called "apt-get\|-dev \|-16"'
+fedora 11.5.0
+expect "dnf's versions count too" eval '! run_setup && says "gcc-c++ 11.5.0, but muster needs 12.2" && silent'
 
 fresh_machine
-printf 'NAME="Alpine Linux"\nID=alpine\nVERSION_ID=3.20\n' >"$scratch/os-release"
-expect "it refuses another distribution" eval '! run_setup'
-expect "it names that system and lists what is needed" eval 'says "alpine 3.20" && says "liburing >= 2.3" && says "Boost >= 1.81"'
-expect "it calls no apt there" silent
-expect "it can be told that the machine is set up" env MUSTER_SETUP=skip PATH="$scratch/bin" \
-    MUSTER_OS_RELEASE="$scratch/os-release" bash "$setup"
+rm "$scratch/bin/apt-get" "$scratch/bin/apt-cache" "$scratch/bin/dpkg-query"
+expect "with another package manager it lets the build go on" run_setup
+expect "it lists what is needed" eval 'says "neither apt nor dnf" && says "liburing >= 2.3" && says "Boost >= 1.81"'
+expect "--check cannot vouch for that system" eval '! run_setup --check'
+fresh_machine
+expect "it can be told that the machine is set up" env MUSTER_SETUP=skip PATH="$scratch/bin" bash "$setup"
 expect "it calls no apt then" silent
 fresh_machine
 stand_in apt-get 'exit 100'
