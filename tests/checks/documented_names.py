@@ -6,6 +6,7 @@
 
 A name is a string literal that begins with a layer's name and a dot; in the documents it stands in backticks. A literal that
 ends in a dot is the front of names made at run time: it stands for every documented name that begins with it.
+Names below the heading "Retired" are in no code.
 """
 import pathlib
 import re
@@ -37,7 +38,8 @@ def main(root):
     root = pathlib.Path(root)
     code = names_in_code(root)
     documents = ['src/doc/reference/logging.md', 'src/doc/reference/metrics.md']
-    documented = {name for document in documents for name in IN_DOCUMENT.findall((root / document).read_text('utf-8'))}
+    texts = [(root / document).read_text('utf-8').partition('\n## Retired\n')[0] for document in documents]
+    documented = {name for text in texts for name in IN_DOCUMENT.findall(text)}
     fronts = tuple(name for name in code if name.endswith('.'))
     missing = [name for name in code if name not in documented and not name.endswith('.')]
     gone = [name for name in documented if name not in code and not (fronts and name.startswith(fronts))]

@@ -16,7 +16,6 @@ std::uint64_t seed_count() {
 
 struct Churn {
     bool crashes = false;
-    std::size_t round_percent = 0; ///< of the steps
 };
 
 void disturb(ProtocolWorld& world, const Churn& churn, std::vector<std::size_t>& joining) {
@@ -43,12 +42,6 @@ void disturb(ProtocolWorld& world, const Churn& churn, std::vector<std::size_t>&
     }
 }
 
-void start_round(ProtocolWorld& world, std::size_t percent_reached = 100) {
-    world.join(false, 1000);
-    world.run_for(3ms);
-    world.abandon_round(world.nodes.size() - 1, percent_reached);
-}
-
 void tell_every_shard(ProtocolWorld& world, std::size_t node) {
     for (Shard shard = 0; shard < world.count; ++shard) world.nodes[node]->tell(shard);
 }
@@ -66,7 +59,6 @@ void run_churn(ProtocolWorld& world, const Churn& churn) {
     std::vector<std::size_t> joining;
     for (int step = 0; step < 24; ++step) {
         disturb(world, churn, joining);
-        if (churn.round_percent != 0 && world.chance(churn.round_percent)) start_round(world, 70);
         const std::size_t pause_us_max = world.chance(20) ? 300'000 : 1'000;
         for (int burst = 0; burst < 6; ++burst) {
             for (const auto& node : world.nodes)
@@ -90,16 +82,13 @@ void run_churn(ProtocolWorld& world, const Churn& churn) {
     EXPECT_EQ(world.delivered - before, world.count);
 }
 
-class ShardSchedules : public testing::TestWithParam<std::size_t> {};
-INSTANTIATE_TEST_SUITE_P(PercentOfRounds, ShardSchedules, testing::Values(0, 25));
-
-TEST_P(ShardSchedules, LoseNoStateAndNoMessageWhileNodesJoinAndLeave) {
+TEST(ShardSchedules, LoseNoStateAndNoMessageWhileNodesJoinAndLeave) {
     std::size_t resent = 0;
     std::size_t aborted = 0;
     for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
         ProtocolWorld world{seed, 8};
-        run_churn(world, {.round_percent = GetParam()});
+        run_churn(world, {});
         EXPECT_EQ(world.delivered, world.told);
         for (const auto& node : world.nodes) resent += node->resent;
         aborted += world.tally(Tally::OfferAborted);
@@ -108,52 +97,12 @@ TEST_P(ShardSchedules, LoseNoStateAndNoMessageWhileNodesJoinAndLeave) {
     EXPECT_GT(aborted, 0U);
 }
 
-TEST_P(ShardSchedules, KeepOneOwnerRisingTokensFreshStatesAndOrderWhileNodesCrash) {
+TEST(ShardSchedules, KeepOneOwnerRisingTokensFreshStatesAndOrderWhileNodesCrash) {
     for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
         ProtocolWorld world{seed, 8};
-        run_churn(world, {.crashes = true, .round_percent = GetParam()});
+        run_churn(world, {.crashes = true});
     }
-}
-
-/// Node 2 is joining, so it misses a round, after which shards move from host 1 to 4. It has handled and
-/// unhandled messages to host 1 unconfirmed, and gets the routes of host 4 first.
-class MissedRounds : public testing::Test {
-protected:
-    void SetUp() override {
-        for (std::int32_t age = 1; age <= 2; ++age) world.join(true, age);
-        world.join_early(false);
-        world.run_for(1s);
-        const std::set<Shard> before = world.nodes[1]->running;
-        world.nodes[1]->hold(2);
-        tell_every_shard(world, 2);
-        world.run_for(100ms);
-        start_round(world);
-        world.run_for(100ms);
-        tell_every_shard(world, 2);
-        world.join(true, 4);
-        world.run_for(1s);
-        ASSERT_TRUE(
-            std::ranges::any_of(before, [this](Shard s) { return world.nodes[4]->running.contains(s); }));
-    }
-
-    ProtocolWorld world{1, 16};
-};
-
-TEST_F(MissedRounds, TheSenderWaitsForTheMarksOfTheOldHost) {
-    world.nodes[1]->release(2);
-    world.run_for(2s);
-    EXPECT_EQ(world.delivered, world.told);
-    EXPECT_EQ(world.losses_announced, 0U);
-}
-
-TEST_F(MissedRounds, TheSenderGoesOnOnceTheOldHostIsGone) {
-    world.crash(1);
-    world.run_for(2s);
-    const std::size_t before = world.delivered;
-    tell_every_shard(world, 2);
-    world.run_for(2s);
-    EXPECT_EQ(world.delivered - before, world.count);
 }
 
 TEST(ShardProtocol, RepeatsNoMessageWhenALostShardIsCreatedOnItsFormerHost) {
@@ -253,13 +202,6 @@ TEST_F(DelayedCommit, ASurveyWaitsUntilTheTargetKnowsThatTheSourceIsGone) {
     expect_all_to_run();
 }
 
-TEST_F(DelayedCommit, ARoundWaitsForIt) {
-    start_round(world);
-    world.run_for(200ms);
-    world.nodes[1]->release(2);
-    expect_all_to_run(); // and the world checks that none has lost its state
-}
-
 TEST(ShardProtocol, WaitsForTheRemovalOfAHostWhoseAddressAnotherProcessHasTaken) {
     ProtocolWorld world{1, 8};
     for (std::int32_t age = 1; age <= 2; ++age) world.join(true, age);
@@ -290,21 +232,6 @@ TEST(ShardProtocol, MovesShardsWithMessagesThatGrowWithTheShardsPlusTheMembers) 
     EXPECT_LT(world.segments, 6 * world.moves + 20 * members);
 }
 
-TEST(ShardProtocol, ALeaverKeepsItsShardsUntilTheOnlyHeirStopsDeclining) {
-    ProtocolWorld world{1, 8};
-    for (std::int32_t age = 1; age <= 2; ++age) world.join(true, age);
-    world.run_for(1s);
-    const std::set<Shard> before = world.nodes[0]->running;
-    ProtocolWorld::Node& heir = *world.nodes[1];
-    heir.core.set_declining(true);
-    world.leave(0);
-    world.run_for(10s);
-    EXPECT_EQ(world.nodes[0]->running, before);
-    heir.later([&] { heir.core.set_declining(false); });
-    world.run_for(1s);
-    EXPECT_EQ(heir.running.size(), world.count);
-}
-
 /// A coordinator, a second host, and a proxy in whose name the test sends to that host.
 class ShardImpostor : public testing::Test {
 protected:
@@ -321,8 +248,6 @@ protected:
 
     ProtocolWorld world{1, 8};
 };
-
-using ShardRival = ShardImpostor;
 
 /// The proxy behaves as a former owner, or repeats itself.
 class StaleMoves : public ShardImpostor {
@@ -387,35 +312,6 @@ TEST_F(StaleMoves, RepliesReceiptsAndRoutesOfAFormerOwnerChangeNothing) {
     expect_only_counted(3);
 }
 
-TEST_F(ShardRival, EndsNoTenureWithoutAnAcceptedClaim) {
-    const Epoch epoch = host().core.epoch();
-    send(Claim{epoch});
-    send(Plan{.epoch = epoch, .routes = std::vector<std::uint32_t>(world.count)});
-    tell_every_shard(world, 0);
-    world.run_for(100ms);
-    EXPECT_EQ(world.delivered, world.count);
-}
-
-TEST_F(ShardRival, WhoseClaimReachesOnlyOneHostMakesTheCoordinatorCloseTheRound) {
-    const Epoch claimed = host().core.epoch() + 10;
-    send(Claim{claimed});
-    world.abandon_round(2, 0);
-    world.leave(1);
-    world.run_for(6s);
-    EXPECT_GT(world.nodes[0]->core.epoch(), claimed);
-    EXPECT_EQ(world.nodes[0]->running.size(), world.count);
-}
-
-TEST_F(ShardRival, MovesNoShardInARound) {
-    const std::set<Shard> before = host().running;
-    const Epoch epoch = host().core.epoch() + 1;
-    send(Claim{epoch});
-    send(Release{epoch, {{*before.begin(), id_of(world.nodes[0]->address)}}});
-    send(RoundChunk{});
-    EXPECT_EQ(host().incidents[Incident::HandOverRefused], 1U);
-    EXPECT_EQ(host().running, before);
-}
-
 TEST(ShardRosterRules, TakesNoReplyAsTheWordOfAMemberWhoseAddressHasASuccessor) {
     ProtocolWorld world{1, 2};
     world.join(true, 1);
@@ -458,24 +354,21 @@ TEST(ShardMessageCodec, KeepsItsBytes) {
               "\x01\xac\x02\x01\x01\x05\x00\x00\x00\x00\x00\x00"s);
     EXPECT_EQ(encode(Profile{1, 2, ShardPlacement::Balanced, true, 5, false, true}),
               "\x01\x02\x02\x01\x05\x00\x01\x00\x00\x00\x00"s);
-    // That of 0.4.0 ends earlier.
-    EXPECT_EQ(decode_profile("\x01\x02\x02\x01\x05\x00\x01"s).value().traits.kind, HostKind::Unknown);
     EXPECT_EQ(encode(Message{Offer{1, {2, 3}, {2, 0}, StateOrigin::HandedOver, {{NodeId{9}, 4}}, 1, "s"}}),
               "\x10\x01\x02\x03\x02\x00\x01\x01\x09\x04\x01\x01s"s);
     EXPECT_EQ(encode(Segment{1, 2, false, 3, 4, "x"}), "\x01\x02\x00\x03\x04\x01x"s);
-    EXPECT_EQ(encode(Message{Release{7, {{1, NodeId{9}}}, {{NodeId{3}, 4}}}}),
-              "\x02\x07\x01\x01\x09\x01\x03\x04"s);
-    EXPECT_EQ(encode(Message{Paused{7}}), "\x07\x07\x00"s);
+    EXPECT_EQ(encode(Message{Ping{}}), "\x0d"s);
+    EXPECT_EQ(encode(Message{Survey{.epoch = 7, .hosts = {{NodeId{3}, 1}}}}), "\x19\x07\x00\x01\x03\x01"s);
+    EXPECT_EQ(encode(Message{SurveyRefusal{7}}), "\x1b\x07\x00"s);
 }
 
 TEST(ShardMessageCodec, RefusesTruncatedMessagesAndValuesOutOfRange) {
-    const Plan plan{.epoch = 7, .owners = {NodeId{3}}, .routes = {1, 0}, .discard = {1}};
-    const std::string bytes = encode(Message{plan});
+    const std::string bytes = encode(Message{Whereabouts{{{1, {2, 3}, {2, 0}, NodeId{3}, 4}}}});
     EXPECT_TRUE(decode_message(bytes, 2));
     for (std::size_t size = 0; size < bytes.size(); ++size)
         EXPECT_FALSE(decode_message(bytes.substr(0, size), 2));
-    EXPECT_FALSE(decode_message(bytes, 3));
-    EXPECT_FALSE(decode_message(encode(Message{Plan{.routes = {1}}}), 1)) << "a route without an owner";
+    EXPECT_FALSE(decode_message(bytes, 1));
+    EXPECT_FALSE(decode_message("\x05\x07", 2)) << "a number of earlier releases";
     EXPECT_FALSE(decode_message(encode(Message{Commit{2}}), 2));
     EXPECT_FALSE(decode_message(encode(Message{Offer{.origin = static_cast<StateOrigin>(9)}}), 2));
     EXPECT_FALSE(decode_message("\x7f", 2));

@@ -73,7 +73,6 @@ public:
             });
         }
 
-        std::uint64_t next_instance() override { return 2; }
         bool send(const UniqueAddress& to, const std::string& segment) override {
             ++world_.segments;
             const Segment read = decode_segment(segment).value();
@@ -245,12 +244,6 @@ public:
         has_crashed = true;
         for (History& history : shards)
             if (history.active == index) history.active.reset();
-        stop(index);
-    }
-    /// A proxy starts a round, as a coordinator of 0.4.0 does, with `percent` of the nodes. Then it is gone.
-    void abandon_round(std::size_t index, std::size_t percent) {
-        for (const auto& other : nodes)
-            if (chance(percent)) nodes[index]->inject(*other, Claim{nodes[index]->core.epoch() + 1});
         stop(index);
     }
     void run_for(Duration time) {

@@ -224,26 +224,6 @@ TEST_F(ShardsOnGroup, BeginOnlyAfterTheRemovalMarginOfACutOffOwnerAlsoIfTheyMove
     EXPECT_FALSE(world[3].running());
 }
 
-TEST_F(ShardsOnGroup, AnswerThePollOfThePreviousReleaseAndRefuseItTheShardsThatTheyRun) {
-    start_all(2);
-    const std::string path =
-        "/temp/ask/muster/shards-upgrade/" + std::to_string(Hasher{"shards"}.add(name).finish().low);
-    const auto ask = [&](std::string_view manifest, const std::string& payload) {
-        std::optional<result<Answer>> answer;
-        world[1].daemon().async_ask(
-            world[0].snapshot().self().address(),
-            {.target_path = path, .manifest = manifest, .payload = payload_of(payload)}, 1s,
-            [&](result<Answer> a) { answer = std::move(a); });
-        world.run_until([&] { return answer.has_value(); }, 2s);
-        return answer.value();
-    };
-    EXPECT_EQ(ask("poll", "").value().payload.text(), "none");
-    for (std::size_t shard = 0; shard < count; ++shard) {
-        const result<Answer> answer = ask("shard", std::to_string(shard));
-        EXPECT_EQ(!answer && answer.error() != Errc::not_found, at(0).shards->runs(shard)) << shard;
-    }
-}
-
 TEST_F(ShardsOnGroup, OfOneNameAndDifferentRolesAreIndependent) {
     start_cluster(4);
     count = 7;

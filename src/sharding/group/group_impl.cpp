@@ -15,8 +15,6 @@ namespace {
 constexpr std::chrono::milliseconds group_poll_interval{50};
 /// Hosts and proxies may start in any order within this time.
 constexpr std::chrono::seconds unhosted_warning_after{5};
-/// Other members may learn of a removal this much later.
-constexpr std::chrono::seconds removal_spread{3};
 
 /// An observer that a third member accuses is no witness. So the last words of a dead one do not count, and
 /// two members with a broken link between them are both accused.
@@ -168,8 +166,7 @@ void ShardGroup::Impl::tend() {
     const Instant time = now();
     poll(time);
     note_halt();
-    Instant due = wait_out_older_members(time);
-    if (core_) due = std::min(due, core_->tend(time));
+    Instant due = core_ ? core_->tend(time) : Instant::max();
     due = std::min(due, router_->tend(time));
     due = std::min(due, tend_leave(time));
     due = std::min(due, warn_if_unhosted(time));
@@ -202,16 +199,6 @@ Instant ShardGroup::Impl::warn_if_unhosted(Instant now) {
         {"advice", "no member of this data center hosts it, so messages wait; check the name and the role"});
     node_.log(LogLevel::Warning, "sharding.group.unhosted", std::move(fields));
     return Instant::max();
-}
-
-Instant ShardGroup::Impl::wait_out_older_members(Instant now) {
-    if (!extras_.waits_out_older_members || !core_) return Instant::max();
-    const bool has_one = std::ranges::any_of(membership_->latest().members(), [this](const Member& member) {
-        return node_.runs_older_release(member.unique_address());
-    });
-    declines_until_ = has_one ? Instant::max() : std::min(declines_until_, now + removal_spread);
-    core_->set_declining(now < declines_until_);
-    return now < declines_until_ ? declines_until_ : Instant::max();
 }
 
 void ShardGroup::Impl::set_timer(Instant due) {
@@ -281,13 +268,12 @@ void ShardGroup::Impl::on_control(const Delivery& delivery) {
         if (core_) core_->on_segment(*delivery.from(), delivery.text(), now());
         return;
     }
-    // Without this node's reply the sender never becomes ready, and so gets no shard.
-    if (sharding::is_outdated_profile(delivery.text()))
-        return delivery.fail("shard groups need release 0.4.0 or later");
     const auto theirs = sharding::decode_profile(delivery.text());
     const bool is_greeting = delivery.manifest() == sharding::greeting_manifest ||
                              delivery.manifest() == sharding::early_greeting_manifest;
-    if (!is_greeting || !theirs) return delivery.fail("this is no greeting of a shard group");
+    // A node outside the upgrade window never becomes ready without this reply, and so gets no shard.
+    if (!is_greeting || !theirs)
+        return delivery.fail("this is no greeting of a shard group of 0.5.0 or later");
     update_members();
     const auto reply = core_ ? core_->on_greeting(*delivery.from(), *theirs) : sharding::Greeted{true};
     if (!reply.has_replied) return delivery.fail("the sender is not yet known as a member");
@@ -313,7 +299,6 @@ void ShardGroup::Impl::publish_status() {
     status_.is_coordinator = core_->is_coordinator();
     status_.is_failing = core_->is_failing();
     status_.epoch = core_->epoch();
-    has_older_host_ = core_->has_older_host();
     status_.refusal = core_->refusal();
 }
 

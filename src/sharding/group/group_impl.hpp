@@ -29,8 +29,6 @@ public:
     struct Extras {
         std::optional<std::string> placed_as{}; ///< replaces the group's name in the keys of the placement
         bool watches_keys = false;              ///< for Hosting::may_have_message()
-        /// This host takes no shards while a member runs 0.2.0: Shards of 0.4.0 then hand over empty states.
-        bool waits_out_older_members = false;
         /// Any member may reply to this node's asks, and they stay pending when their host leaves gracefully.
         bool asks_follow_keys = false;
         /// Of a host. Absent: it takes no shard before on_prepared().
@@ -70,8 +68,6 @@ public:
     sharding::Router& router() noexcept { return *router_; }
     sharding::Hosting& hosting() noexcept { return *hosting_; }
     bool is_host() const noexcept { return lease_.has_value(); }
-    /// Whether a host runs 0.4.0.
-    bool has_older_host() const noexcept { return has_older_host_; }
     /// HostTraits::database of its hosts; 0 while that is unknown.
     std::uint64_t database() const noexcept { return database_; }
     /// See ShardGroupStatus::obstacle.
@@ -109,7 +105,6 @@ private:
     void tend();
     void poll(Instant now);
     Instant warn_if_unhosted(Instant now);
-    Instant wait_out_older_members(Instant now);
     void set_timer(Instant due);
     void update_members();
     void on_control(const Delivery& delivery);
@@ -127,7 +122,6 @@ private:
     void finish();
 
     // group_port.cpp: sharding::Port
-    std::uint64_t next_instance() override { return node_.next_number(); }
     bool send(const UniqueAddress& to, const std::string& segment) override;
     void greet(const UniqueAddress& to, const sharding::Profile& own) override;
     void add_peer(const UniqueAddress& peer) override { router_->add_host(peer); }
@@ -160,7 +154,6 @@ private:
     std::atomic<bool> is_stopped_{false};
     std::atomic<bool> insists_on_delivery_{false};
     std::atomic<std::uint64_t> database_{0};
-    std::atomic<bool> has_older_host_{true};
     std::atomic<bool> is_woken_{false}; ///< a tend() is posted
 
     // Set by start().
@@ -183,8 +176,7 @@ private:
     Registration takeover_;
     net::TimerSlot timer_;
     Instant polled_at_{};
-    Instant declines_until_ = Instant::min(); ///< max() while a member runs 0.2.0
-    std::size_t calls_ = 0;                   ///< of begin and end that have not returned
+    std::size_t calls_ = 0; ///< of begin and end that have not returned
     bool lacks_lease_ = false;
     bool may_be_unhosted_ = true; ///< until a host is known, or the warning is logged
     Instant unhosted_warning_at_ = Instant::max();

@@ -19,7 +19,6 @@ IncidentNames names_of(sharding::Incident incident) noexcept {
     case BeginFailed: return {LogLevel::Error, "sharding.begin.failed"};
     case EndFailed: return {LogLevel::Error, "sharding.end.failed"};
     case StateTooLarge: return {LogLevel::Error, "sharding.state.too_large"};
-    case HandOverRefused: return {LogLevel::Info, "sharding.handover.refused"};
     case Mismatch: return {LogLevel::Error, "sharding.group.refused"};
     case HostFailing: return {LogLevel::Warning, "sharding.host.failing"};
     case Malformed: break;
@@ -81,7 +80,6 @@ public:
         if (answer) {
             outcome.profile = sharding::decode_profile(answer->payload.text());
             outcome.has_replied = outcome.profile || answer->payload.empty();
-            outcome.is_outdated = sharding::is_outdated_profile(answer->payload.text());
         }
         if (const auto group = group_.lock()) step(*group, outcome)();
     }

@@ -7,19 +7,18 @@ Arrivals::Arrivals(const GroupSettings& settings, Roster& roster, Holdings& hold
                    Port& port)
     : settings_(settings), roster_(roster), holdings_(holdings), tenures_(tenures), port_(port) {}
 
-void Arrivals::on(NodeId from, Offer offer, bool is_open, FencingToken routed) {
+void Arrivals::on(NodeId from, Offer offer, FencingToken routed) {
     const Shard shard = offer.shard;
     const auto held = offers_.find(shard);
     // A refusal of a repeated offer would make its source abort the first one.
     if (held != offers_.end() && held->second.offer.tenure == offer.tenure) return port_.count(Tally::Stale);
     const Tenures::Tenure* const known = tenures_.find(shard);
     const bool is_stale = offer.tenure <= std::max(highest_[shard], routed) ||
-                          (known && offer.tenure <= known->name) ||
-                          (is_open && holdings_.find(shard) != nullptr);
+                          (known && offer.tenure <= known->name) || holdings_.find(shard) != nullptr;
     if (is_stale) port_.count(Tally::Stale);
     const bool fits = offer.bytes.size() <= offer.state_bytes && offer.state_bytes <= limits::state_bytes_max;
     // A survey may miss a host that is not ready.
-    if (is_stale || !fits || !is_open || !settings_.is_host || !roster_.is_ready() || holdings_.is_leaving())
+    if (is_stale || !fits || !settings_.is_host || !roster_.is_ready() || holdings_.is_leaving())
         return roster_.send(from, OfferReply{shard, offer.tenure, false});
     highest_[shard] = offer.tenure;
     accept_if_complete(offers_.insert_or_assign(shard, Held{from, std::move(offer)}).first->second);

@@ -11,9 +11,8 @@ class Arrivals {
 public:
     Arrivals(const GroupSettings& settings, Roster& roster, Holdings& holdings, Tenures& tenures, Port& port);
 
-    /// `is_open`: false while this host is suspended.
     /// `routed`: the highest tenure of the shard that this node has been told of.
-    void on(NodeId from, Offer offer, bool is_open, FencingToken routed);
+    void on(NodeId from, Offer offer, FencingToken routed);
     void on(NodeId from, const OfferPart& part);
     void on(NodeId from, const Commit& commit);
     void on(NodeId from, const Abort& abort);

@@ -20,11 +20,10 @@ GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddre
     : settings_(std::move(settings)), role_(std::move(role)), port_(port), roster_(settings_, self, port),
       placement_(settings_.placed_as.value_or(settings_.name), settings_.count), holdings_(settings_, port),
       standings_(settings_, roster_, holdings_), outages_(settings_, roster_, port),
-      directory_(settings_, roster_, standings_, port),
+      directory_(settings_, roster_, port),
       host_(settings_, roster_, standings_, holdings_, directory_, placement_, port),
       advisor_(settings_, roster_, standings_, directory_, placement_), takeover_(port),
-      recovery_(settings_, roster_, standings_, takeover_, port),
-      round_(settings_, roster_, holdings_, host_, takeover_) {}
+      recovery_(settings_, roster_, standings_, takeover_, port) {}
 
 void GroupCore::on_members(std::span<const Member> members, Instant now) {
     const auto own =
@@ -76,13 +75,11 @@ Instant GroupCore::tend(Instant now) {
     const Instant due = std::min(roster_.next_due(), ping_at_);
     if (is_halted_) return due;
     return std::min({due, holdings_.next_due(), host_.next_due(), advisor_.next_due(), recovery_.next_due(),
-                     round_.next_due(), successor_deadline_ > now ? *successor_deadline_ : Instant::max()});
+                     successor_deadline_ > now ? *successor_deadline_ : Instant::max()});
 }
 
 void GroupCore::advance(Instant now) {
     standings_.publish();
-    directory_.tend();
-    round_.report();
     if (survey_) answer_survey();
     coordinate(now);
     host_.tend(now);
@@ -97,34 +94,20 @@ void GroupCore::advance(Instant now) {
 
 void GroupCore::coordinate(Instant now) {
     is_coordinator_ = roster_.is_ready() && roster_.oldest_host() == roster_.self();
-    if (is_coordinator_ && round_.follows_other_node())
-        recovery_.on(SurveyRefusal{roster_.promised(), round_.followed()});
-    if (is_coordinator_ && recovery_.needs_round()) {
-        if (const auto settled = round_.lead(now)) recovery_.on_settled(*settled);
-    }
-    if (!is_coordinator_ || !recovery_.needs_round()) round_.resign();
-
-    if (!is_coordinator_ || recovery_.needs_round()) {
+    if (!is_coordinator_) {
         recovery_.restart();
     } else if (const auto missing = recovery_.tend(now)) {
         const bool are_lost = roster_.has_existed();
         if (are_lost) outages_.on_lost(missing->shards, now);
         host_.create(missing->shards, missing->tenure, are_lost ? StateOrigin::Lost : StateOrigin::First);
     }
-
-    if (round_.followed() != 0)
-        advisor_.resign();
-    else
-        advisor_.tend(now);
+    advisor_.tend(now);
 }
 
 void GroupCore::ping(Instant now) {
     if (now < ping_at_) return;
     ping_at_ = now + ping_interval;
     outages_.inspect(standings_.accused(), now);
-    // The coordinator may not know of a round that another node has started and given up.
-    if (round_.followed() != 0 && !is_coordinator_)
-        roster_.send(roster_.oldest_host(), SurveyRefusal{roster_.promised(), round_.followed()});
     if (!is_coordinator_) return roster_.ping(roster_.oldest_host());
     for (const auto& [id, entry] : roster_.entries()) roster_.ping(id);
 }
@@ -167,30 +150,14 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
             recovery_.on(from, m);
         else if constexpr (std::is_same_v<T, SurveyRefusal>)
             recovery_.on(m);
-        else if constexpr (std::is_same_v<T, Claim>)
-            on_claim(from, m);
-        else if constexpr (is_any_of<T, Plan, Reject, Report, Paused>)
-            round_.on(from, m);
-        else if constexpr (std::is_same_v<T, RoundChunk>)
-            port_.report(Incident::HandOverRefused, {Errc::mismatch, "shard group " + settings_.name,
-                                                     "a hand-over in a round is ignored"});
     };
     std::visit(handle_one, message);
 }
 
-void GroupCore::on_claim(NodeId from, const Claim& claim) {
-    if (!round_.on(from, claim)) return;
-    standings_.note_epoch(claim.epoch);
-    drop_survey();
-}
-
 void GroupCore::on_survey(NodeId from, Survey survey) {
-    const bool is_unsettled = round_.followed() != 0 && round_.followed() != survey.settled;
-    if (survey.epoch <= roster_.promised() || is_unsettled)
-        return roster_.send(from, SurveyRefusal{roster_.promised(), round_.followed()});
+    if (survey.epoch <= roster_.promised()) return roster_.send(from, SurveyRefusal{roster_.promised()});
     roster_.promise(survey.epoch);
     standings_.note_epoch(survey.epoch);
-    round_.finish();
     if (survey_ && survey_->from != from) drop_survey();
     survey_ = OpenSurvey{from, std::move(survey)};
     // A goodbye may have been lost.
@@ -245,12 +212,6 @@ std::vector<UniqueAddress> GroupCore::hosts() const {
     return all;
 }
 
-bool GroupCore::has_older_host() const {
-    return std::ranges::any_of(roster_.entries(), [](const auto& one) {
-        return one.second.is_host() && one.second.profile->traits.kind == HostKind::Unknown;
-    });
-}
-
 std::uint64_t GroupCore::database() const {
     for (const auto& [id, entry] : roster_.entries())
         if (const Standing* const standing = standings_.of(id);
@@ -292,7 +253,7 @@ bool GroupCore::may_have_complete_host() const {
         if (!entry.member.is_voting() || standings_.accused().contains(one.first)) return false;
         if (!entry.profile) return entry.greeted_instance || entry.greet_at != Instant::max();
         const HostTraits& traits = entry.profile->traits;
-        const bool has_actors = traits.kind == HostKind::Actors || traits.kind == HostKind::Unknown;
+        const bool has_actors = traits.kind == HostKind::Actors;
         return entry.is_host() && has_actors && !traits.lacks_callees && !(standing && standing->is_leaving);
     });
 }

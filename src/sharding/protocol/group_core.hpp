@@ -3,7 +3,6 @@
 /// GroupCore: one node's part in the protocol of a shard group (internals/sharding.md). It has no clock,
 /// socket or thread. Call tend() after any number of inputs, and again at the time that it returns.
 #include "advisor.hpp"
-#include "closing_round.hpp"
 #include "host.hpp"
 #include "recovery.hpp"
 
@@ -41,8 +40,6 @@ public:
     /// A routed message names a tenure without an open queue. This call may open it.
     void on_stray(NodeId sender, Shard shard, Stamp stamp) { host_.on_stray(sender, shard, stamp); }
 
-    /// As Standings::set_declining.
-    void set_declining(bool is_declining) noexcept { standings_.set_declining(is_declining); }
     /// As Standings::set_withdrawn.
     void set_withdrawn(bool is_withdrawn) noexcept { standings_.set_withdrawn(is_withdrawn); }
     /// Starts to give this node's shards away.
@@ -67,8 +64,6 @@ public:
     bool has_accused_host() const;
     /// HostTraits::database of a ready host, or 0.
     std::uint64_t database() const;
-    /// Whether a host runs 0.4.0.
-    bool has_older_host() const;
     bool has_shards() const noexcept { return !holdings_.all().empty(); }
     /// After leave(): whether another leaver may still send to the shards that are left here.
     bool expects_messages() const;
@@ -99,7 +94,6 @@ private:
 
     void handle(Roster::Event& event, Instant now);
     void dispatch(NodeId from, Message& message, Instant now);
-    void on_claim(NodeId from, const Claim& claim);
     void on_survey(NodeId from, Survey survey);
     void drop_survey();
     void answer_survey();
@@ -123,7 +117,6 @@ private:
     Advisor advisor_;
     Takeover takeover_;
     Recovery recovery_;
-    ClosingRound round_;
 
     std::map<NodeId, Receipts> receipts_; ///< until the next tend()
     std::optional<OpenSurvey> survey_;    ///< accepted, and not yet answered

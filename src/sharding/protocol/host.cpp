@@ -19,14 +19,14 @@ Host::Host(const GroupSettings& settings, Roster& roster, Standings& standings, 
 
 void Host::on(NodeId from, Offer offer) {
     const FencingToken routed = directory_.tenure(offer.shard);
-    arrivals_.on(from, std::move(offer), !is_suspended_, routed);
+    arrivals_.on(from, std::move(offer), routed);
 }
 
 void Host::on(NodeId from, const Suggest& suggest) {
     for (const auto& [shard, target] : suggest.moves) {
         if (departures_.target(shard) == target) continue;
         const bool is_free = holdings_.find(shard) != nullptr && departures_.target(shard) == NodeId::None;
-        if (is_free && !is_suspended_ && target != roster_.self() && roster_.participant(target))
+        if (is_free && target != roster_.self() && roster_.participant(target))
             departures_.start(shard, target, from);
         else
             roster_.send(from, Decline{shard});
@@ -54,27 +54,8 @@ void Host::create(std::span<const Shard> shards, FencingToken tenure, StateOrigi
     }
 }
 
-void Host::suspend() {
-    is_suspended_ = true;
-    departures_.abort_all();
-    homeless_.clear();
-    undecided_.clear();
-}
-
-void Host::resume(FencingToken tenure) {
-    is_suspended_ = false;
-    arrivals_.take_arrived();
-    departures_.take_aborted();
-    for (const auto& [shard, held] : holdings_.all()) {
-        tenures_.start(shard, tenure, tenure, {});
-        if (held.phase == Holdings::Phase::Parked && held.origin != StateOrigin::HandedOver)
-            homeless_.insert(shard);
-        undecided_.insert(shard);
-    }
-}
-
 void Host::halt() {
-    suspend();
+    departures_.abort_all();
     arrivals_.clear();
 }
 
@@ -83,7 +64,7 @@ void Host::tend(Instant now) {
         prune_at_ = now + prune_interval;
         tenures_.prune();
     }
-    for (bool has_work = !is_suspended_; has_work; has_work = !undecided_.empty()) {
+    for (bool has_work = true; has_work; has_work = !undecided_.empty()) {
         for (const Shard shard : arrivals_.take_arrived()) undecided_.insert(shard);
         while (const auto shard = holdings_.take_changed()) {
             if (holdings_.find(*shard)->phase == Holdings::Phase::Running)

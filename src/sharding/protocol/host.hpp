@@ -25,14 +25,10 @@ public:
     void on_stray(NodeId sender, Shard shard, Stamp stamp);
 
     void create(std::span<const Shard> shards, FencingToken tenure, StateOrigin origin);
-    /// Aborts all moves, and starts no move and no begin until resume().
-    void suspend();
-    /// While suspended: no message to a tenure is handled any more, and the senders are told.
-    void end_tenures() { tenures_.end_all(); }
-    /// Starts a tenure for each shard that is here.
-    void resume(FencingToken tenure);
-    /// Also drops the offers that it holds.
+    /// Aborts all moves, and drops the offers that it holds. No message and no tend() may follow.
     void halt();
+    /// After halt(): no message to a tenure is handled any more, and the senders are told.
+    void end_tenures() { tenures_.end_all(); }
 
     void tend(Instant now);
     Instant next_due() const noexcept;
@@ -66,7 +62,6 @@ private:
     std::set<Shard> homeless_;            ///< created here, and without a target yet
     std::set<Shard> undecided_;           ///< to be begun, unless they move
     std::uint64_t chosen_at_version_ = 0; ///< of the standings
-    bool is_suspended_ = false;
     std::optional<Farewell> farewell_;
     bool has_passed_on_ = false;
     Instant prune_at_{};

@@ -15,7 +15,8 @@ template <class Value>
 auto fields_of(Value& v) {
     using T = std::remove_const_t<Value>;
     if constexpr (std::is_same_v<T, Profile>)
-        return std::tie(v.instance, v.count, v.placement, v.is_host, v.promised, v.has_existed);
+        return std::tie(v.instance, v.count, v.placement, v.is_host, v.promised, v.has_existed, v.is_early,
+                        v.is_ready, v.traits);
     else if constexpr (std::is_same_v<T, HostTraits>)
         return std::tie(v.kind, v.database, v.lacks_callees);
     else if constexpr (std::is_same_v<T, Segment>)
@@ -50,32 +51,17 @@ auto fields_of(Value& v) {
     else if constexpr (std::is_same_v<T, Decline>)
         return std::tie(v.shard);
     else if constexpr (std::is_same_v<T, Survey>)
-        return std::tie(v.epoch, v.settled, v.hosts);
+        return std::tie(v.epoch, v.reserved, v.hosts);
     else if constexpr (std::is_same_v<T, Sighting>)
         return std::tie(v.shard, v.tenure, v.host);
     else if constexpr (std::is_same_v<T, SurveyReply>)
         return std::tie(v.epoch, v.has_existed, v.sightings);
     else if constexpr (std::is_same_v<T, SurveyRefusal>)
-        return std::tie(v.promised, v.round);
-    else if constexpr (std::is_same_v<T, Holding>)
-        return std::tie(v.shard, v.copy, v.is_pinned);
+        return std::tie(v.promised, v.reserved);
     else if constexpr (std::is_same_v<T, ShardAt>)
         return std::tie(v.shard, v.node);
     else if constexpr (std::is_same_v<T, Mark>)
         return std::tie(v.node, v.sequence);
-    else if constexpr (std::is_same_v<T, Claim>)
-        return std::tie(v.epoch);
-    else if constexpr (std::is_same_v<T, Plan>)
-        return std::tie(v.epoch, v.owners, v.routes, v.sources, v.discard, v.create, v.created_as,
-                        v.has_existed, v.remaining);
-    else if constexpr (std::is_same_v<T, Release>)
-        return std::tie(v.epoch, v.moves, v.marks);
-    else if constexpr (std::is_same_v<T, Reject>)
-        return std::tie(v.promised);
-    else if constexpr (std::is_same_v<T, Report>)
-        return std::tie(v.epoch, v.is_leaving, v.has_existed, v.holdings);
-    else if constexpr (std::is_same_v<T, Paused>)
-        return std::tie(v.epoch, v.marks);
     else {
         static_assert(std::is_empty_v<T>);
         return std::tuple{};
@@ -88,10 +74,6 @@ constexpr std::uint64_t highest_of() {
         return static_cast<std::uint64_t>(T::Balanced);
     else if constexpr (std::is_same_v<T, StateOrigin>)
         return static_cast<std::uint64_t>(T::Lost);
-    else if constexpr (std::is_same_v<T, Copy>)
-        return static_cast<std::uint64_t>(T::Running);
-    else if constexpr (std::is_same_v<T, Remaining>)
-        return static_cast<std::uint64_t>(T::Hosts);
     else if constexpr (std::is_same_v<T, HostKind>)
         return std::numeric_limits<std::uint8_t>::max();
     else if constexpr (std::is_same_v<T, NodeId>)
@@ -175,13 +157,8 @@ std::optional<T> read_fields(std::string_view bytes) {
 template <class T>
 bool has_valid_shards(const T& message, std::uint32_t count) {
     const auto exists = [count](Shard shard) { return shard < count; };
-    if constexpr (std::is_same_v<T, Plan>)
-        return message.routes.size() == count && std::ranges::max(message.routes) <= message.owners.size() &&
-               std::ranges::all_of(message.discard, exists) && std::ranges::all_of(message.create, exists);
-    else if constexpr (std::is_same_v<T, Release> || std::is_same_v<T, Suggest>)
+    if constexpr (std::is_same_v<T, Suggest>)
         return std::ranges::all_of(message.moves, exists, &ShardAt::shard);
-    else if constexpr (std::is_same_v<T, Report>)
-        return std::ranges::all_of(message.holdings, exists, &Holding::shard);
     else if constexpr (std::is_same_v<T, Standing>)
         return message.weight > 0 && std::ranges::all_of(message.shunned, exists) &&
                std::ranges::is_sorted(message.shunned) && std::ranges::all_of(message.pinned, exists);
@@ -202,7 +179,7 @@ std::optional<Message> read_message(std::size_t kind, std::string_view bytes, st
     if constexpr (index == std::variant_size_v<Message>) {
         return std::nullopt;
     } else {
-        if (kind != index) return read_message<index + 1>(kind, bytes, count);
+        if (kind != message_number_min + index) return read_message<index + 1>(kind, bytes, count);
         auto message = read_fields<std::variant_alternative_t<index, Message>>(bytes);
         if (!message || !has_valid_shards(*message, count)) return std::nullopt;
         return Message{*std::move(message)};
@@ -211,37 +188,20 @@ std::optional<Message> read_message(std::size_t kind, std::string_view bytes, st
 
 } // namespace
 
-std::string encode(const Profile& profile) {
-    return write_fields(profile) + write_fields(profile.is_early) + write_fields(profile.is_ready) +
-           write_fields(profile.traits);
-}
+std::string encode(const Profile& profile) { return write_fields(profile); }
 
 std::string encode(const Segment& segment) { return write_fields(segment); }
 
 std::string encode(const Message& message) {
     FieldWriter writer;
-    writer.put(message.index());
+    writer.put(message_number_min + message.index());
     std::visit([&](const auto& one) { writer.put(one); }, message);
     if (const auto* const standing = std::get_if<Standing>(&message); standing && standing->is_sending)
         writer.put(true);
     return std::move(writer.out);
 }
 
-std::optional<Profile> decode_profile(std::string_view bytes) {
-    FieldReader reader{bytes};
-    Profile profile;
-    if (!reader.get(profile)) return std::nullopt;
-    if (!reader.get(profile.is_early)) return std::nullopt;
-    if (!reader.in.empty() && !(reader.get(profile.is_ready) && reader.get(profile.traits)))
-        return std::nullopt;
-    return profile;
-}
-
-bool is_outdated_profile(std::string_view bytes) {
-    FieldReader reader{bytes};
-    Profile profile;
-    return reader.get(profile) && reader.in.empty();
-}
+std::optional<Profile> decode_profile(std::string_view bytes) { return read_fields<Profile>(bytes); }
 
 std::optional<Segment> decode_segment(std::string_view bytes) { return read_fields<Segment>(bytes); }
 

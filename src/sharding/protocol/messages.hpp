@@ -2,7 +2,6 @@
 #pragma once
 /// The messages of a shard group and their encoding (internals/sharding.md, Messages).
 #include "ids.hpp"
-#include "round_messages.hpp"
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,7 +13,7 @@ namespace muster::sharding {
 /// What the states of a host's shards hold.
 enum class HostKind : std::uint8_t { Unknown, Shards, Entities, Actors };
 
-/// What hosts learn of each other. A proxy and a node of 0.4.0 have the defaults, which fit any host.
+/// What hosts learn of each other. A proxy has the defaults, which fit any host.
 struct HostTraits {
     HostKind kind = HostKind::Unknown;
     std::uint64_t database = 0; ///< EntityStore::identify_database
@@ -30,7 +29,6 @@ struct Profile {
     Epoch promised = 0;
     bool has_existed = false; ///< the node knows that shards have been created
     bool is_early = false;    ///< it has not been Up yet, or is not prepared, so it only sends
-    // Since 0.5.0.
     bool is_ready = false;
     HostTraits traits{};
 };
@@ -51,7 +49,7 @@ struct Standing {
     std::vector<Shard> shunned{}; ///< their begin keeps failing on this host; ascending
     std::vector<Shard> pinned{};  ///< their state is too large to move
     Epoch epoch = 0;              ///< for the status of a newcomer; a change of it alone is not sent
-    bool is_sending = false;      ///< it is leaving, and its last messages are still to come. Since 0.5.0.
+    bool is_sending = false;      ///< it is leaving, and its last messages are still to come.
     bool operator==(const Standing&) const = default;
 };
 
@@ -115,7 +113,7 @@ struct Decline {
 // Recovery.
 struct Survey {
     Epoch epoch = 0;
-    Epoch settled = 0;                ///< the last round, if this coordinator has ended the rounds
+    std::uint64_t reserved = 0;
     std::vector<Participant> hosts{}; ///< ascending
 };
 /// A host's own last tenure of a shard, or the one that it has committed.
@@ -131,21 +129,14 @@ struct SurveyReply {
 };
 struct SurveyRefusal {
     Epoch promised = 0;
-    Epoch round = 0; ///< not 0: the participant still follows this round
+    std::uint64_t reserved = 0;
 };
 
-/// A number that only moves in rounds used. Such a message is ignored.
-template <std::size_t number>
-struct Reserved {};
-/// It carried a state, which its sender keeps.
-using RoundChunk = Reserved<10>;
-
-/// The index is the number on the wire: append only.
-using Message = std::variant<Claim, Plan, Release, Reserved<3>, Reserved<4>, Reject, Report, Paused,
-                             Reserved<8>, Reserved<9>, RoundChunk, Reserved<11>, Reserved<12>, Ping, Hail,
-                             Standing, Offer, OfferPart, OfferReply, Commit, Abort, Whereabouts, Receipts,
-                             Suggest, Decline, Survey, SurveyReply, SurveyRefusal>;
-inline bool is_of_round(const Message& message) noexcept { return message.index() < Message{Ping{}}.index(); }
+/// The alternatives are numbered on the wire from message_number_min: append only.
+using Message = std::variant<Ping, Hail, Standing, Offer, OfferPart, OfferReply, Commit, Abort, Whereabouts,
+                             Receipts, Suggest, Decline, Survey, SurveyReply, SurveyRefusal>;
+/// Releases before 0.6.0 have used the lower numbers.
+inline constexpr std::size_t message_number_min = 13;
 
 /// A piece of the byte stream between two instances.
 struct Segment {
@@ -161,9 +152,8 @@ std::string encode(const Profile& profile);
 std::string encode(const Message& message);
 std::string encode(const Segment& segment);
 // Nothing for malformed bytes. Bytes after the last known field are ignored.
+/// The profile of a node outside the upgrade window is too short.
 std::optional<Profile> decode_profile(std::string_view bytes);
-/// Whether the bytes are the shorter profile of a node outside the upgrade window.
-bool is_outdated_profile(std::string_view bytes);
 /// Also refuses shards that are not below `count`.
 std::optional<Message> decode_message(std::string_view bytes, std::uint32_t count);
 std::optional<Segment> decode_segment(std::string_view bytes);

@@ -25,7 +25,6 @@ enum class Incident : std::uint8_t {
     BeginFailed,
     EndFailed,
     StateTooLarge,
-    HandOverRefused, ///< a state that was sent in a round
     Malformed,
     Mismatch,
     HostFailing,
@@ -72,8 +71,6 @@ class Port {
 public:
     virtual ~Port() = default;
 
-    /// Above GroupSettings::instance and all earlier results, and below that of a later start.
-    virtual std::uint64_t next_instance() = 0;
     /// False if the transport has no room. The bytes may be lost.
     virtual bool send(const UniqueAddress& to, const std::string& segment) = 0;
     /// Must lead to exactly one GroupCore::on_greeted().

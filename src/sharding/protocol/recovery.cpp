@@ -20,13 +20,6 @@ void Recovery::restart() noexcept {
     due_ = Instant::max();
 }
 
-void Recovery::on_settled(Epoch epoch) noexcept {
-    settled_ = epoch;
-    needs_round_ = false;
-    not_before_ = {}; // all shards are paused
-    restart();
-}
-
 void Recovery::on(NodeId from, const SurveyReply& reply) {
     if (!survey_ || reply.epoch != survey_->epoch || awaited_.erase(from) == 0) return;
     if (reply.has_existed) roster_.note_existence();
@@ -38,8 +31,7 @@ void Recovery::on(NodeId from, const SurveyReply& reply) {
 
 void Recovery::on(const SurveyRefusal& refusal) {
     takeover_.note_epoch(refusal.promised);
-    if (refusal.round != 0 && refusal.round != settled_) needs_round_ = true;
-    if (refusal.round != 0 || (survey_ && refusal.promised >= survey_->epoch)) restart();
+    if (survey_ && refusal.promised >= survey_->epoch) restart();
 }
 
 std::optional<Recovery::Missing> Recovery::tend(Instant now) {
@@ -59,12 +51,12 @@ std::optional<Recovery::Missing> Recovery::tend(Instant now) {
 
 void Recovery::start() {
     port_.count(Tally::Survey);
-    survey_ = Survey{takeover_.next_epoch(roster_.promised()), settled_, roster_.hosts()};
+    survey_ = Survey{.epoch = takeover_.next_epoch(roster_.promised()), .hosts = roster_.hosts()};
     version_ = roster_.voters_version();
     highest_.assign(settings_.count, {});
     awaited_.clear();
     for (const Participant& host : survey_->hosts) awaited_.insert(host.node);
-    // Proxies do not reply, but a survey ends their rounds.
+    // Proxies do not reply, but learn the epoch.
     const Message message = *survey_;
     for (const auto& [id, entry] : roster_.entries())
         if (entry.takes_part()) roster_.send(id, message);

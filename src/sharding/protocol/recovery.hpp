@@ -23,13 +23,9 @@ public:
     void on(const SurveyRefusal& refusal);
     /// A host is gone, or a takeover has completed.
     void restart() noexcept;
-    /// The last round has settled in this epoch.
-    void on_settled(Epoch epoch) noexcept;
 
     std::optional<Missing> tend(Instant now);
     Instant next_due() const noexcept { return due_; }
-    /// Whether a participant follows a round that has not settled.
-    bool needs_round() const noexcept { return needs_round_; }
 
 private:
     void start();
@@ -41,8 +37,6 @@ private:
     Takeover& takeover_;
     Port& port_;
     bool is_needed_ = true;
-    bool needs_round_ = false;
-    Epoch settled_ = 0;
 
     // The survey that is under way, or whose result is not yet used.
     std::optional<Survey> survey_;

@@ -27,8 +27,7 @@ std::string describe_layout(std::uint32_t count, ShardPlacement placement) {
 } // namespace
 
 Roster::Roster(const GroupSettings& settings, UniqueAddress self, Port& port)
-    : settings_(settings), self_(std::move(self)), port_(port), instance_(settings.instance),
-      promised_(settings.epoch_floor + 1) {}
+    : settings_(settings), self_(std::move(self)), port_(port), promised_(settings.epoch_floor + 1) {}
 
 Roster::Entry* Roster::find(const UniqueAddress& node) {
     const auto found = entries_.find(id_of(node));
@@ -37,13 +36,12 @@ Roster::Entry* Roster::find(const UniqueAddress& node) {
 }
 
 Profile Roster::own_profile() const {
-    return {instance_,
+    return {instance(),
             settings_.count,
             settings_.placement,
             settings_.is_host,
             promised_,
             has_existed_,
-
             phase_ == Phase::Early,
             is_ready(),
             traits_.value_or(HostTraits{})};
@@ -94,7 +92,7 @@ void Roster::on_prepared(const HostTraits& traits, Instant now) {
 
 void Roster::advance_phase(Instant now) {
     const Entry* const own = find(self_);
-    if (own && phase_ < Phase::Greeting && !entries_.contains(outdated_member_)) {
+    if (own && phase_ < Phase::Greeting) {
         const bool was_up = own->member.up_number() != Member::never_up;
         const Phase next = was_up && traits_ ? Phase::Greeting : Phase::Early;
         if (std::exchange(phase_, next) != next) start_greeting(now);
@@ -194,7 +192,6 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
     Entry* const entry = find(by);
     if (!entry || has_ended()) return;
     const auto greeted_instance = std::exchange(entry->greeted_instance, std::nullopt);
-    if (outcome.is_outdated && phase_ == Phase::Greeting) return step_aside(id_of(by));
     // While two incarnations are members, the reply may be the other one's.
     const auto has_address = [&](const auto& one) { return one.second.member.address() == by.address(); };
     const bool counts = outcome.has_replied && std::ranges::count_if(entries_, has_address) == 1;
@@ -241,7 +238,7 @@ void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Insta
         entry->ended_instance = std::max(entry->ended_instance, segment->from_instance);
         return;
     }
-    if (!is_current || segment->to_instance != instance_) return;
+    if (!is_current || segment->to_instance != instance()) return;
     for (const std::string& encoded : entry->channel.receive(*segment, now)) {
         std::optional<Message> message = decode_message(encoded, settings_.count);
         if (!message)
@@ -253,7 +250,7 @@ void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Insta
 
 void Roster::receive(NodeId from, Message message) {
     if (std::holds_alternative<Ping>(message)) return;
-    const bool needs_readiness = is_of_round(message) || std::holds_alternative<Survey>(message);
+    const bool needs_readiness = std::holds_alternative<Survey>(message);
     (needs_readiness ? deferred_ : events_).push_back({from, std::move(message)});
 }
 
@@ -290,7 +287,7 @@ void Roster::flush(Instant now) {
         Entry& entry = one.second;
         const UniqueAddress& node = entry.member.unique_address();
         const bool is_stalled = entry.profile && entry.channel.flush(now, [&](Segment segment) {
-            segment.from_instance = instance_;
+            segment.from_instance = instance();
             segment.to_instance = entry.profile->instance;
             return port_.send(node, encode(segment));
         });
@@ -310,32 +307,13 @@ Instant Roster::next_due() const {
     return due;
 }
 
-void Roster::send_goodbyes() {
-    const std::string goodbye = encode(Segment{.from_instance = instance_, .is_goodbye = true});
+void Roster::say_goodbye() {
+    if (std::exchange(phase_, Phase::Ended) == Phase::Ended) return;
+    const std::string goodbye = encode(Segment{.from_instance = instance(), .is_goodbye = true});
     // A member whose reply is under way may have admitted this node already.
     for (const auto& [id, entry] : entries_)
         if (id != self() && (entry.profile || entry.must_reply || entry.greeted_instance))
             port_.send(entry.member.unique_address(), goodbye);
-}
-
-/// That member hands its shards over in rounds, which would wait for this node.
-void Roster::step_aside(NodeId outdated_member) {
-    send_goodbyes();
-    phase_ = Phase::Outside;
-    outdated_member_ = outdated_member;
-    instance_ = port_.next_instance();
-    deferred_.clear();
-    for (auto& [id, entry] : entries_) {
-        entry.channel = {};
-        entry.must_reply = id == outdated_member;
-        entry.is_greeted_early = true; // so a reply that is under way does not count
-        if (entry.profile) events_.push_back({id, Admitted{}});
-    }
-}
-
-void Roster::say_goodbye() {
-    if (std::exchange(phase_, Phase::Ended) == Phase::Ended) return;
-    send_goodbyes();
     for (auto& [id, entry] : entries_) dismiss(entry);
     events_.clear();
     deferred_.clear();

@@ -19,7 +19,6 @@ namespace muster::sharding {
 struct Greeted {
     bool has_replied = false;
     std::optional<Profile> profile{}; ///< nothing: the member does not run the group
-    bool is_outdated = false;         ///< it runs the group with a release outside the upgrade window
 };
 
 class Roster {
@@ -60,7 +59,7 @@ public:
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
     void on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant now);
     void on_segment(const UniqueAddress& from, std::string_view bytes, Instant now);
-    /// In order, except that Survey and the messages of a round wait until this node is ready.
+    /// In order, except that a Survey waits until this node is ready.
     std::optional<Event> take_event();
     void flush(Instant now);
     Instant next_due() const;
@@ -79,10 +78,10 @@ public:
     const std::optional<Error>& refusal() const noexcept { return refusal_; }
     /// Rises whenever a participant comes or goes.
     std::uint64_t version() const noexcept { return version_; }
-    /// The same for voting participants. A survey needs no others, but a round needs all.
+    /// The same for voting participants. A survey needs no others.
     std::uint64_t voters_version() const noexcept { return voters_version_; }
     NodeId self() const noexcept { return id_of(self_); }
-    std::uint64_t instance() const noexcept { return instance_; }
+    std::uint64_t instance() const noexcept { return settings_.instance; }
     const std::map<NodeId, Entry>& entries() const noexcept { return entries_; }
     /// Null for a node that is no participant.
     const Entry* participant(NodeId node) const noexcept;
@@ -109,8 +108,6 @@ private:
     void advance_phase(Instant now);
     void start_greeting(Instant now);
     void check_ready();
-    void step_aside(NodeId outdated_member);
-    void send_goodbyes();
     bool is_silent() const noexcept { return phase_ == Phase::Outside || has_ended(); }
     void receive(NodeId from, Message message);
     void admit(Entry& entry, const Profile& profile);
@@ -128,8 +125,6 @@ private:
     std::map<NodeId, Entry> entries_; ///< all members
     std::deque<Event> events_;
     std::deque<Event> deferred_;
-    std::uint64_t instance_;
-    NodeId outdated_member_{}; ///< this node stays Outside until it is removed
     std::uint64_t version_ = 0;
     std::uint64_t voters_version_ = 0;
     Epoch promised_;

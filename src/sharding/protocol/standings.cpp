@@ -41,7 +41,7 @@ void Standings::set_accused(std::set<NodeId> accused) {
 void Standings::note_epoch(Epoch epoch) noexcept { own_.epoch = std::max(own_.epoch, epoch); }
 
 void Standings::publish() {
-    const bool is_ready = roster_.is_ready() && (!is_declining_ || holdings_.is_leaving());
+    const bool is_ready = roster_.is_ready();
     const bool is_sending = holdings_.is_leaving() && !has_sent_all_;
     if (own_.is_ready == is_ready && own_.is_sending == is_sending &&
         holdings_version_ == holdings_.version())

@@ -17,8 +17,6 @@ public:
     void on_dismissed(NodeId node);
     /// The members that a reachable member finds unreachable.
     void set_accused(std::set<NodeId> accused);
-    /// Meanwhile this host says that it is not ready, unless it leaves, and so is offered no shard.
-    void set_declining(bool is_declining) noexcept { is_declining_ = is_declining; }
     /// Meanwhile this host is failing and shuns every shard, so it runs only those that no other host can
     /// take.
     void set_withdrawn(bool is_withdrawn) noexcept {
@@ -72,7 +70,6 @@ private:
     std::set<NodeId> accused_;
     Standing own_;
     bool has_sent_all_ = false;
-    bool is_declining_ = false;
     bool is_withdrawn_ = false;
     std::optional<std::uint64_t> holdings_version_ = 0; ///< of own_
     std::uint64_t hails_ = 0;

@@ -74,17 +74,14 @@ void Tenures::pass_on(Shard shard, FencingToken name, Participant heir) {
 void Tenures::end_all() {
     for (auto& [shard, tenure] : tenures_) {
         if (is_here(tenure)) pass_on(shard, next_token(shard), {});
-        if (!std::exchange(tenure.counts, false)) continue;
         for (const auto& [id, entry] : roster_.entries()) tell(id, shard);
-        // A route to an heir would be out of date by then.
-        ended_.insert_or_assign(shard, tenure).first->second.host = {};
-        ended_age_ = 0;
     }
     flush();
 }
 
-void Tenures::tell(NodeId node, Shard shard, const Tenure& tenure) {
+void Tenures::tell(NodeId node, Shard shard) {
     if (!roster_.participant(node)) return;
+    const Tenure& tenure = tenures_.at(shard);
     const auto mark = std::ranges::lower_bound(tenure.marks, node, {}, &Mark::node);
     const std::uint64_t handled = mark != tenure.marks.end() && mark->node == node ? mark->sequence : 0;
     Whereabouts& message = outgoing_[node];
@@ -110,7 +107,6 @@ void Tenures::announce(Shard shard, NodeId advisor, Instant now) {
 }
 
 void Tenures::on_admitted(NodeId node) {
-    for (const auto& [shard, tenure] : ended_) tell(node, shard, tenure);
     for (auto& [shard, tenure] : tenures_) {
         tenure.told.erase(node);
         if (is_here(tenure) && tenure.is_announced) tell(node, shard);
@@ -126,13 +122,12 @@ void Tenures::on_stray(NodeId sender, Shard shard) {
 
 void Tenures::tell_departures(NodeId node) {
     for (const auto& [shard, tenure] : tenures_)
-        if (!is_here(tenure) && tenure.counts) tell(node, shard);
+        if (!is_here(tenure)) tell(node, shard);
     flush();
 }
 
 bool Tenures::has_departures() const {
-    return std::ranges::any_of(tenures_,
-                               [this](const auto& one) { return !is_here(one.second) && one.second.counts; });
+    return std::ranges::any_of(tenures_, [this](const auto& one) { return !is_here(one.second); });
 }
 
 void Tenures::tend(Instant now) {
@@ -148,7 +143,6 @@ void Tenures::tend(Instant now) {
 }
 
 void Tenures::prune() {
-    if (++ended_age_ > absences_max) ended_.clear();
     std::map<NodeId, unsigned> absences;
     const auto is_long_gone = [&](const Mark& mark) {
         if (roster_.entries().contains(mark.node)) return false;
@@ -165,8 +159,7 @@ void Tenures::prune() {
 
 std::vector<Sighting> Tenures::sightings() const {
     std::vector<Sighting> all;
-    for (const auto& [shard, tenure] : tenures_)
-        if (tenure.counts) all.push_back({shard, tenure.name, tenure.host});
+    for (const auto& [shard, tenure] : tenures_) all.push_back({shard, tenure.name, tenure.host});
     return all;
 }
 

@@ -17,7 +17,6 @@ public:
         FencingToken last_token;
         std::set<NodeId> told{};
         bool is_announced = false;
-        bool counts = true; ///< false: end_all() has ended it
     };
 
     Tenures(const GroupSettings& settings, Roster& roster, Port& port);
@@ -30,7 +29,7 @@ public:
     const Tenure& update(Shard shard);
     /// Closes the shard's queue. `heir` may be nobody.
     void pass_on(Shard shard, FencingToken name, Participant heir);
-    /// Ends all tenures without an heir, and tells everybody. No earlier knowledge is reported any more.
+    /// Ends all tenures without an heir, and tells everybody.
     void end_all();
 
     /// Tells this node and `advisor` at once, and the others in a batch.
@@ -53,18 +52,13 @@ public:
 
 private:
     bool is_here(const Tenure& tenure) const noexcept { return tenure.host.node == roster_.self(); }
-    void tell(NodeId node, Shard shard) { tell(node, shard, tenures_.at(shard)); }
-    void tell(NodeId node, Shard shard, const Tenure& tenure);
+    void tell(NodeId node, Shard shard);
     void flush();
 
     const GroupSettings& settings_;
     Roster& roster_;
     Port& port_;
     std::map<Shard, Tenure> tenures_;
-    /// What end_all() has told, for senders that are admitted later. Another host may have given them a
-    /// route.
-    std::map<Shard, Tenure> ended_;
-    unsigned ended_age_ = 0;                 ///< in calls of prune()
     std::map<NodeId, Whereabouts> outgoing_; ///< until the next tend()
     std::set<Shard> batch_;
     Instant batch_at_ = Instant::max();

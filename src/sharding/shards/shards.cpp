@@ -6,9 +6,7 @@
 #include "base/what_of.hpp"
 #include "local_shards.hpp"
 #include "wire/ask_path.hpp"
-#include "wire/service_path.hpp"
 #include <algorithm>
-#include <charconv>
 #include <muster/hash.hpp>
 
 namespace muster {
@@ -84,7 +82,6 @@ private:
     void begin_soon();
     void begin(std::size_t shard);
     void log_failure(std::string_view code, std::size_t shard) const;
-    void on_ask(const Delivery& ask) const;
 
     ClusterDaemonHandle& node_;
     const NodeServices services_;
@@ -98,27 +95,23 @@ private:
     bool has_stopped_ = false;
     bool may_bootstrap_; ///< the node was not Up at start(), and has had no shard
     bool waits_for_removals_ = false;
-    Registration name_claim_, asks_, lease_changes_, retry_;
+    Registration name_claim_, lease_changes_, retry_;
     Registration grace_; ///< set while a bootstrap node waits for joiners; nothing begins
 };
 
 result<void> Shards::Impl::start() {
-    const auto handler = unless_stopped([](Impl& self, const Delivery& ask) { self.on_ask(ask); });
-    auto name_claim = node_.receive("/shards/" + name_, handler);
+    // The path only reserves the name, whatever the role is.
+    auto name_claim = node_.receive("/shards/" + name_,
+                                    [](const Delivery& message) { message.fail("Shards take no messages"); });
     if (!name_claim) return std::move(name_claim).error();
-    auto asks = node_.receive(std::string{service_path_front} + "shards-upgrade/" +
-                                  digest_of_name(group_name_of(name_, role_)),
-                              handler);
-    if (!asks) return std::move(asks).error();
     std::optional<ShardGroup> group;
     if (ShardGroup::Impl::has_role(services_, role_)) {
-        auto started =
-            ShardGroup::Impl::start_with({.placed_as = name_, .waits_out_older_members = true}, node_,
-                                         {.name = group_name_of(name_, role_),
-                                          .count = count(),
-                                          .role = role_,
-                                          .state_bytes_max = sharding::limits::state_bytes_max},
-                                         host());
+        auto started = ShardGroup::Impl::start_with({.placed_as = name_}, node_,
+                                                    {.name = group_name_of(name_, role_),
+                                                     .count = count(),
+                                                     .role = role_,
+                                                     .state_bytes_max = sharding::limits::state_bytes_max},
+                                                    host());
         // On a node that has ended, Shards start and run nothing.
         if (!started && started.error() != Errc::closed) return std::move(started).error();
         if (started) group = *std::move(started);
@@ -126,7 +119,6 @@ result<void> Shards::Impl::start() {
     const std::scoped_lock lock{mutex_};
     group_ = std::move(group);
     name_claim_ = *std::move(name_claim);
-    asks_ = *std::move(asks);
     lease_changes_ = lease_.on_change(unless_stopped([](Impl& self, bool) { self.begin_soon(); }));
     return {};
 }
@@ -136,7 +128,7 @@ void Shards::Impl::stop() noexcept {
     const std::scoped_lock lock{mutex_};
     has_stopped_ = true;
     group.swap(group_);
-    for (Registration* const registration : {&name_claim_, &asks_, &lease_changes_, &retry_, &grace_})
+    for (Registration* const registration : {&name_claim_, &lease_changes_, &retry_, &grace_})
         registration->end();
     for (std::size_t shard = 0; shard < count(); ++shard) {
         try {
@@ -254,17 +246,6 @@ void Shards::Impl::begin(std::size_t shard) {
                                       self.begin_waiting();
                                   }));
     }
-}
-
-/// A node of 0.4.0 polls the members at its start. Once it has seen one of 0.2.0, it also asks them for
-/// shards, and begins those that nobody refuses.
-void Shards::Impl::on_ask(const Delivery& ask) const {
-    if (ask.manifest() == "poll") return static_cast<void>(ask.reply("poll", payload_of("none")));
-    std::size_t shard = count();
-    const std::string_view number = ask.text();
-    std::from_chars(number.data(), number.data() + number.size(), shard);
-    if (shard >= count() || shards_[shard].is_assigned) return ask.fail("the shard is not free");
-    static_cast<void>(ask.reply("shard", {}));
 }
 
 /// As the group reports the calls that it makes itself.

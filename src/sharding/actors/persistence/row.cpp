@@ -66,8 +66,8 @@ boost::asio::awaitable<result<StoredState>> Row::read_state() {
 void Row::release_if_unused() const {
     ActorHost& host = cell_.host();
     if (version_ != 0 || reminder_sequence_ != 0) return;
-    // The shard's fence takes the place of the row's. A lent key has an earlier one, and 0.4.0 ignores it.
-    if (host.has_borrowed_keys(cell_.shard()) || host.context().group->has_older_host()) return;
+    // The shard's fence takes the place of the row's. A lent key has an earlier one.
+    if (host.has_borrowed_keys(cell_.shard())) return;
     if (const auto store = storage().store())
         store->release_claim(claim(), cell_.shard(), [](const result<void>&) {});
 }
