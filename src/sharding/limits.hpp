@@ -12,8 +12,9 @@ inline constexpr std::size_t segment_bytes_max = std::size_t{32} << 10;
 inline constexpr std::size_t channel_window_bytes = std::size_t{256} << 10;
 /// Above the SurveyReply of a host with ShardGroup::count_max shards.
 inline constexpr std::size_t message_bytes_max = std::size_t{4} << 20;
-inline constexpr std::chrono::seconds resend_after_min{1};
-inline constexpr std::chrono::seconds resend_after_max{8};
+/// Without an acknowledged byte. The time doubles with each stall in a row.
+inline constexpr std::chrono::seconds stall_after_min{1};
+inline constexpr std::chrono::seconds stall_after_max{8};
 /// An acknowledgement waits this long for a message that can carry it.
 inline constexpr std::chrono::milliseconds acknowledge_after{50};
 /// The highest ShardGroupOptions::state_bytes_max.
@@ -28,8 +29,8 @@ static_assert(part_bytes_max < channel_window_bytes, "the window paces a large s
 static_assert(part_bytes_max < message_bytes_max &&
                   routes_per_message * encoded_route_bytes_max < message_bytes_max,
               "a longer message breaks the channel");
-static_assert(acknowledge_after < resend_after_min && resend_after_min <= resend_after_max,
-              "a delayed acknowledgement causes no resend");
+static_assert(acknowledge_after < stall_after_min && stall_after_min <= stall_after_max,
+              "a delayed acknowledgement is no stall");
 
 // --- moves
 
@@ -47,7 +48,7 @@ static_assert(2 * watch_interval + acknowledge_after < hail_timeout && hail_time
               "a stall of this node alone aborts no move");
 static_assert(hail_timeout + offer_timeout < suggestion_timeout,
               "the owner gives a move up before the advisor");
-static_assert(resend_after_min < farewell_timeout, "a lost farewell is sent again");
+static_assert(stall_after_min + 2 * acknowledge_after < farewell_timeout, "a lost farewell is sent again");
 
 // --- routed messages
 

@@ -6,7 +6,7 @@ test('entities', executable('muster-entity-tests',
     cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
   protocol: 'gtest', timeout: 120)
 group_tests = executable('muster-group-tests',
-  files('group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'protocol_test.cpp',
+  files('group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
         'late_replies_test.cpp', 'waiting_tells_test.cpp', 'topic_flow_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim, gtest, gmock, threads])
 test('shard-groups', group_tests, protocol: 'gtest', suite: 'sharding', timeout: 120)

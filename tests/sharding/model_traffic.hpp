@@ -80,6 +80,15 @@ public:
         path.stamp = to.stamp;
         flush(shard);
     }
+    bool redirect_if_idle(Shard shard, NodeId host, Stamp stamp) override {
+        if (!paths_[shard].sent.empty()) return false;
+        redirect(shard, {host, stamp});
+        return true;
+    }
+    bool has_waiting_messages() override {
+        return kept_ > 0 &&
+               std::ranges::any_of(paths_, [](const Path& path) { return !path.buffer.empty(); });
+    }
     bool confirm(const Receipt& receipt) override {
         Path& path = paths_[receipt.shard];
         if (receipt.handled > path.sequence) return false;

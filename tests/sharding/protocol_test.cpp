@@ -55,6 +55,8 @@ void run_churn(ProtocolWorld& world, const Churn& churn) {
     world.large_percent = world.below(2) * 5;
     world.slow_percent = world.below(3) * 5;
     world.placement = static_cast<ShardPlacement>(world.below(3));
+    world.kind = world.chance(50) ? HostKind::Actors : HostKind::Shards;
+    world.previous_release_percent = world.chance(25) ? 50 : 0;
     world.join(true, 50);
     std::vector<std::size_t> joining;
     for (int step = 0; step < 24; ++step) {
@@ -76,10 +78,15 @@ void run_churn(ProtocolWorld& world, const Churn& churn) {
         EXPECT_TRUE(!node->is_leaving || node->is_stopped);
         EXPECT_TRUE(node->is_stopped || !node->has_messages());
     }
-    const std::size_t before = world.delivered;
-    tell_every_shard(world, 0);
-    world.run_for(2s);
-    EXPECT_EQ(world.delivered - before, world.count);
+    for (std::size_t node = 0; node < world.nodes.size(); ++node) {
+        if (world.nodes[node]->is_stopped) continue;
+        for (Shard shard = 0; shard < world.count; ++shard)
+            EXPECT_TRUE(world.nodes[node]->core.owner(shard)) << "node " << node << ", shard " << shard;
+        const std::size_t before = world.delivered;
+        tell_every_shard(world, node);
+        world.run_for(2s);
+        EXPECT_EQ(world.delivered - before, world.count);
+    }
 }
 
 TEST(ShardSchedules, LoseNoStateAndNoMessageWhileNodesJoinAndLeave) {
@@ -109,14 +116,14 @@ TEST(ShardProtocol, RepeatsNoMessageWhenALostShardIsCreatedOnItsFormerHost) {
     ProtocolWorld world{1, 16};
     world.join(true, 1);
     world.join(false, 2);
-    world.run_for(1s);
+    world.run_for(3s); // the next host joins no burst
     for (int i = 0; i < 2; ++i) { // a probe confirms only the first messages
         tell_every_shard(world, 1);
         world.run_for(10ms);
     }
     world.join(true, 3);
     world.nodes[2]->hold(1); // the sender misses the moves
-    world.run_for(100ms);
+    world.run_for(300ms);
     ASSERT_FALSE(world.nodes[2]->running.empty());
     world.crash(2);
     world.run_for(2s);
@@ -351,9 +358,17 @@ TEST(ShardPlacementRules, EqualsOwnerOfAfterAnySequenceOfChanges) {
 TEST(ShardMessageCodec, KeepsItsBytes) {
     using namespace std::string_literals;
     EXPECT_EQ(encode(Profile{1, 300, ShardPlacement::Sticky, true, 5}),
-              "\x01\xac\x02\x01\x01\x05\x00\x00\x00\x00\x00\x00"s);
+              "\x01\xac\x02\x01\x01\x05\x00\x00\x00\x00\x00\x00\x00\x00"s);
     EXPECT_EQ(encode(Profile{1, 2, ShardPlacement::Balanced, true, 5, false, true}),
-              "\x01\x02\x02\x01\x05\x00\x01\x00\x00\x00\x00"s);
+              "\x01\x02\x02\x01\x05\x00\x01\x00\x00\x00\x00\x00\x00"s);
+    const std::string of_0_5_0 = "\x01\x02\x02\x01\x05\x00\x01\x00\x03\x00\x00"s;
+    EXPECT_FALSE(decode_profile(of_0_5_0).value().takes_hints);
+    EXPECT_TRUE(decode_profile(of_0_5_0 + "\x01\x01").value().awaits_reply);
+    EXPECT_EQ(encode(Message{Hints{{{1, {2, 3}, {2, 0}, NodeId{9}}}, true}}),
+              "\x1c\x01\x01\x02\x03\x02\x00\x09\x01"s);
+    EXPECT_EQ(encode(Message{MarkRequest{{4}}}), "\x1d\x01\x04"s);
+    EXPECT_EQ(encode(Message{Locate{{{4, {2, 3}}}}}), "\x1e\x01\x04\x02\x03"s);
+    EXPECT_EQ(encode(Message{Demand{}}), "\x1f"s);
     EXPECT_EQ(encode(Message{Offer{1, {2, 3}, {2, 0}, StateOrigin::HandedOver, {{NodeId{9}, 4}}, 1, "s"}}),
               "\x10\x01\x02\x03\x02\x00\x01\x01\x09\x04\x01\x01s"s);
     EXPECT_EQ(encode(Segment{1, 2, false, 3, 4, "x"}), "\x01\x02\x00\x03\x04\x01x"s);
@@ -369,7 +384,9 @@ TEST(ShardMessageCodec, RefusesTruncatedMessagesAndValuesOutOfRange) {
         EXPECT_FALSE(decode_message(bytes.substr(0, size), 2));
     EXPECT_FALSE(decode_message(bytes, 1));
     EXPECT_FALSE(decode_message("\x05\x07", 2)) << "a number of earlier releases";
-    EXPECT_FALSE(decode_message(encode(Message{Commit{2}}), 2));
+    for (const Message& message :
+         std::vector<Message>{Commit{2}, Hints{{{2}}}, MarkRequest{{2}}, Locate{{{2}}}})
+        EXPECT_FALSE(decode_message(encode(message), 2)) << message.index();
     EXPECT_FALSE(decode_message(encode(Message{Offer{.origin = static_cast<StateOrigin>(9)}}), 2));
     EXPECT_FALSE(decode_message("\x7f", 2));
 }

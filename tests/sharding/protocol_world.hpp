@@ -35,7 +35,8 @@ public:
                                                 .placement = world.placement,
                                                 .is_host = is_host,
                                                 .instance = 1,
-                                                .state_bytes_max = 1U << 20U},
+                                                .state_bytes_max = 1U << 20U,
+                                                .traits = HostTraits{world.kind}},
                                                "", address, *this) {}
 
         /// Runs `input` after a random delay, unless this node has stopped by then.
@@ -66,18 +67,20 @@ public:
         void inject(const Node& to, const Message& message) {
             Channel channel;
             channel.put(encode(message));
-            channel.flush(world_.now, [&](Segment segment) {
+            channel.flush(1, world_.now, [&](Segment segment) {
                 segment.from_instance = segment.to_instance = 1;
                 segment.offset = stream_ends[id_of(to.address)];
                 return send(to.address, encode(segment));
             });
         }
 
+        unsigned patience() override { return lateness; }
         bool send(const UniqueAddress& to, const std::string& segment) override {
             ++world_.segments;
             const Segment read = decode_segment(segment).value();
             stream_ends[id_of(to)] = std::max(stream_ends[id_of(to)], read.offset + read.bytes.size());
             Node& other = world_.node(id_of(to));
+            world_.contacts.insert(std::minmax(index_, other.index_));
             if (is_displaced || other.is_displaced) return true;
             const int copies =
                 world_.chance(world_.loss_percent) ? 0 : 1 + world_.chance(world_.loss_percent);
@@ -87,10 +90,18 @@ public:
         }
         void greet(const UniqueAddress& to, const Profile& own) override {
             if (is_displaced) return;
+            ++world_.greetings;
             later([this, &other = world_.node(id_of(to)), own] {
+                const auto as_seen = [&](Profile profile) {
+                    if (is_of_previous_release || other.is_of_previous_release)
+                        profile.takes_hints = profile.awaits_reply = false;
+                    return profile;
+                };
                 Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
                 if (!other.is_stopped && !other.is_displaced && world_.now >= other.frozen_until)
-                    outcome = other.core.on_greeting(address, own);
+                    outcome = other.core.on_greeting(address, as_seen(own));
+                if (outcome.profile) outcome.profile = as_seen(*outcome.profile);
+                if (world_.chance(world_.loss_percent)) outcome = {}; // the reply is lost
                 other.later([] {});
                 other.post(*this,
                            [this, &other, outcome] { core.on_greeted(other.address, outcome, world_.now); });
@@ -206,6 +217,9 @@ public:
         std::map<NodeId, std::uint64_t> stream_ends; ///< of its channels
         Instant frozen_until{};
         std::map<Incident, std::size_t> incidents;
+        unsigned lateness = 1;
+        /// It and the others see each other as nodes of 0.5.0, which tell their routes to everybody.
+        const bool is_of_previous_release = world_.chance(world_.previous_release_percent);
         bool misses_gossip = false;
         bool is_leaving = false;
         bool is_stopped = false;
@@ -216,7 +230,7 @@ public:
         : count(shard_count), shards(shard_count), random_(seed) {}
 
     std::size_t below(std::size_t bound) { return random_() % bound; }
-    bool chance(std::size_t percent) { return below(100) < percent; }
+    bool chance(std::size_t percent) { return percent != 0 && below(100) < percent; }
 
     /// `age`: lower is older, so a newcomer can displace the coordinator.
     void join(bool is_host, std::int32_t age) {
@@ -261,20 +275,22 @@ public:
         return all;
     }
 
-    std::size_t tally(Tally kind) const {
+    std::size_t tally(Tally which) const {
         std::size_t all = 0;
-        for (const auto& one : nodes) all += one->tallies[kind];
+        for (const auto& one : nodes) all += one->tallies[which];
         return all;
     }
 
     const std::uint32_t count;
     ShardPlacement placement = ShardPlacement::Spread;
-    std::size_t drop_percent = 0;    ///< of routed messages, as when sessions end
-    std::size_t loss_percent = 0;    ///< of segments; as many are duplicated
-    std::size_t failure_percent = 0; ///< of begins
-    std::size_t large_percent = 0;   ///< of states
-    std::size_t slow_percent = 0;    ///< of delays
-    bool reorders = false;           ///< segments
+    HostKind kind = HostKind::Shards;
+    std::size_t previous_release_percent = 0; ///< of the nodes that join
+    std::size_t drop_percent = 0;             ///< of routed messages, as when sessions end
+    std::size_t loss_percent = 0;             ///< of segments; as many are duplicated
+    std::size_t failure_percent = 0;          ///< of begins
+    std::size_t large_percent = 0;            ///< of states
+    std::size_t slow_percent = 0;             ///< of delays
+    bool reorders = false;                    ///< segments
     Instant now{};
     std::vector<std::unique_ptr<Node>> nodes;
     std::vector<History> shards;
@@ -282,6 +298,8 @@ public:
     std::size_t told = 0;
     std::size_t delivered = 0;
     std::size_t segments = 0;
+    std::size_t greetings = 0;
+    std::set<std::pair<std::size_t, std::size_t>> contacts; ///< nodes that have exchanged a segment
     std::size_t moves = 0;
     std::size_t losses_announced = 0;
 

@@ -122,11 +122,14 @@ private:
     void finish();
 
     // group_port.cpp: sharding::Port
+    unsigned patience() override { return node_.patience(); }
     bool send(const UniqueAddress& to, const std::string& segment) override;
     void greet(const UniqueAddress& to, const sharding::Profile& own) override;
     void add_peer(const UniqueAddress& peer) override { router_->add_host(peer); }
     void remove_peer(NodeId peer) override { router_->remove_host(peer); }
     void redirect(Shard shard, const sharding::Redirection& to) override;
+    bool redirect_if_idle(Shard shard, NodeId host, sharding::Stamp stamp) override;
+    bool has_waiting_messages() override { return router_->buffered_bytes() > 0; }
     bool confirm(const sharding::Receipt& receipt) override { return router_->confirm(receipt); }
     void open_queue(Shard shard, sharding::Stamp stamp) override { hosting_->open_queue(shard, stamp); }
     std::vector<sharding::Mark> handled(Shard shard) override { return hosting_->handled(shard); }
@@ -143,6 +146,9 @@ private:
     void report(sharding::Incident incident, const Error& error) override;
     void count(sharding::Tally tally) override;
     void count_move(Duration took) override;
+
+    /// The shard's queue, if `host` is this node and the router can feed it directly.
+    sharding::HostQueue* local_queue(Shard shard, NodeId host);
 
     const NodeServices node_;
     const ShardGroupOptions options_;

@@ -108,13 +108,21 @@ void ShardGroup::Impl::greet(const UniqueAddress& to, const sharding::Profile& o
               {.manifest = own.is_early ? sharding::early_greeting_manifest : sharding::greeting_manifest,
                .payload = payload_of(profile),
                .priority = true},
-              greeting_timeout, std::make_shared<Greeting>(weak_from_this(), to));
+              patience() * greeting_timeout, std::make_shared<Greeting>(weak_from_this(), to));
+}
+
+sharding::HostQueue* ShardGroup::Impl::local_queue(Shard shard, NodeId host) {
+    sharding::HostQueue& queue = hosting_->queue_of(shard);
+    const bool is_local = is_host() && !queue.is_on_strand() && host == sharding::id_of(membership_->self);
+    return is_local ? &queue : nullptr;
 }
 
 void ShardGroup::Impl::redirect(Shard shard, const sharding::Redirection& to) {
-    sharding::HostQueue& queue = hosting_->queue_of(shard);
-    const bool is_local = is_host() && !queue.is_on_strand() && to.host == sharding::id_of(membership_->self);
-    router_->redirect(shard, to, is_local ? &queue : nullptr);
+    router_->redirect(shard, to, local_queue(shard, to.host));
+}
+
+bool ShardGroup::Impl::redirect_if_idle(Shard shard, NodeId host, sharding::Stamp stamp) {
+    return router_->redirect_if_idle(shard, {.host = host, .stamp = stamp}, local_queue(shard, host));
 }
 
 bool ShardGroup::Impl::has_lease() {

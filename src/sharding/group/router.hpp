@@ -60,6 +60,7 @@ public:
     void hold(const std::set<NodeId>& hosts);
     /// `local` is the shard's queue, if its host is this node and runs it on a loop.
     void redirect(Shard shard, const Redirection& to, HostQueue* local);
+    bool redirect_if_idle(Shard shard, const Redirection& to, HostQueue* local);
     bool confirm(const Receipt& receipt);
     /// Sends buffered messages, waiting tells and probes, and times out what waits. Returns when it is due.
     Instant tend(Instant now);
@@ -220,6 +221,7 @@ private:
     void recharge(Traffic& traffic) noexcept;
     void abandon(Traffic& traffic);
     void take_back(Path& path);
+    void set_route(Shard shard, HostRoute* owner, const Redirection& to, HostQueue* local);
     void probe(Shard shard, Path& path);
     void flush_later(Shard shard, Path& path);
 

@@ -65,6 +65,19 @@ Router::HostRoute* Router::resolve(NodeId node) {
 void Router::redirect(Shard shard, const Redirection& to, HostQueue* local) {
     HostRoute* const owner = resolve(to.host);
     const std::scoped_lock lock{mutex_of(shard)};
+    set_route(shard, owner, to, local);
+}
+
+bool Router::redirect_if_idle(Shard shard, const Redirection& to, HostQueue* local) {
+    HostRoute* const owner = resolve(to.host);
+    const std::scoped_lock lock{mutex_of(shard)};
+    const Traffic* const traffic = paths_[shard].traffic.get();
+    if (traffic != nullptr && traffic->sent.size() > 0) return false;
+    set_route(shard, owner, to, local);
+    return true;
+}
+
+void Router::set_route(Shard shard, HostRoute* owner, const Redirection& to, HostQueue* local) {
     Path& path = paths_[shard];
     if (Traffic* const traffic = path.traffic.get()) {
         // A local window needs no mark: it holds only messages that were not handled.

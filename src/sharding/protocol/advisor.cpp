@@ -7,15 +7,17 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::seconds suggest_again_after{1};
-/// An advice takes time in proportion to the shards, so larger groups get it less often.
-constexpr std::chrono::nanoseconds advice_pause_per_shard{200};
+/// An advice compares the hosts for each shard that moves, so larger groups get it less often: every 10 ms
+/// with 100 hosts and 1 000 shards.
+constexpr std::chrono::nanoseconds advice_pause_per_shard_and_member{100};
+constexpr std::chrono::seconds advice_pause_max{1};
 
 } // namespace
 
 Advisor::Advisor(const GroupSettings& settings, Roster& roster, const Standings& standings,
-                 const ShardDirectory& directory, Placement& placement)
+                 const ShardDirectory& directory, Placement& placement, JoinWatch& joins, Port& port)
     : settings_(settings), roster_(roster), standings_(standings), directory_(directory),
-      placement_(placement) {}
+      placement_(placement), joins_(joins), port_(port) {}
 
 void Advisor::on(NodeId from, const Decline& decline, Instant now) {
     const auto at = suggested_.find(decline.shard);
@@ -26,30 +28,35 @@ void Advisor::on(NodeId from, const Decline& decline, Instant now) {
 
 void Advisor::resign() noexcept {
     suggested_.clear();
-    standings_version_ = advised_version_ = 0;
-    is_advisor_ = false;
+    advised_version_ = 0;
     due_ = expires_at_ = Instant::max();
 }
 
+Duration Advisor::pause() const {
+    const auto pairs = static_cast<Duration::rep>(settings_.count * roster_.entries().size());
+    return std::min<Duration>(port_.patience() * pairs * advice_pause_per_shard_and_member, advice_pause_max);
+}
+
 void Advisor::tend(Instant now) {
-    if (standings_version_ != standings_.version()) {
-        if (standings_.advisor() != roster_.self()) resign();
-        standings_version_ = standings_.version();
-        is_advisor_ = standings_.advisor() == roster_.self();
-    }
+    if (standings_.advisor() != roster_.self()) return resign();
     const std::uint64_t version = standings_.version() + directory_.version();
-    if (!is_advisor_ || (version == advised_version_ && now < expires_at_)) return;
-    if (now < not_before_) {
+    if (version == advised_version_ && now < expires_at_) return;
+    const Instant due = now < not_before_ ? not_before_ : joins_.rebalance_at(now);
+    if (now < due) {
         advised_version_ = 0;
-        due_ = not_before_;
+        due_ = due;
         expires_at_ = Instant::max();
         return;
     }
+
     due_ = Instant::max();
     advised_version_ = version;
-    not_before_ = now + advice_pause_per_shard * settings_.count;
+    not_before_ = now + pause();
     forget_finished(now);
-    if (standings_.is_complete()) advise(now);
+    if (standings_.is_complete()) {
+        advise(now);
+        if (suggested_.empty()) joins_.on_balanced();
+    }
     expires_at_ = Instant::max();
     for (const auto& [shard, move] : suggested_) expires_at_ = std::min(expires_at_, move.expires_at);
 }

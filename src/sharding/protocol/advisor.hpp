@@ -3,6 +3,7 @@
 /// Advisor: suggests the moves that balance a group. Its view may be wrong, and two nodes may advise at once.
 /// That costs needless moves, and never safety.
 #include "directory.hpp"
+#include "join_watch.hpp"
 #include "standings.hpp"
 
 namespace muster::sharding {
@@ -10,10 +11,9 @@ namespace muster::sharding {
 class Advisor {
 public:
     Advisor(const GroupSettings& settings, Roster& roster, const Standings& standings,
-            const ShardDirectory& directory, Placement& placement);
+            const ShardDirectory& directory, Placement& placement, JoinWatch& joins, Port& port);
 
     void on(NodeId from, const Decline& decline, Instant now);
-    void resign() noexcept;
     void tend(Instant now);
     Instant next_due() const noexcept { return std::min(due_, expires_at_); }
 
@@ -25,6 +25,8 @@ private:
         Instant expires_at;
     };
 
+    void resign() noexcept;
+    Duration pause() const;
     void forget_finished(Instant now);
     void advise(Instant now);
 
@@ -33,9 +35,9 @@ private:
     const Standings& standings_;
     const ShardDirectory& directory_;
     Placement& placement_;
+    JoinWatch& joins_;
+    Port& port_;
     std::map<Shard, Suggested> suggested_;
-    std::uint64_t standings_version_ = 0; ///< for which is_advisor_ holds
-    bool is_advisor_ = false;
     std::uint64_t advised_version_ = 0; ///< of the standings and the directory
     Instant not_before_{};
     Instant due_ = Instant::max();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "channel.hpp"
 
+#include "timer_grid.hpp"
 #include <algorithm>
 #include <bit>
 #include <cstring>
@@ -25,8 +26,8 @@ std::vector<std::string> Channel::receive(const Segment& segment, Instant now) {
         unacknowledged_.erase(0, segment.acknowledged - acknowledged_);
         acknowledged_ = segment.acknowledged;
         sent_ = std::max(sent_, acknowledged_);
-        resend_after_ = limits::resend_after_min;
-        resend_at_ = never;
+        stalls_after_ = limits::stall_after_min;
+        stalls_at_ = resend_at_ = never;
     }
     std::vector<std::string> messages;
     if (segment.bytes.empty() || is_corrupt_) return messages;
@@ -35,7 +36,7 @@ std::vector<std::string> Channel::receive(const Segment& segment, Instant now) {
         received_ = segment.offset + segment.bytes.size();
     }
     const bool is_urgent = received_ - reported_ >= limits::channel_window_bytes / 4;
-    report_at_ = std::min(report_at_, is_urgent ? now : now + limits::acknowledge_after);
+    report_at_ = std::min(report_at_, is_urgent ? now : on_timer_grid(now + limits::acknowledge_after));
 
     std::string_view rest = partial_;
     for (MessageLength length = 0; rest.size() >= sizeof length;) {
@@ -50,14 +51,17 @@ std::vector<std::string> Channel::receive(const Segment& segment, Instant now) {
     return messages;
 }
 
-bool Channel::flush(Instant now, const std::function<bool(Segment)>& send) {
-    const bool is_stalled = now >= resend_at_;
+bool Channel::flush(unsigned patience, Instant now, const std::function<bool(Segment)>& send) {
+    const bool is_stalled = now >= stalls_at_;
     if (is_stalled) {
+        stalls_after_ = std::min<Duration>(2 * stalls_after_, limits::stall_after_max);
+        stalls_at_ = never;
+    }
+    if (stalls_at_ == never && !is_idle()) stalls_at_ = on_timer_grid(now + patience * stalls_after_);
+    if (now >= resend_at_) {
         sent_ = acknowledged_;
-        resend_after_ = std::min<Duration>(2 * resend_after_, limits::resend_after_max);
         resend_at_ = never;
     }
-    if (resend_at_ == never && !is_idle()) resend_at_ = now + resend_after_;
     if (retry_at_ != never && now < retry_at_) return is_stalled;
     retry_at_ = never;
     const std::size_t sendable = std::min(unacknowledged_.size(), limits::channel_window_bytes);
@@ -67,8 +71,7 @@ bool Channel::flush(Instant now, const std::function<bool(Segment)>& send) {
         if (!send(
                 {.offset = sent_, .acknowledged = received_, .bytes = unacknowledged_.substr(from, size)})) {
             // The longer the peer is silent, the less often it is tried.
-            retry_at_ =
-                now + (resend_after_ == limits::resend_after_min ? full_retry_after : resend_after_ / 16);
+            retry_at_ = now + (has_stalled() ? stalls_after_ / 16 : full_retry_after);
             break;
         }
         sent_ += size;
@@ -78,8 +81,12 @@ bool Channel::flush(Instant now, const std::function<bool(Segment)>& send) {
     return is_stalled;
 }
 
+void Channel::on_greeted(Instant now) noexcept {
+    if (has_stalled()) resend_at_ = std::min(resend_at_, now + 2 * limits::acknowledge_after);
+}
+
 Instant Channel::next_due() const noexcept {
-    return std::min(resend_at_, retry_at_ == never ? report_at_ : retry_at_);
+    return std::min({stalls_at_, resend_at_, retry_at_ == never ? report_at_ : retry_at_});
 }
 
 } // namespace muster::sharding

@@ -23,19 +23,28 @@ public:
     /// Returns the messages that the segment completes. A stream that announces a message above the limit
     /// yields one empty message, and nothing afterwards.
     std::vector<std::string> receive(const Segment& segment, Instant now);
-    /// Sends what is due. `send` answers false if the transport is full. True if the peer has acknowledged
-    /// nothing for so long that the bytes are sent again.
-    bool flush(Instant now, const std::function<bool(Segment)>& send);
+    /// Sends what is due. `send` answers false if the transport is full. `patience`: see Port::patience().
+    /// True if the channel has stalled: the peer has acknowledged nothing for so long that it must be
+    /// greeted.
+    bool flush(unsigned patience, Instant now, const std::function<bool(Segment)>& send);
+    /// A greeting has completed. It has travelled behind the segments, so those of a stalled channel are lost
+    /// unless their acknowledgement follows at once. Only then are they sent again: a peer that is merely
+    /// slow gets nothing twice.
+    void on_greeted(Instant now) noexcept;
     Instant next_due() const noexcept;
 
 private:
     static constexpr Instant never = Instant::max();
 
+    /// Whether it has stalled since the last acknowledgement.
+    bool has_stalled() const noexcept { return stalls_after_ != limits::stall_after_min; }
+
     std::string unacknowledged_;
     std::uint64_t acknowledged_ = 0; ///< the offset of unacknowledged_
     std::uint64_t sent_ = 0;
+    Instant stalls_at_ = never;
+    Duration stalls_after_ = limits::stall_after_min;
     Instant resend_at_ = never;
-    Duration resend_after_ = limits::resend_after_min;
     Instant retry_at_ = never; ///< after the transport was full
 
     std::string partial_;

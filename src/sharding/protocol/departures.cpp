@@ -139,7 +139,8 @@ bool Departures::watch(NodeId node, Target& target, Duration elapsed, Instant no
     const bool awaits_reply = target.hail != 0 || (target.offers > 0 && !entry->channel.is_idle()) ||
                               target.offers > target.sending.size();
     target.silent_for = awaits_reply && !has_progress ? target.silent_for + elapsed : Duration{};
-    return target.silent_for < (target.offers > 0 ? Duration{limits::offer_timeout} : limits::hail_timeout);
+    const Duration timeout = target.offers > 0 ? Duration{limits::offer_timeout} : limits::hail_timeout;
+    return target.silent_for < port_.patience() * timeout;
 }
 
 std::size_t Departures::active_max(Instant now) const {
@@ -158,7 +159,7 @@ void Departures::end_some(NodeId node, Target& target, Instant now) {
         // A shard that has not begun loses nothing by its move, but a lot by waiting.
         const bool is_parked = holdings_.find(shard)->phase == Holdings::Phase::Parked;
         if (!is_parked && active_.size() >= active_max(now)) return;
-        if (!target.answered_at || now - *target.answered_at > answer_valid_for) {
+        if (!target.answered_at || now - *target.answered_at > port_.patience() * answer_valid_for) {
             if (target.hail == 0) target.hail = standings_.hail(node);
             return;
         }

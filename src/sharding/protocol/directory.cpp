@@ -9,29 +9,55 @@ ShardDirectory::ShardDirectory(const GroupSettings& settings, Roster& roster, Po
     : roster_(roster), port_(port), routes_(settings.count) {}
 
 void ShardDirectory::on(NodeId from, const Whereabouts& whereabouts, Outages& outages, Instant now) {
-    std::vector<Shard> lost;
-    std::vector<ShardAt> running;
+    News news;
     for (const Route& route : whereabouts.routes) {
-        const Known known = routes_[route.shard];
-        if (route.tenure < known.tenure) port_.count(Tally::Stale);
-        if (route.tenure > known.tenure) { // both hosts of a move tell the sender
-            if (route.since > known.tenure && known.host != NodeId::None) lost.push_back(route.shard);
-            if (route.host != NodeId::None) running.push_back({route.shard, route.host});
-            follow(from, route);
-        }
+        if (route.tenure < tenure(route.shard)) port_.count(Tally::Stale);
+        if (route.tenure <= tenure(route.shard)) continue; // both hosts of a move may tell the sender
+        const Known used = record({route.shard, route.tenure, route.since, route.host}, news);
+        // Only the used host can have handled the unconfirmed messages, so its mark is always complete.
+        const bool has_mark = route.since <= used.tenure || from == used.host;
+        redirect(route.shard, has_mark ? std::optional{route.handled} : std::nullopt);
     }
-    outages.on_lost(std::move(lost), now);
-    outages.on_routes(running, now);
+    outages.on_lost(std::move(news.lost), now);
+    outages.on_routes(news.running, now);
 }
 
-void ShardDirectory::follow(NodeId from, const Route& route) {
+void ShardDirectory::on(const Hints& hints, Outages& outages, Instant now) {
+    News news;
+    std::map<NodeId, MarkRequest> requests;
+    for (const Hint& hint : hints.hints) {
+        if (hint.tenure <= tenure(hint.shard)) continue;
+        if (port_.redirect_if_idle(hint.shard, hint.host, stamp_of(hint.tenure)))
+            record(hint, news);
+        else
+            requests[hint.host].shards.push_back(hint.shard);
+    }
+    // A host of 0.5.0 sends its Whereabouts to everybody.
+    for (auto& [host, request] : requests)
+        if (const Roster::Entry* const entry = roster_.participant(host); entry && entry->takes_hints())
+            roster_.send(host, std::move(request));
+    outages.on_lost(std::move(news.lost), now);
+    outages.on_routes(news.running, now);
+}
+
+ShardDirectory::Known ShardDirectory::record(const Hint& route, News& news) {
     const Known used = std::exchange(routes_[route.shard], {route.tenure, route.host});
     ++version_;
     roster_.note_existence();
-    if (route.host != NodeId::None && !roster_.participant(route.host)) awaited_.insert(route.host);
-    // Only the used host can have handled the unconfirmed messages, so its mark is always complete.
-    const bool has_mark = route.since <= used.tenure || from == used.host;
-    redirect(route.shard, has_mark ? std::optional{route.handled} : std::nullopt);
+    if (route.since > used.tenure && used.host != NodeId::None) news.lost.push_back(route.shard);
+    if (route.host != NodeId::None) news.running.push_back({route.shard, route.host});
+    if (!roster_.participant(route.host)) {
+        ++losses_;
+        if (route.host != NodeId::None) awaited_.insert(route.host);
+    }
+    return used;
+}
+
+Locate ShardDirectory::missing() const {
+    Locate locate;
+    for (Shard shard = 0; shard < routes_.size(); ++shard)
+        if (!roster_.participant(host(shard))) locate.shards.push_back({shard, tenure(shard)});
+    return locate;
 }
 
 void ShardDirectory::redirect(Shard shard, std::optional<std::uint64_t> handled) {
@@ -44,16 +70,22 @@ void ShardDirectory::on(NodeId from, const Receipts& receipts) {
 }
 
 /// Nothing has been sent to these tenures yet.
-void ShardDirectory::on_admitted(NodeId node) {
+void ShardDirectory::on_admitted(NodeId node, Outages& outages, Instant now) {
     if (awaited_.erase(node) == 0) return;
-    for (Shard shard = 0; shard < routes_.size(); ++shard)
-        if (host(shard) == node) redirect(shard, 0);
+    std::vector<ShardAt> running;
+    for (Shard shard = 0; shard < routes_.size(); ++shard) {
+        if (host(shard) != node) continue;
+        redirect(shard, 0);
+        running.push_back({shard, node});
+    }
+    outages.on_routes(running, now);
 }
 
 void ShardDirectory::on_dismissed(NodeId node) {
     for (Known& known : routes_)
         if (known.host == node) known.host = NodeId::None;
     ++version_;
+    ++losses_;
 }
 
 } // namespace muster::sharding

@@ -10,8 +10,10 @@ public:
     ShardDirectory(const GroupSettings& settings, Roster& roster, Port& port);
 
     void on(NodeId from, const Whereabouts& whereabouts, Outages& outages, Instant now);
+    /// Follows those for which it needs no mark, and asks their hosts for the others.
+    void on(const Hints& hints, Outages& outages, Instant now);
     void on(NodeId from, const Receipts& receipts);
-    void on_admitted(NodeId node);
+    void on_admitted(NodeId node, Outages& outages, Instant now);
     void on_dismissed(NodeId node);
 
     /// None if it is unknown or gone.
@@ -19,6 +21,10 @@ public:
     FencingToken tenure(Shard shard) const noexcept { return routes_[shard].tenure; }
     /// Rises with every change.
     std::uint64_t version() const noexcept { return version_; }
+    /// The shards whose host is unknown or no participant.
+    Locate missing() const;
+    /// Rises whenever missing() may have grown.
+    std::uint64_t losses() const noexcept { return losses_; }
 
 private:
     struct Known {
@@ -26,7 +32,14 @@ private:
         NodeId host{};
     };
 
-    void follow(NodeId from, const Route& route);
+    /// What one message has changed, for Outages.
+    struct News {
+        std::vector<Shard> lost;
+        std::vector<ShardAt> running;
+    };
+
+    /// Returns the route that it replaces.
+    Known record(const Hint& route, News& news);
     /// Sends to the best known tenure. Without a mark the unconfirmed messages are dropped.
     void redirect(Shard shard, std::optional<std::uint64_t> handled);
 
@@ -35,6 +48,7 @@ private:
     std::vector<Known> routes_;
     std::set<NodeId> awaited_; ///< hosts in routes_ that were no participants when they were named
     std::uint64_t version_ = 0;
+    std::uint64_t losses_ = 0;
 };
 
 } // namespace muster::sharding

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "group_core.hpp"
 
+#include "timer_grid.hpp"
 #include <algorithm>
 #include <type_traits>
 
@@ -20,9 +21,10 @@ GroupCore::GroupCore(GroupSettings settings, std::string role, const UniqueAddre
     : settings_(std::move(settings)), role_(std::move(role)), port_(port), roster_(settings_, self, port),
       placement_(settings_.placed_as.value_or(settings_.name), settings_.count), holdings_(settings_, port),
       standings_(settings_, roster_, holdings_), outages_(settings_, roster_, port),
-      directory_(settings_, roster_, port),
+      directory_(settings_, roster_, port), relay_(settings_, roster_, standings_, port),
+      search_(roster_, standings_, directory_, port), joins_(settings_, role_, roster_, standings_, port),
       host_(settings_, roster_, standings_, holdings_, directory_, placement_, port),
-      advisor_(settings_, roster_, standings_, directory_, placement_), takeover_(port),
+      advisor_(settings_, roster_, standings_, directory_, placement_, joins_, port), takeover_(port),
       recovery_(settings_, roster_, standings_, takeover_, port) {}
 
 void GroupCore::on_members(std::span<const Member> members, Instant now) {
@@ -33,7 +35,9 @@ void GroupCore::on_members(std::span<const Member> members, Instant now) {
     if (status == MemberStatus::Down || (status == MemberStatus::Removed && was_member_)) halt();
     was_member_ = was_member_ || status != MemberStatus::Removed;
     // Only now: a removed node sees no members, and halt() asks who remains.
-    if (roster_.on_members(members, now)) takeover_.on_removal();
+    const Roster::MemberChanges changes = roster_.on_members(members, now);
+    if (changes.has_lost_voter) takeover_.on_removal();
+    for (const Roster::Entry* const entry : changes.added) joins_.on_member_added(*entry, now);
 }
 
 void GroupCore::on_takeover(Epoch lease_epoch) {
@@ -75,15 +79,19 @@ Instant GroupCore::tend(Instant now) {
     const Instant due = std::min(roster_.next_due(), ping_at_);
     if (is_halted_) return due;
     return std::min({due, holdings_.next_due(), host_.next_due(), advisor_.next_due(), recovery_.next_due(),
+                     relay_.next_due(), search_.next_due(), creates_at_,
                      successor_deadline_ > now ? *successor_deadline_ : Instant::max()});
 }
 
 void GroupCore::advance(Instant now) {
     standings_.publish();
     if (survey_) answer_survey();
+    joins_.tend(now);
     coordinate(now);
     host_.tend(now);
     holdings_.tend(now);
+    relay_.tend(now);
+    search_.tend(now);
     standings_.publish();
     if (!holdings_.is_leaving()) return;
     if (remaining() == Remaining::Hosts)
@@ -94,7 +102,9 @@ void GroupCore::advance(Instant now) {
 
 void GroupCore::coordinate(Instant now) {
     is_coordinator_ = roster_.is_ready() && roster_.oldest_host() == roster_.self();
-    if (!is_coordinator_) {
+    const Instant creates_at = is_coordinator_ && recovery_.is_needed() ? joins_.creation_at(now) : now;
+    creates_at_ = now < creates_at ? creates_at : Instant::max();
+    if (!is_coordinator_ || now < creates_at) {
         recovery_.restart();
     } else if (const auto missing = recovery_.tend(now)) {
         const bool are_lost = roster_.has_existed();
@@ -106,8 +116,8 @@ void GroupCore::coordinate(Instant now) {
 
 void GroupCore::ping(Instant now) {
     if (now < ping_at_) return;
-    ping_at_ = now + ping_interval;
-    outages_.inspect(standings_.accused(), now);
+    ping_at_ = on_timer_grid(now + ping_interval);
+    if (!joins_.may_delay_creation()) outages_.inspect(standings_.accused(), now);
     if (!is_coordinator_) return roster_.ping(roster_.oldest_host());
     for (const auto& [id, entry] : roster_.entries()) roster_.ping(id);
 }
@@ -116,7 +126,7 @@ void GroupCore::handle(Roster::Event& event, Instant now) {
     if (auto* const message = std::get_if<Message>(&event.what)) return dispatch(event.node, *message, now);
     const auto* const dismissed = std::get_if<Roster::Dismissed>(&event.what);
     if (!dismissed) {
-        directory_.on_admitted(event.node);
+        directory_.on_admitted(event.node, outages_, now);
         host_.on_admitted(event.node);
         return standings_.on_admitted(event.node);
     }
@@ -134,12 +144,18 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
     const auto handle_one = [&]<class T>(T& m) {
         if constexpr (is_any_of<T, Hail, Standing>)
             standings_.on(from, std::move(m));
-        else if constexpr (is_any_of<T, Offer, OfferPart, Commit, Abort, Suggest>)
+        else if constexpr (is_any_of<T, Offer, OfferPart, Commit, Abort, Suggest, MarkRequest>)
             host_.on(from, std::move(m));
         else if constexpr (std::is_same_v<T, OfferReply>)
             host_.on(from, m, now);
         else if constexpr (std::is_same_v<T, Whereabouts>)
-            directory_.on(from, m, outages_, now);
+            on_whereabouts(from, m, now);
+        else if constexpr (std::is_same_v<T, Hints>)
+            on_hints(m, now);
+        else if constexpr (std::is_same_v<T, Locate>)
+            relay_.on(from, m);
+        else if constexpr (std::is_same_v<T, Demand>)
+            joins_.on_demand();
         else if constexpr (std::is_same_v<T, Receipts>)
             directory_.on(from, m);
         else if constexpr (std::is_same_v<T, Decline>)
@@ -152,6 +168,16 @@ void GroupCore::dispatch(NodeId from, Message& message, Instant now) {
             recovery_.on(m);
     };
     std::visit(handle_one, message);
+}
+
+void GroupCore::on_whereabouts(NodeId from, const Whereabouts& whereabouts, Instant now) {
+    directory_.on(from, whereabouts, outages_, now);
+    relay_.on(from, whereabouts);
+}
+
+void GroupCore::on_hints(const Hints& hints, Instant now) {
+    directory_.on(hints, outages_, now);
+    relay_.on(hints);
 }
 
 void GroupCore::on_survey(NodeId from, Survey survey) {
@@ -251,7 +277,7 @@ bool GroupCore::may_have_complete_host() const {
         const Standing* const standing = standings_.of(one.first);
         const Roster::Entry& entry = one.second;
         if (!entry.member.is_voting() || standings_.accused().contains(one.first)) return false;
-        if (!entry.profile) return entry.greeted_instance || entry.greet_at != Instant::max();
+        if (!entry.profile) return roster_.is_greeting(entry);
         const HostTraits& traits = entry.profile->traits;
         const bool has_actors = traits.kind == HostKind::Actors;
         return entry.is_host() && has_actors && !traits.lacks_callees && !(standing && standing->is_leaving);

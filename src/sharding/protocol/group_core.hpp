@@ -5,6 +5,8 @@
 #include "advisor.hpp"
 #include "host.hpp"
 #include "recovery.hpp"
+#include "route_relay.hpp"
+#include "route_search.hpp"
 
 namespace muster::sharding {
 
@@ -94,6 +96,8 @@ private:
 
     void handle(Roster::Event& event, Instant now);
     void dispatch(NodeId from, Message& message, Instant now);
+    void on_whereabouts(NodeId from, const Whereabouts& whereabouts, Instant now);
+    void on_hints(const Hints& hints, Instant now);
     void on_survey(NodeId from, Survey survey);
     void drop_survey();
     void answer_survey();
@@ -113,6 +117,9 @@ private:
     Standings standings_;
     Outages outages_;
     ShardDirectory directory_;
+    RouteRelay relay_;
+    RouteSearch search_;
+    JoinWatch joins_;
     Host host_;
     Advisor advisor_;
     Takeover takeover_;
@@ -121,6 +128,7 @@ private:
     std::map<NodeId, Receipts> receipts_; ///< until the next tend()
     std::optional<OpenSurvey> survey_;    ///< accepted, and not yet answered
     bool is_coordinator_ = false;
+    Instant creates_at_ = Instant::max(); ///< while the coordinator waits for further hosts
     std::optional<Instant> successor_deadline_;
     bool was_member_ = false;
     bool is_halted_ = false;

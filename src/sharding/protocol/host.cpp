@@ -13,7 +13,7 @@ constexpr std::chrono::minutes prune_interval{1};
 Host::Host(const GroupSettings& settings, Roster& roster, Standings& standings, Holdings& holdings,
            const ShardDirectory& directory, Placement& placement, Port& port)
     : settings_(settings), roster_(roster), standings_(standings), holdings_(holdings), directory_(directory),
-      placement_(placement), tenures_(settings, roster, port),
+      placement_(placement), port_(port), tenures_(settings, roster, port),
       arrivals_(settings, roster, holdings, tenures_, port),
       departures_(roster, standings, holdings, tenures_, port) {}
 
@@ -64,11 +64,12 @@ void Host::tend(Instant now) {
         prune_at_ = now + prune_interval;
         tenures_.prune();
     }
+    tenures_.set_advisor(standings_.advisor());
     for (bool has_work = true; has_work; has_work = !undecided_.empty()) {
         for (const Shard shard : arrivals_.take_arrived()) undecided_.insert(shard);
         while (const auto shard = holdings_.take_changed()) {
             if (holdings_.find(*shard)->phase == Holdings::Phase::Running)
-                tenures_.announce(*shard, standings_.advisor(), now);
+                tenures_.announce(*shard, now);
             else if (departures_.target(*shard) != NodeId::None)
                 departures_.on_parked(*shard);
             else
@@ -115,7 +116,7 @@ void Host::choose_targets() {
 void Host::begin_or_move(Shard shard, Instant now) {
     const Holdings::Held* const held = holdings_.find(shard);
     if (!held) return;
-    if (held->phase == Holdings::Phase::Running) tenures_.announce(shard, standings_.advisor(), now);
+    if (held->phase == Holdings::Phase::Running) tenures_.announce(shard, now);
     if (held->phase == Holdings::Phase::Parked && !held->token && departures_.target(shard) == NodeId::None)
         holdings_.begin(shard, tenures_.next_token(shard));
 }
@@ -125,7 +126,7 @@ void Host::tend_farewell(Instant now) {
     has_passed_on_ = false;
     if (!departures_.is_empty()) return;
     if (!farewell_ || farewell_->commits != departures_.commits()) {
-        farewell_ = Farewell{departures_.commits(), {}, now + limits::farewell_timeout};
+        farewell_ = Farewell{departures_.commits(), {}, now + port_.patience() * limits::farewell_timeout};
         if (tenures_.has_departures())
             for (const auto& [id, entry] : roster_.entries()) {
                 if (!entry.profile) continue;

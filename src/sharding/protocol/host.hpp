@@ -19,6 +19,7 @@ public:
     void on(NodeId from, const Abort& abort) { arrivals_.on(from, abort); }
     void on(NodeId from, const Suggest& suggest);
     void on(NodeId from, const OfferReply& reply, Instant now) { departures_.on(from, reply, now); }
+    void on(NodeId from, const MarkRequest& request) { tenures_.on(from, request); }
     void on_admitted(NodeId node) { tenures_.on_admitted(node); }
     void on_dismissed(NodeId node);
     /// A routed message names a tenure that is not here. Its queue may be open afterwards.
@@ -56,6 +57,7 @@ private:
     Holdings& holdings_;
     const ShardDirectory& directory_;
     Placement& placement_;
+    Port& port_;
     Tenures tenures_;
     Arrivals arrivals_;
     Departures departures_;

@@ -36,7 +36,8 @@ auto fields_of(Value& v) {
         return std::tie(v.shard, v.tenure, v.bytes);
     else if constexpr (std::is_same_v<T, OfferReply>)
         return std::tie(v.shard, v.tenure, v.is_accepted);
-    else if constexpr (std::is_same_v<T, Commit> || std::is_same_v<T, Abort>)
+    else if constexpr (std::is_same_v<T, Commit> || std::is_same_v<T, Abort> ||
+                       std::is_same_v<T, KnownTenure>)
         return std::tie(v.shard, v.tenure);
     else if constexpr (std::is_same_v<T, Route>)
         return std::tie(v.shard, v.tenure, v.since, v.host, v.handled);
@@ -58,6 +59,12 @@ auto fields_of(Value& v) {
         return std::tie(v.epoch, v.has_existed, v.sightings);
     else if constexpr (std::is_same_v<T, SurveyRefusal>)
         return std::tie(v.promised, v.reserved);
+    else if constexpr (std::is_same_v<T, Hint>)
+        return std::tie(v.shard, v.tenure, v.since, v.host);
+    else if constexpr (std::is_same_v<T, Hints>)
+        return std::tie(v.hints, v.is_for_all);
+    else if constexpr (std::is_same_v<T, MarkRequest> || std::is_same_v<T, Locate>)
+        return std::tie(v.shards);
     else if constexpr (std::is_same_v<T, ShardAt>)
         return std::tie(v.shard, v.node);
     else if constexpr (std::is_same_v<T, Mark>)
@@ -151,6 +158,9 @@ std::optional<T> read_fields(std::string_view bytes) {
     if (!reader.get(value)) return std::nullopt;
     if constexpr (std::is_same_v<T, Standing>)
         if (!reader.in.empty() && !reader.get(value.is_sending)) return std::nullopt;
+    if constexpr (std::is_same_v<T, Profile>)
+        if (!reader.in.empty() && !(reader.get(value.takes_hints) && reader.get(value.awaits_reply)))
+            return std::nullopt;
     return value;
 }
 
@@ -168,6 +178,12 @@ bool has_valid_shards(const T& message, std::uint32_t count) {
         return std::ranges::all_of(message.receipts, exists, &Receipt::shard);
     else if constexpr (std::is_same_v<T, SurveyReply>)
         return std::ranges::all_of(message.sightings, exists, &Sighting::shard);
+    else if constexpr (std::is_same_v<T, Hints>)
+        return std::ranges::all_of(message.hints, exists, &Hint::shard);
+    else if constexpr (std::is_same_v<T, MarkRequest>)
+        return std::ranges::all_of(message.shards, exists);
+    else if constexpr (std::is_same_v<T, Locate>)
+        return std::ranges::all_of(message.shards, exists, &KnownTenure::shard);
     else if constexpr (requires { message.shard; })
         return exists(message.shard);
     else
@@ -188,7 +204,9 @@ std::optional<Message> read_message(std::size_t kind, std::string_view bytes, st
 
 } // namespace
 
-std::string encode(const Profile& profile) { return write_fields(profile); }
+std::string encode(const Profile& profile) {
+    return write_fields(profile) + write_fields(profile.takes_hints) + write_fields(profile.awaits_reply);
+}
 
 std::string encode(const Segment& segment) { return write_fields(segment); }
 

@@ -31,6 +31,11 @@ struct Profile {
     bool is_early = false;    ///< it has not been Up yet, or is not prepared, so it only sends
     bool is_ready = false;
     HostTraits traits{};
+    /// It takes the messages from Hints on, and needs no Standing from a node that is not ready.
+    /// False for a node of 0.5.0.
+    bool takes_hints = false;
+    /// In a greeting: the sender repeats it until it has a reply, and is not ready before.
+    bool awaits_reply = false;
 };
 
 struct Ping {};
@@ -132,9 +137,37 @@ struct SurveyRefusal {
     std::uint64_t reserved = 0;
 };
 
+// Routes from third parties. Only for a participant with Profile::takes_hints.
+/// A route without the recipient's mark. The shard has begun in that tenure.
+struct Hint {
+    Shard shard = 0;
+    FencingToken tenure{};
+    FencingToken since{};
+    NodeId host{};
+};
+struct Hints {
+    std::vector<Hint> hints{};
+    bool is_for_all = false; ///< they are the advisor's batch, and no reply to a Locate
+};
+/// Asks the host that a hint has named for Whereabouts, because the sender has unconfirmed messages.
+struct MarkRequest {
+    std::vector<Shard> shards{};
+};
+struct KnownTenure {
+    Shard shard = 0;
+    FencingToken tenure{};
+};
+/// Asks any host for Hints of later tenures than these.
+struct Locate {
+    std::vector<KnownTenure> shards{};
+};
+/// Tells the coordinator that messages wait for shards that have never been created.
+struct Demand {};
+
 /// The alternatives are numbered on the wire from message_number_min: append only.
-using Message = std::variant<Ping, Hail, Standing, Offer, OfferPart, OfferReply, Commit, Abort, Whereabouts,
-                             Receipts, Suggest, Decline, Survey, SurveyReply, SurveyRefusal>;
+using Message =
+    std::variant<Ping, Hail, Standing, Offer, OfferPart, OfferReply, Commit, Abort, Whereabouts, Receipts,
+                 Suggest, Decline, Survey, SurveyReply, SurveyRefusal, Hints, MarkRequest, Locate, Demand>;
 /// Releases before 0.6.0 have used the lower numbers.
 inline constexpr std::size_t message_number_min = 13;
 

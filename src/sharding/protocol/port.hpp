@@ -71,6 +71,8 @@ class Port {
 public:
     virtual ~Port() = default;
 
+    /// The factor by which this node stretches its timeouts, because it is late itself. At least 1.
+    virtual unsigned patience() = 0;
     /// False if the transport has no room. The bytes may be lost.
     virtual bool send(const UniqueAddress& to, const std::string& segment) = 0;
     /// Must lead to exactly one GroupCore::on_greeted().
@@ -81,6 +83,10 @@ public:
 
     // This node as a sender.
     virtual void redirect(Shard shard, const Redirection& to) = 0;
+    /// Changes nothing, and returns false, if messages to the shard are unconfirmed.
+    virtual bool redirect_if_idle(Shard shard, NodeId host, Stamp stamp) = 0;
+    /// Whether messages are buffered, as for a shard without a route.
+    virtual bool has_waiting_messages() = 0;
     /// False if no such message was sent.
     virtual bool confirm(const Receipt& receipt) = 0;
 

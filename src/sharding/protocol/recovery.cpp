@@ -40,6 +40,8 @@ std::optional<Recovery::Missing> Recovery::tend(Instant now) {
     if (survey_ && (version_ != roster_.voters_version() || roster_.promised() > survey_->epoch))
         survey_.reset();
     if (survey_) return awaited_.empty() ? conclude() : std::nullopt;
+    // Only a ready host replies. Meanwhile each further joiner would start the survey again.
+    if (!standings_.are_hosts_ready()) return std::nullopt;
     if (now < not_before_) {
         due_ = not_before_;
     } else {

@@ -25,6 +25,8 @@ public:
     void restart() noexcept;
 
     std::optional<Missing> tend(Instant now);
+    /// Whether shards may be missing.
+    bool is_needed() const noexcept { return is_needed_; }
     Instant next_due() const noexcept { return due_; }
 
 private:

@@ -1,18 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "roster.hpp"
 
+#include "timer_grid.hpp"
 #include <algorithm>
-#include <set>
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::sharding {
 namespace {
 
+/// After a greeting without a reply. It doubles with each further one, up to 0.8 s.
 constexpr std::chrono::milliseconds greet_again_after{100};
-constexpr std::chrono::milliseconds greet_early_again_after{250};
+constexpr unsigned greeting_doublings_max = 3;
+/// A joiner is normally Up within this time, and then has to greet only once.
+constexpr std::chrono::seconds early_greeting_after{1};
 
 /// Two newcomers that differ wait this long for a running host to refuse one of them.
 constexpr std::chrono::seconds rival_wait{1};
+
+bool has_been_up(const Member& member) noexcept { return member.up_number() != Member::never_up; }
 
 std::string describe_kind(HostKind kind) {
     if (kind == HostKind::Actors) return "Actors";
@@ -27,7 +33,8 @@ std::string describe_layout(std::uint32_t count, ShardPlacement placement) {
 } // namespace
 
 Roster::Roster(const GroupSettings& settings, UniqueAddress self, Port& port)
-    : settings_(settings), self_(std::move(self)), port_(port), promised_(settings.epoch_floor + 1) {}
+    : settings_(settings), self_(std::move(self)), port_(port), greetings_(self_id_),
+      promised_(settings.epoch_floor + 1) {}
 
 Roster::Entry* Roster::find(const UniqueAddress& node) {
     const auto found = entries_.find(id_of(node));
@@ -36,15 +43,16 @@ Roster::Entry* Roster::find(const UniqueAddress& node) {
 }
 
 Profile Roster::own_profile() const {
-    return {instance(),
-            settings_.count,
-            settings_.placement,
-            settings_.is_host,
-            promised_,
-            has_existed_,
-            phase_ == Phase::Early,
-            is_ready(),
-            traits_.value_or(HostTraits{})};
+    return {.instance = instance(),
+            .count = settings_.count,
+            .placement = settings_.placement,
+            .is_host = settings_.is_host,
+            .promised = promised_,
+            .has_existed = has_existed_,
+            .is_early = phase_ == Phase::Early,
+            .is_ready = is_ready(),
+            .traits = traits_.value_or(HostTraits{}),
+            .takes_hints = true};
 }
 
 bool Roster::matches(const Profile& theirs) const noexcept {
@@ -65,24 +73,55 @@ std::optional<std::string> Roster::conflict_with(const Profile& theirs) const {
     return std::nullopt;
 }
 
-bool Roster::on_members(std::span<const Member> members, Instant now) {
-    std::set<NodeId> present;
+Roster::MemberChanges Roster::on_members(std::span<const Member> members, Instant now) {
+    MemberChanges changes;
+    const bool greets_early = phase_ == Phase::Early && early_greeting_at_ == Instant::max();
+    std::vector<NodeId> present;
+    present.reserve(members.size());
     for (const Member& member : members) {
-        const NodeId id = id_of(member.unique_address());
-        present.insert(id);
-        const auto [at, is_new] = entries_.try_emplace(id, member);
-        at->second.member = member;
-        if (is_new && phase_ == Phase::Early) at->second.greet_at = now;
+        const auto [at, is_new] = entries_.try_emplace(id_of(member.unique_address()), member);
+        Entry& entry = at->second;
+        const bool has_come_up = has_been_up(member) && (is_new || !has_been_up(entry.member));
+        entry.member = member;
+        present.push_back(entry.id);
+        if (is_new) changes.added.push_back(&entry);
+        if (greets_early && has_come_up && entry.id != self()) greet_at(entry, now);
     }
-    const bool has_removals = std::ranges::any_of(entries_, [&](const auto& one) {
-        return one.second.member.is_voting() && !present.contains(one.first);
-    });
-    for (auto at = entries_.begin(); at != entries_.end();) {
-        if (!present.contains(at->first)) dismiss(at->second);
-        at = present.contains(at->first) ? std::next(at) : entries_.erase(at);
+
+    std::ranges::sort(present);
+    for (auto next = entries_.begin(); next != entries_.end();) {
+        const auto at = next++;
+        if (std::ranges::binary_search(present, at->first)) continue;
+        changes.has_lost_voter = changes.has_lost_voter || at->second.member.is_voting();
+        dismiss(at->second);
+        awaited_voters_.erase(at->first);
+        greetings_.cancel(at->first);
+        greetings_.on_completed(at->first);
+        entries_.erase(at);
     }
+    index_members();
+    ++version_; // a member's age is final only once it is Up
     advance_phase(now);
-    return has_removals;
+    return changes;
+}
+
+void Roster::index_members() {
+    std::vector<Entry*> all;
+    all.reserve(entries_.size());
+    for (auto& [id, entry] : entries_) all.push_back(&entry);
+
+    std::ranges::sort(
+        all, [](const Entry* a, const Entry* b) { return a->member.address() < b->member.address(); });
+    for (Entry* const entry : all) entry->shares_address = false;
+    for (std::size_t i = 1; i < all.size(); ++i)
+        if (all[i]->member.address() == all[i - 1]->member.address())
+            all[i]->shares_address = all[i - 1]->shares_address = true;
+
+    by_age_.assign(all.begin(), all.end());
+    std::ranges::sort(by_age_, [](const Entry* a, const Entry* b) {
+        const auto order = Member::age_ordering(a->member, b->member);
+        return order != 0 ? order < 0 : a->id < b->id;
+    });
 }
 
 void Roster::on_prepared(const HostTraits& traits, Instant now) {
@@ -93,29 +132,58 @@ void Roster::on_prepared(const HostTraits& traits, Instant now) {
 void Roster::advance_phase(Instant now) {
     const Entry* const own = find(self_);
     if (own && phase_ < Phase::Greeting) {
-        const bool was_up = own->member.up_number() != Member::never_up;
-        const Phase next = was_up && traits_ ? Phase::Greeting : Phase::Early;
+        const Phase next = has_been_up(own->member) && traits_ ? Phase::Greeting : Phase::Early;
         if (std::exchange(phase_, next) != next) start_greeting(now);
     }
     check_ready();
 }
 
 void Roster::start_greeting(Instant now) {
-    greeting_since_ = now;
+    phase_since_ = now;
+    admit(entries_.at(self()), own_profile());
+    early_greeting_at_ = Instant::max();
+    if (phase_ == Phase::Early) {
+        // A host that is not prepared asks the others whether they can do its work meanwhile.
+        early_greeting_at_ = traits_ ? now + port_.patience() * early_greeting_after : now;
+        return;
+    }
     for (auto& [id, entry] : entries_) {
-        entry.must_reply = id != self() && phase_ == Phase::Greeting;
-        if (id != self())
-            entry.greet_at = now;
-        else
-            admit(entry, own_profile());
+        if (id == self()) continue;
+        entry.must_reply = true;
+        entry.failed_greetings = 0;
+        if (entry.member.is_voting()) awaited_voters_.insert(id);
+        greet_at(entry, now);
     }
 }
 
+/// Only a member that has been Up can have shards.
+void Roster::start_early_greeting_if_due(Instant now) {
+    if (early_greeting_at_ == Instant::max()) return;
+    if (now < early_greeting_at_ && !port_.has_waiting_messages()) return;
+    early_greeting_at_ = Instant::max();
+    for (const auto& [id, entry] : entries_)
+        if (id != self() && has_been_up(entry.member) && !entry.profile) greet_at(entry, now);
+}
+
+void Roster::greet_at(const Entry& entry, Instant due) {
+    greetings_.schedule(entry.id, entry.member.is_voting(), due);
+}
+
+void Roster::greet_again(Entry& entry, Instant now) {
+    const unsigned doublings = std::min(entry.failed_greetings++, greeting_doublings_max);
+    greet_at(entry, on_timer_grid(now + port_.patience() * greet_again_after * (1U << doublings)));
+}
+
+void Roster::note_reply(Entry& entry) {
+    entry.failed_greetings = 0;
+    if (!std::exchange(entry.must_reply, false)) return;
+    greetings_.cancel(entry.id);
+    awaited_voters_.erase(entry.id);
+    check_ready();
+}
+
 void Roster::check_ready() {
-    const auto must_reply = [](const auto& one) {
-        return one.second.must_reply && one.second.member.is_voting();
-    };
-    if (phase_ == Phase::Greeting && std::ranges::none_of(entries_, must_reply)) phase_ = Phase::Ready;
+    if (phase_ == Phase::Greeting && awaited_voters_.empty()) phase_ = Phase::Ready;
 }
 
 void Roster::admit(Entry& entry, const Profile& profile) {
@@ -149,6 +217,7 @@ void Roster::dismiss(Entry& entry) {
     entry.ended_instance = entry.profile->instance;
     entry.profile.reset();
     entry.channel = {};
+    flush_at(entry, Instant::max());
     std::erase_if(deferred_, [id](const Event& event) { return event.node == id; });
     port_.remove_peer(id);
 }
@@ -181,6 +250,11 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
     entry->differs = !matches(theirs) || conflict_with(theirs);
     if (matches(theirs)) {
         if (!entry->differs) admit(*entry, theirs);
+        // Before the sender is ready, it learns from a reply what this node's own greeting would say. A
+        // greeting that has been sent must be completed, because the sender may rely on it in the same way.
+        const bool replaces_own =
+            theirs.awaits_reply && phase_ == Phase::Greeting && !entry->is_greeting_sent;
+        if (replaces_own && !entry->differs && entry->takes_part()) note_reply(*entry);
     } else if (!theirs.is_early && gives_way_to(*entry)) {
         refuse(from, theirs);
         return {.has_replied = true};
@@ -192,24 +266,27 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
     Entry* const entry = find(by);
     if (!entry || has_ended()) return;
     const auto greeted_instance = std::exchange(entry->greeted_instance, std::nullopt);
+    greetings_.on_completed(entry->id);
+    if (entry->profile) {
+        entry->channel.on_greeted(now);
+        flush_at(*entry, Instant::min());
+    }
     // While two incarnations are members, the reply may be the other one's.
-    const auto has_address = [&](const auto& one) { return one.second.member.address() == by.address(); };
-    const bool counts = outcome.has_replied && std::ranges::count_if(entries_, has_address) == 1;
+    const bool counts = outcome.has_replied && !entry->shares_address;
     if (entry->is_greeted_early && phase_ != Phase::Early) {
-        entry->greet_at = now;
+        if (entry->must_reply) greet_at(*entry, now);
         if (counts && outcome.profile && matches(*outcome.profile)) admit(*entry, *outcome.profile);
         return;
     }
     if (!counts) {
-        if (entry->must_reply) entry->greet_at = now + greet_again_after;
-        if (phase_ == Phase::Early && !entry->profile) entry->greet_at = now + greet_early_again_after;
+        if (entry->must_reply || (phase_ == Phase::Early && !entry->profile)) greet_again(*entry, now);
         return;
     }
     if (const auto conflict = outcome.profile ? conflict_with(*outcome.profile) : std::nullopt) {
         if (is_ready()) return;
-        if (outcome.profile->is_ready || (by < self_ && now >= greeting_since_ + rival_wait))
+        if (outcome.profile->is_ready || (by < self_ && now >= phase_since_ + rival_wait))
             return refuse(by.address().to_string() + ' ' + *conflict);
-        entry->greet_at = now + greet_again_after;
+        greet_at(*entry, now + greet_again_after);
         return;
     }
     if (outcome.profile && matches(*outcome.profile))
@@ -219,8 +296,7 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
         return refuse(by, *outcome.profile);
     else if (entry->profile && greeted_instance == entry->profile->instance)
         dismiss(*entry); // an instance that has appeared since the greeting stays
-    entry->must_reply = false;
-    check_ready();
+    note_reply(*entry);
 }
 
 void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Instant now) {
@@ -239,6 +315,7 @@ void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Insta
         return;
     }
     if (!is_current || segment->to_instance != instance()) return;
+    flush_at(*entry, Instant::min());
     for (const std::string& encoded : entry->channel.receive(*segment, now)) {
         std::optional<Message> message = decode_message(encoded, settings_.count);
         if (!message)
@@ -268,7 +345,18 @@ void Roster::send(NodeId to, const Message& message) {
     if (to == self())
         receive(to, message);
     else
-        found->second.channel.put(encode(message));
+        put(found->second, encode(message));
+}
+
+void Roster::send_to_all(const Message& message, const std::function<bool(const Entry&)>& filter) {
+    const std::string encoded = encode(message);
+    for (auto& [id, entry] : entries_)
+        if (id != self() && entry.profile && filter(entry)) put(entry, encoded);
+}
+
+void Roster::put(Entry& entry, std::string_view encoded) {
+    entry.channel.put(encoded);
+    flush_at(entry, Instant::min());
 }
 
 bool Roster::has_room(NodeId to) const {
@@ -281,30 +369,49 @@ void Roster::ping(NodeId to) {
     if (to != self() && found != entries_.end() && found->second.channel.is_idle()) send(to, Ping{});
 }
 
-void Roster::flush(Instant now) {
-    if (is_silent()) return;
-    for (auto& one : entries_) {
-        Entry& entry = one.second;
-        const UniqueAddress& node = entry.member.unique_address();
-        const bool is_stalled = entry.profile && entry.channel.flush(now, [&](Segment segment) {
+void Roster::flush_at(Entry& entry, Instant due) {
+    if (entry.flush_at == due) return;
+    flushes_.erase({entry.flush_at, entry.id});
+    entry.flush_at = due;
+    if (due != Instant::max()) flushes_.emplace(due, entry.id);
+}
+
+void Roster::flush_channels(Instant now) {
+    const unsigned patience = port_.patience();
+    while (!flushes_.empty() && flushes_.begin()->first <= now) {
+        Entry& entry = entries_.at(flushes_.begin()->second);
+        MUSTER_ENSURE(entry.profile, "only a participant has a channel");
+        const bool is_stalled = entry.channel.flush(patience, now, [&](Segment segment) {
             segment.from_instance = instance();
             segment.to_instance = entry.profile->instance;
-            return port_.send(node, encode(segment));
+            return port_.send(entry.member.unique_address(), encode(segment));
         });
-        if (!is_stalled && now < entry.greet_at) continue;
-        entry.greet_at = Instant::max();
-        if (entry.greeted_instance) continue;
+        MUSTER_ENSURE(entry.channel.next_due() > now, "a flush leaves no work that is due");
+        flush_at(entry, entry.channel.next_due());
+        if (is_stalled && !is_greeting(entry)) greet_at(entry, now);
+    }
+}
+
+void Roster::flush(Instant now) {
+    if (is_silent()) return;
+    flush_channels(now);
+    start_early_greeting_if_due(now);
+    while (const auto member = greetings_.take(port_.patience(), now)) {
+        Entry& entry = entries_.at(*member);
+        if (entry.greeted_instance) continue; // on_greeted() decides whether another one is needed
         entry.greeted_instance = entry.profile ? entry.profile->instance : 0;
         entry.is_greeted_early = phase_ == Phase::Early;
-        port_.greet(node, own_profile());
+        entry.is_greeting_sent = entry.is_greeting_sent || entry.must_reply;
+        Profile own = own_profile();
+        own.awaits_reply = awaited_voters_.contains(entry.id);
+        port_.greet(entry.member.unique_address(), own);
     }
 }
 
 Instant Roster::next_due() const {
-    Instant due = Instant::max();
-    if (is_silent()) return due;
-    for (const auto& [id, entry] : entries_) due = std::min({due, entry.greet_at, entry.channel.next_due()});
-    return due;
+    if (is_silent()) return Instant::max();
+    const Instant flush_due = flushes_.empty() ? Instant::max() : flushes_.begin()->first;
+    return std::min({flush_due, greetings_.next_due(), early_greeting_at_});
 }
 
 void Roster::say_goodbye() {
@@ -332,10 +439,8 @@ std::vector<Participant> Roster::hosts() const {
 }
 
 NodeId Roster::oldest_host() const {
-    const Member* oldest = nullptr;
-    for (const auto& [id, entry] : entries_)
-        if (entry.is_host() && (!oldest || entry.member.is_older_than(*oldest))) oldest = &entry.member;
-    return oldest ? id_of(oldest->unique_address()) : NodeId::None;
+    const auto oldest = std::ranges::find_if(by_age_, &Entry::is_host);
+    return oldest == by_age_.end() ? NodeId::None : (*oldest)->id;
 }
 
 } // namespace muster::sharding

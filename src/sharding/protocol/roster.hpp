@@ -4,13 +4,16 @@
 ///
 /// A node greets every member once it is Up, and is ready when all have replied. Of any two participants the
 /// later one has greeted the earlier one. So every participant knows every ready participant.
+/// Of two nodes that are to greet each other, one skips its greeting if the other's arrives first.
 /// Before it is Up a node greets *early*, only to learn routes. Those greetings count for nothing else.
 /// Non-voting members are greeted until they reply, but readiness does not wait for them.
 #include "channel.hpp"
+#include "greeting_queue.hpp"
 #include "port.hpp"
 #include <deque>
 #include <map>
 #include <muster/cluster/state/member.hpp>
+#include <set>
 #include <span>
 
 namespace muster::sharding {
@@ -24,18 +27,23 @@ struct Greeted {
 class Roster {
 public:
     struct Entry {
-        explicit Entry(Member m) : member(std::move(m)) {}
+        explicit Entry(Member m) : id(id_of(m.unique_address())), member(std::move(m)) {}
         /// Whether it is a participant that has been Up.
         bool takes_part() const noexcept { return profile && !profile->is_early; }
         bool is_host() const noexcept { return takes_part() && profile->is_host; }
+        bool takes_hints() const noexcept { return profile && profile->takes_hints; }
 
+        NodeId id;
         Member member;
+        bool shares_address = false;    ///< with another incarnation that is a member
         std::optional<Profile> profile; ///< set for a participant
         std::uint64_t ended_instance = 0;
         bool differs = false; ///< by its last greeting, so it is refused
         Channel channel;
-        bool must_reply = false; ///< before this node is ready, unless the member does not vote
-        Instant greet_at = Instant::max();
+        Instant flush_at = Instant::max(); ///< when the channel has work
+        bool must_reply = false;           ///< before this node is ready, unless the member does not vote
+        bool is_greeting_sent = false;     ///< the one that must_reply is about, at least once
+        unsigned failed_greetings = 0;     ///< in a row
         /// While a greeting is under way: the participant's instance at its start, or 0.
         std::optional<std::uint64_t> greeted_instance;
         bool is_greeted_early = false; ///< by that greeting
@@ -52,8 +60,13 @@ public:
 
     Roster(const GroupSettings& settings, UniqueAddress self, Port& port);
 
-    /// `members`: those of the own data center. True if a voting one was removed.
-    bool on_members(std::span<const Member> members, Instant now);
+    struct MemberChanges {
+        std::vector<const Entry*> added;
+        bool has_lost_voter = false;
+    };
+
+    /// `members`: those of the own data center.
+    MemberChanges on_members(std::span<const Member> members, Instant now);
     void on_prepared(const HostTraits& traits, Instant now);
     /// The reply to a greeting.
     Greeted on_greeting(const UniqueAddress& from, const Profile& theirs);
@@ -68,6 +81,8 @@ public:
 
     /// Nothing happens if `to` is gone.
     void send(NodeId to, const Message& message);
+    /// To the other participants that `filter` selects. The message is encoded once.
+    void send_to_all(const Message& message, const std::function<bool(const Entry&)>& filter);
     bool has_room(NodeId to) const;
     /// Finds out whether the participant still runs the group, even if its goodbye was lost.
     void ping(NodeId to);
@@ -76,13 +91,19 @@ public:
     bool has_ended() const noexcept { return phase_ == Phase::Ended; }
     bool has_events() const noexcept { return !events_.empty() || (is_ready() && !deferred_.empty()); }
     const std::optional<Error>& refusal() const noexcept { return refusal_; }
-    /// Rises whenever a participant comes or goes.
+    /// Rises whenever a participant comes or goes, or the members change.
     std::uint64_t version() const noexcept { return version_; }
     /// The same for voting participants. A survey needs no others.
     std::uint64_t voters_version() const noexcept { return voters_version_; }
-    NodeId self() const noexcept { return id_of(self_); }
+    NodeId self() const noexcept { return self_id_; }
     std::uint64_t instance() const noexcept { return settings_.instance; }
     const std::map<NodeId, Entry>& entries() const noexcept { return entries_; }
+    /// All members, the oldest first.
+    std::span<const Entry* const> by_age() const noexcept { return by_age_; }
+    /// Whether a greeting to that member is due or under way.
+    bool is_greeting(const Entry& entry) const {
+        return entry.greeted_instance || greetings_.is_scheduled(entry.id);
+    }
     /// Null for a node that is no participant.
     const Entry* participant(NodeId node) const noexcept;
     /// Ascending.
@@ -107,7 +128,15 @@ private:
     std::optional<std::string> conflict_with(const Profile& theirs) const;
     void advance_phase(Instant now);
     void start_greeting(Instant now);
+    void start_early_greeting_if_due(Instant now);
+    void greet_at(const Entry& entry, Instant due);
+    void greet_again(Entry& entry, Instant now);
+    void note_reply(Entry& entry);
     void check_ready();
+    void index_members();
+    void put(Entry& entry, std::string_view encoded);
+    void flush_at(Entry& entry, Instant due);
+    void flush_channels(Instant now);
     bool is_silent() const noexcept { return phase_ == Phase::Outside || has_ended(); }
     void receive(NodeId from, Message message);
     void admit(Entry& entry, const Profile& profile);
@@ -118,11 +147,17 @@ private:
 
     const GroupSettings& settings_;
     const UniqueAddress self_;
+    const NodeId self_id_ = id_of(self_);
     Port& port_;
     Phase phase_ = Phase::Outside;
-    Instant greeting_since_{};
+    Instant phase_since_{};
+    Instant early_greeting_at_ = Instant::max(); ///< in the phase Early, until it has greeted
     std::optional<HostTraits> traits_ = settings_.traits;
     std::map<NodeId, Entry> entries_; ///< all members
+    std::vector<const Entry*> by_age_;
+    std::set<NodeId> awaited_voters_;              ///< those with must_reply
+    std::set<std::pair<Instant, NodeId>> flushes_; ///< by Entry::flush_at
+    GreetingQueue greetings_;
     std::deque<Event> events_;
     std::deque<Event> deferred_;
     std::uint64_t version_ = 0;

@@ -21,11 +21,20 @@ void Standings::on(NodeId from, Standing standing) {
     peer.answered = std::max(peer.answered, std::exchange(standing.hail, 0));
     note_epoch(std::exchange(standing.epoch, 0));
     if (peer.is_silent || peer.standing != standing) ++version_;
+    const Roster::Entry* const entry = roster_.participant(from);
+    const bool was_ready = peer.standing && peer.standing->is_ready;
+    if (standing.is_ready && !was_ready && entry != nullptr && entry->is_host()) ++arrivals_;
     peer.is_silent = false;
     peer.standing = std::move(standing);
 }
 
-void Standings::on_admitted(NodeId node) { roster_.send(node, own_); }
+/// Between nodes that start together the first standings would say nothing, so they are not sent.
+void Standings::on_admitted(NodeId node) {
+    const Roster::Entry* const entry = roster_.participant(node);
+    const bool omits_default = entry != nullptr && entry->takes_hints() && node != roster_.self();
+    if (omits_default && !entry->profile->is_ready && of(node) == nullptr) on(node, Standing{});
+    if (!omits_default || own_.is_ready || own_.is_leaving) roster_.send(node, own_);
+}
 
 void Standings::on_dismissed(NodeId node) {
     peers_.erase(node);
@@ -60,8 +69,7 @@ void Standings::publish() {
         std::iota(own_.shunned.begin(), own_.shunned.end(), Shard{0});
     }
     on(roster_.self(), own_);
-    const Message message = own_;
-    for (const auto& [id, entry] : roster_.entries()) roster_.send(id, message);
+    roster_.send_to_all(own_, [](const Roster::Entry&) { return true; });
 }
 
 std::uint64_t Standings::hail(NodeId node) {
@@ -107,6 +115,13 @@ bool Standings::is_complete() const {
     });
 }
 
+bool Standings::are_hosts_ready() const {
+    return std::ranges::all_of(roster_.entries(), [this](const auto& one) {
+        const Standing* const standing = one.second.is_host() ? of(one.first) : nullptr;
+        return !one.second.is_host() || (standing != nullptr && standing->is_ready);
+    });
+}
+
 std::vector<Placement::Host> Standings::hosts() const {
     std::vector<Placement::Host> all;
     for (const auto& [id, peer] : peers_) {
@@ -119,15 +134,17 @@ std::vector<Placement::Host> Standings::hosts() const {
 }
 
 NodeId Standings::advisor() const {
-    const Member* oldest = nullptr;
-    for (const auto& [id, peer] : peers_) {
-        const Roster::Entry* const entry = roster_.participant(id);
-        if (!entry || !entry->is_host() || !peer.standing || accused_.contains(id)) continue;
-        if (peer.standing->is_ready && !peer.standing->is_leaving &&
-            (!oldest || entry->member.is_older_than(*oldest)))
-            oldest = &entry->member;
+    if (!advisor_ || advisor_->first != version()) advisor_ = {version(), find_advisor()};
+    return advisor_->second;
+}
+
+NodeId Standings::find_advisor() const {
+    for (const Roster::Entry* const entry : roster_.by_age()) {
+        const Standing* const standing = entry->is_host() ? of(entry->id) : nullptr;
+        if (standing && standing->is_ready && !standing->is_leaving && !accused_.contains(entry->id))
+            return entry->id;
     }
-    return oldest ? id_of(oldest->unique_address()) : NodeId::None;
+    return NodeId::None;
 }
 
 Remaining Standings::remaining() const {

@@ -45,6 +45,8 @@ public:
     const Standing* of(NodeId node) const;
     /// Whether every host that is not accused has told its standing, and before that its shards.
     bool is_complete() const;
+    /// Whether the standing of every host says that it is ready.
+    bool are_hosts_ready() const;
     /// The ready hosts.
     std::vector<Placement::Host> hosts() const;
     /// The oldest ready host that is neither accused nor leaving.
@@ -53,6 +55,8 @@ public:
     Remaining remaining() const;
     /// Rises with every change of the above.
     std::uint64_t version() const noexcept { return version_ + roster_.version(); }
+    /// Rises whenever a host becomes ready, this node included.
+    std::uint64_t arrivals() const noexcept { return arrivals_; }
 
 private:
     struct Peer {
@@ -61,6 +65,7 @@ private:
         bool is_silent = false;
     };
 
+    NodeId find_advisor() const;
     Placement::Health health_of(NodeId node, const Peer& peer) const;
 
     const GroupSettings& settings_;
@@ -73,7 +78,9 @@ private:
     bool is_withdrawn_ = false;
     std::optional<std::uint64_t> holdings_version_ = 0; ///< of own_
     std::uint64_t hails_ = 0;
+    std::uint64_t arrivals_ = 0;
     std::uint64_t version_ = 0;
+    mutable std::optional<std::pair<std::uint64_t, NodeId>> advisor_; ///< cached, with its version()
 };
 
 } // namespace muster::sharding

@@ -7,10 +7,6 @@
 namespace muster::sharding {
 namespace {
 
-/// The wait for a batch grows fourfold, so that a series of moves costs few messages per participant. Active
-/// senders do not wait for it, because the previous owner redirects them.
-constexpr std::chrono::milliseconds batch_after_min{10};
-constexpr std::chrono::milliseconds batch_after_max{640};
 /// Other hosts may learn of a removal later, and a missing mark would make the sender repeat messages.
 constexpr unsigned absences_max = 5;
 
@@ -94,23 +90,31 @@ void Tenures::flush() {
         if (!message.routes.empty()) roster_.send(node, std::move(message));
 }
 
-void Tenures::announce(Shard shard, NodeId advisor, Instant now) {
+void Tenures::announce(Shard shard, Instant now) {
     if (std::exchange(tenures_.at(shard).is_announced, true)) return;
     tell(roster_.self(), shard);
-    if (advisor != roster_.self()) tell(advisor, shard);
+    if (advisor_ != roster_.self()) tell(advisor_, shard);
     batch_.insert(shard);
-    if (batch_at_ != Instant::max()) return;
-    const bool continues = now < last_batch_at_ + std::max<Duration>(batch_after_, 10 * batch_after_min);
-    batch_after_ =
-        std::clamp<Duration>(continues ? 4 * batch_after_ : Duration{}, batch_after_min, batch_after_max);
-    batch_at_ = now + batch_after_;
+    batch_timer_.start(roster_.entries().size(), port_.patience(), now);
+}
+
+void Tenures::set_advisor(NodeId advisor) {
+    if (std::exchange(advisor_, advisor) != advisor && advisor != roster_.self()) tell_running(advisor);
+}
+
+void Tenures::tell_running(NodeId node) {
+    for (const auto& [shard, tenure] : tenures_)
+        if (is_here(tenure) && tenure.is_announced) tell(node, shard);
+}
+
+void Tenures::on(NodeId from, const MarkRequest& request) {
+    for (const Shard shard : request.shards)
+        if (tenures_.contains(shard)) tell(from, shard);
 }
 
 void Tenures::on_admitted(NodeId node) {
-    for (auto& [shard, tenure] : tenures_) {
-        tenure.told.erase(node);
-        if (is_here(tenure) && tenure.is_announced) tell(node, shard);
-    }
+    for (auto& [shard, tenure] : tenures_) tenure.told.erase(node);
+    tell_running(node);
     flush(); // ahead of this node's Standing
 }
 
@@ -130,15 +134,19 @@ bool Tenures::has_departures() const {
     return std::ranges::any_of(tenures_, [this](const auto& one) { return !is_here(one.second); });
 }
 
-void Tenures::tend(Instant now) {
-    if (now >= batch_at_) {
-        batch_at_ = Instant::max();
-        last_batch_at_ = now;
+void Tenures::send_batch() {
+    const Roster::Entry* const advisor = roster_.participant(advisor_);
+    const bool is_relayed = advisor != nullptr && advisor->takes_hints();
+    for (const auto& [id, entry] : roster_.entries()) {
+        if (is_relayed && entry.takes_hints()) continue;
         // One that has moved on is told as well, since its heir may be out of a sender's reach.
-        for (const auto& [id, entry] : roster_.entries())
-            for (const Shard shard : batch_) tell(id, shard);
-        batch_.clear();
+        for (const Shard shard : batch_) tell(id, shard);
     }
+    batch_.clear();
+}
+
+void Tenures::tend(Instant now) {
+    if (batch_timer_.expire(now)) send_batch();
     flush();
 }
 

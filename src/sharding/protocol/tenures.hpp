@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Tenures: this host's first-hand knowledge of where shards are, and who has been told.
+#include "batch_timer.hpp"
 #include "roster.hpp"
 #include <set>
 
@@ -32,8 +33,12 @@ public:
     /// Ends all tenures without an heir, and tells everybody.
     void end_all();
 
-    /// Tells this node and `advisor` at once, and the others in a batch.
-    void announce(Shard shard, NodeId advisor, Instant now);
+    /// Tells this node and the advisor at once. Those to whom the advisor cannot relay it are told in a
+    /// batch.
+    void announce(Shard shard, Instant now);
+    /// A new advisor is told of all shards here, because the previous one may not have relayed them.
+    void set_advisor(NodeId advisor);
+    void on(NodeId from, const MarkRequest& request);
     void on_admitted(NodeId node);
     /// The sender has used a tenure that is not here.
     void on_stray(NodeId sender, Shard shard);
@@ -41,7 +46,7 @@ public:
     void tell_departures(NodeId node);
 
     void tend(Instant now);
-    Instant next_due() const noexcept { return batch_at_; }
+    Instant next_due() const noexcept { return batch_timer_.next_due(); }
     /// Call it at long intervals. Drops the marks of nodes that have been no members for several calls.
     void prune();
 
@@ -53,6 +58,8 @@ public:
 private:
     bool is_here(const Tenure& tenure) const noexcept { return tenure.host.node == roster_.self(); }
     void tell(NodeId node, Shard shard);
+    void tell_running(NodeId node);
+    void send_batch();
     void flush();
 
     const GroupSettings& settings_;
@@ -61,9 +68,8 @@ private:
     std::map<Shard, Tenure> tenures_;
     std::map<NodeId, Whereabouts> outgoing_; ///< until the next tend()
     std::set<Shard> batch_;
-    Instant batch_at_ = Instant::max();
-    Instant last_batch_at_{};
-    Duration batch_after_{};
+    BatchTimer batch_timer_;
+    NodeId advisor_{};
     std::map<NodeId, unsigned> absences_; ///< calls of prune() in a row
 };
 

@@ -364,6 +364,7 @@ TEST_F(Moves, AThousandAccountsPayEachOtherThroughTwentyJoinsAndLeaves) {
     };
     for (std::size_t oldest = 1; oldest <= 10; ++oldest) {
         const std::size_t node = add_node();
+        run_for(3s); // or it would be part of a burst of joins, and get its shards later
         under_load(
             [&] { accounts.emplace(node, Actors<Account>::start(world[node].daemon(), options).value()); });
         under_load([&] { world[oldest].daemon().leave(); });

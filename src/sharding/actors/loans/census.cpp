@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "census.hpp"
 
+#include "sharding/actors/back_off.hpp"
 #include "sharding/actors/callback_asker.hpp"
 #include <algorithm>
 
@@ -8,7 +9,8 @@ namespace muster::sharding {
 namespace {
 
 constexpr std::chrono::seconds census_timeout{2};
-constexpr std::chrono::milliseconds census_retry_after{100};
+/// A slow host is asked again by every heir of the lost shards, so the pause grows.
+constexpr BackOff census_back_off{std::chrono::milliseconds{100}, std::chrono::milliseconds{800}};
 
 } // namespace
 
@@ -49,22 +51,21 @@ void Census::start() {
     current_ = std::exchange(next_, {});
     const std::vector<UniqueAddress> all = hosts();
     hosts_left_ = all.size() + 1;
-    for (const UniqueAddress& host : all) ask(host);
+    for (const UniqueAddress& host : all) ask(host, 0);
     on_host_done();
 }
 
-void Census::ask(const UniqueAddress& host) {
+void Census::ask(const UniqueAddress& host, unsigned failures) {
     const NodeServices& node = group_->node();
-    const std::vector<UniqueAddress> all = hosts();
-    if (std::ranges::find(all, host) == all.end()) return on_host_done();
-    node.ask(ActorAddress::of(host.address(), control_path_).value(), {.manifest = census_manifest},
-             census_timeout,
-             node_loop_asker(node, weak_from_this(), [host](Census& self, const result<Answer>& answer) {
-                 self.on_reply(host, answer);
-             }));
+    node.ask(
+        ActorAddress::of(host.address(), control_path_).value(), {.manifest = census_manifest},
+        census_timeout,
+        node_loop_asker(node, weak_from_this(), [host, failures](Census& self, const result<Answer>& answer) {
+            self.on_reply(host, failures, answer);
+        }));
 }
 
-void Census::on_reply(const UniqueAddress& host, const result<Answer>& answer) {
+void Census::on_reply(const UniqueAddress& host, unsigned failures, const result<Answer>& answer) {
     if (answer && answer->from == host) {
         if (auto reply = decode_record<CensusReply>(answer->payload.text())) {
             std::ranges::move(reply->loans, std::back_inserter(loans_));
@@ -72,10 +73,14 @@ void Census::on_reply(const UniqueAddress& host, const result<Answer>& answer) {
         }
     }
     // Until it replies or is gone.
-    const auto again = [weak = weak_from_this(), host] {
-        if (const auto self = weak.lock()) self->ask(host);
+    const auto again = [weak = weak_from_this(), host, failures] {
+        const auto self = weak.lock();
+        if (!self) return;
+        const std::vector<UniqueAddress> all = self->hosts();
+        if (std::ranges::find(all, host) == all.end()) return self->on_host_done();
+        self->ask(host, failures + 1);
     };
-    group_->node().call_after(census_retry_after, again).detach();
+    group_->node().call_after(census_back_off.after(failures), again).detach();
 }
 
 void Census::on_host_done() {

@@ -40,8 +40,9 @@ public:
 private:
     std::vector<UniqueAddress> hosts() const;
     void start();
-    void ask(const UniqueAddress& host);
-    void on_reply(const UniqueAddress& host, const result<Answer>& answer);
+    /// `failures`: of the earlier asks to that host in this census.
+    void ask(const UniqueAddress& host, unsigned failures);
+    void on_reply(const UniqueAddress& host, unsigned failures, const result<Answer>& answer);
     void on_host_done();
     void finish();
 

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "route_relay.hpp"
+
+#include <algorithm>
+
+namespace muster::sharding {
+
+RouteRelay::RouteRelay(const GroupSettings& settings, Roster& roster, const Standings& standings, Port& port)
+    : roster_(roster), standings_(standings), port_(port), running_(settings.is_host ? settings.count : 0) {}
+
+void RouteRelay::on(NodeId from, const Whereabouts& whereabouts) {
+    const Roster::Entry* const sender = roster_.participant(from);
+    if (running_.empty() || !sender) return;
+    // A host greets a newcomer with routes that the others have, and then sends its standing.
+    // A host of 0.5.0 tells all participants itself.
+    const Standing* const standing = standings_.of(from);
+    const bool is_news = standing != nullptr && sender->takes_hints();
+    for (const Route& route : whereabouts.routes) {
+        // A former owner names the heir before the shard has begun there.
+        if (route.host != from || route.tenure <= running_[route.shard].tenure) continue;
+        running_[route.shard] = {route.shard, route.tenure, route.since, route.host};
+        if (is_news) unrelayed_.insert(route.shard);
+    }
+}
+
+void RouteRelay::on(const Hints& hints) {
+    if (running_.empty()) return;
+    for (const Hint& hint : hints.hints) {
+        if (hint.tenure < running_[hint.shard].tenure) continue;
+        running_[hint.shard] = hint;
+        if (hints.is_for_all) unrelayed_.erase(hint.shard);
+    }
+}
+
+void RouteRelay::on(NodeId from, const Locate& locate) {
+    if (running_.empty()) return;
+    std::vector<Hint> hints;
+    for (const auto& [shard, known] : locate.shards) {
+        const Hint& hint = running_[shard];
+        if (hint.tenure > known) hints.push_back(hint);
+    }
+    for (Hints& message : split(hints)) roster_.send(from, std::move(message));
+}
+
+void RouteRelay::tend(Instant now) {
+    if (unrelayed_.empty() || standings_.advisor() != roster_.self()) return timer_.cancel();
+    timer_.start(roster_.entries().size(), port_.patience(), now);
+    if (!timer_.expire(now)) return;
+
+    std::vector<Hint> hints;
+    hints.reserve(unrelayed_.size());
+    for (const Shard shard : std::exchange(unrelayed_, {})) hints.push_back(running_[shard]);
+    for (Hints& message : split(hints)) {
+        message.is_for_all = true;
+        roster_.send_to_all(std::move(message), &Roster::Entry::takes_hints);
+    }
+}
+
+std::vector<Hints> RouteRelay::split(std::span<const Hint> hints) {
+    std::vector<Hints> messages;
+    for (const Hint& hint : hints) {
+        if (messages.empty() || messages.back().hints.size() == limits::routes_per_message)
+            messages.emplace_back();
+        messages.back().hints.push_back(hint);
+    }
+    return messages;
+}
+
+} // namespace muster::sharding

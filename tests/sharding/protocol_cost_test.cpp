@@ -1,0 +1,312 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What the protocol of a shard group costs when many nodes start, leave or are slow.
+#include "protocol_world.hpp"
+
+namespace muster::sharding::test {
+namespace {
+
+class ShardCosts : public testing::Test {
+protected:
+    ShardCosts() { world.placement = ShardPlacement::Balanced; }
+
+    void join_hosts(std::size_t hosts, Duration apart = {}) {
+        for (std::size_t i = 0; i < hosts; ++i) {
+            world.join(true, static_cast<std::int32_t>(world.nodes.size() + 1));
+            world.run_for(apart);
+        }
+    }
+    void form(std::size_t hosts) {
+        join_hosts(hosts);
+        world.run_for(10s);
+        ASSERT_EQ(world.running(), world.count);
+    }
+    void expect_balance() {
+        std::vector<std::size_t> loads;
+        for (const auto& node : world.nodes)
+            if (!node->is_stopped) loads.push_back(node->running.size());
+        EXPECT_LE(std::ranges::max(loads) - std::ranges::min(loads), 1U);
+        EXPECT_EQ(world.running(), world.count);
+    }
+    /// The shards that the node would not send to their owner.
+    std::size_t wrong_routes(std::size_t node) {
+        std::size_t wrong = 0;
+        for (Shard shard = 0; shard < world.count; ++shard) {
+            const auto owner = world.shards[shard].active;
+            wrong += owner && world.nodes[node]->core.owner(shard) == world.nodes[*owner]->address ? 0 : 1;
+        }
+        return wrong;
+    }
+    void expect_current_routes() {
+        for (std::size_t node = 0; node < world.nodes.size(); ++node)
+            EXPECT_TRUE(world.nodes[node]->is_stopped || wrong_routes(node) == 0) << node;
+    }
+
+    ProtocolWorld world{1, 120};
+};
+
+using JoinBursts = ShardCosts;
+
+TEST_F(JoinBursts, ShardsOfEntitiesBeginOnceAndInPlace) {
+    world.kind = HostKind::Actors;
+    join_hosts(30, 300ms);
+    world.run_for(3s);
+    expect_balance();
+    expect_current_routes();
+    for (const auto& history : world.shards) EXPECT_EQ(history.begins, 1U);
+    EXPECT_EQ(world.tally(Tally::Survey), 2U) << "before the takeover, and after it";
+}
+
+TEST_F(JoinBursts, TheFirstMessageOfAnyParticipantEndsTheWaitForMoreHosts) {
+    world.kind = HostKind::Actors;
+    join_hosts(2);
+    world.join_early(false);
+    world.run_for(100ms);
+    ASSERT_EQ(world.running(), 0U);
+    world.nodes[2]->tell(0);
+    world.run_for(50ms);
+    EXPECT_EQ(world.delivered, 1U);
+}
+
+TEST_F(JoinBursts, AParticipantOfThePreviousReleaseEndsItToo) {
+    world.kind = HostKind::Actors;
+    join_hosts(1);
+    world.previous_release_percent = 100;
+    world.join(false, 2);
+    world.run_for(50ms);
+    EXPECT_EQ(world.running(), world.count);
+}
+
+TEST_F(JoinBursts, PlainShardsBeginAtOnceAndMoveOnce) {
+    join_hosts(1, 50ms);
+    EXPECT_EQ(world.running(), world.count);
+    for (std::size_t node = 1; node < 30; ++node) world.join_early(true);
+    for (std::size_t node = 1; node < 30; ++node) {
+        world.run_for(200ms);
+        world.move_up(node, static_cast<std::int32_t>(node + 1));
+    }
+    world.run_for(3s);
+    expect_balance();
+    EXPECT_EQ(world.moves, world.count - world.count / 30);
+}
+
+TEST_F(JoinBursts, ASingleHostGetsItsShardsAtOnce) {
+    form(10);
+    join_hosts(1, 200ms);
+    expect_balance();
+}
+
+TEST_F(JoinBursts, JoinsThatNeverEndDelayARebalanceByTwentySecondsAtMost) {
+    form(1);
+    join_hosts(10, 500ms);
+    ASSERT_TRUE(world.nodes.back()->running.empty());
+    join_hosts(40, 500ms);
+    EXPECT_FALSE(world.nodes[10]->running.empty());
+}
+
+TEST_F(JoinBursts, LostShardsDoNotWaitForThem) {
+    world.kind = HostKind::Actors;
+    form(3);
+    join_hosts(20, 50ms);
+    world.crash(1);
+    world.run_for(200ms);
+    EXPECT_EQ(world.running(), world.count);
+}
+
+using RelayedRoutes = ShardCosts;
+
+TEST_F(RelayedRoutes, ALeaveMakesNoHeirTalkToAnybodyButTheLeaverAndTheAdvisor) {
+    form(12);
+    world.contacts.clear();
+    world.leave(11);
+    world.run_for(10s);
+    expect_balance();
+    expect_current_routes();
+    for (const auto& [lower, higher] : world.contacts) EXPECT_TRUE(lower == 0 || higher == 11) << lower;
+}
+
+TEST_F(RelayedRoutes, ReachEverybodyAfterACrashThroughTheAdvisorAlone) {
+    form(12);
+    world.contacts.clear();
+    world.crash(11);
+    world.run_for(200ms);
+    expect_current_routes();
+    for (const auto& [lower, higher] : world.contacts) EXPECT_EQ(lower, 0U);
+}
+
+TEST_F(RelayedRoutes, ReachNodesOfThePreviousReleaseWhoeverIsTheAdvisor) {
+    for (const std::size_t percent : {0U, 100U, 0U, 100U, 0U, 0U}) {
+        world.previous_release_percent = percent;
+        join_hosts(1, 3s);
+    }
+    for (const std::size_t crashed : {5U, 0U}) {
+        world.crash(crashed);
+        world.run_for(200ms);
+        expect_current_routes();
+    }
+}
+
+TEST_F(RelayedRoutes, AreRelayedByTheNextAdvisorIfTheFirstHasNotDoneIt) {
+    form(6);
+    for (std::size_t node = 1; node < 6; ++node) world.nodes[0]->hold(node);
+    world.leave(5);
+    world.nodes[5]->hold(4); // it misses the farewell too
+    world.run_for(900ms);
+    ASSERT_GT(wrong_routes(4), 0U);
+    for (std::size_t node = 1; node < 6; ++node)
+        world.nodes[node]->later(
+            [this, node] { world.nodes[node]->core.on_accused({id_of(world.nodes[0]->address)}); });
+    world.run_for(100ms);
+    for (Shard shard = 0; shard < world.count; ++shard)
+        if (const auto owner = world.shards[shard].active; owner != 0U && owner != 5U && owner)
+            EXPECT_EQ(world.nodes[4]->core.owner(shard), world.nodes[*owner]->address) << shard;
+}
+
+TEST_F(RelayedRoutes, AreFoundByASenderThatTheAdvisorCannotReach) {
+    form(4);
+    world.join(false, 5);
+    world.run_for(1s);
+    world.nodes[0]->hold(4);
+    world.crash(3);
+    world.run_for(500ms);
+    ASSERT_GT(wrong_routes(4), 0U);
+    world.run_for(3s);
+    EXPECT_EQ(wrong_routes(4), 0U);
+}
+
+TEST_F(RelayedRoutes, ASenderWithUnconfirmedMessagesAsksTheHeirForItsMark) {
+    form(2);
+    world.join(false, 3);
+    world.run_for(1s);
+    world.nodes[1]->hold(2); // neither receipts nor routes of the old owner arrive
+    for (const Shard shard : world.nodes[1]->running) world.nodes[2]->tell(shard);
+    world.run_for(10ms);
+    join_hosts(1, 200ms);
+    EXPECT_EQ(wrong_routes(2), 0U);
+    EXPECT_EQ(world.delivered, world.told); // and the world checks for duplicates
+}
+
+TEST_F(ShardCosts, MostPairsOfNodesThatStartTogetherNeedOneGreeting) {
+    constexpr std::size_t hosts = 100;
+    join_hosts(hosts);
+    world.run_for(100ms);
+    for (const auto& node : world.nodes) EXPECT_TRUE(node->core.knows_participants());
+    EXPECT_LT(world.greetings, hosts * (hosts - 1) * 2 / 3);
+}
+
+TEST_F(ShardCosts, AJoinerThatIsUpSoonGreetsOnlyOnce) {
+    form(10);
+    world.greetings = 0;
+    world.join_early(true);
+    world.run_for(500ms);
+    world.move_up(10, 11);
+    world.run_for(2s);
+    EXPECT_EQ(world.greetings, 10U);
+}
+
+TEST_F(ShardCosts, GreetingsToASilentMemberSlowDownAndMoreSoOnALateNode) {
+    form(1);
+    world.nodes[0]->is_stopped = true;
+    const auto greetings_of_joiner = [this](unsigned lateness) {
+        world.greetings = 0;
+        join_hosts(1);
+        world.nodes.back()->lateness = lateness;
+        world.run_for(32s);
+        world.crash(world.nodes.size() - 1);
+        world.run_for(1s);
+        return world.greetings;
+    };
+    EXPECT_LT(greetings_of_joiner(1), 50U);
+    EXPECT_LT(greetings_of_joiner(4), 15U);
+}
+
+TEST_F(ShardCosts, ALateHostWaitsLongerForItsTarget) {
+    form(3);
+    world.nodes[2]->lateness = 4;
+    world.nodes[1]->freeze(1500ms);
+    world.moves = 0;
+    world.leave(2);
+    world.run_for(5s);
+    expect_balance();
+    EXPECT_EQ(world.moves, world.count / 3) << "none goes to host 0 first";
+}
+
+TEST(GreetingQueue, KeepsFewUnderWayAndPassesOverDeadMembers) {
+    GreetingQueue queue{NodeId{50}};
+    const Instant start{};
+    for (std::uint64_t id = 1; id < 100; id += 2) queue.schedule(NodeId{id}, id != 51, start);
+    EXPECT_EQ(queue.take(2, start), NodeId{53}) << "the next voter on the ring";
+    for (std::size_t slot = 1; slot < GreetingQueue::slots; ++slot) ASSERT_TRUE(queue.take(2, start));
+    EXPECT_FALSE(queue.take(2, start));
+
+    queue.on_completed(NodeId{53});
+    EXPECT_TRUE(queue.take(2, start));
+    EXPECT_EQ(queue.next_due(), start + 500ms);
+    EXPECT_FALSE(queue.take(2, start + 499ms));
+    EXPECT_TRUE(queue.take(2, start + 500ms));
+}
+
+class StalledChannel : public testing::Test {
+protected:
+    void SetUp() override {
+        channel.put("message");
+        flush(0s);
+        ASSERT_TRUE(flush(1s));
+    }
+    bool flush(Duration at) {
+        return channel.flush(1, Instant{at}, [this](const Segment&) { return ++segments != 0; });
+    }
+
+    Channel channel;
+    std::size_t segments = 0;
+};
+
+TEST_F(StalledChannel, SendsNothingTwiceToAPeerThatIsOnlySlow) {
+    flush(10s);
+    channel.on_greeted(Instant{10s});
+    channel.receive({.acknowledged = channel.written()}, Instant{10s + limits::acknowledge_after});
+    flush(20s);
+    EXPECT_EQ(segments, 1U);
+}
+
+TEST_F(StalledChannel, SendsAgainWhatAGreetingHasOvertaken) {
+    channel.on_greeted(Instant{1s});
+    flush(channel.next_due().time_since_epoch());
+    EXPECT_EQ(segments, 2U);
+}
+
+/// The roster of node 0, which is Up and has not greeted node 1 yet.
+class CrossingGreetings : public testing::Test {
+protected:
+    void SetUp() override {
+        for (const std::int32_t age : {1, 2}) world.join(true, age);
+        const UniqueAddress& self = world.nodes[0]->address;
+        roster.emplace(settings, self, *world.nodes[0]);
+        roster->on_members(
+            std::vector<Member>{{self, MemberStatus::Up, {}, 1}, {other(), MemberStatus::Up, {}, 2}},
+            world.now);
+    }
+    const UniqueAddress& other() const { return world.nodes[1]->address; }
+    bool is_ready_after_greeting(bool awaits_reply) {
+        roster->on_greeting(other(),
+                            {.instance = 1, .count = 2, .is_host = true, .awaits_reply = awaits_reply});
+        return roster->is_ready();
+    }
+
+    ProtocolWorld world{1, 2};
+    const GroupSettings settings{.name = "t", .count = 2, .is_host = true, .instance = 1};
+    std::optional<Roster> roster;
+};
+
+TEST_F(CrossingGreetings, OnlyOneWhoseSenderAwaitsTheReplyReplacesTheOwn) {
+    EXPECT_FALSE(is_ready_after_greeting(false));
+    EXPECT_TRUE(is_ready_after_greeting(true));
+}
+
+TEST_F(CrossingGreetings, OneThatHasBeenSentMustGetItsReply) {
+    roster->flush(world.now);
+    roster->on_greeted(other(), {}, world.now);
+    EXPECT_FALSE(is_ready_after_greeting(true));
+}
+
+} // namespace
+} // namespace muster::sharding::test
