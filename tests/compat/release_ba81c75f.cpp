@@ -17,6 +17,7 @@
 #include <map>
 #include <muster/config/service.hpp>
 #include <muster/muster.hpp>
+#include <muster/node/services.hpp>
 #include <muster/sharding/actors.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 #include <muster/sharding/topics.hpp>
@@ -557,6 +558,9 @@ int serve(int argc, char** argv) {
 }
 
 } // namespace
+
+static_assert(std::is_invocable_r_v<bool, decltype(&muster::NodeServices::runs_older_release),
+                                    const muster::NodeServices&, const muster::UniqueAddress&>);
 
 int main(int argc, char** argv) {
     const std::string mode = argc > 2 ? argv[1] : "";

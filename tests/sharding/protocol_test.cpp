@@ -116,7 +116,7 @@ TEST(ShardProtocol, RepeatsNoMessageWhenALostShardIsCreatedOnItsFormerHost) {
     ProtocolWorld world{1, 16};
     world.join(true, 1);
     world.join(false, 2);
-    world.run_for(3s); // the next host joins no burst
+    world.run_for(3s);            // the next host joins no burst
     for (int i = 0; i < 2; ++i) { // a probe confirms only the first messages
         tell_every_shard(world, 1);
         world.run_for(10ms);

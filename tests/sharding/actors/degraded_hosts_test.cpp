@@ -174,8 +174,10 @@ TEST_F(Degraded, AHostWithoutTheDatabaseHandsItsShardsOverAndTakesThemBack) {
     run_for(15s);
     EXPECT_EQ(status(0).running.size(), 30U);
     EXPECT_THAT(status(1).obstacle.value().message(), HasSubstr("while others reach it"));
-    // Host 1 notices its loss first, so the key may have gone to host 2. An ask then ends with the start that hangs there.
-    if (const auto first = add(key, ""); !first) EXPECT_THAT(first.error().message(), HasSubstr("did not start"));
+    // Host 1 notices its loss first, so the key may have gone to host 2. An ask then ends with the start that
+    // hangs there.
+    if (const auto first = add(key, ""); !first)
+        EXPECT_THAT(first.error().message(), HasSubstr("did not start"));
     EXPECT_EQ(state_of(key), "unsaved");
     access.clear();
     run_for(9s);
