@@ -49,6 +49,9 @@ endif
 if get_option('bench')
   subdir('bench')
 endif
+if get_option('tests') or get_option('bench')
+  subdir('bench/service')
+endif
 if get_option('fuzz')
   subdir('tests/fuzz')
 endif

@@ -17,9 +17,11 @@ ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, builds, caf, entities, markdown, published, store, workers  # noqa: E402
-from suite import durable, overload, patterns  # noqa: E402
+from suite import clusters, durable, overload, patterns  # noqa: E402
+from suite.clusters import report  # noqa: E402
 
 PERFORMANCE = "src/doc/performance.md"
+SIZING = "src/doc/operations/sizing.md"
 COMPONENTS = "bench/README.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
 BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
@@ -31,13 +33,17 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
                     ("README.md", "patterns", patterns.headline)],
     durable.NAME: [(PERFORMANCE, "durable", durable.details)],
     overload.NAME: [(PERFORMANCE, "overload", overload.details)],
+    clusters.NAME: [(PERFORMANCE, "clusters", report.circumstances), (PERFORMANCE, "start", report.start),
+                    (PERFORMANCE, "idle", report.idle), (PERFORMANCE, "detection", report.detection),
+                    (PERFORMANCE, "changes", report.gossip), (SIZING, "largest", report.largest),
+                    ("README.md", "clusters", report.headline)],
     store.NAME: [(PERFORMANCE, "store", store.details)],
     caf.NAME: [(PERFORMANCE, "caf", caf.details)],
     **{name: [(COMPONENTS, name, published.ratio_table)] for name in published.RATIOS},
-    **{name: [(COMPONENTS if name.startswith("gossip") else PERFORMANCE, name, one.render)]
-       for name, one in published.TABLES.items()},
+    **{name: [(COMPONENTS, name, one.render)] for name, one in published.TABLES.items()},
 }
-BLOCKS["silence"].append(("README.md", "silence", published.TABLES["silence"].render))
+# The charts that performance.md shows, relative to it. bench/run has written each beside its JSON.
+CHARTS = {overload.NAME: overload.CHART, clusters.NAME: report.CHART}
 
 
 def render(result: dict[str, Any], root: Path, pages: dict[Path, str]) -> None:
@@ -66,8 +72,8 @@ def main() -> int:
         try:
             result = json.loads(path.read_text(encoding="utf-8"))
             render(result, options.root, pages)
-            if result["question"] == overload.NAME:
-                chart = (options.root / PERFORMANCE).parent / overload.CHART
+            if result["question"] in CHARTS:
+                chart = (options.root / PERFORMANCE).parent / CHARTS[result["question"]]
                 pages[chart] = path.with_suffix(".svg").read_text(encoding="utf-8")
         except KeyError as key:
             sys.exit(f"publish: {path}: not a result of bench/run: {key} is missing")

@@ -1,49 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// HashiCorp's memberlist with its LAN settings, asked what bench/agreement asks muster: N members in one process
-// on 127.0.0.1, and members in processes of their own to be killed or stopped. It prints one JSON line with the
-// same names; a member is unreachable here when it is declared dead.
+// One node of the benchmark `clusters` on HashiCorp's memberlist, with its LAN settings. It obeys commands on stdin and
+// reports events on stdout, as bench/service/cluster_node.cpp does. bench/suite/clusters/systems.py defines both.
 //
-//	peer_memberlist nodes=100 ask=join,kill,stop,steady trials=3 seconds=10 settle=35
+//	peer_memberlist -listen 127.0.0.1:21003 -seeds 127.0.0.1:21000,127.0.0.1:21001 -probe-interval 1s
 package main
 
 import (
-	"encoding/json"
+	"bufio"
+	"flag"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"github.com/hashicorp/memberlist"
 )
 
-const waitMax = 2 * time.Minute
-
-// Deaths remembers when members were declared dead first and last, by how many.
-type Deaths struct {
-	mutex sync.Mutex
-	of    map[string][]time.Time
-}
-
-func (d *Deaths) NotifyJoin(*memberlist.Node)   {}
-func (d *Deaths) NotifyUpdate(*memberlist.Node) {}
-func (d *Deaths) NotifyLeave(node *memberlist.Node) {
-	d.mutex.Lock()
-	defer d.mutex.Unlock()
-	d.of[node.Name] = append(d.of[node.Name], time.Now())
-}
-
-func (d *Deaths) told(name string) []time.Time {
-	d.mutex.Lock()
-	defer d.mutex.Unlock()
-	return append([]time.Time(nil), d.of[name]...)
-}
+const (
+	requestBytes   = 64
+	requestWork    = 100 * time.Microsecond
+	reply          = "done"
+	clockMonotonic = 1
+)
 
 func check(err error) {
 	if err != nil {
@@ -51,122 +37,151 @@ func check(err error) {
 	}
 }
 
-func start(name string, deaths memberlist.EventDelegate) *memberlist.Memberlist {
-	config := memberlist.DefaultLANConfig()
-	config.Name = name
-	config.BindAddr = "127.0.0.1"
-	config.BindPort = 0
-	config.LogOutput = io.Discard
-	config.Events = deaths
-	list, err := memberlist.Create(config)
-	check(err)
-	return list
+// monotonicNanoseconds reads the clock that the other processes of the host read. Go's own starts with the process.
+func monotonicNanoseconds() int64 {
+	var now syscall.Timespec
+	syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clockMonotonic, uintptr(unsafe.Pointer(&now)), 0)
+	return now.Nano()
 }
 
-func address(list *memberlist.Memberlist) string {
-	node := list.LocalNode()
-	return fmt.Sprintf("%s:%d", node.Addr, node.Port)
+// A node is memberlist's Delegate and EventDelegate.
+type node struct {
+	address  *net.UDPAddr
+	seeds    []string
+	list     atomic.Pointer[memberlist.Memberlist]
+	version  atomic.Value // a string: the metadata
+	replies  atomic.Int64
+	stopLoad chan struct{}
 }
 
-func waitUntil(done func() bool, what string) {
-	for limit := time.Now().Add(waitMax); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(limit) {
-			log.Fatalf("within %s not: %s", waitMax, what)
-		}
+// report makes one write per event, because the nodes of a host append to the same file.
+func (n *node) report(kind string, subject uint16, value any) {
+	fmt.Printf("%d %d %s %d %v\n", monotonicNanoseconds(), n.address.Port, kind, subject, value)
+}
+
+func (n *node) NotifyJoin(member *memberlist.Node)  { n.report("up", member.Port, 0) }
+func (n *node) NotifyLeave(member *memberlist.Node) { n.report("removed", member.Port, 0) }
+func (n *node) NotifyUpdate(member *memberlist.Node) {
+	n.report("metadata", member.Port, string(member.Meta))
+}
+
+func (n *node) NodeMeta(int) []byte             { return []byte(n.version.Load().(string)) }
+func (n *node) GetBroadcasts(int, int) [][]byte { return nil }
+func (n *node) LocalState(bool) []byte          { return nil }
+func (n *node) MergeRemoteState([]byte, bool)   {}
+
+// NotifyMsg receives a reply, or a request, which begins with its sender's address.
+func (n *node) NotifyMsg(message []byte) {
+	if string(message) == reply {
+		n.replies.Add(1)
+		return
+	}
+	for end := time.Now().Add(requestWork); time.Now().Before(end); {
+	}
+	sender, _, _ := strings.Cut(string(message), " ")
+	n.send(sender, []byte(reply))
+}
+
+// send ignores errors: a lost message shows as a missing reply.
+func (n *node) send(address string, message []byte) {
+	if list := n.list.Load(); list != nil {
+		_ = list.SendToAddress(memberlist.Address{Addr: address, Name: address}, message)
 	}
 }
 
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
-
-func cpu() time.Duration {
-	var usage syscall.Rusage
-	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
-type cluster struct {
-	lists  []*memberlist.Memberlist
-	deaths Deaths
-}
-
-func (c *cluster) waitForMembers(count int) {
-	waitUntil(func() bool {
-		for _, list := range c.lists {
-			if list.NumMembers() != count {
-				return false
+func (n *node) sendRequests(perSecond float64, targets []string, stop <-chan struct{}) {
+	request := []byte(fmt.Sprintf("%-*s", requestBytes, n.address))
+	ticker := time.NewTicker(time.Duration(float64(time.Second) / perSecond))
+	defer ticker.Stop()
+	for began, sent := time.Now(), 0; ; {
+		select {
+		case <-stop:
+			return
+		case <-ticker.C:
+			for due := int(time.Since(began).Seconds() * perSecond); sent < due; sent++ {
+				n.send(targets[sent%len(targets)], request)
 			}
 		}
-		return true
-	}, fmt.Sprintf("everybody sees %d members", count))
+	}
 }
 
-// join starts all members at once.
-func (c *cluster) join(nodes int) time.Duration {
-	for i := 0; i < nodes; i++ {
-		c.lists = append(c.lists, start(fmt.Sprintf("node%d", i), &c.deaths))
+func (n *node) setLoad(perSecond float64, targets []string) {
+	close(n.stopLoad)
+	n.stopLoad = make(chan struct{})
+	n.report("replies", 0, n.replies.Swap(0))
+	if perSecond > 0 {
+		go n.sendRequests(perSecond, targets, n.stopLoad)
 	}
-	began := time.Now()
-	for _, list := range c.lists[1:] {
-		go func(list *memberlist.Memberlist) {
-			_, err := list.Join([]string{address(c.lists[0])})
-			check(err)
-		}(list)
-	}
-	c.waitForMembers(nodes)
-	return time.Since(began)
 }
 
-// end sends the signal to a member's process. It returns the time until the first and until all others call it dead.
-func (c *cluster) end(name string, signal syscall.Signal) []float64 {
-	guest := exec.Command(os.Args[0], "guest="+name, "join="+address(c.lists[0]))
-	check(guest.Start())
-	c.waitForMembers(len(c.lists) + 1)
-	time.Sleep(3 * time.Second)
-	began := time.Now()
-	check(guest.Process.Signal(signal))
-	waitUntil(func() bool { return len(c.deaths.told(name)) >= len(c.lists) }, "everybody calls a dead member dead")
-	check(guest.Process.Kill())
-	_ = guest.Wait() // it was killed
-	told := c.deaths.told(name)
-	return []float64{milliseconds(told[0].Sub(began)), milliseconds(told[len(c.lists)-1].Sub(began))}
+// join exchanges the whole state with each seed that runs, and waits until one does.
+func (n *node) join() {
+	for {
+		if _, err := n.list.Load().Join(n.seeds); err == nil {
+			return
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func (n *node) obey(words []string) {
+	switch words[0] {
+	case "update":
+		n.version.Store(words[1])
+		// The timeout only ends the wait for the broadcast, which goes on.
+		_ = n.list.Load().UpdateNode(time.Nanosecond)
+	case "leave":
+		check(n.list.Load().Leave(time.Minute))
+		os.Exit(0)
+	case "sync":
+		n.join()
+	case "load":
+		perSecond, err := strconv.ParseFloat(words[1], 64)
+		check(err)
+		n.setLoad(perSecond, words[2:])
+	default:
+		log.Fatalf("unknown command: %s", strings.Join(words, " "))
+	}
 }
 
 func main() {
-	words := map[string]string{}
-	defaults := []string{"nodes=10", "ask=join,kill,stop,steady", "trials=3", "seconds=10", "settle=35"}
-	for _, word := range append(os.Args[1:], defaults...) {
-		name, value, _ := strings.Cut(word, "=")
-		if _, isSaid := words[name]; !isSaid {
-			words[name] = value
+	config := memberlist.DefaultLANConfig()
+	listen := flag.String("listen", "", "IP address and port of this node")
+	seeds := flag.String("seeds", "", "addresses to join, separated by commas")
+	flag.DurationVar(&config.ProbeInterval, "probe-interval", config.ProbeInterval, "time between probes")
+	flag.Parse()
+
+	address, err := net.ResolveUDPAddr("udp", *listen)
+	check(err)
+	n := &node{address: address, stopLoad: make(chan struct{})}
+	n.version.Store("0")
+	for _, seed := range strings.Split(*seeds, ",") {
+		if seed != *listen {
+			n.seeds = append(n.seeds, seed)
 		}
 	}
-	number := func(name string) int {
-		value, err := strconv.Atoi(words[name])
-		check(err)
-		return value
+	config.Name = *listen
+	config.BindAddr = address.IP.String()
+	config.BindPort = address.Port
+	config.ProbeTimeout = config.ProbeInterval / 2 // as in the defaults
+	config.Delegate = n
+	config.Events = n
+	config.LogOutput = io.Discard
+
+	n.report("loaded", 0, 0)
+	commands := bufio.NewScanner(os.Stdin)
+	if !commands.Scan() {
+		os.Exit(1)
 	}
-	if words["guest"] != "" {
-		_, err := start(words["guest"], &Deaths{of: map[string][]time.Time{}}).Join([]string{words["join"]})
-		check(err)
-		select {}
+	list, err := memberlist.Create(config)
+	check(err)
+	n.list.Store(list)
+	go func() {
+		n.join()
+		n.report("serving", 0, 0)
+	}()
+	for commands.Scan() {
+		n.obey(strings.Fields(commands.Text()))
 	}
-	c := cluster{deaths: Deaths{of: map[string][]time.Time{}}}
-	told := map[string]any{"mode": "memberlist", "nodes": number("nodes"), "join_ms": milliseconds(c.join(number("nodes")))}
-	for _, ask := range strings.Split(words["ask"], ",") {
-		switch ask {
-		case "kill", "stop":
-			signal := map[string]syscall.Signal{"kill": syscall.SIGKILL, "stop": syscall.SIGSTOP}[ask]
-			var trials [][]float64
-			for i := 0; i < number("trials"); i++ {
-				trials = append(trials, c.end(fmt.Sprintf("%s%d", ask, i), signal))
-			}
-			told[ask+"_unreachable_ms"] = trials
-		case "steady":
-			time.Sleep(time.Duration(number("settle")) * time.Second)
-			began := cpu()
-			time.Sleep(time.Duration(number("seconds")) * time.Second)
-			told["cpu_ms_per_node_second"] = milliseconds(cpu()-began) / float64(number("nodes")*number("seconds"))
-		}
-	}
-	check(json.NewEncoder(os.Stdout).Encode(told))
+	os.Exit(1) // the driver is gone
 }

@@ -4,7 +4,7 @@
 from dataclasses import dataclass, replace
 from typing import Any, Union
 
-from . import actors, caf, durable, entities, overload, patterns, store, workers
+from . import actors, caf, clusters, durable, entities, overload, patterns, store, workers
 from .markdown import figure, table
 from .questions import EPOLL, QUESTIONS, URING, URING_BATCH, Question
 from .scaling import SCALINGS, Scaling
@@ -22,9 +22,8 @@ class ScalingTable:
     rows: dict[str, tuple[str, str]]  # by the name of the line: the row's label and unit
 
     def narrowed(self, scaling: Scaling) -> Scaling:
-        """Only these rows and counts, in one round. memberlist takes seconds per trial, so it gets fewer counts."""
-        lines = tuple(replace(line, counts=self.counts[:1] if line.peer and scaling.name != "joins" else ())
-                      for line in scaling.lines if line.name in self.rows)
+        """Only these rows and counts, in one round."""
+        lines = tuple(line for line in scaling.lines if line.name in self.rows)
         return replace(scaling, lines=lines, counts=self.counts, rounds_max=1)
 
     def render(self, result: Result) -> str:
@@ -38,26 +37,6 @@ class ScalingTable:
 
 
 TABLES = {
-    "joins": ScalingTable("Until all are Up after a simultaneous start", (10, 100), {
-        "muster": ("muster", " ms"),
-        "memberlist": ("memberlist", " ms")}),
-    "agreement": ScalingTable("Until every node sees", (10, 100), {
-        "one node joins": ("a new member Up", " ms"),
-        "one node leaves": ("a member Leaving", " ms"),
-        "one node leaves: removed": ("that member removed", " ms")}),
-    "crashes": ScalingTable("From SIGKILL until every node sees the member", (10, 50, 100), {
-        "every node": ("unreachable", " ms"),
-        "every node, same host": ("unreachable, exit confirmed by the operating system", " ms"),
-        "fast-failover: removed everywhere": ("removed, with `fast-failover`", " ms")}),
-    "silence": ScalingTable("From SIGSTOP until every node sees it unreachable", (10, 50, 100), {
-        "SIGSTOP, every node": ("default settings", " ms"),
-        "preset local: SIGSTOP, every node": ("preset `local`", " ms"),
-        "memberlist: SIGSTOP, every node": ("memberlist", " ms")}),
-    "steady": ScalingTable("Per idle node", (10, 100), {
-        "CPU, ms a second": ("CPU", " ms/s"),
-        "sent, bytes a second": ("sent", " B/s"),
-        "sent with TCP and IP, bytes a second": ("sent, with TCP/IP overhead", " B/s"),
-        "open descriptors": ("descriptors, mean", "")}),
     "gossip": ScalingTable("Rate", (10, 100, 1000, 10000), {
         "rounds at rest": ("idle rounds", "/s"),
         "deltas": ("deltas", "/s"),
@@ -73,7 +52,7 @@ RATIOS = ("tells", "ping-pong", "tells-tls")
 
 # What `bench/run --messages` measures.
 MESSAGES = [actors.NAME, workers.NAME, entities.NAME, caf.NAME, *RATIOS]
-NAMES = [*MESSAGES, patterns.NAME, store.NAME, durable.NAME, overload.NAME, *TABLES]
+NAMES = [*MESSAGES, patterns.NAME, store.NAME, durable.NAME, overload.NAME, clusters.NAME, *TABLES]
 
 
 def _narrowed(question: Question) -> Question:

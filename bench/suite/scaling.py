@@ -2,7 +2,7 @@
 """How a cluster's agreement and its cost grow with the number of its nodes.
 
 bench/agreement or bench/gossip_throughput runs for each node count, in rounds, and every trial of every round counts. bench/message_level does so for large clusters,
-in virtual time: there one round is enough. So it is for memberlist, which needs seconds for what takes muster milliseconds."""
+in virtual time: there one round is enough."""
 
 import math
 import statistics
@@ -26,8 +26,6 @@ class Line:
     place: int = 1
     # More words for the program; lines with the same ones share its runs.
     words: tuple = ()
-    # Another library's program, which takes the same words; left out where that library is not installed.
-    peer: str = ""
     # Node counts of its own, in place of the question's.
     counts: tuple = ()
     # False: too slow for a quick run.
@@ -52,7 +50,6 @@ class Scaling:
 
 
 _COUNTS = (3, 5, 10, 20, 50, 100, 200, 500)
-_MEMBERLIST = {"peer": "peer_memberlist", "counts": (10, 100), "quick": False}
 _PROCESSES = {"words": ("processes=1",), "counts": (3, 5, 10)}
 _STRATEGIES = ("keep-majority", "static-quorum", "keep-oldest", "keep-referee", "lease-majority", "role-weighted-quorum")
 _STARVATIONS = (("4 busy processes", "busy=4"), ("32 busy processes", "busy=32"), ("all stopped for 97 of 100 ms", "stutter=1"),
@@ -67,8 +64,7 @@ SCALINGS = (
             tuple(Line(name, f"{kind}_bytes") for name, kind in _GOSSIP[:3]), rounds_max=1, program="gossip_throughput"),
     Scaling("joins", "Time until all nodes are Up after a simultaneous start", "ms", ("ask=join",), _COUNTS, (
         Line("muster", "join_ms"),
-        Line("muster, one process per node, including its start", "join_ms", **_PROCESSES),
-        Line("memberlist", "join_ms", **{**_MEMBERLIST, "quick": True})), runs=3, rounds_max=5),
+        Line("muster, one process per node, including its start", "join_ms", **_PROCESSES)), runs=3, rounds_max=5),
     Scaling("agreement", "From a change until every node has seen it", "ms", ("ask=change",), _COUNTS, (
         Line("one node joins", "join_seen_ms"),
         Line("one node leaves", "leave_seen_ms"),
@@ -80,14 +76,12 @@ SCALINGS = (
         Line("every node, a process each", "kill_unreachable_ms", words=("processes=1",), counts=(10,)),
         Line("every node, epoll", "kill_unreachable_ms", words=("backend=epoll",), counts=(10, 100), quick=False),
         Line("every node, same host", "kill_unreachable_ms", words=("same_host=1",), counts=(10, 100)),
-        Line("fast-failover: removed everywhere", "kill_removed_ms", words=("fast=1", "stable_after=20000"), counts=(10, 100)),
-        Line("memberlist, every node", "kill_unreachable_ms", **_MEMBERLIST))),
+        Line("fast-failover: removed everywhere", "kill_removed_ms", words=("fast=1", "stable_after=20000"), counts=(10, 100)))),
     Scaling("silence", "From SIGSTOP, or a partition that drops all packets, until the member is unreachable", "ms", ("ask=stop",), _COUNTS, (
         Line("SIGSTOP, first node", "stop_unreachable_ms", 0),
         Line("SIGSTOP, every node", "stop_unreachable_ms"),
         Line("partition, every node", "cut_unreachable_ms", words=("ask=cut",), counts=(10, 100), needs_firewall=True),
-        Line("preset local: SIGSTOP, every node", "stop_unreachable_ms", words=("detection=local",), counts=(10, 100), quick=False),
-        Line("memberlist: SIGSTOP, every node", "stop_unreachable_ms", **_MEMBERLIST))),
+        Line("preset local: SIGSTOP, every node", "stop_unreachable_ms", words=("detection=local",), counts=(10, 100), quick=False))),
     Scaling("failover", "From SIGKILL until the member is removed everywhere, with stable-after 1 s", "ms",
             ("ask=kill", "stable_after=1000"), (10, 100),
             tuple(Line(name, "kill_removed_ms", words=(f"strategy={name}",)) for name in _STRATEGIES), bars=True),
@@ -102,8 +96,7 @@ SCALINGS = (
         Line("sent, bytes a second", "sent_bytes_per_node_second"),
         Line("received, bytes a second", "received_bytes_per_node_second"),
         Line("sent with TCP and IP, bytes a second", "wire_bytes_per_node_second"),
-        Line("open descriptors", "descriptors_per_node"),
-        Line("memberlist: CPU, ms a second", "cpu_ms_per_node_second", **_MEMBERLIST)), trials=10, rounds_max=1),
+        Line("open descriptors", "descriptors_per_node")), trials=10, rounds_max=1),
     Scaling("joins-tls", "All nodes join at once, and what a node costs at rest, with and without encryption", "as each line says",
             ("ask=join,steady",), (10, 50, 100), tuple(
                 Line(f"{what}, {kind}", key, words=(f"tls={kind}",))
@@ -150,20 +143,17 @@ def measure(scaling: Scaling, program: Path, rounds: int, quick: bool, say: Call
     """Every round asks all node counts, so that a slow phase of the machine meets them all. Quick: one trial."""
     rounds = 1 if quick else min(rounds, scaling.rounds_max)
     sizes = ("trials=1", "seconds=1", "settle=0") if quick else (f"trials={scaling.trials}", f"seconds={scaling.seconds}", "settle=35")
-    peers = program.parent / "peers"
-    not_run = {line.name: "it is not installed" for line in scaling.lines if line.peer and not (peers / line.peer).is_file()}
-    not_run |= {line.name: "it needs root and iptables" for line in scaling.lines if line.needs_firewall and not has_firewall()}
+    not_run = {line.name: "it needs root and iptables" for line in scaling.lines if line.needs_firewall and not has_firewall()}
     wanted = asked(scaling, [line for line in scaling.lines if line.name not in not_run], quick, counts)
-    runs = {(count, line.peer, line.words): [] for count, line in wanted}
+    runs = {(count, line.words): [] for count, line in wanted}
     for number in range(rounds):
-        for (count, peer, more), told in runs.items():
-            if not peer or number == 0:
-                # Of two words with one key the programs take the first.
-                command = [str(peers / peer if peer else program), f"nodes={count}", *more, *scaling.words, *sizes]
-                told += [told_by(command, RUN_SECONDS_MAX) for _ in range(1 if quick else scaling.runs)]
+        for (count, more), told in runs.items():
+            # Of two words with one key the programs take the first.
+            command = [str(program), f"nodes={count}", *more, *scaling.words, *sizes]
+            told += [told_by(command, RUN_SECONDS_MAX) for _ in range(1 if quick else scaling.runs)]
         say(f"round {number + 1} of {rounds}")
     points = [{"nodes": nodes,
-               "lines": [{"name": line.name, **summary(values_of(line, runs[count, line.peer, line.words]))}
+               "lines": [{"name": line.name, **summary(values_of(line, runs[count, line.words]))}
                          for count, line in wanted if count == nodes]}
               for nodes in sorted({count for count, _ in wanted})]
     return {"question": scaling.name, "title": scaling.title, "unit": scaling.unit, "not_run": not_run, "points": points}

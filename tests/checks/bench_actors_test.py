@@ -196,18 +196,19 @@ class Suite(unittest.TestCase):
         self.with_erlang('--quick')
         self.assert_refused('--quick')
 
-    def write_joins(self, *lines):
-        points = [{'nodes': 10, 'lines': [{'name': name, 'p50': median} for name, median in lines]}]
+    def write_gossip(self, *medians):
+        lines = [{'name': name, 'p50': median} for name, median in zip(published.TABLES['gossip-bytes'].rows, medians)]
         build = {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'}
         machine = {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}
-        self.json.write_text(json.dumps({'question': 'joins', 'points': points, 'build': build, 'machine': machine}))
+        self.json.write_text(json.dumps({'question': 'gossip-bytes', 'points': [{'nodes': 10, 'lines': lines}],
+                                         'build': build, 'machine': machine}))
 
     def test_a_block_names_its_version_and_the_other_blocks_keep_theirs(self):
-        self.write_joins(('muster', 1), ('memberlist', 2))
+        self.write_gossip(1, 2, 3)
         self.assertEqual(self.publish().returncode, 0)
         before, after = (self.pages(root)[1].split('<!-- bench: ') for root in (ROOT, self.root))
         changed = [new for old, new in zip(before, after) if old != new]
-        self.assertEqual([block.split()[0] for block in changed], ['joins'])
+        self.assertEqual([block.split()[0] for block in changed], ['gossip-bytes'])
         self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
 
     def test_the_page_has_a_block_for_each_published_benchmark(self):
@@ -220,13 +221,13 @@ class Suite(unittest.TestCase):
         self.assertIn('there are actors, workers, entities, caf, tells, ping-pong, tells-tls\n', done.stderr)
 
     def test_a_table_by_node_count_has_units_and_empty_cells(self):
-        self.write_joins(('muster', 12.34), ('memberlist', 2345.6))
+        self.write_gossip(12.34, 2345.6, 1)
         self.assertEqual(self.publish().returncode, 0)
-        self.assertIn('| muster | 12.3 ms | |\n| memberlist | 2 350 ms | |\n', self.pages(self.root)[1])
+        self.assertIn('| idle round | 12.3 B | | | |\n| delta | 2 350 B | | | |\n', self.pages(self.root)[1])
 
     def test_a_table_that_lacks_a_row_is_not_published(self):
-        self.write_joins(('muster', 12.34))
-        self.assert_refused("joins lacks 'memberlist'")
+        self.write_gossip(12.34)
+        self.assert_refused("gossip-bytes lacks 'deltas'")
 
     def test_another_json_file_is_not_published(self):
         self.json.write_text('{}')

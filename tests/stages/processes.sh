@@ -34,6 +34,7 @@ stage_faults() {
         counted "faults-$backend" "${fault_suite[@]}" --part cluster --backend "$backend"
     done
     on_both_backends actor-faults "${fault_suite[@]}" --part actors
+    counted bench-hosts "$checks/bench_hosts_test.py" "$root/build-test"
 }
 
 ahead_upgrade() { CXX=$clangxx "${fault_suite[@]}" --build-release; }

@@ -22,6 +22,7 @@ stage_checks() {
     counted run-tests-self-test "$checks/run_tests_test.py"
     counted stages-self-test "$checks/stages_test.py"
     counted bench-actors-self-test "$checks/bench_actors_test.py"
+    counted bench-clusters-self-test "$checks/bench_clusters_test.py"
     counted deployment "$checks/deployment_test.py"
     counted setup-script "$checks/setup_test.sh"
     counted liburing-wrap "$checks/liburing_wrap_test.sh"

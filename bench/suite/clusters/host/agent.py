@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Serves the driver's requests on stdin and stdout, one line of JSON each. It ends its nodes when stdin closes."""
+
+import json
+import os
+import resource
+import signal
+import sys
+import time
+from typing import Any
+
+from . import counters
+from .firewall import Firewall
+from .processes import Processes
+
+PARTITION = "partition"
+_SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP}
+
+
+class Agent:
+    """Each public method is a request."""
+
+    def __init__(self, address: str) -> None:
+        self._interfaces = counters.interfaces_of(address)
+        self._firewall = Firewall(address)
+        self._partition_obstacle = self._firewall.obstacle()
+        self._nodes = Processes(own_groups=self._partition_obstacle is None)
+
+    def describe(self, programs: list[str]) -> dict[str, Any]:
+        return {"cores": counters.cores(), "partition_obstacle": self._partition_obstacle,
+                "missing": [program for program in programs if not os.access(program, os.X_OK)]}
+
+    def spawn(self, commands: list[tuple[int, list[str]]]) -> None:
+        for port, command in commands:
+            self._nodes.spawn(port, command)
+
+    def act(self, steps: list[tuple[float, int, str]]) -> list[float]:
+        """Takes each step at its delay from now: a fault, or else a command to the node. Returns when each began."""
+        began = time.monotonic()
+        times = []
+        for delay, port, action in steps:
+            if (wait := began + delay - time.monotonic()) > 0:
+                time.sleep(wait)
+            times.append(time.monotonic())
+            if action == PARTITION:
+                self._firewall.cut_off(port)
+            elif action in _SIGNALS:
+                self._nodes.signal(port, _SIGNALS[action])
+            else:
+                self._nodes.write(port, action)
+        return times
+
+    def heal(self) -> None:
+        self._firewall.heal()
+
+    def poll(self) -> dict[str, Any]:
+        return {"cpu": (time.monotonic(), counters.idle_seconds(), counters.throttled_seconds()),
+                "events": self._nodes.new_events(), "exits": self._nodes.reap()}
+
+    def usage(self) -> tuple[float, int, int]:
+        return self._nodes.cpu_seconds(), *counters.sent(self._interfaces)
+
+    def footprints(self) -> list[tuple[int, int]]:
+        return self._nodes.footprints()
+
+    def reset(self) -> None:
+        self.close()
+        self._nodes = Processes(own_groups=self._partition_obstacle is None)
+
+    def close(self) -> None:
+        self._nodes.close()
+        self._firewall.heal()
+
+
+def _reply(**fields: Any) -> None:
+    print(json.dumps({**fields, "time": time.monotonic()}), flush=True)
+
+
+def serve(address: str) -> None:
+    for number in (signal.SIGHUP, signal.SIGTERM):
+        signal.signal(number, lambda *_: sys.exit(1))
+    descriptors_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors_max, descriptors_max))
+    os.environ["PATH"] = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"  # for nft
+    try:
+        agent = Agent(address)
+    except OSError as error:
+        _reply(error=str(error))
+        return
+    try:
+        _reply(result=None)
+        for line in sys.stdin:
+            name, *arguments = json.loads(line)
+            try:
+                _reply(result=getattr(agent, name)(*arguments))
+            except OSError as error:
+                _reply(error=str(error))
+    finally:
+        agent.close()

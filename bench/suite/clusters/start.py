@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The time to start a cluster, and what it costs once it is idle."""
+
+import statistics
+import time
+from typing import Optional
+
+from .cluster import Broken, Cluster
+from .outcomes import Outcome, failed, measured
+from .saturation import is_saturated
+from .testbed import Usage
+
+# A cluster is steady once the two halves of a window differ by no more than these factors.
+_PACKETS_RATIO_MAX = 1.25
+_BYTES_RATIO_MAX = 1.5
+# Per node and second. In a small cluster with little traffic, one periodic exchange makes such a difference.
+_PACKETS_NOISE = 1
+_BYTES_NOISE = 200
+_STEADY_SECONDS_MAX = 4.0
+_SAMPLES_PER_WINDOW = 8
+
+
+def is_steady(first: Usage, second: Usage, nodes: int) -> bool:
+    def is_close(one: float, other: float, ratio_max: float, noise: float) -> bool:
+        rates = (one / first.seconds / nodes, other / second.seconds / nodes)
+        return max(rates) <= ratio_max * min(rates) + noise
+
+    return (is_close(first.packets, second.packets, _PACKETS_RATIO_MAX, _PACKETS_NOISE)
+            and is_close(first.bytes, second.bytes, _BYTES_RATIO_MAX, _BYTES_NOISE))
+
+
+def _await_steady(cluster: Cluster, seconds_max: float) -> tuple[Usage, Usage]:
+    """The usage at both ends of the first steady window. Level traffic of moves or full CPUs does not count."""
+    window = min(cluster.plan.idle_seconds, _STEADY_SECONDS_MAX)
+    samples = [cluster.testbed.usage()]
+    while samples[-1].seconds < samples[0].seconds + window + seconds_max:
+        cluster.sleep(window / _SAMPLES_PER_WINDOW)
+        samples.append(cluster.testbed.usage())
+        if len(samples) <= _SAMPLES_PER_WINDOW:
+            continue
+        first, middle, last = samples[-1 - _SAMPLES_PER_WINDOW::_SAMPLES_PER_WINDOW // 2]
+        used = last - first
+        if (is_steady(middle - first, last - middle, cluster.size)
+                and cluster.seen.shards_changed_at < first.seconds
+                and used.packets / used.seconds / cluster.size <= cluster.system.idle_packets_max()
+                and not (cluster.plan.needs_spare_cpu
+                         and is_saturated(cluster.testbed.busiest(first.seconds, last.seconds)))):
+            return first, last
+    raise Broken("the traffic did not settle")
+
+
+def _await_serving(cluster: Cluster, seconds_max: float) -> Optional[float]:
+    """When every node served and knew all members; None if that took too long."""
+    members = cluster.members
+    if not cluster.wait(lambda: not cluster.disagreeing() and cluster.all_reported("serving", [0], members),
+                        seconds_max):
+        return None
+    return max(*cluster.seen.times("serving", 0, members),
+               *(max(cluster.seen.times("up", member, members)) for member in members))
+
+
+def _idle_outcome(cluster: Cluster, first: Usage, last: Usage) -> Outcome:
+    used = last - first
+    node_seconds = used.seconds * cluster.size
+    descriptors, resident = zip(*(one for host in cluster.testbed.call_all("footprints") for one in host))
+    return measured({"cpu_ms_per_s": 1000 * used.cpu_seconds / node_seconds, "bytes_per_s": used.bytes / node_seconds,
+                     "packets_per_s": used.packets / node_seconds, "descriptors": statistics.median_low(descriptors),
+                     "descriptors_max": max(descriptors), "memory_mb": statistics.median(resident) / 1e6},
+                    cluster.testbed.busiest(first.seconds, last.seconds))
+
+
+def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) -> Usage:
+    """Starts all nodes at once. Adds "start" and "idle", and returns what the idle cluster uses."""
+    nodes = cluster.load_processes(cluster.size)
+    before = cluster.testbed.usage()
+    began = min(cluster.join(nodes))
+    serving = _await_serving(cluster, seconds_max)
+    busy = cluster.testbed.busiest(began, time.monotonic())
+    if serving is None:
+        reason = f"the nodes did not agree and serve within {seconds_max:.0f} s"
+        if not cluster.system.NEEDS_SYNC:
+            raise Broken(reason)
+        outcomes["start"] = failed(reason, busy)
+        cluster.await_agreement()
+
+    first, last = _await_steady(cluster, seconds_max)
+    if serving is not None:
+        cost = (first - before).beyond(last - first)
+        outcomes["start"] = measured({
+            "serving_ms": 1000 * (serving - began), "steady_s": first.seconds - began,
+            "cpu_ms_per_node": 1000 * cost.cpu_seconds / cluster.size, "bytes_per_node": cost.bytes / cluster.size,
+        }, cluster.testbed.busiest(began, first.seconds))
+
+    if cluster.plan.settle_seconds:
+        cluster.sleep(cluster.plan.settle_seconds)
+        first = cluster.testbed.usage()
+        cluster.sleep(cluster.plan.idle_seconds)
+        last = cluster.testbed.usage()
+    outcomes["idle"] = _idle_outcome(cluster, first, last)
+    return last - first
