@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the numbers in the shipped Kubernetes Deployment against each other."""
+"""Checks the numbers in the shipped Kubernetes Deployments against each other, and that every alert has an action."""
 import math
 import pathlib
 import re
 import sys
 import unittest
 
-MANIFEST = pathlib.Path(__file__).resolve().parents[2] / 'src/deploy/kubernetes/deployment.yaml'
+SOURCE = pathlib.Path(__file__).resolve().parents[2] / 'src'
+MANIFESTS = [SOURCE / 'deploy/kubernetes/deployment.yaml', SOURCE / 'examples/bank/deploy/kubernetes.yaml']
 
 
 def safe_expectations(manifest):
@@ -27,8 +28,14 @@ class Deployment(unittest.TestCase):
         self.assertEqual(safe_expectations('replicas: 3'), [3])
 
     def test_a_partition_during_a_rollout_lets_at_most_one_side_bootstrap(self):
-        manifest = re.sub(r'#.*', '', MANIFEST.read_text())
-        self.assertIn(int(re.search(r'--bootstrap-expect=(\d+)', manifest)[1]), safe_expectations(manifest))
+        for path in MANIFESTS:
+            manifest = re.sub(r'#.*', '', path.read_text())
+            expected = int(re.search(r'--bootstrap-expect=(\d+)', manifest)[1])
+            self.assertIn(expected, safe_expectations(manifest), path)
+
+    def test_the_guide_has_an_action_for_each_alert(self):
+        shipped = re.findall(r'alert: (\w+)', (SOURCE / 'doc/operations/alerts.yml').read_text())
+        self.assertCountEqual(re.findall(r'`(Muster\w+)`', (SOURCE / 'doc/guide/failures.md').read_text()), shipped)
 
 
 if __name__ == '__main__':

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Runs the README's two commands on a copy of this checkout in a new, minimal Debian. Needs root and debootstrap.
+# Runs the README's two commands and its program on a copy of this checkout in a new, minimal Debian. Needs root and debootstrap.
 #
 #   tests/portability/fresh_root.sh 12|13 [COMMAND..]    COMMAND replaces the two commands
 #   tests/portability/fresh_root.sh --mirror             print the mirror: MUSTER_MIRROR, or the host's
@@ -45,6 +45,10 @@ readme_commands() {
         echo "FAILED: the demo printed compiler warnings"
         return 1
     fi
+    # shellcheck disable=SC2016 # Markdown's backticks
+    sed -n '/^```cpp$/,/^```$/{/^```/!p}' README.md >"$target/muster/program.cpp"
+    in_root bash -ec "$(sed -n '/^    ninja -C build-demo /,/^$/p' README.md)" | grep -x 'answer: hello, and welcome'
+    rm "$target/muster/program.cpp" "$target/muster/a.out"
     in_root tests/run
 }
 

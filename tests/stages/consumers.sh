@@ -30,14 +30,6 @@ check_readme() { # PREFIX OUT: the README's program, with both compilers and str
 stage_readme() {
     need default || return
     check_readme "$root/build-test/prefix" build-readme
-    local -x PKG_CONFIG_PATH=$root/build-test/prefix/lib/pkgconfig LD_LIBRARY_PATH=$root/build-test/prefix/lib
-    program_of README.md 2 >build-readme/site.cpp
-    rm -f build-readme/site.db*
-    # shellcheck disable=SC2046,SC2086 # flags are words
-    check "the README's durable entity compiles" "$logs/site.build" $clangxx -std=c++20 -Wall -Wextra -Werror \
-        build-readme/site.cpp $(pkg-config --cflags --libs muster-store) -o build-readme/site || return
-    check "the README's durable entity counts on after a restart" "$logs/site.run" \
-        env -C build-readme timeout 40 sh -c "./site && ./site | grep -x 'visits: 2'"
 }
 
 # CAF's actors over muster: the example in src/examples/caf.
@@ -55,45 +47,47 @@ stage_caf() {
     counted caf "build-test/$folder/bridge_test"
 }
 
-check_bank() { # OUT: the guide's bank, with its test and its HTTP front
-    local guide=src/doc/guide
-    program_of $guide/durable.md >"$1/bank.h"
-    program_of $guide/testing.md >"$1/test.cpp"
-    program_of $guide/outside.md >"$1/front.cpp"
-    commands_of $guide/testing.md Entities >"$1/test.sh"
-    commands_of $guide/outside.md 'An HTTP front' >"$1/front.sh"
-    check "the guide's test passes" "$logs/bank.test" env -C "$1" timeout 300 sh -c "bash -e test.sh | grep 'PASSED.* 1 test'"
-    check "the guide's HTTP front runs" "$logs/bank.front" env -C "$1" timeout 300 sh -c 'bash -e front.sh >replies' || return
-    check "the guide's HTTP front replies as shown" "$logs/bank.replies" diff <(sed -n 's/^pay .*# //p' "$1/front.sh") "$1/replies"
+run_page() { # PAGE HEADING [WRAPPER..]: runs the commands of that section of the guide in build-manual
+    commands_of "src/doc/guide/$1" "$2" >"build-manual/$1.sh"
+    check "the commands of $1 run" "$logs/$1" "${@:3}" env -C build-manual timeout 600 \
+        bash -o pipefail -c "bash -e $1.sh | tee $1.output"
+}
+check_balances() { # PAGE: its commands have printed the numbers in their comments
+    check "$1 shows the right balances" "$logs/$1.balances" \
+        diff <(sed -n 's/.*  # \([0-9]*\)$/\1/p' "build-manual/$1.sh") <(grep -x '[0-9]\+' "build-manual/$1.output")
 }
 
-# The manual's C++ blocks compile, and the guide's commands work as written.
+check_first_path() {
+    local guide=src/doc/guide out=build-manual
+    program_of $guide/cluster.md >$out/branch.cpp
+    program_of $guide/durable.md >$out/bank.h
+    program_of $guide/durable.md 2 >$out/teller.cpp
+    program_of $guide/testing.md >$out/test.cpp
+
+    # shellcheck disable=SC2016 # Markdown's backticks
+    run_page cluster.md 'Run three branches' && check "cluster.md shows lines of the real log" "$logs/branch-lines" \
+        diff /dev/null <(sed -n '/^```text$/,/^```$/{/^```/!p}' $guide/cluster.md | grep -vxFf $out/branch1.log)
+    run_page durable.md 'Run it' && check_balances durable.md
+    run_page testing.md Entities && check "the guide's test passes" "$logs/kit-test" env -C $out grep 'PASSED.* 1 test' testing.md.output
+    # Debug information and ccache's handling of the precompiled header would only slow this build.
+    run_page production.md 'Three nodes on one machine' env CXX=c++ CXXFLAGS=-g0 python3 -B tests/store/postgres_server.py &&
+        check_balances production.md
+    check "the bank project passes its own tests" "$logs/bank" meson test -C $out/bank/build --print-errorlogs
+}
+
+# The manual's C++ blocks compile, and the guide's commands work as written. Like a reader's programs, they link against a
+# build directory, with the variables that install.md sets.
 stage_manual() {
     need default || return
-    local installed=$root/build-test/prefix out=$root/build-manual page=src/doc/guide/service.md
-    local -x PKG_CONFIG_PATH=$installed/lib/pkgconfig LD_LIBRARY_PATH=$installed/lib PATH=$installed/bin:$PATH
-    rm -rf "$out" && mkdir -p "$out"
+    local -x PKG_CONFIG_PATH PATH=$PATH
+    eval "$(sed -n '/^    export PKG_CONFIG_PATH=/s/build-demo/build-test/gp' src/doc/guide/install.md)"
+    rm -rf build-manual && mkdir -p build-manual
     counted snippets-self-test "$checks/snippets.py" --self-test
-    "$checks/snippets.py" "$root" >"$out/snippets.cpp"
+    "$checks/snippets.py" "$root" >build-manual/snippets.cpp
     # shellcheck disable=SC2046,SC2086 # flags are words
     check "the manual's C++ blocks compile" "$logs/snippets.build" \
-        $clangxx -std=c++20 -fsyntax-only "$out/snippets.cpp" $(pkg-config --cflags muster)
-
-    check_bank "$out"
-
-    program_of "$page" >"$out/words.cpp"
-    commands_of "$page" 'Run three nodes' >"$out/commands"
-    check "the guide's service runs" "$logs/service" env -C "$out" timeout 300 bash -e commands || return
-    # shellcheck disable=SC2016 # an awk program
-    check "the guide's service keeps its counts through a leave and kill -9" "$logs/service.counts" awk '
-        { print }
-        $1 == "joined" { lives++ }
-        $2 ~ /^[0-9]+$/ { if ($2 <= count[$1]) lost = 1; count[$1] = $2; counted[$1, lives] = 1 }
-        END {
-            for (life = 1; life <= 2; life++)
-                if (!counted["apple:", life] || !counted["pear:", life] || !counted["plum:", life]) lost = 1
-            exit lost
-        }' "$out/words3.log"
+        $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
+    check_first_path
 }
 
 stage_compat() {
@@ -234,21 +228,22 @@ consumer_fetched() {
     fi
 }
 
-# What a newcomer does: the README's program and the commands below it, in a fresh copy of the tree.
+# What a newcomer does: the README's program and the commands below it, in a fresh copy of the tree. This is CI's only build of
+# the library with g++. To save time it is not optimised as the demo's is; fresh_root.sh runs the same commands after the real demo.
 copy_quick_start() {
     local copy=$root/build-quick-start
     rm -rf "$copy" && mkdir -p "$copy"
     cp -r src include subprojects meson.build meson_options.txt README.md "$copy/"
     readme_program >"$copy/program.cpp"
-    awk '/^    src\/tools\/setup build$/ { copy = 1 } copy && !/^    / { exit } copy' README.md >"$copy/commands"
+    echo 'meson setup build-demo --buildtype=plain' >"$copy/commands"
+    sed -n '/^    ninja -C build-demo /,/^$/p' README.md >>"$copy/commands"
 }
 ahead_quick-start() { # fills the compiler cache
-    command -v ccache && copy_quick_start && grep ninja build-quick-start/commands | CXX=$gxx env -C build-quick-start bash -e
+    command -v ccache && copy_quick_start && grep -v program.cpp build-quick-start/commands | CXX=$gxx env -C build-quick-start bash -e
 }
 stage_quick-start() {
     local copy=$root/build-quick-start log=$logs/quick-start
     copy_quick_start
-    [ "$setup" = yes ] || export MUSTER_SETUP=skip
     # shellcheck disable=SC2016 # expanded by the inner shell
     check "the README's quick start ends with its answer" "$log" \
         sh -c 'cd "$1" && CXX=$2 bash -e ./commands | tee /dev/stderr | grep -qx "answer: hello, and welcome"' _ "$copy" "$gxx"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alert rules for Prometheus; operations.md says what to do at each. `promtool check rules` reads them.
+# Alert rules for Prometheus; guide/failures.md says what to do at each. `promtool check rules` reads them.
 groups:
   - name: muster
     rules:

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// One node of the bank: its settings, its entities and its HTTP front. `bank --help` lists the settings.
+#include "front.hpp"
+#include "provider.hpp"
+#include <iostream>
+#include <muster/config/values.hpp>
+#include <muster/store/open.hpp>
+
+namespace config = muster::config;
+
+int main(int argc, char** argv) try {
+    std::string http_host = "127.0.0.1";
+    std::uint16_t http_port = 8480;
+    bank::ProviderAddress provider;
+    config::Program program;
+    program.defaults = {
+        {"cluster", "bank"},
+        {"phase-timeout", "service-unbind=" + config::format_duration(bank::Front::stop_timeout)}};
+    program.settings.add("http", config::host_port(http_host, http_port),
+                         "IP address and port of the front.");
+    program.settings.add("provider", config::host_port(provider.host, provider.port),
+                         "Address of the payment provider.");
+    auto service = config::Service::start_or_exit(config::load_or_exit(argc, argv, program));
+
+    const auto store = muster::open_entity_store(service.config().entity_store).value();
+    boost::asio::thread_pool calls{1}; // must outlive `payouts`
+    const auto accounts =
+        muster::Actors<bank::Account>::start(service.node(), {.name = "accounts", .store = store}).value();
+    const auto payouts =
+        muster::Actors<bank::Payout>::start(service.node(), {.name = "payouts", .store = store},
+                                            bank::http_provider(calls.get_executor(), provider))
+            .value();
+
+    bank::Front front{service, accounts.ref(), {boost::asio::ip::make_address(http_host), http_port}};
+    return service.run(); // until SIGTERM or SIGINT, or until the cluster downs this node
+} catch (const std::exception& error) {
+    std::cerr << "bank: " << error.what() << '\n';
+    return static_cast<int>(config::ExitCode::CannotStart);
+}
