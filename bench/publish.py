@@ -4,7 +4,8 @@
 
     bench/publish.py bench-results/*.json
 
-Other blocks stay as they are. Each block outside the main README ends with the version that it was measured on.
+Other blocks stay as they are. Each ends with the version that it was measured on, except the table of the main README,
+in which a result replaces only its own rows.
 Nothing is written if a result is incomplete or comes from a --quick run."""
 
 import argparse
@@ -17,26 +18,24 @@ ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, builds, caf, entities, markdown, published, store, workers  # noqa: E402
-from suite import clusters, durable, overload, patterns  # noqa: E402
+from suite import clusters, durable, headline, overload, patterns  # noqa: E402
 from suite.clusters import report  # noqa: E402
 
+README = "README.md"
 PERFORMANCE = "src/doc/performance.md"
 SIZING = "src/doc/operations/sizing.md"
 COMPONENTS = "bench/README.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
 BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
-    actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs),
-                  ("README.md", "actors", actor_report.headline)],
+    actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
     workers.NAME: [(COMPONENTS, "workers", workers.details)],
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
-    patterns.NAME: [(PERFORMANCE, "patterns", patterns.details),
-                    ("README.md", "patterns", patterns.headline)],
+    patterns.NAME: [(PERFORMANCE, "patterns", patterns.details)],
     durable.NAME: [(PERFORMANCE, "durable", durable.details)],
     overload.NAME: [(PERFORMANCE, "overload", overload.details)],
     clusters.NAME: [(PERFORMANCE, "clusters", report.circumstances), (PERFORMANCE, "start", report.start),
                     (PERFORMANCE, "idle", report.idle), (PERFORMANCE, "detection", report.detection),
-                    (PERFORMANCE, "changes", report.gossip), (SIZING, "largest", report.largest),
-                    ("README.md", "clusters", report.headline)],
+                    (PERFORMANCE, "changes", report.gossip), (SIZING, "largest", report.largest)],
     store.NAME: [(PERFORMANCE, "store", store.details)],
     caf.NAME: [(PERFORMANCE, "caf", caf.details)],
     **{name: [(COMPONENTS, name, published.ratio_table)] for name in published.RATIOS},
@@ -58,8 +57,10 @@ def render(result: dict[str, Any], root: Path, pages: dict[Path, str]) -> None:
         raise ValueError("CAF was not installed")
     for page, name, content_of in BLOCKS[result["question"]]:
         text = pages.get(root / page) or (root / page).read_text(encoding="utf-8")
-        origin = f"\n\n{builds.provenance(result)}" if page != "README.md" else ""
-        pages[root / page] = markdown.replace_block(text, name, content_of(result) + origin)
+        pages[root / page] = markdown.replace_block(text, name, f"{content_of(result)}\n\n{builds.provenance(result)}")
+    if rows_of := headline.ROWS.get(result["question"]):
+        text = pages.get(root / README) or (root / README).read_text(encoding="utf-8")
+        pages[root / README] = markdown.replace_rows(text, headline.BLOCK, rows_of(result))
 
 
 def main() -> int:

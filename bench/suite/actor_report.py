@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Turns actors.json into Markdown, for the terminal, performance.md and the README."""
+"""Turns actors.json into Markdown, for the terminal and the documentation."""
 
 from typing import Any, Callable
 
@@ -8,7 +8,6 @@ from .markdown import figure, table
 
 Result = dict[str, Any]
 
-HEADLINE = {"actor-1k": "1 000 actors", "actor-100k": "100 000 actors"}
 BACK_ENDS = [library.name for library in MUSTER]
 OWN = [*BACK_ENDS, MAILBOXES.name]
 PEERS = [library.name for library in ACTOR_PEERS]
@@ -85,19 +84,3 @@ def rates(result: Result) -> str:
         *map(_latency, paced.values()), *_slowest_registration(result["workloads"]),
         *(f"Not run: {name} is not installed." for name in result["not_installed"]),
         *(f"Failed: {line}" for line in failures(result))])
-
-
-def headline(result: Result) -> str:
-    """Compares only muster's mailboxes with the peers. Raises ValueError if the run lacks one of the figures."""
-    rows = []
-    for name, description in HEADLINE.items():
-        libraries = result["workloads"].get(name, {}).get("libraries", {})
-        shown = (MAILBOXES.name, *PEERS, BACK_ENDS[0])
-        missing = [library for library in shown if library not in libraries]
-        if missing:
-            raise ValueError(f"the headline needs {name} with {' and '.join(missing)}")
-        mailboxes, *peers, on_loop = (libraries[library]["msgs_per_s"] for library in shown)
-        rows.append([f"`{name}`: {description}", *map(FORMATS["msgs_per_s"], (mailboxes, *peers)),
-                     figure(mailboxes / max(peers), 2), FORMATS["msgs_per_s"](on_loop)])
-    return table(["Path handlers: `node.tell`, two nodes", "muster with mailboxes", *PEERS,
-                  "Ratio to the faster", "muster without mailboxes"], rows)

@@ -13,11 +13,25 @@ def figure(value: float, digits: int = 3) -> str:
     return f"{rounded:,.{decimals}f}".replace(",", " ")
 
 
-def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    def line(cells: Sequence[str]) -> str:
-        return "|" + "".join(f" {cell} |" if cell else " |" for cell in cells)
+def _line(cells: Sequence[str]) -> str:
+    return "|" + "".join(f" {cell} |" if cell else " |" for cell in cells)
 
-    return "\n".join([line(head), "|" + "---|" * len(head), *map(line, rows)])
+
+def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    return "\n".join([_line(head), "|" + "---|" * len(head), *map(_line, rows)])
+
+
+def replace_rows(page: str, name: str, rows: Iterable[Sequence[str]]) -> str:
+    """In the table of the block NAME, replaces the lines that have the first cells of `rows`."""
+    before, start, rest = page.partition(f"<!-- bench: {name} -->\n")
+    block, end, after = rest.partition("<!-- bench: end -->")
+    lines = block.split("\n")
+    for row in rows:
+        found = [index for index, line in enumerate(lines) if line.startswith(_line(row[:1]))]
+        if len(found) != 1:
+            raise ValueError(f"expected one row '{row[0]}' in the block {name}, found {len(found)}")
+        lines[found[0]] = _line(row)
+    return before + start + "\n".join(lines) + end + after
 
 
 def replace_block(page: str, name: str, content: str) -> str:

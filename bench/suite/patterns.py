@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Callable
 
-from . import builds, erlang
+from . import erlang
 from .actor_report import FORMATS, method_sentence
 from .actors import Method
 from .markdown import figure, table
@@ -28,7 +28,6 @@ SETUPS = ((1, 1), (1, 2), (2, 1), (2, 2))  # nodes, and the workers of each
 
 @dataclass(frozen=True)
 class Pattern:
-    api: str
     kind: str  # this and the next two are arguments of pattern.hpp
     flight: int = 1
     actors: int = 1
@@ -40,13 +39,13 @@ class Pattern:
 
 
 PATTERNS = {
-    "pingpong": Pattern("`ask`", "pairs"),
-    "1 000 pairs": Pattern("`ask`", "pairs", 1000),
-    "bank": Pattern("nested `ask`", "bank", 1000),
-    "ring, 1 token": Pattern("`tell`", "ring", 1, 1000),
-    "ring, 1 000 tokens": Pattern("`tell`", "ring", 1000, 1000),
-    "mesh": Pattern("`tell`", "mesh", 10_000, 100_000),
-    "skynet": Pattern("`tell`, `passivate`", "skynet", 1, 100_000),
+    "pingpong": Pattern("pairs"),
+    "1 000 pairs": Pattern("pairs", 1000),
+    "bank": Pattern("bank", 1000),
+    "ring, 1 token": Pattern("ring", 1, 1000),
+    "ring, 1 000 tokens": Pattern("ring", 1000, 1000),
+    "mesh": Pattern("mesh", 10_000, 100_000),
+    "skynet": Pattern("skynet", 1, 100_000),
 }
 
 
@@ -100,16 +99,3 @@ def details(result: Result) -> str:
              *_ratios(row)] for row in result["rows"])
     head = ["Pattern", "Nodes", "Workers", *PROGRAMS, *(f"Ratio to {peer}" for peer in PEERS)]
     return f"{method_sentence(result)}\n\n{table(head, rows)}"
-
-
-def headline(result: Result) -> str:
-    """Every pattern with one worker. Raises ValueError if the run lacks a peer."""
-    lines = {name: [name, f"`Actor`: {pattern.api}"] for name, pattern in PATTERNS.items()}
-    for row in result["rows"]:
-        if missing := [peer for peer in PEERS if peer not in row["rates"]]:
-            raise ValueError(f"the headline needs {' and '.join(missing)}; run src/tools/setup peers")
-        if row["workers"] == 1:
-            lines[row["pattern"]] += [_rate(row, "muster"), *_ratios(row)]
-    ratios = [f"to {peer}" for peer in PEERS]
-    head = ["Pattern", "API", "One node", *ratios, "Two nodes", *ratios]
-    return f"{table(head, lines.values())}\n\n{method_sentence(result)} {builds.provenance(result)}"

@@ -122,12 +122,10 @@ class Suite(unittest.TestCase):
         _, output = self.measure('--workload=entity-100k')
         self.assertIn('| `entity-100k` | 0.20 | 0.20 | | 40.0 ns | 40.0 ns | |', output)
 
-    def test_the_headline_compares_mailboxes_with_the_faster_actor_peer(self):
+    def test_the_pages_show_rates_and_costs_beside_the_actor_peers(self):
         self.with_erlang()
         self.assertEqual(self.publish().returncode, 0)
-        readme, page = self.pages(self.root)
-        self.assertIn('| `actor-1k`: 1 000 actors | 3.00 M/s | 0.300 M/s | 1.20 M/s | 2.5 | 6.00 M/s |', readme)
-        self.assertIn('| `actor-100k`: 100 000 actors | 3.00 M/s | 0.300 M/s | 0.100 M/s | 10 | 6.00 M/s |', readme)
+        page = self.pages(self.root)[1]
         self.assertIn('| `actor-1k` | 6.00 M/s | 6.00 M/s | 3.00 M/s | 0.300 M/s | 1.20 M/s | | 20.0 M/s |', page)
         self.assertIn('| `actor-1k` | 0.30 | 0.30 | 0.15 | 40.0 ns | 40.0 ns | 40.0 ns |', page)
 
@@ -169,9 +167,10 @@ class Suite(unittest.TestCase):
         self.publish()
         self.assertIn('took 47 ms, in `actor-100k`', self.pages(self.root)[1])
 
-    def test_a_run_without_an_actor_peer_is_not_published(self):
+    def test_a_missing_actor_peer_is_published_as_not_run(self):
         self.measure('--workload=actor-1k', '--workload=actor-100k')
-        self.assert_refused('the headline needs actor-1k with Erlang')
+        self.assertEqual(self.publish().returncode, 0)
+        self.assertIn('Not run: Erlang is not installed.', self.pages(self.root)[1])
 
     def measure_patterns(self):
         for library, rates in (('muster', '*nodes=1?workers=1*) r=1e6;; *workers=1*) r=6e5;; *) r=1;;'),
@@ -179,14 +178,17 @@ class Suite(unittest.TestCase):
             self.program(patterns.PROGRAMS[library], f'case "$*" in {rates} esac; echo "{{\\"ops_per_s\\":$r}}"')
         return self.measure('--rounds=2', only='patterns')[0]
 
-    def test_the_readme_shows_lost_patterns_and_a_peer_at_its_fastest(self):
+    def test_patterns_show_a_peer_at_its_fastest_and_change_only_their_rows_of_the_readme(self):
         result = self.measure_patterns()
         for row in result['rows']:
             row['rates']['Erlang'] = [5e5, 5e5]
         self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
-        self.assertIn('| bank | `Actor`: nested `ask` | 1.00 M/s | 2.0 | 0.25 | 0.600 M/s | 1.2 | 3.0 |',
-                      self.pages(self.root)[0])
+        readme, page = self.pages(self.root)
+        self.assertIn('| bank | 2 | 1 | 0.600 M/s | 0.500 M/s | 0.200 M/s | 1.2 | 3.0 |', page)
+        changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
+        self.assertEqual(changed, ['| Tells between random actors | 2 nodes | 0.600 M/s | Erlang | 0.500 M/s |',
+                                   '| A round trip between two actors | 2 nodes | 1.67 µs | Erlang | 2.00 µs |'])
 
     def test_patterns_without_a_peer_are_not_published(self):
         self.measure_patterns()

@@ -14,6 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
+from suite import headline  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, report, start, updates  # noqa: E402
 from suite.clusters.changes import Changes  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
@@ -193,6 +194,14 @@ class Tables(unittest.TestCase):
                 for nodes, lost, busy in ((10, 0, 0), (30, 0, 0), (100, 1, 0), (300, 0, 1))]
         self.assertTrue(report.largest({'runs': runs}).endswith('|\n| 30 | 0 | |'))
 
+    def test_the_readme_shows_the_largest_cluster_with_figures_and_the_better_memberlist(self):
+        runs = [{'system': system, 'nodes': nodes,
+                 'measurements': {'SIGSTOP, idle': outcomes.measured({'p50_ms': ms}, busy)}}
+                for nodes, busy in ((10, 0), (30, 0), (100, 1))
+                for system, ms in (('muster', 700 + nodes), ('memberlist', 6000), ('memberlist, tuned', 900))]
+        self.assertEqual(headline.ROWS['clusters']({'runs': runs})[1][1:],
+                         ['30 nodes', '730 ms', 'memberlist, tuned', '900 ms'])
+
     def test_one_json_file_fills_all_pages_and_brings_its_chart(self):
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
@@ -205,7 +214,7 @@ class Tables(unittest.TestCase):
         (root / 'clusters.svg').write_text('<svg/>')
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, root / 'clusters.json'],
                        check=True, stdout=subprocess.DEVNULL)
-        self.assertIn('| muster | 765 ms |\n', (root / pages[0]).read_text())
+        self.assertIn('a frozen node | not measured |', (root / pages[0]).read_text())  # it has no memberlist
         self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 5)
         self.assertEqual((root / 'src/doc/charts/clusters.svg').read_text(), '<svg/>')
 

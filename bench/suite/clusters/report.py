@@ -98,16 +98,6 @@ def gossip(result: Result) -> str:
                         _table(result, updates.NAME, [*head, "Rate that was not sustained"], update_cells)])
 
 
-def headline(result: Result) -> str:
-    """For the README."""
-    runs = [run for run in result["runs"] if run["system"] != MUSTER_WITH_TYPES]
-    counts = list(dict.fromkeys(run["nodes"] for run in runs))
-    rows = ([system, *(_cells(run["measurements"]["SIGSTOP, idle"], ("p50_ms", " ms"))[0]
-                       for run in runs if run["system"] == system)]
-            for system in dict.fromkeys(run["system"] for run in runs))
-    return table(["Median time until a member notices a frozen node", *(f"{count} nodes" for count in counts)], rows)
-
-
 def largest(result: Result) -> str:
     """For sizing.md."""
     rows = []
