@@ -5,7 +5,7 @@
     bench/publish.py bench-results/*.json
 
 Other blocks stay as they are. Each ends with the version that it was measured on, except the table of the main README,
-in which a result replaces only its own rows.
+in which a result replaces only its own rows (suite/headline.py).
 Nothing is written if a result is incomplete or comes from a --quick run."""
 
 import argparse
