@@ -8,11 +8,15 @@
 #include <fmt/format.h>
 #include <iostream>
 #include <muster/config/service.hpp>
+#include <muster/metrics.hpp>
+#include <muster/net/runtime.hpp>
 #include <muster/sharding/actors.hpp>
 #include <sstream>
 #include <string>
 #include <thread>
 #include <unistd.h>
+#include <utility>
+#include <variant>
 #include <vector>
 
 namespace {
@@ -98,13 +102,14 @@ private:
 /// Runs on the Runtime's thread.
 class Application {
 public:
-    Application(muster::Node& node, const Arguments& arguments)
-        : node_(node), id_(arguments.id), load_(node) {
+    Application(muster::Node& node, muster::net::Runtime& runtime, const Arguments& arguments)
+        : node_(node), runtime_(runtime), id_(arguments.id), load_(node) {
         for (unsigned i = 0; i < arguments.types; ++i)
             types_.push_back(muster::Actors<Counter>::start(
                                  node, {.name = fmt::format("type{}", i), .count = arguments.shards})
                                  .value());
         node.on_member_up([this] { ask_type(0); });
+        if (!types_.empty()) watch_shards(0);
     }
 
     void obey(const std::string& line) {
@@ -145,6 +150,12 @@ private:
                                 });
     }
 
+    void watch_shards(std::int64_t before) {
+        const std::int64_t running = runtime_.metrics().value("sharding.shards.running");
+        if (running != before) report(id_, "shards", 0, std::to_string(running));
+        shard_watch_ = node_.call_after(500ms, [this, running] { watch_shards(running); });
+    }
+
     void on_event(const muster::ClusterEvent& event) const {
         if (const auto* up = std::get_if<muster::MemberUp>(&event))
             report(id_, "up", id_of(up->member.address()));
@@ -160,10 +171,12 @@ private:
     }
 
     muster::Node& node_;
+    muster::net::Runtime& runtime_;
     unsigned id_;
     Load load_;
     std::vector<muster::Actors<Counter>> types_;
     muster::Registration retry_;
+    muster::Registration shard_watch_;
     muster::SubscriptionHandle events_ =
         node_.events().subscribe(muster::EventCategory::Member | muster::EventCategory::Reachability,
                                  [this](const muster::ClusterEvent& event) { on_event(event); });
@@ -186,7 +199,7 @@ int main(int argc, char** argv) {
     if (std::string start; !std::getline(std::cin, start)) return EXIT_FAILURE;
 
     auto service = config::Service::start_or_exit(std::move(loaded));
-    Application application{service.node(), arguments};
+    Application application{service.node(), service.runtime(), arguments};
     std::thread{[&service, &application] {
         for (std::string line; std::getline(std::cin, line);)
             service.runtime().post([&application, line] { application.obey(line); });
