@@ -62,6 +62,7 @@ cluster_core_sources = files(
   'core/cluster_identity.cpp',
   'core/core.cpp',
   'core/core_state.cpp',
+  'core/dial_budget.cpp',
   'core/eager_gossip.cpp',
   'core/evidence.cpp',
   'core/evidence_doubt.cpp',

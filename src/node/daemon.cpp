@@ -252,6 +252,12 @@ void Daemon::on_stall_ended(const Address& peer) {
     update_monitored();
 }
 
+bool Daemon::may_dial_extra(DialPriority priority) {
+    bool may = false;
+    feed([&](const Now& now, Effects& out) { may = core_.may_dial_extra(priority, now, out); });
+    return may;
+}
+
 bool Daemon::is_acquainted(const Address& address) const {
     const auto& seeds = config_.cluster.seed_nodes;
     return std::find(seeds.begin(), seeds.end(), address) != seeds.end() ||

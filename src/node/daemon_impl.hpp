@@ -3,6 +3,7 @@
 /// The running node: waits, feeds the pure values of cluster/, and carries out their effects
 /// (architecture.md, A node's tasks). Everything here belongs to the Runtime's thread except what says
 /// otherwise.
+#include "cluster/failure/local_load.hpp"
 #include "common/callbacks.hpp"
 #include "lease/lease_keeper.hpp"
 #include "messaging/messaging.hpp"
@@ -41,6 +42,7 @@ class Service;
 result<void> validate_discovery(const DaemonConfig& config);
 
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
+                                          public LocalLoad,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -89,7 +91,6 @@ public:
     metadata::Service& member_metadata() const noexcept { return *metadata_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
-    unsigned patience() const noexcept { return core_.local_health().patience(); }
     bool are_removals_settled();
     std::vector<std::shared_ptr<const SbrDecisionRecord>> decisions() const;
     std::vector<UniqueAddress> monitored() const;
@@ -140,6 +141,10 @@ public:
     bool is_member(const UniqueAddress& node) const override;
     bool keeps_link(const UniqueAddress& peer) const override { return core_.keeps_link(peer); }
     void on_session_ended(const SessionEnd& end) override { messaging_.session_observers().notify(end); }
+
+    // --- LocalLoad
+    unsigned patience() const noexcept override { return core_.local_health().patience(); }
+    bool may_dial_extra(DialPriority priority) override;
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);

@@ -9,7 +9,7 @@
 namespace muster {
 namespace {
 
-/// The precision of the join process's deadlines.
+/// The precision of the join process's deadlines, on a punctual node.
 constexpr auto join_tick_interval = std::chrono::milliseconds(100);
 constexpr auto joined_check_interval = std::chrono::seconds(1);
 
@@ -102,8 +102,8 @@ net::Task<void> Daemon::stats_ticks(Duration interval) {
 
 net::Task<void> Daemon::join_ticks() {
     while (!tasks_.stopping()) {
-        const Duration pause =
-            core_.is_joined() ? Duration(joined_check_interval) : Duration(join_tick_interval);
+        const Duration pause = core_.is_joined() ? Duration(joined_check_interval)
+                                                 : core_.local_health().stretch(join_tick_interval);
         const Instant due = runtime_.monotonic_now() + pause;
         auto slept = co_await runtime_.sleep_until(due);
         if (!slept) co_return;

@@ -11,6 +11,7 @@ cluster_test_sources = files(
   'core/leaving_subject_test.cpp',
   'core/leadership_test.cpp',
   'core/leader_links_test.cpp',
+  'core/dial_budget_test.cpp',
   'core/eager_gossip_test.cpp',
   'core/tombstones_test.cpp',
   'core/prober_test.cpp',

@@ -2,6 +2,7 @@
 /// How many connections the nodes of a settled cluster have (protocol.md §7).
 #include <algorithm>
 #include <gtest/gtest.h>
+#include <muster/node/services.hpp>
 #include <muster/sim/world.hpp>
 #include <vector>
 
@@ -55,6 +56,21 @@ TEST(SettledLinks, LetTheFirstChangeAfterTheLeadersDeathTravelWithoutNewOnes) {
     ASSERT_TRUE(world.run_until_agreed(60s)) << world.disagreement();
     const std::size_t next = leader_seen_by(leader == 0 ? 1 : 0);
     EXPECT_LE(handshakes(next) - before[next], 8) << "of " << nodes - 2;
+}
+
+TEST(Patience, RisesWhileANodeIsLateAndReturnsToOne) {
+    World world{{.seed = 14, .nodes = 3}};
+    world.start_all();
+    ASSERT_TRUE(world.run_until_agreed(60s)) << world.disagreement();
+    const NodeServices node{world[2].daemon()};
+    EXPECT_EQ(node.patience(), 1U);
+    for (int pauses = 0; pauses < 12; ++pauses) {
+        world.pause(2, 320ms);
+        world.run_for(330ms);
+    }
+    EXPECT_EQ(node.patience(), 8U);
+    world.run_for(25s);
+    EXPECT_EQ(node.patience(), 1U);
 }
 
 /// Five nodes that all monitor each other, at rest.

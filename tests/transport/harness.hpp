@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Nodes with a transport each, on one Runtime, and a loop that runs until something is true.
+#include "cluster/failure/local_load.hpp"
 #include <chrono>
 #include <functional>
 #include <gtest/gtest.h>
@@ -28,7 +29,7 @@ std::ostream& operator<<(std::ostream& out, LinkEvent event);
 namespace test {
 
 /// Records what the transport reports to a node, in order.
-struct RecordingHandler final : TransportHandler {
+struct RecordingHandler final : TransportHandler, LocalLoad {
     struct Received {
         UniqueAddress peer;
         ClusterMessage message;
@@ -58,6 +59,8 @@ struct RecordingHandler final : TransportHandler {
     bool is_acquainted(const Address& address) const override { return acquainted.contains(address); }
 
     bool is_member(const UniqueAddress& node) const override { return members.contains(node); }
+    unsigned patience() const noexcept override { return lateness; }
+    bool may_dial_extra(DialPriority priority) override { return affordable.contains(priority); }
 
     std::size_t count(LinkEvent event) const;
     bool saw(const UniqueAddress& peer, LinkEvent event) const;
@@ -73,6 +76,8 @@ struct RecordingHandler final : TransportHandler {
     std::set<Address> acquainted; ///< members and seeds
     std::set<UniqueAddress> members;
     std::set<UniqueAddress> older;
+    unsigned lateness = 1; ///< for patience()
+    std::set<DialPriority> affordable{DialPriority::High, DialPriority::Low};
     net::Runtime* clock = nullptr;
 };
 

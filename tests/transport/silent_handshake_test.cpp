@@ -2,6 +2,7 @@
 // Handshakes in which no reply comes: the connection is dead, or the peer is slow.
 #include "../tls/pki.hpp"
 #include "harness.hpp"
+#include "raw_peer.hpp"
 
 namespace muster::test {
 namespace {
@@ -188,6 +189,68 @@ TEST_P(SilentHandshakesInVirtualTime, GoOnWhileThePeerIsPaused) {
     }
     EXPECT_GT(metric("transport.handshakes.probed"), 0);
     EXPECT_EQ(metric("transport.handshakes.timed_out"), 0);
+}
+
+TEST_P(SilentHandshakesInVirtualTime, AreProbedLaterByALateNode) {
+    start(steps[0], "x");
+    a_->handler.lateness = 8;
+    EXPECT_FALSE(delivers(*a_, *b_, 1100ms));
+    EXPECT_EQ(metric("transport.handshakes.probed"), 0);
+    run_for(800ms);
+    EXPECT_EQ(metric("transport.handshakes.probed"), 1);
+    EXPECT_EQ(b_->sink->count(), 0U) << "the reply has 800 ms after the probe";
+    EXPECT_TRUE(run_until([&] { return b_->sink->count() == 1; }, 300ms));
+}
+
+TEST_P(SilentHandshakesInVirtualTime, TimeOutLaterOnALateNode) {
+    start(steps[0], "", 1s);
+    a_->handler.lateness = 2;
+    a_->handler.affordable.clear();
+    b_->transport.reset();
+    TcpTransportOptions o = options();
+    o.decorate_connection = [this](auto inner, auto) { return accepted(std::move(inner), steps[0]); };
+    b_ = node(o);
+    paused_until_ = runtime_->monotonic_now() + 1500ms;
+    EXPECT_TRUE(delivers(*a_, *b_, 1600ms));
+    EXPECT_EQ(metric("transport.handshakes.timed_out"), 0);
+}
+
+TEST_P(SilentHandshakesInVirtualTime, AreProbedAndAbandonedOnlyWithinTheDialBudget) {
+    start(steps[0], "x");
+    a_->handler.affordable = {DialPriority::High};
+    EXPECT_FALSE(delivers(*a_, *b_, 2s));
+    EXPECT_EQ(metric("transport.handshakes.probed"), 0);
+    a_->handler.affordable = {DialPriority::Low};
+    run_for(2s);
+    EXPECT_EQ(metric("transport.handshakes.probed"), 1);
+    EXPECT_EQ(b_->sink->count(), 0U);
+    a_->handler.affordable = {DialPriority::High};
+    EXPECT_TRUE(run_until([&] { return b_->sink->count() == 1; }, 200ms));
+}
+
+TEST_P(SilentHandshakesInVirtualTime, NeedNoBudgetForTheFirstConnectionOrAfterTheTimeout) {
+    start(steps[0], "x", 1s);
+    a_->handler.affordable.clear();
+    EXPECT_TRUE(delivers(*a_, *b_, 1200ms));
+}
+
+TEST_P(SilentHandshakesInVirtualTime, TimeOutLaterOnALateAcceptor) {
+    start(steps[0], "", 1s);
+    b_->handler.lateness = 2;
+    RawPeer silent{*runtime_};
+    silent.dial(b_->address().port.value_or(0));
+    run_for(1900ms);
+    EXPECT_EQ(metric("transport.handshakes.timed_out"), 0);
+    run_for(200ms);
+    EXPECT_EQ(metric("transport.handshakes.timed_out"), 1);
+}
+
+TEST_P(SilentHandshakesInVirtualTime, OfALateNodeCostAFrozenPeerOneProbe) {
+    start(steps[0], "", 5s);
+    a_->handler.lateness = 8;
+    paused_until_ = runtime_->monotonic_now() + 20s;
+    EXPECT_TRUE(delivers(*a_, *b_, 1min));
+    EXPECT_EQ(metric("transport.handshakes.probed"), 1);
 }
 
 TEST_P(SilentHandshakesInVirtualTime, CostAFrozenPeerOnlyAFewProbes) {

@@ -24,6 +24,8 @@ constexpr std::size_t early_asker_bytes_max = 16 * 1024;
 /// first of those that join together waits no longer than this.
 constexpr Duration expected_within = std::chrono::milliseconds{500};
 constexpr Duration gathered_within = std::chrono::seconds{1};
+/// Each batch costs every member two versions and some new neighbours, however few nodes it admits.
+constexpr Duration batch_delay_per_level = std::chrono::milliseconds{500};
 /// Whoever shakes hands encrypted may not have asked when the one before joins.
 constexpr Duration next_follows_within = std::chrono::milliseconds{20};
 /// Where no transport says what its frames hold: a quarter of 16 MiB.
@@ -275,9 +277,13 @@ std::vector<Join> Admission::those_with_room(std::vector<Join> joins, Effects& o
     return fitting;
 }
 
+Duration Admission::batch_interval() const noexcept {
+    return core_.settings().eager.join_batch + batch_delay_per_level * (health_ ? health_->level() : 0);
+}
+
 bool Admission::is_due(const Join& m, const Now& now, Effects& out) {
     if (!gathers_joins()) return true;
-    const Instant next = last_batch_ ? *last_batch_ + core_.settings().eager.join_batch : now.monotonic;
+    const Instant next = last_batch_ ? *last_batch_ + batch_interval() : now.monotonic;
     expected_.erase(m.node.address());
     if (waiting_joins_.empty() && now.monotonic >= next && !is_anybody_expected(now.monotonic)) {
         last_batch_ = now.monotonic;

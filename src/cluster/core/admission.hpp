@@ -8,6 +8,7 @@
 #include "peer_links.hpp"
 #include <cstdint>
 #include <map>
+#include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/protocol/config_compat.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 #include <optional>
@@ -28,6 +29,8 @@ public:
 
     /// From now on a Join waits until its address has answered.
     void expect_proofs() noexcept { proofs_expected_ = true; }
+    /// From now on the batches of a node that is late are further apart. `health` must live as long as this.
+    void follow(const LocalHealth& health) noexcept { health_ = &health; }
     void on_init_join(const InitJoin& m, Instant now, Effects& out);
     /// This node has founded the cluster: answers those who asked before.
     void answer_early_askers(Instant now, Effects& out);
@@ -86,6 +89,8 @@ private:
 
     /// False: each Join is a change of its own.
     bool gathers_joins() const noexcept { return core_.settings().eager.join_batch.count() > 0; }
+    /// The least time between two batches.
+    Duration batch_interval() const noexcept;
     /// Whether somebody has been told that it may join, and is about to.
     bool is_anybody_expected(Instant now);
 
@@ -93,6 +98,7 @@ private:
     const PeerLinks& links_;
     GossipSender& sender_;
     const ConfigCompat& config_;
+    const LocalHealth* health_ = nullptr;
     bool proofs_expected_ = false;
     UnprovenJoins unproven_;
     GossipSize gossip_size_;

@@ -22,6 +22,7 @@ ClusterCore::Impl::Impl(UniqueAddress self_node, ClusterSettings s, RandomSource
     : core(std::move(self_node), std::move(s), std::move(r)), config(std::move(c)),
       heartbeats(self, settings, ring_hash, health) {
     for (const std::string& prefix : settings.sensitive_config_paths) config.add_sensitive(prefix);
+    admission.follow(*health);
     check_invariants(check_by_default);
     if (settings.eager.eager_gossip) core.held().ask_what_is_seen(&eager);
 }
@@ -244,6 +245,9 @@ void ClusterCore::on_quarantined_seen(const UniqueAddress& peer, const Now& now,
 
 void ClusterCore::note_tick(Instant due, const Now& now, Effects& out) {
     if (!impl_->core.is_stopped()) impl_->health->on_timer(due, now.monotonic, out);
+}
+bool ClusterCore::may_dial_extra(DialPriority priority, const Now& now, Effects& out) {
+    return impl_->dials.take(priority, now.monotonic, out);
 }
 void ClusterCore::tick_gossip(const Now& now, Effects& out) { MUSTER_CORE_INPUT(exchange.tick(out)); }
 void ClusterCore::tick_leader_actions(const Now& now, Effects& out) {

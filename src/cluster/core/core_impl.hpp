@@ -4,6 +4,7 @@
 /// no state but its subjects'; they are classes of their own (architecture.md, The rooms of the core).
 #include "admission.hpp"
 #include "core_state.hpp"
+#include "dial_budget.hpp"
 #include "eager_gossip.hpp"
 #include "emit.hpp"
 #include "evidence.hpp"
@@ -74,7 +75,7 @@ struct ClusterCore::Impl {
     bool may_admit(const Join& m, const Now& now, Effects& out);
     void expect_links(LinkCost cost, Duration first_link_time);
     /// Of this incarnation, which has heard nobody yet.
-    HeartbeatMonitor new_heartbeats() const;
+    HeartbeatMonitor new_heartbeats();
     void on_join_batch_timer(const Now& now, Effects& out);
     void admit_those_with_room(std::vector<Join> joins, const Now& now, Effects& out);
     /// Rule 5 for all of `joins` in one local change.
@@ -186,6 +187,7 @@ struct ClusterCore::Impl {
 
     Joining joining{core, config};
     const std::shared_ptr<LocalHealth> health = std::make_shared<LocalHealth>(settings.failure_detector);
+    DialBudget dials{*health};
     HeartbeatMonitor heartbeats;
     ReaperGrace reaper_grace;
     Tombstones tombstones{settings};
@@ -194,7 +196,7 @@ struct ClusterCore::Impl {
     UpgradeWindow window{core, links};
     Evidence evidence{core, links, heartbeats};
     FailureReports reports{core, links, evidence};
-    Prober prober{core, links, heartbeats, *health};
+    Prober prober{core, links, heartbeats, *health, dials};
     PeerBooks books;
     KnownVersions versions;
     GossipSender sender{core, books, versions};

@@ -179,25 +179,44 @@ Duration EagerGossip::interval(Instant now) const {
     return hurries_ ? least : std::max(least, unhurried_interval);
 }
 
-std::vector<UniqueAddress> EagerGossip::sample(std::vector<UniqueAddress> nodes, std::size_t n) const {
+std::vector<UniqueAddress> EagerGossip::sample(std::vector<UniqueAddress> nodes, std::size_t n, Instant now,
+                                               Effects& out) {
     // Voting members take no news of each other from the rest (§24.2).
     std::erase_if(nodes, [this](const UniqueAddress& node) { return is_non_voting(gossip(), node); });
     n = std::min(n, nodes.size());
     shuffle_front(nodes, n, core_.random());
+    std::vector<UniqueAddress> spare(nodes.begin() + static_cast<std::ptrdiff_t>(n), nodes.end());
     nodes.resize(n);
-    return nodes;
+    if (!links_) return nodes;
+
+    // Everybody has a link with the leader and its successor, so as substitutes they would be flooded.
+    std::erase_if(spare, [this](const UniqueAddress& node) {
+        return !links_->peers.is_linked(node) || links_->leaders.keeps(node);
+    });
+    std::vector<UniqueAddress> chosen;
+    for (UniqueAddress& node : nodes) {
+        const bool is_linked = links_->peers.is_linked(node);
+        if (!is_linked && !spare.empty()) {
+            shuffle_front(spare, 1, core_.random());
+            chosen.push_back(std::move(spare.front()));
+            spare.erase(spare.begin());
+        } else if (is_linked || links_->dials.take(DialPriority::Low, now, out)) {
+            chosen.push_back(std::move(node));
+        }
+    }
+    return chosen;
 }
 
-std::vector<UniqueAddress> EagerGossip::forward_targets() const {
+std::vector<UniqueAddress> EagerGossip::forward_targets(Instant now, Effects& out) {
     std::vector<UniqueAddress> unseen = unseen_gossip_targets(state());
     if (is_leader()) return unseen;
     if (!core_.held().is_made_here()) return {};
     const std::size_t fanout = core_.settings().eager.fanout;
-    if (!leader() || std::erase(unseen, *leader()) == 0) return sample(std::move(unseen), fanout);
+    if (!leader() || std::erase(unseen, *leader()) == 0) return sample(std::move(unseen), fanout, now, out);
     // Who made the changes has told others than the leader, and they may be nothing to hurry with.
     const bool leader_alone = core_.held().is_merged() || !hurries_;
     const std::size_t more = leader_alone && repairs_ == 0 ? 0 : fanout - 1;
-    std::vector<UniqueAddress> targets = sample(std::move(unseen), more);
+    std::vector<UniqueAddress> targets = sample(std::move(unseen), more, now, out);
     targets.push_back(*leader());
     return targets;
 }
@@ -216,7 +235,7 @@ void EagerGossip::forward_when_allowed(const Now& now, Effects& out) {
             books_.forget(node); // the change that it was owed has removed it
     const bool is_for_all = std::exchange(forward_due_, false);
     if (is_for_all) {
-        for (const UniqueAddress& node : forward_targets())
+        for (const UniqueAddress& node : forward_targets(now.monotonic, out))
             if (!books_.was_sent(node, gossip().version_id())) targets.push_back(node);
     }
     if (targets.empty()) return;
@@ -242,7 +261,10 @@ void EagerGossip::reply(const UniqueAddress& to, GossipOutcome outcome, const Go
     const unsigned acks_allowed = leader() == to ? 1 + repairs_max : 1;
     // A peer that told of its own removal has no book any more.
     if (!core_.gossip().has_member(to) || books_.may_ack_again(to, remote.version_id(), acks_allowed)) {
-        ack_again_ = true;
+        // While the leader is slow many peers repair, and each must not cost it another ack.
+        const bool is_duplicate = outcome == GossipOutcome::Same && leader() != to;
+        if (!is_duplicate || std::exchange(acked_for_duplicate_, remote.version_id()) != remote.version_id())
+            ack_again_ = true;
     } else {
         books_.owe(to);
     }
@@ -275,10 +297,10 @@ Duration EagerGossip::repair_patience(Instant now) const {
 
 /// Between the leader and those who have to hear of the version.
 bool EagerGossip::is_link_missing() const {
-    if (links_ == nullptr) return false;
-    if (!is_leader()) return leader() && !links_->is_linked(*leader());
+    if (!links_) return false;
+    if (!is_leader()) return leader() && !links_->peers.is_linked(*leader());
     return !all_unseen_targets(state(),
-                               [this](const UniqueAddress& node) { return links_->is_linked(node); });
+                               [this](const UniqueAddress& node) { return links_->peers.is_linked(node); });
 }
 
 EagerGossip::Due EagerGossip::on_repair_timer(std::uint64_t number) noexcept {
@@ -298,9 +320,9 @@ void EagerGossip::repair(Instant now, Effects& out) {
     std::vector<UniqueAddress> targets = unseen_gossip_targets(state());
     if (!is_leader()) {
         if (core_.held().is_made_here()) {
-            targets = forward_targets();
+            targets = forward_targets(now, out);
         } else {
-            targets = sample(std::move(targets), core_.settings().eager.fanout);
+            targets = sample(std::move(targets), core_.settings().eager.fanout, now, out);
         }
     }
     count(out, "cluster.eager.repaired", targets.size());

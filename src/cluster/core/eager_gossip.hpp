@@ -3,7 +3,9 @@
 /// Eager gossip (protocol.md §6.6): a change reaches everybody, and the leader acts on it, within a few round
 /// trips. Everything here may be lost; the periodic round alone suffices for correctness.
 #include "core_state.hpp"
+#include "dial_budget.hpp"
 #include "gossip_sender.hpp"
+#include "leader_links.hpp"
 #include "peer_books.hpp"
 #include "peer_links.hpp"
 #include "settling.hpp"
@@ -29,9 +31,12 @@ public:
                 LocalHealth& health) noexcept
         : core_(core), books_(books), sender_(sender), settling_(settling), health_(health) {}
 
-    /// From now on a repair gives missing links time to be made. Without that hundreds that join dial each
-    /// other at random, while the links that would have told them wait for the CPU.
-    void wait_for(const PeerLinks& links) noexcept { links_ = &links; }
+    /// From now on a repair gives missing links time to be made, and a random target without a link needs
+    /// the budget. Without that hundreds of members dial each other at random, while the links that would
+    /// have told them wait for the CPU.
+    void expect_links(const PeerLinks& links, DialBudget& dials) noexcept {
+        links_.emplace(Links{links, LeaderLinks{core_, links}, dials});
+    }
 
     /// With the acks and the last Converged of exactly this version.
     Gossip with_known_seen(Gossip g) const override;
@@ -83,12 +88,20 @@ public:
     void check() const;
 
 private:
+    struct Links {
+        const PeerLinks& peers;
+        LeaderLinks leaders;
+        DialBudget& dials;
+    };
+
     const MembershipState& state() const noexcept { return *core_.membership(); }
     const Gossip& gossip() const noexcept { return core_.gossip(); }
     void follow_version(std::span<const UniqueAddress> excused, Instant now, Effects& out);
     std::vector<UniqueAddress> ack_targets() const;
-    std::vector<UniqueAddress> forward_targets() const;
-    std::vector<UniqueAddress> sample(std::vector<UniqueAddress> nodes, std::size_t n) const;
+    std::vector<UniqueAddress> forward_targets(Instant now, Effects& out);
+    /// Up to `n` of `nodes` at random. One without a link is replaced by one with, or needs the budget.
+    std::vector<UniqueAddress> sample(std::vector<UniqueAddress> nodes, std::size_t n, Instant now,
+                                      Effects& out);
     bool is_repair_needed() const;
     bool is_leader_told() const;
     Duration interval(Instant now) const;
@@ -102,7 +115,7 @@ private:
     GossipSender& sender_;
     Settling& settling_;
     LocalHealth& health_;
-    const PeerLinks* links_ = nullptr; ///< null: a link is made in no time
+    std::optional<Links> links_; ///< empty: a link is made in no time
 
     std::shared_ptr<const MembershipState> looked_at_; ///< by look()
     bool look_again_ = false;
@@ -113,6 +126,8 @@ private:
     std::optional<UniqueAddress> led_before_;     ///< and of the one before
 
     std::shared_ptr<const MembershipState> acks_done_for_;
+    Hash128
+        acked_for_duplicate_; ///< the last version whose ack a peer other than the leader has caused again
     bool ack_again_ = false;  ///< a duplicate came: the ack may be lost
     bool acks_timer_ = false; ///< acks that came are installed when it fires
     bool forward_due_ = false;

@@ -82,7 +82,7 @@ void Prober::void_after_stall(Instant now) {
 void Prober::send_due(Instant now, Effects& out) {
     std::vector<std::pair<Instant, UniqueAddress>> due;
     for (const auto& [node, subject] : subjects_)
-        if (subject.next_probe <= now) due.emplace_back(subject.next_probe, node);
+        if (subject.next_probe <= now) due.emplace_back(subject.probed_at, node);
     if (due.empty()) return;
     if (now >= budget_ends_) {
         budget_ends_ = now + interval;
@@ -92,9 +92,15 @@ void Prober::send_due(Instant now, Effects& out) {
     // The resolver waits for the probes of voting members.
     std::ranges::stable_partition(
         due, [this](const auto& one) { return !is_non_voting(core_.gossip(), one.second); });
-    due.resize(std::min<std::size_t>(due.size(), budget_));
     for (const auto& [since, node] : due) {
+        if (budget_ == 0) break;
         Subject& subject = subjects_.at(node);
+        // The resolver waits for the first unanswered probe. Further ones only hasten a heal.
+        if (subject.unanswered_since && !dials_.take(DialPriority::High, now, out)) {
+            subject.next_probe = budget_ends_;
+            continue;
+        }
+        subject.probed_at = now;
         subject.next_probe = now + interval;
         if (!subject.unanswered_since) subject.unanswered_since = now;
         --budget_;
@@ -127,13 +133,15 @@ bool Prober::has_failed_probe(const Member& member, Instant now) const {
 
 std::vector<UniqueAddress> Prober::confirmed(Instant now) const {
     const Reachability& table = core_.gossip().reachability();
-    std::vector<UniqueAddress> nodes;
-    for (const Member& member : core_.gossip().members()) {
-        const UniqueAddress& node = member.unique_address();
-        if (node == core_.self()) continue;
-        if (is_gone(node) || (!table.is_reachable(core_.self(), node) && has_failed_probe(member, now)))
-            nodes.push_back(node);
-    }
+    // Every node asks at every tick of its resolver, so this does not walk over all members.
+    std::vector<UniqueAddress> nodes = table.all_unreachable_or_terminated();
+    for (const auto& [node, link] : links_.all())
+        if (link.has_ended || link.replaced) nodes.push_back(node);
+    std::erase_if(nodes, [&](const UniqueAddress& node) {
+        const Member* const member = core_.gossip().find(node);
+        if (member == nullptr || node == core_.self()) return true;
+        return !is_gone(node) && (table.is_reachable(core_.self(), node) || !has_failed_probe(*member, now));
+    });
     return sorted_unique(std::move(nodes));
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 /// Probes of unreachable members over new connections (protocol.md §12.10).
 #include "core_state.hpp"
+#include "dial_budget.hpp"
 #include "peer_links.hpp"
 #include <cstdint>
 #include <map>
@@ -29,8 +30,8 @@ public:
     static constexpr std::uint64_t timer_number = 1;
 
     Prober(const CoreState& core, const PeerLinks& links, const HeartbeatMonitor& heartbeats,
-           LocalHealth& health) noexcept
-        : core_(core), links_(links), heartbeats_(heartbeats), health_(health) {}
+           LocalHealth& health, DialBudget& dials) noexcept
+        : core_(core), links_(links), heartbeats_(heartbeats), health_(health), dials_(dials) {}
 
     void on_link(const UniqueAddress& peer, LinkEvent event);
     void on_timer(Instant now, Effects& out);
@@ -45,6 +46,7 @@ public:
 private:
     struct Subject {
         Instant next_probe{};
+        Instant probed_at = Instant::min();
         std::optional<Instant> unanswered_since; ///< the first probe after the last stall or reply
         bool is_refused = false;                 ///< since the last stall or reply
         unsigned stalls = 0;
@@ -62,6 +64,7 @@ private:
     const PeerLinks& links_;
     const HeartbeatMonitor& heartbeats_;
     LocalHealth& health_;
+    DialBudget& dials_;
     std::map<UniqueAddress, Subject> subjects_;
     Hash128 looked_at_{}; ///< version_id
     std::uint64_t stalls_seen_ = 0;

@@ -5,24 +5,27 @@
 
 namespace muster {
 
-HeartbeatMonitor ClusterCore::Impl::new_heartbeats() const {
+HeartbeatMonitor ClusterCore::Impl::new_heartbeats() {
     ClusterSettings patient = settings;
     if (core.link_cost() == LinkCost::Encrypted && settings.failure_detector.monitoring != Monitoring::Mutual)
         patient.failure_detector.expected_response_after +=
             std::chrono::floor<std::chrono::milliseconds>(core.first_link_time());
     HeartbeatMonitor monitor{self, patient, ring_hash, health};
-    if (MutualHeartbeats* const mutual = monitor.mutual(); mutual && core.link_cost() != LinkCost::None)
-        mutual->expect_links(core.first_link_time(), [this](const UniqueAddress& node) {
-            const PeerLink* const link = links.find(node);
-            return link != nullptr && link->open != 0;
-        });
+    MutualHeartbeats* const mutual = monitor.mutual();
+    if (mutual == nullptr || core.link_cost() == LinkCost::None) return monitor;
+    mutual->expect_links(core.first_link_time(), [this](const UniqueAddress& node) {
+        const PeerLink* const link = links.find(node);
+        return link != nullptr && link->open != 0;
+    });
+    mutual->limit_dials(
+        [this](Instant now, Effects& out) { return dials.take(DialPriority::High, now, out); });
     return monitor;
 }
 
 void ClusterCore::Impl::expect_links(LinkCost cost, Duration first_link_time) {
     core.expect_links(cost, first_link_time);
     heartbeats = new_heartbeats();
-    if (cost != LinkCost::None) eager.wait_for(links);
+    if (cost != LinkCost::None) eager.expect_links(links, dials);
 }
 
 void ClusterCore::Impl::on(const Heartbeat& m, const Now&, Effects& out) {

@@ -350,21 +350,29 @@ void MutualHeartbeats::inquire(const UniqueAddress& node, Peer& peer, bool is_sa
     send_beat(node, peer, true, now, out);
     if (is_said) return;
     probe(node, peer, now, out);
-    for (const UniqueAddress& witness : asked) send(witness, SilenceCheck{self_, node}, out);
+    check_with(asked, node, now, out);
     count_if_any(heartbeat_code::asked, 1, out);
 }
 
-bool MutualHeartbeats::probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) {
+/// A witness that is left out counts as one that has not voted yet, which never hastens an accusation.
+void MutualHeartbeats::check_with(std::span<const UniqueAddress> witnesses, const UniqueAddress& node,
+                                  Instant now, Effects& out) const {
+    for (const UniqueAddress& witness : witnesses)
+        if (!is_linked_ || is_linked_(witness) || may_dial(now, out))
+            send(witness, SilenceCheck{self_, node}, out);
+}
+
+bool MutualHeartbeats::probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const {
     // Probes go out with heartbeats, which may be sent a little early.
     if (peer.probed_at && now - *peer.probed_at < inquiry_probe_interval * 9 / 10) return false;
     peer.probed_at = now;
-    out.emplace_back(effect::Probe{node});
+    if (may_dial(now, out)) out.emplace_back(effect::Probe{node});
     return true;
 }
 
 void MutualHeartbeats::pursue(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const {
     if (!probe(node, peer, now, out) || health_->level() == 0) return;
-    for (const UniqueAddress& witness : witnesses_of(node)) send(witness, SilenceCheck{self_, node}, out);
+    check_with(witnesses_of(node), node, now, out);
 }
 
 /// A node that is cut off gets no such sign, so this never delays its own end beyond silence_max().

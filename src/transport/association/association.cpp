@@ -38,7 +38,8 @@ void Association::send(std::optional<Uid> to, MessageLane lane, OutgoingMessage 
     if (link && link->is_open() && to && *to != link->peer().uid() && !MUSTER_MUTANT(uid_not_compared))
         return counters.messages_other_incarnation.add();
     QueuedMessage queued{to, std::move(message), context_.now() + message_ttl};
-    if (const auto side = outgoing_.side.lock(); side && side->carries(lane))
+    if (SideChannel::is_for(lane)) outgoing_.heartbeats.used_at = context_.now();
+    if (const auto side = outgoing_.heartbeats.side.lock(); side && side->carries(lane))
         return side->send(lane, std::move(queued));
     counters.messages_full.add(outgoing_.messages.push(lane, std::move(queued)));
     kick();
@@ -143,7 +144,7 @@ net::DialFor Association::purpose_of_dial() const {
 
 void Association::dial_once() {
     dialler_.drive([this](Dialling& dialling, DiallingActions& out) {
-        dialling.dial_once(context_.now() + StrangerDials::time_max, out);
+        dialling.dial_once(context_.now() + context_.stretched(StrangerDials::time_max), out);
     });
 }
 
@@ -188,14 +189,15 @@ void Association::shut_down() {
 }
 
 void Association::close_link(wire::GoodbyeReason reason) {
-    if (const auto side = outgoing_.side.lock()) side->close();
+    if (const auto side = outgoing_.heartbeats.side.lock()) side->close();
     if (const auto link = dialler_.link()) link->close(reason, {});
     notify();
 }
 
 void Association::report_stall(Instant now) {
     if (address_ == context_.identity.address()) return;
-    const StallWatch::Report report = outgoing_.stall.check(outgoing_.session.has_tells(), now);
+    const StallWatch::Report report = outgoing_.stall.check(
+        outgoing_.session.has_tells(), context_.extended(StallWatch::stalled_after), now);
     if (report == StallWatch::Report::None) return;
     // Posted, because the handler may start associations while the sweep iterates over them.
     context_.runtime.post([weak = alive_, peer = address_, report] {
@@ -279,7 +281,7 @@ void Association::drop_tells(Counted cause) {
 
 /// Another incarnation than before lives at the address.
 void Association::drop_stale_tells() {
-    if (const auto side = outgoing_.side.lock()) side->close();
+    if (const auto side = outgoing_.heartbeats.side.lock()) side->close();
     outgoing_.session.end(SessionEnd::Reason::Restarted, Unsent::Marked);
     context_.counters.tells_other_incarnation.add(tells().sum(&LaneQueue::drop_marked));
 }

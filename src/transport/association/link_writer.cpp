@@ -20,7 +20,7 @@ constexpr std::size_t stream_tells_min = 16;
 LinkWriter::LinkWriter(Context& context, std::shared_ptr<LiveLink> link, Outgoing& outgoing, Pair& pair,
                        net::Notifier& wake)
     : context_(context), link_(std::move(link)), outflow_(link_->link().outflow()), outgoing_(outgoing),
-      pair_(pair), wake_(wake), watch_(context, *link_, outgoing.session, outgoing.side, wake) {
+      pair_(pair), wake_(wake), watch_(context, *link_, outgoing.session, outgoing.heartbeats, wake) {
     link_->set_sender(this);
 }
 

@@ -17,7 +17,7 @@ struct Outgoing {
     TellQueues tells;
     OutboundSession session;
     StallWatch stall;
-    std::weak_ptr<SideChannel> side;
+    HeartbeatPath heartbeats;
     std::uint64_t sent_bytes = 0;
 };
 

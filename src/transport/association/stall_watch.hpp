@@ -21,14 +21,15 @@ public:
 
     void on_response() noexcept { has_response_ = true; }
 
-    /// To be called at least once a second while there are tells.
-    Report check(bool has_tells, Instant now) noexcept {
+    /// To be called at least once a second while there are tells. `limit`: stalled_after, or more on a late
+    /// node.
+    Report check(bool has_tells, Duration limit, Instant now) noexcept {
         const bool has_response = std::exchange(has_response_, false);
         const bool goes_on = has_tells && !has_response && checked_at_;
         waited_ = goes_on ? waited_ + std::min(now - checked_at_.value_or(now), gap_max) : Duration{};
         checked_at_ = has_tells ? std::optional{now} : std::nullopt;
         if (has_response) return std::exchange(is_reported_, false) ? Report::Ended : Report::None;
-        if (waited_ < stalled_after) return Report::None;
+        if (waited_ < limit) return Report::None;
         is_reported_ = true;
         return Report::Stalled;
     }

@@ -6,23 +6,25 @@
 namespace muster::transport {
 
 StreamWatch::StreamWatch(Context& context, LiveLink& link, const OutboundSession& session,
-                         std::weak_ptr<SideChannel>& side, net::Notifier& writer)
-    : context_(context), link_(link), session_(session), side_(side), writer_(writer),
+                         HeartbeatPath& heartbeats, net::Notifier& writer)
+    : context_(context), link_(link), session_(session), heartbeats_(heartbeats), writer_(writer),
       timer_(context.runtime, [this] { check(); }) {}
 
 void StreamWatch::arm() {
+    const SessionSender* const sender = session_.sender();
+    if (!sender || (!session_.awaits_confirmation() && !sender->stalled(context_.now()))) {
+        stop(); // saves an idle process a wake-up
+        return release_side();
+    }
     if (timer_.is_set()) return;
-    if (!session_.sender()) return release_side();
-    const Instant now = context_.now();
-    if (!session_.awaits_confirmation() && !session_.sender()->stalled(now)) return release_side();
-    due_ = now + interval;
+    due_ = context_.now() + context_.stretched(interval);
     timer_.set(due_);
 }
 
 void StreamWatch::stop() { timer_.set(std::nullopt); }
 
 void StreamWatch::release_side() {
-    if (const auto side = side_.lock()) side->set_needed(false);
+    if (const auto side = heartbeats_.side.lock()) side->set_needed(false);
 }
 
 void StreamWatch::check() {
@@ -34,21 +36,35 @@ void StreamWatch::check() {
     excused_ = !excused_ && now - due_ > interval;
     if (excused_) return arm();
 
-    const bool is_overdue = sender->overdue(now) >= side_channel_after;
-    const std::shared_ptr<SideChannel> side = side_.lock();
+    const Duration overdue = sender->overdue(now);
+    const std::shared_ptr<SideChannel> side = heartbeats_.side.lock();
     if (side)
-        side->set_needed(is_overdue || !sender->is_attached());
-    else if (is_overdue && link_.link().about().via == Link::Via::Network &&
-             context_.reporter.is_member(link_.peer()))
-        side_ = SideChannel::open(context_, link_.peer());
+        side->set_needed(overdue >= side_channel_after || !sender->is_attached());
+    else if (may_open_side_channel(overdue, now))
+        heartbeats_.side = SideChannel::open(context_, link_.peer());
 
-    const std::optional<Duration> stalled = sender->stalled(now);
-    const Duration patience = side && side->is_open()
-                                  ? std::min(replace_after, context_.options.half_open_timeout)
-                                  : context_.options.half_open_timeout;
-    if (stalled && *stalled >= patience) return replace(*stalled);
+    if (const std::optional<Duration> stalled = sender->stalled(now)) {
+        if (*stalled >= context_.options.half_open_timeout ||
+            (is_stuck(*stalled, side.get(), now) && context_.reporter.may_dial_extra(DialPriority::High)))
+            return replace(*stalled);
+    }
     if (session_.needs_keepalive(now)) writer_.notify();
     arm();
+}
+
+bool StreamWatch::may_open_side_channel(Duration overdue, Instant now) {
+    const bool has_heartbeats = heartbeats_.used_at && now - *heartbeats_.used_at < SideChannel::unused_max;
+    const Duration limit = has_heartbeats ? context_.stretched(side_channel_after)
+                                          : context_.extended(side_channel_without_heartbeats_after);
+    return overdue >= limit && link_.link().about().via == Link::Via::Network &&
+           context_.reporter.is_member(link_.peer()) &&
+           context_.reporter.may_dial_extra(has_heartbeats ? DialPriority::High : DialPriority::Low);
+}
+
+/// Whether the fault is the stream's, since the peer has answered on another connection.
+bool StreamWatch::is_stuck(Duration stalled, const SideChannel* side, Instant now) const {
+    return stalled >= context_.extended(replace_after) && side != nullptr && side->is_open() &&
+           now - side->opened_at() >= context_.stretched(replace_grace);
 }
 
 void StreamWatch::replace(Duration stalled) {

@@ -7,16 +7,26 @@
 
 namespace muster::transport {
 
+/// How the failure detection messages for one address travel. It outlives the links.
+struct HeartbeatPath {
+    std::weak_ptr<SideChannel> side;
+    std::optional<Instant> used_at; ///< when the last of them was queued
+};
+
 /// Watches one link, and has a timer only while something is unconfirmed. Runtime's thread.
 class StreamWatch {
 public:
     static constexpr std::chrono::milliseconds interval{50};
     static constexpr std::chrono::milliseconds side_channel_after{150};
+    /// Without heartbeats to carry, a side channel only has to show by replace_after that the peer lives.
+    static constexpr std::chrono::milliseconds side_channel_without_heartbeats_after{2000};
     static constexpr std::chrono::milliseconds replace_after{3000};
+    /// A peer that wakes up may answer the side channel's Hello before it reads the stream.
+    static constexpr std::chrono::milliseconds replace_grace{250};
 
-    /// `side` outlives the link. `writer` is notified when a keepalive is due.
-    StreamWatch(Context& context, LiveLink& link, const OutboundSession& session,
-                std::weak_ptr<SideChannel>& side, net::Notifier& writer);
+    /// `writer` is notified when a keepalive is due.
+    StreamWatch(Context& context, LiveLink& link, const OutboundSession& session, HeartbeatPath& heartbeats,
+                net::Notifier& writer);
 
     /// To be called whenever the session may have taken or sent something.
     void arm();
@@ -26,12 +36,15 @@ public:
 private:
     void release_side();
     void check();
+    /// True takes the dial from the node's budget.
+    bool may_open_side_channel(Duration overdue, Instant now);
+    bool is_stuck(Duration stalled, const SideChannel* side, Instant now) const;
     void replace(Duration stalled);
 
     Context& context_;
     LiveLink& link_;
     const OutboundSession& session_;
-    std::weak_ptr<SideChannel>& side_;
+    HeartbeatPath& heartbeats_;
     net::Notifier& writer_;
     DeadlineTimer timer_;
     Instant due_{};

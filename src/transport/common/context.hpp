@@ -110,6 +110,13 @@ struct Context : std::enable_shared_from_this<Context> {
 
     Logger& log() noexcept { return runtime.log(); }
     Instant now() const noexcept { return runtime.monotonic_now(); }
+    /// A short wait before this node reacts to silence, stretched while it is late itself (protocol.md
+    /// §12.9).
+    Duration stretched(Duration wait) const noexcept { return wait * reporter.patience(); }
+    /// The same for a timeout of seconds, which at most doubles.
+    Duration extended(Duration timeout) const noexcept {
+        return reporter.patience() > 1 ? 2 * timeout : timeout;
+    }
     /// Whether all coroutines have been cancelled, so that they end whatever the peers do.
     bool cancelled() const noexcept { return tasks.stopping(); }
     Quarantined quarantine_of(const UniqueAddress& node) { return quarantine_list.find(node, now()); }

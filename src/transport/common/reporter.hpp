@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// What a transport tells its node about links, and asks it about peers.
+#include "cluster/failure/local_load.hpp"
 #include <muster/transport/transport.hpp>
 
 namespace muster::transport {
@@ -8,7 +9,10 @@ namespace muster::transport {
 /// Has a handler between start() and stop(): nobody wants to know before and after. Runtime's thread.
 class Reporter {
 public:
-    void start(TransportHandler& handler) noexcept { handler_ = session_handler_ = &handler; }
+    void start(TransportHandler& handler) noexcept {
+        handler_ = session_handler_ = &handler;
+        load_ = dynamic_cast<LocalLoad*>(&handler);
+    }
     void stop() noexcept { handler_ = nullptr; }
     /// Ends of sessions are reported beyond stop(), until this call.
     void finish() noexcept { handler_ = session_handler_ = nullptr; }
@@ -36,10 +40,16 @@ public:
     bool is_member(const UniqueAddress& node) const { return handler_ && handler_->is_member(node); }
     /// Whether the link with `peer` stays for gossip alone.
     bool keeps(const UniqueAddress& peer) const { return handler_ && handler_->keeps_link(peer); }
+    /// See LocalLoad. A node that stops has only its own deadline.
+    unsigned patience() const noexcept { return handler_ && load_ ? load_->patience() : 1; }
+    bool may_dial_extra(DialPriority priority) {
+        return !handler_ || !load_ || load_->may_dial_extra(priority);
+    }
 
 private:
     TransportHandler* handler_ = nullptr;
     TransportHandler* session_handler_ = nullptr;
+    LocalLoad* load_ = nullptr; ///< the handler, if it is one
     std::vector<SessionEnd> ended_;
 };
 

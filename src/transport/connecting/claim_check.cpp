@@ -77,7 +77,7 @@ net::Task<void> ClaimCheck::dial_once(std::shared_ptr<Context> keep, UniqueAddre
     if (answer.from) observer_.answered_at_its_address(*answer.from);
     if (answer.is_refused) context_.reporter.link(node, LinkEvent::ReconnectRefused);
     if (answer.from != node || observer_.mute_links(node, began).empty()) co_return;
-    auto waited = co_await context_.runtime.sleep_for(word_awaited);
+    auto waited = co_await context_.runtime.sleep_for(context_.stretched(word_awaited));
     if (!waited || stopped_ || keep->cancelled()) co_return;
     for (const auto& link : observer_.mute_links(node, began)) {
         link->drive([this](Link& l, LinkActions& out) { l.give_up_mute(context_.now(), out); });
@@ -86,6 +86,7 @@ net::Task<void> ClaimCheck::dial_once(std::shared_ptr<Context> keep, UniqueAddre
 
 bool ClaimCheck::look_for_life(const Address& address) {
     if (context_.cancelled() || looks_ == looks_max || !can_be_asked(address)) return false;
+    if (!context_.reporter.may_dial_extra(DialPriority::Low)) return false;
     ++looks_;
     context_.counters.handshakes_probed.add();
     // Not among the questions, which end when a shutdown begins: it may have tells to deliver.
@@ -132,7 +133,7 @@ net::Task<void> ClaimCheck::ask(std::shared_ptr<Context> keep, Address address) 
 }
 
 net::Task<ClaimCheck::Answer> ClaimCheck::answer_from(Address address) {
-    const Instant deadline = context_.now() + question_timeout;
+    const Instant deadline = context_.now() + context_.extended(question_timeout);
     const auto by = context_.reporter.acquainted(address) ? net::NamedBy::Member : net::NamedBy::Stranger;
     auto attempt = connect_to(context_, address, {.deadline = deadline}, by);
     const ConnectOutcome reached = co_await std::move(attempt);

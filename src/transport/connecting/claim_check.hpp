@@ -51,7 +51,7 @@ public:
     /// who answered.
     void probe(const UniqueAddress& node);
     /// Dials `address` once for a handshake that is silent. The observer learns who answered. False: too many
-    /// are under way, or none can be made.
+    /// are under way, the dial budget is spent, or none can be made.
     bool look_for_life(const Address& address);
     /// Asks nothing more, and no longer waits for answers.
     void stop();

@@ -123,7 +123,8 @@ net::Task<std::shared_ptr<LiveLink>> Dialler::open_link(net::Notifier& wake) {
 
 /// Null when TLS came to nothing. The Dialling knows of a failure, unless it is elsewhere_.
 net::Task<std::shared_ptr<LiveLink>> Dialler::shake_hands(std::shared_ptr<net::Connection> connection) {
-    const Instant deadline = dialling_.deadline(context_.options.handshake_timeout, context_.now());
+    const Duration timeout = context_.extended(context_.options.handshake_timeout);
+    const Instant deadline = dialling_.deadline(timeout, context_.now());
     elsewhere_ = false;
     std::shared_ptr<LiveLink> link;
     auto give_up = [&link, &connection] {
@@ -133,7 +134,7 @@ net::Task<std::shared_ptr<LiveLink>> Dialler::shake_hands(std::shared_ptr<net::C
             connection->close(net::Close::Abort);
     };
     // An answer to a stranger is worth one connection.
-    Duration patience_with_stranger = context_.options.handshake_timeout;
+    Duration patience_with_stranger = timeout;
     const auto watch = std::make_shared<HandshakeWatch>(
         context_, services_.claims, address_, dialling_.dials_once() ? patience_with_stranger : patience_,
         round_trip_, std::move(give_up));
@@ -202,9 +203,10 @@ std::shared_ptr<LiveLink> Dialler::take_theirs() {
 /// The peer has answered at its address, and its own connection is to stay. It proves itself as soon as its
 /// side is open. Not `is_certain`: the answer was the reset after a knock, which the network may have caused.
 net::Task<std::shared_ptr<LiveLink>> Dialler::wait_for_theirs(net::Notifier& wake, bool is_certain) {
-    const Instant deadline = dialling_.deadline(proof_timeout, context_.now());
+    const Instant deadline = dialling_.deadline(context_.extended(proof_timeout), context_.now());
     Instant due =
-        is_certain ? deadline : context_.now() + patience_ + HandshakeWatch::grace + 3 * round_trip_;
+        is_certain ? deadline
+                   : context_.now() + context_.stretched(patience_ + HandshakeWatch::grace) + 3 * round_trip_;
     bool hears = named_theirs();
     while (theirs_.expired() && !context_.cancelled() && context_.now() < deadline) {
         const bool heard = std::exchange(hears, services_.acceptor.held_from(address_).has_value());

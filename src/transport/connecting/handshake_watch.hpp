@@ -21,7 +21,7 @@ public:
     /// After the peer has answered elsewhere. With patience_min it outlasts one retransmission (200 ms).
     static constexpr Duration grace = std::chrono::milliseconds{100};
 
-    /// `patience` doubles with each probe; the caller keeps it for its next attempt, until one succeeds.
+    /// `patience` grows with each probe; the caller keeps it for its next attempt, until one succeeds.
     /// `round_trip`: how long connecting took. `give_up` is called at most once.
     HandshakeWatch(Context& context, ClaimCheck& claims, const Address& address, Duration& patience,
                    Duration round_trip, UniqueFunction<void()> give_up);
@@ -36,6 +36,7 @@ private:
     /// A longer connect has repeated its SYN.
     static constexpr Duration connect_round_trip_max = std::chrono::milliseconds{500};
 
+    void check_at(Instant due);
     void check();
 
     Context& context_;
@@ -46,6 +47,7 @@ private:
     const Instant overdue_at_;
     UniqueFunction<void()> give_up_;
     DeadlineTimer timer_;
+    Instant due_{};
     bool has_answered_ = false;
     bool has_given_up_ = false;
 };
@@ -56,25 +58,34 @@ inline HandshakeWatch::HandshakeWatch(Context& context, ClaimCheck& claims, cons
       round_trip_(std::min(round_trip, connect_round_trip_max)),
       overdue_at_(context.now() + handshake_round_trips * round_trip_ + patience_min),
       give_up_(std::move(give_up)), timer_(context.runtime, [this] { check(); }) {
-    timer_.set(overdue_at_ + (patience_ - patience_min));
+    check_at(context_.now() + handshake_round_trips * round_trip_ + context_.stretched(patience_));
 }
 
 inline void HandshakeWatch::peer_answers() {
     if (std::exchange(has_answered_, true)) return;
-    timer_.set(std::max(context_.now(), overdue_at_) + round_trip_ + grace);
+    check_at(std::max(context_.now(), overdue_at_) + round_trip_ + context_.stretched(grace));
+}
+
+inline void HandshakeWatch::check_at(Instant due) {
+    due_ = due;
+    timer_.set(due);
 }
 
 inline void HandshakeWatch::check() {
+    const Instant now = context_.now();
     // While handshakes queue on this loop, the peer's may well do so too, and they are not served in order.
-    const bool is_crowded = context_.handshake_turns->waiting() != 0;
-    if (is_crowded || (!has_answered_ && !claims_.look_for_life(address_))) {
-        timer_.set(context_.now() + grace);
-    } else if (has_answered_) {
+    // After a stall of this process the reply may be waiting in the socket.
+    const bool is_busy = context_.handshake_turns->waiting() != 0 || now - due_ > grace;
+    if (!is_busy && has_answered_ && context_.reporter.may_dial_extra(DialPriority::High)) {
         has_given_up_ = true;
         give_up_();
+    } else if (!is_busy && !has_answered_ && claims_.look_for_life(address_)) {
+        // A late node backs off faster: hundreds of them may be waiting for the same seed. The wait grows
+        // until it exceeds the handshake's timeout, after which no timer fires.
+        patience_ = 2 * context_.stretched(patience_);
+        check_at(now + handshake_round_trips * round_trip_ + context_.stretched(patience_));
     } else {
-        patience_ *= 2; // until it exceeds handshake_timeout, after which no timer fires
-        timer_.set(context_.now() + handshake_round_trips * round_trip_ + patience_);
+        check_at(now + context_.stretched(grace));
     }
 }
 

@@ -50,7 +50,9 @@ LiveLink::LiveLink(const LinkServices& services, std::shared_ptr<net::Connection
     if (dials()) return;
     const net::Endpoint& remote = connection_->remote();
     const bool here = remote.family == net::Endpoint::Family::Unix;
-    link_.accepted(remote.to_string(), context_.now(), here ? Link::Via::SameHost : Link::Via::Network);
+    const Duration timeout = context_.options.handshake_timeout;
+    link_.accepted(remote.to_string(), context_.now(), here ? Link::Via::SameHost : Link::Via::Network,
+                   context_.extended(timeout) - timeout);
 }
 
 LiveLink::~LiveLink() = default;

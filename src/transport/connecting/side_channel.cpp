@@ -33,7 +33,7 @@ void SideChannel::close() noexcept {
 }
 
 net::Task<void> SideChannel::run(std::shared_ptr<Context> keep, std::shared_ptr<SideChannel> self) {
-    const Instant deadline = keep->now() + dial_timeout;
+    const Instant deadline = keep->now() + keep->extended(dial_timeout);
     try {
         co_await self->shake_hands(deadline);
         if (self->agreement_) {
@@ -63,6 +63,7 @@ net::Task<void> SideChannel::shake_hands(Instant deadline) {
     auto greeting = greet(context_, connection_, std::move(hello));
     const auto greeted = co_await std::move(greeting);
     if (greeted) agreement_ = agreement_with(context_.identity.get(), peer_, greeted->reply);
+    opened_at_ = context_.now();
     if (agreement_) context_.counters.side_channels.add();
 }
 

@@ -22,10 +22,12 @@ public:
     /// Whether the main stream is holding heartbeats up.
     void set_needed(bool needed) noexcept;
     bool is_open() const noexcept { return agreement_ && !closed_; }
+    /// When the peer answered its Hello. Only valid if is_open().
+    Instant opened_at() const noexcept { return opened_at_; }
     /// Whether a message of this kind should go here.
-    bool carries(MessageLane lane) const noexcept {
-        return needed_ && is_open() &&
-               (lane == MessageLane::Heartbeat || lane == MessageLane::HeartbeatReply);
+    bool carries(MessageLane lane) const noexcept { return needed_ && is_open() && is_for(lane); }
+    static bool is_for(MessageLane lane) noexcept {
+        return lane == MessageLane::Heartbeat || lane == MessageLane::HeartbeatReply;
     }
     void send(MessageLane lane, QueuedMessage message);
     void close() noexcept;
@@ -43,6 +45,7 @@ private:
     std::shared_ptr<net::Connection> connection_;
     std::optional<wire::Agreement> agreement_;
     Instant needed_at_;
+    Instant opened_at_{};
     bool needed_ = true;
     bool closed_ = false;
     bool ended_ = false; ///< the peer's stream

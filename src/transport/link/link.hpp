@@ -118,8 +118,8 @@ public:
     void prove_by(const PeerProof* proof) noexcept { proof_ = proof; }
     /// Says Hello. `failure_level`: of the log, if it comes to nothing.
     void dialled(const Address& to, Instant deadline, LogLevel failure_level, LinkActions& out);
-    /// `remote`: where the connection comes from.
-    void accepted(std::string remote, Instant now, Via via = Via::Network);
+    /// `remote`: where the connection comes from. `extra`: added to the handshake timeout.
+    void accepted(std::string remote, Instant now, Via via = Via::Network, Duration extra = {});
 
     // --- what comes
     void received(Instant now) noexcept { about_.last_received = now; }

@@ -23,11 +23,11 @@ void spare(const MemoryBudget& texts, bool acquainted, wire::Offer& offer) {
 
 // --- the side that accepted
 
-void Link::accepted(std::string remote, Instant now, Via via) {
+void Link::accepted(std::string remote, Instant now, Via via, Duration extra) {
     remote_ = std::move(remote);
     about_.via = via;
     about_.last_received = now;
-    deadline_ = now + limits_.handshake_timeout;
+    deadline_ = now + limits_.handshake_timeout + extra;
 }
 
 /// Decides what to answer to the first frame.

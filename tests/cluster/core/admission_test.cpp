@@ -118,6 +118,15 @@ TEST_F(AdmissionTest, TheFirstJoinIsDueAtOnceThoseThatFollowTogether) {
     EXPECT_TRUE(admission.take_batch(at(seconds{1})).empty());
 }
 
+TEST_F(AdmissionTest, ANodeThatIsLateLeavesMoreTimeBetweenBatches) {
+    LocalHealth health{core.settings().failure_detector};
+    admission.follow(health);
+    for (int event = 0; event < 3; ++event) health.on_refuted(at(seconds{event}).monotonic, out);
+    EXPECT_TRUE(admission.is_due({c, {}, {}}, at(seconds{3}), out));
+    EXPECT_FALSE(admission.is_due({d, {}, {}}, at(milliseconds{3100}), out));
+    EXPECT_EQ(of_type<effect::SetTimer>(out).at(0).delay, milliseconds{10 + 2 * 500 - 100});
+}
+
 TEST_F(AdmissionTest, WhereLinksHaveToBeMadeAJoinerWaitsForThoseWhoHaveAsked) {
     core.expect_links(LinkCost::Plain, {});
     admission.on_init_join({c.address(), {}}, at().monotonic, out);

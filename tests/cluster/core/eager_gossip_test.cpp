@@ -37,6 +37,7 @@ struct EagerOf {
     GossipSender sender{core, books, versions};
     Settling settling{core, sender};
     LocalHealth health{core.settings().failure_detector};
+    DialBudget dials{health};
     EagerGossip eager{core, books, sender, settling, health};
     Effects out;
 };
@@ -235,7 +236,7 @@ TEST(EagerGossipSubject, RepairsLaterWhileALinkIsMissingThatTakesLongToMake) {
         EagerOf node(a);
         PeerLinks links{node.core};
         for (const UniqueAddress& peer : linked) links.on_event(peer, LinkEvent::Established);
-        if (are_slow) node.eager.wait_for(links);
+        if (are_slow) node.eager.expect_links(links, node.dials);
         node.change(node.core.gossip().increment(a));
         node.finish(seconds{1});
         return of_type<effect::SetTimer>(node.out).at(0).delay;
@@ -243,6 +244,51 @@ TEST(EagerGossipSubject, RepairsLaterWhileALinkIsMissingThatTakesLongToMake) {
     EXPECT_EQ(patience(false, {}), milliseconds{10});
     EXPECT_EQ(patience(true, {b, c}), milliseconds{10 + 50});
     EXPECT_EQ(patience(true, {b, c, d}), milliseconds{10});
+}
+
+/// Whom node d tells of a change of its own, if it has links with `linked` only.
+std::vector<Address> told_by_d(std::initializer_list<UniqueAddress> linked, bool has_budget) {
+    std::vector members{a, b, c, d};
+    for (int i = 0; i < 20; ++i) members.push_back(muster::testing::node("n" + std::to_string(i)));
+    EagerOf node(d, all_up(members));
+    PeerLinks links{node.core};
+    for (const UniqueAddress& peer : linked) links.on_event(peer, LinkEvent::Established);
+    node.eager.expect_links(links, node.dials);
+    while (!has_budget && node.dials.take(DialPriority::Low, at(seconds{1}).monotonic, node.out)) {
+    }
+    node.change(node.core.gossip().increment(d));
+    node.finish(seconds{1});
+    return targets<GossipEnvelope>(node.out);
+}
+
+TEST(EagerGossipSubject, ReplacesRandomTargetsWithoutALinkByLinkedOnes) {
+    const UniqueAddress last = muster::testing::node("n9");
+    EXPECT_EQ(told_by_d({c, last}, true), (std::vector{a.address(), c.address(), last.address()}));
+}
+
+TEST(EagerGossipSubject, DialsRandomTargetsOnlyWithinTheBudgetButTheLeaderAlways) {
+    EXPECT_EQ(told_by_d({c}, true).size(), 3U);
+    EXPECT_EQ(told_by_d({c}, false), (std::vector{a.address(), c.address()}));
+}
+
+TEST(EagerGossipSubject, DoesNotUseTheLeadersSuccessorAsASubstitute) {
+    EXPECT_EQ(told_by_d({a, b}, false), std::vector{a.address()});
+}
+
+TEST(EagerGossipSubject, RepeatsItsAckOnceForAllPeersButForEachRepairOfTheLeader) {
+    const UniqueAddress self = muster::testing::node("n");
+    EagerOf node(self, all_up({a, b, c, d, self}));
+    const Gossip unseen = node.core.gossip().clear_seen();
+    const auto acks_after = [&](std::initializer_list<UniqueAddress> senders) {
+        node.out.clear();
+        for (const UniqueAddress& from : senders) {
+            node.eager.reply(from, GossipOutcome::Same, unseen, node.out);
+            node.finish();
+        }
+        return targets<SeenAck>(node.out).size();
+    };
+    EXPECT_EQ(acks_after({b, c, d}), 1U);
+    EXPECT_EQ(acks_after({a, a}), 2U);
 }
 
 /// Whether a node with this status, which got a change that the leader lacks, will repair.

@@ -75,6 +75,35 @@ TEST(Probes, AreBoundedInTotalAndReachEverybodyInTurn) {
     EXPECT_EQ(probed.size(), many.size());
 }
 
+TEST(Probes, AreSentWithoutBudgetOnlyIfTheResolverWaitsForThem) {
+    Accuser node({b});
+    node.link(LinkEvent::Answered);
+    for (int step = 0; step < 500; ++step) {
+        while (node.core.may_dial_extra(DialPriority::High, at(node.now + milliseconds{10}), node.out)) {
+        }
+        node.run_for(milliseconds{10});
+    }
+    EXPECT_EQ(node.probes.size(), 2U) << "the first one, and the first after the reply";
+    EXPECT_TRUE(node.confirms_b());
+}
+
+TEST(Probes, OfALateNodeAreFewAndStillTakeTurns) {
+    Accuser node({b, c, d});
+    const auto run_late = [&node](int length_s) {
+        for (int step = 0; step < length_s; ++step) {
+            node.core.note_tick(at(node.now - seconds{1}).monotonic, at(node.now), node.out);
+            node.run_for(seconds{1});
+        }
+    };
+    run_late(20);
+    node.probes.clear();
+    run_late(6);
+    std::set<UniqueAddress> probed;
+    for (const auto& [when, who] : node.probes) probed.insert(who);
+    EXPECT_EQ(node.probes.size(), 3U);
+    EXPECT_EQ(probed.size(), 3U);
+}
+
 TEST(Probes, ConfirmAnAccusationAfterTheirTimeout) {
     Accuser node({b});
     node.run_for(milliseconds{999});

@@ -337,6 +337,33 @@ TEST(MutualHeartbeats, DialANeighbourBesidesItsConnectionEverySecondOfAnInquiry)
     EXPECT_LT(dialled.back(), 6000);
 }
 
+TEST(MutualHeartbeats, WithoutDialBudgetKeepBeatingAndAskOnlyLinkedWitnesses) {
+    Monitored m{ClusterSettings{}};
+    MutualHeartbeats& heartbeats = *m.monitor.mutual();
+    heartbeats.expect_links({}, [](const UniqueAddress& peer) { return peer == node("c"); });
+    heartbeats.limit_dials([](Instant, Effects&) { return false; });
+    m.publish({up("a"), up("b"), up("c"), up("d")});
+    heartbeats.on_beat(Beat{node("b"), 1, 0, 200, false}, at(0), m.effects);
+    std::vector<Address> witnesses;
+    unsigned beats = 0;
+    for (std::int64_t ms = 0; ms < 2900; ms += 50) {
+        m.effects.clear();
+        heartbeats.on_timer(at(ms), m.effects);
+        for (const Effect& effect : m.effects) {
+            EXPECT_FALSE(std::holds_alternative<effect::Probe>(effect)) << ms;
+            const auto* const send = std::get_if<effect::Send>(&effect);
+            if (send == nullptr) continue;
+            const auto* const check = std::get_if<SilenceCheck>(&send->message);
+            if (check != nullptr && check->subject == node("b")) witnesses.push_back(send->to.address);
+            if (std::holds_alternative<Beat>(send->message) && send->to.address == node("b").address())
+                ++beats;
+        }
+    }
+    EXPECT_EQ(witnesses, std::vector{node("c").address()});
+    EXPECT_GE(beats, 2U);
+    EXPECT_TRUE(heartbeats.is_available(node("b"))) << "missing votes confirm nothing before alone-after";
+}
+
 /// A connection may get stuck again and again.
 TEST(MutualHeartbeats, DialANeighbourThatFallsSilentAnewHoweverOften) {
     Monitored m{ClusterSettings{}};

@@ -208,7 +208,7 @@ TEST_F(Sessions, MoveHeartbeatsToASecondConnectionWhileTheStreamIsStuck) {
 TEST_F(Sessions, KeepHeartbeatsOnTheSecondConnectionWhileTheStreamHasNoReplacement) {
     black_hole = true;
     tell(a, "/x", 5000);
-    network.run_for(1s);
+    longest_silence(1s);
     refuses = true;
     EXPECT_LT(longest_silence(5s), 200ms);
     EXPECT_EQ(a.metric("transport.links.stalled"), 1);
@@ -223,6 +223,45 @@ TEST_F(Sessions, KeepBothSecondConnectionsWhileOneSideWaitsForItsResumption) {
     network.run_for(41s);
     EXPECT_EQ(a.metric("transport.side_channels.opened") + b.metric("transport.side_channels.opened"), 2);
     EXPECT_EQ(a.metric("transport.links.inbound") + b.metric("transport.links.inbound"), 3);
+}
+
+TEST_F(Sessions, WithoutHeartbeatsOpenASecondConnectionOnlyInTimeToReplaceTheStream) {
+    black_hole = true;
+    tell(a, "/x", 5000);
+    network.run_for(1900ms);
+    EXPECT_EQ(a.metric("transport.side_channels.opened"), 0);
+    black_hole = false;
+    EXPECT_TRUE(within(1200ms, [&] { return b.sink->next == told; }));
+}
+
+TEST_F(Sessions, OfALateNodeWaitLongerBeforeTheyDial) {
+    a.handler.lateness = 8;
+    black_hole = true;
+    tell(a, "/x", 5000);
+    longest_silence(1s);
+    EXPECT_EQ(a.metric("transport.side_channels.opened"), 0);
+    longest_silence(4500ms);
+    EXPECT_EQ(a.metric("transport.side_channels.opened"), 1);
+    EXPECT_EQ(a.metric("transport.links.stalled"), 0);
+    longest_silence(1s);
+    EXPECT_EQ(a.metric("transport.links.stalled"), 1);
+}
+
+TEST_F(Sessions, DialOnlyWithinTheBudgetAndForHeartbeatsFirst) {
+    a.handler.affordable = {DialPriority::High};
+    black_hole = true;
+    tell(a, "/x", 5000);
+    network.run_for(5s);
+    EXPECT_EQ(a.metric("transport.side_channels.opened"), 0);
+    longest_silence(200ms);
+    EXPECT_EQ(a.metric("transport.side_channels.opened"), 1);
+    EXPECT_EQ(a.metric("transport.links.stalled"), 0) << "a peer that has just answered gets time to read";
+    a.handler.affordable.clear();
+    EXPECT_LT(longest_silence(2s), 200ms);
+    EXPECT_EQ(a.metric("transport.links.stalled"), 0);
+    a.handler.affordable = {DialPriority::High};
+    longest_silence(100ms);
+    EXPECT_EQ(a.metric("transport.links.stalled"), 1);
 }
 
 TEST_F(Sessions, PauseOneLaneOfOnePeerForAsLongAsItsGateIsHeld) {

@@ -172,6 +172,9 @@ public:
     // --- time
     /// Reports to the local health that a tick which was due at `due` runs now. Call it before the tick.
     void note_tick(Instant due, const Now& now, Effects& out);
+    /// §12.9: takes one connection from the dial budget, for a transport that reacts to a delay. False: there
+    /// is none now.
+    bool may_dial_extra(DialPriority priority, const Now& now, Effects& out);
     /// The periodic work; the node calls each with fixed delay at its interval of the settings.
     void tick_gossip(const Now& now, Effects& out);
     void tick_leader_actions(const Now& now, Effects& out);

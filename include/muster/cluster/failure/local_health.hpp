@@ -9,6 +9,12 @@
 
 namespace muster {
 
+/// Of an optional connection, within the node's dial budget.
+enum class DialPriority : std::uint8_t {
+    High, ///< for failure detection, or in place of a connection that is known to be stuck
+    Low,  ///< it may only save time, and leaves half of the budget to the others
+};
+
 /// A bounded score that late timers and refuted alarms raise, and quiet time lowers. It is the only place
 /// that decides whether this node is late. Reads no clock; one thread.
 class LocalHealth {

@@ -35,6 +35,11 @@ public:
         first_link_time_ = first_link_time;
         is_linked_ = std::move(is_linked);
     }
+    /// From now on a probe, and a check with a witness that is not linked, need the consent of `may_dial`
+    /// (protocol.md §12.9).
+    void limit_dials(std::function<bool(Instant now, Effects& out)> may_dial) {
+        may_dial_ = std::move(may_dial);
+    }
 
     /// Follows what was just published; `events` led to it.
     void on_published(const MembershipState& state, std::span<const ClusterEvent> events, Instant now);
@@ -136,7 +141,10 @@ private:
     std::vector<UniqueAddress> witnesses_of(const UniqueAddress& node) const;
     /// Dials it besides the connection that is silent, which may be at fault instead of the member. False:
     /// the last probe is too recent.
-    static bool probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out);
+    bool probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const;
+    void check_with(std::span<const UniqueAddress> witnesses, const UniqueAddress& node, Instant now,
+                    Effects& out) const;
+    bool may_dial(Instant now, Effects& out) const { return !may_dial_ || may_dial_(now, out); }
     /// Repeats the probe of an open inquiry, and under poor local health the checks.
     void pursue(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const;
     std::optional<Instant> next_time(Instant now) const;
@@ -151,6 +159,7 @@ private:
     GossipPtr gossip_;                                    ///< the last published one
     Neighbourhood around_;                                ///< this node, as of follow_graph()
     std::function<bool(const UniqueAddress&)> is_linked_; ///< empty: heartbeats need no connections
+    std::function<bool(Instant, Effects&)> may_dial_;     ///< empty: there is no limit
     Duration first_link_time_{};
     std::optional<Instant> last_joined_; ///< when a member came
     std::optional<Instant> first_beat_;

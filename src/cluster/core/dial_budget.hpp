@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The connections that a node may open because something is slow (protocol.md §12.9, The dial budget).
+#include <muster/cluster/failure/local_health.hpp>
+#include <muster/cluster/protocol/effects.hpp>
+#include <muster/time.hpp>
+
+namespace muster {
+
+/// A connection costs both nodes as much CPU as dozens of messages. If the delay comes from a lack of CPU,
+/// each such dial causes further delays. So all optional dials of a node share one rate limit (the generic
+/// cell rate algorithm), which shrinks with its local health. Dials for heartbeats, tells, joins and the
+/// leader are not optional, and never ask. Reads no clock.
+class DialBudget {
+public:
+    /// For a punctual node, which may also use them all at once. That is enough to probe five neighbours
+    /// that fail together, and to ask four witnesses about each.
+    static constexpr unsigned dials_per_second = 32;
+
+    explicit DialBudget(const LocalHealth& health) noexcept : health_(health) {}
+
+    /// Takes one dial. False: the caller does without it or asks again later, which is counted.
+    bool take(DialPriority priority, Instant now, Effects& out);
+
+private:
+    const LocalHealth& health_;
+    Instant repaid_at_ = Instant::min(); ///< when the budget is full again
+};
+
+} // namespace muster
