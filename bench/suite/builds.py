@@ -27,6 +27,8 @@ def describe_build(build: Path) -> dict[str, str]:
         described["compiler"] = subprocess.check_output([*compiler, "--version"], text=True).splitlines()[0]
         options = {one["name"]: one["value"] for one in _introspect(build, "intro-buildoptions")}
         described["optimization"] = options["optimization"]
+        if options.get("optimize_layers"):
+            described["library_optimization"] = "1"
         described["commit"] = subprocess.check_output(
             ["git", "describe", "--always", "--dirty", "--exclude=*"], text=True, stderr=subprocess.DEVNULL,
             cwd=_introspect(build, "meson-info")["directories"]["source"]).strip()
@@ -38,5 +40,8 @@ def describe_build(build: Path) -> dict[str, str]:
 def provenance(result: dict[str, Any]) -> str:
     """A sentence that says what a result of bench/run was measured on."""
     build, machine = result["build"], result["machine"]
+    level = f"-O{build['optimization']}"
+    if "library_optimization" in build:
+        level = f"the library at -O{build['library_optimization']} and the programs at {level}"
     return (f"Measured on {build['version']} (commit {build['commit']}): {build['compiler']}, "
-            f"-O{build['optimization']}, {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}.")
+            f"{level}, {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}.")

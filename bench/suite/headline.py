@@ -31,7 +31,7 @@ def _cluster_row(result: Result, measurement: str, key: str, best: Callable[...,
 def _of_clusters(result: Result) -> list[Row]:
     return [["Gossip throughput: metadata updates that all members see",
              *_cluster_row(result, updates.NAME, "per_s", max)],
-            ["Failure detection: median time to notice a frozen node",
+            ["Failure detection: median time until a frozen node is unreachable (muster) or dead (memberlist)",
              *_cluster_row(result, "SIGSTOP, idle", "p50_ms", min)]]
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the rules of the benchmark `clusters` without a cluster: statistics, saturation, clocks, hosts and tables."""
+import dataclasses
 import json
 import pathlib
 import random
@@ -9,13 +10,16 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from time import monotonic
+from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import headline  # noqa: E402
+from suite import builds, headline  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, report, start, updates  # noqa: E402
+from suite.clusters import churn, cluster, plans, systems  # noqa: E402
 from suite.clusters.changes import Changes  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
 from suite.clusters.delays import NEVER  # noqa: E402
@@ -149,11 +153,59 @@ class Hosts(unittest.TestCase):
             self.addCleanup(connection.close)
             self.assertEqual(connection.call('describe', ['/bin/sh', '/no/such'])['missing'], ['/no/such'])
 
+    def test_the_agent_samples_the_cpus_while_it_acts(self):
+        connection = launcher.Connection(launcher.Host('here', '127.0.0.1', ('env',)))
+        self.addCleanup(connection.close)
+        acted_at, = connection.call('act', [(0.3, 1, 'a command to no node')])
+        self.assertLess(connection.call('poll')['cpu'][0][0], acted_at)
+        self.assertEqual(len(connection.call('poll')['cpu']), 1)
+
     def test_a_launch_command_that_fails_or_prints_is_named(self):
         for launch, cause in ((('false',), 'here: `false sh` has ended'), (('no-such-command',), 'no-such-command'),
                               (('sh', '-c', 'echo Welcome; cat >/dev/null'), 'printed .*Welcome')):
             with self.assertRaisesRegex((launcher.HostFailed, OSError), cause):
                 launcher.Connection(launcher.Host('here', '127.0.0.1', launch))
+
+
+class Driver(unittest.TestCase):
+    def run_all(self, measure, plan=plans.SHORT):
+        """The runs, where `measure` stands for all measurements of a cluster."""
+        testbed = mock.Mock(cores=2, **{'host_without.return_value': None})
+        with mock.patch.object(driver._Driver, '_measure', lambda _, one, run: measure(one, run)):
+            return driver._Driver(testbed, ROOT, plan, lambda _: None).run_all()
+
+    def test_a_failed_host_or_an_interrupt_keeps_the_finished_runs(self):
+        for error in (launcher.HostFailed('a: no reply'), KeyboardInterrupt()):
+            def measure(one, run):
+                if one.size == 100:
+                    raise error
+                run['measurements']['idle'] = outcomes.measured({'cpu_ms_per_s': 1, 'packets_per_s': 9}, 0)
+
+            runs = self.run_all(measure)
+            self.assertEqual([run['measurements']['idle'].get('mark') for run in runs], [None] * 8 + ['aborted'] * 8)
+            self.assertTrue(driver.has_failed({'runs': runs}))
+
+    def test_larger_counts_are_skipped_only_after_two_have_failed(self):
+        runs = self.run_all(lambda *_: outcomes.failed('late', 0))
+        self.assertEqual([run['measurements']['idle']['mark'] for run in runs if run['system'] == 'muster'],
+                         ['failed', 'failed', 'skipped', 'skipped'])
+
+    def test_no_cluster_starts_without_time_for_a_result(self):
+        runs = self.run_all(self.fail, dataclasses.replace(plans.SHORT, seconds_max=9))
+        self.assertEqual({run['measurements']['idle']['mark'] for run in runs}, {'out of time', 'skipped'})
+
+    def test_load_before_a_calm_window_does_not_excuse_a_failure(self):
+        testbed = mock.Mock()
+        one = cluster.Cluster(testbed, systems.Muster(), ROOT, 10, plans.SHORT, NEVER)
+        one.calm_at = one.began + 1
+        testbed.busiest = lambda begin, _: float(begin < one.calm_at)
+        self.assertEqual(one.outcome_of(cluster.Broken('lost'))['mark'], 'failed')
+
+    def test_a_missed_batch_adds_its_time(self):
+        one, changes = mock.Mock(**{'seen.times.return_value': [NEVER]}), Changes()
+        churn._await_batch(one, 'up', {1: monotonic() - 3}, changes)
+        self.assertEqual(changes.seen_by_all, 0)
+        self.assertGreaterEqual(changes.seconds, 3)
 
 
 def step(rate, share, busy=0.5):
@@ -168,8 +220,10 @@ def result(**changed):
     measurements = dict.fromkeys(names, saturated)
     measurements['SIGSTOP, idle'] = outcomes.measured({'trials': 2, 'p50_ms': 765.4, 'p99_ms': None}, 0.5)
     measurements['partition, idle'] = outcomes.marked(outcomes.SKIPPED, 'a partition needs root')
-    return {'question': 'clusters', 'method': {'form': 'short', 'seconds': 500}, 'hosts': [{'cores': 2}],
-            'runs': [{'system': 'muster', 'nodes': 30, 'nodes_lost': 0, 'measurements': measurements | changed}],
+    return {'question': 'clusters', 'method': {'form': 'short', 'seconds': 500},
+            'hosts': [{'name': 'localhost', 'cores': 2}],
+            'runs': [{'system': 'muster', 'nodes': 30, 'nodes_lost': 0, 'settings': {'types': 0, 'shards': 1},
+                      'measurements': measurements | changed}],
             'build': {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'},
             'machine': {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}}
 
@@ -177,7 +231,7 @@ def result(**changed):
 class Tables(unittest.TestCase):
     def test_a_mark_stands_in_place_of_the_figures(self):
         text = report.details(result())
-        self.assertIn('| 30 | muster | saturated | | 765 ms | missed | skipped | | 2 | saturated |', text)
+        self.assertIn('| 30 | muster | unreachable | saturated | | 765 ms | missed | skipped | | 2 | saturated |', text)
         self.assertIn('- Skipped: a partition needs root.', text)
         self.assertNotIn('777', text)
 
@@ -193,6 +247,18 @@ class Tables(unittest.TestCase):
                  'measurements': {'idle': outcomes.measured({}, busy)}}
                 for nodes, lost, busy in ((10, 0, 0), (30, 0, 0), (100, 1, 0), (300, 0, 1))]
         self.assertTrue(report.largest({'runs': runs}).endswith('|\n| 30 | 0 | |'))
+
+    def test_a_result_without_any_idle_cluster_is_refused(self):
+        self.assertRaisesRegex(ValueError, 'no cluster of muster', report.largest, result())
+
+    def test_joins_show_their_number(self):
+        joins = outcomes.measured(Changes([0.1, 0.2, NEVER], seen_by_all=2, seconds=1).figures(), 0)
+        self.assertRegex(report.gossip(result(joins=joins)), r'200 ms \| missed .* \| 3 \| 1 \|')
+
+    def test_the_method_names_both_optimisation_levels(self):
+        mixed = result()
+        mixed['build'] |= {'optimization': '0', 'library_optimization': '1'}
+        self.assertIn('the library at -O1 and the programs at -O0', builds.provenance(mixed))
 
     def test_the_readme_shows_the_largest_cluster_with_figures_and_the_better_memberlist(self):
         runs = [{'system': system, 'nodes': nodes,
@@ -210,11 +276,13 @@ class Tables(unittest.TestCase):
         pages = ('README.md', 'src/doc/performance.md', 'src/doc/operations/sizing.md')
         for page in pages:
             shutil.copy(ROOT / page, root / page)
-        (root / 'clusters.json').write_text(json.dumps(result()))
+        idle = dict.fromkeys(('cpu_ms_per_s', 'bytes_per_s', 'packets_per_s', 'memory_mb', 'descriptors',
+                              'descriptors_max'), 1)
+        (root / 'clusters.json').write_text(json.dumps(result(idle=outcomes.measured(idle, 0))))
         (root / 'clusters.svg').write_text('<svg/>')
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, root / 'clusters.json'],
                        check=True, stdout=subprocess.DEVNULL)
-        self.assertIn('a frozen node | not measured |', (root / pages[0]).read_text())  # it has no memberlist
+        self.assertIn('(memberlist) | not measured |', (root / pages[0]).read_text())  # it has no memberlist
         self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 5)
         self.assertEqual((root / 'src/doc/charts/clusters.svg').read_text(), '<svg/>')
 

@@ -21,10 +21,11 @@ class Panel(NamedTuple):
 
 
 _OVERVIEW = (Panel("Start: until all nodes serve (ms)", "start", "serving_ms"),
-             Panel("SIGSTOP: until a member notices (ms, median)", "SIGSTOP, idle", "p50_ms"),
+             Panel("SIGSTOP: until unreachable (muster) or\ndead (memberlist) (ms, median)", "SIGSTOP, idle", "p50_ms"),
              Panel("Metadata updates that all members see (per second)", "metadata", "per_s"),
              Panel("CPU of an idle node (ms per second)", "idle", "cpu_ms_per_s"))
-_DETECTION = tuple(Panel(f"{fault}, {condition} (ms, median to p99)", f"{fault}, {condition}", "p50_ms", "p99_ms")
+_DETECTION = tuple(Panel(f"{fault}, {condition}: until unreachable (muster) or\ndead (memberlist) (ms, median to p99)",
+                         f"{fault}, {condition}", "p50_ms", "p99_ms")
                    for fault in FAULTS for condition in ("idle", "loaded"))
 _GOSSIP = tuple(panel for name in ("joins", "leaves", "metadata") for panel in (
     Panel(f"{name.capitalize()} that all members see (per second)", name, "per_s"),

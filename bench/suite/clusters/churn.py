@@ -18,9 +18,9 @@ def _await_batch(cluster: Cluster, kind: str, began: dict[int, float], changes: 
     cluster.wait(lambda: cluster.all_reported(kind, began, cluster.members), cluster.change_seconds_max)
     ended = {node: max(cluster.seen.times(kind, node, cluster.members)) for node in began}
     changes.delays += [ended[node] - began[node] for node in began]
-    if complete := [end for end in ended.values() if end != NEVER]:
-        changes.seen_by_all += len(complete)
-        changes.seconds += max(complete) - min(began.values())
+    changes.seen_by_all += sum(end != NEVER for end in ended.values())
+    last = max(ended.values())
+    changes.seconds += (time.monotonic() if last == NEVER else last) - min(began.values())
 
 
 def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:

@@ -46,6 +46,7 @@ class Cluster:
         self.lost: list[str] = []  # why each member that should still run has exited
         self.clock_error = 0.0  # the largest of any time that was converted, in seconds
         self.began = time.monotonic()
+        self.calm_at = self.began  # the end of a steady window with CPU time to spare; earlier load caused no failure
         self._build = build
         self._deadline = deadline
         self._ports = itertools.count(FIRST_PORT)
@@ -145,7 +146,7 @@ class Cluster:
         if isinstance(error, OutOfTime):
             return marked(OUT_OF_TIME, f"the {self.plan.name} form had no more time for this cluster")
         now = time.monotonic()
-        return failed(str(error), self.testbed.busiest(max(self.began, now - _CAUSE_SECONDS), now))
+        return failed(str(error), self.testbed.busiest(max(self.calm_at, now - _CAUSE_SECONDS), now))
 
     def _connection_of(self, node: int) -> Connection:
         return self.testbed.connections[(node - FIRST_PORT) % len(self.testbed.connections)]

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs every measurement for each system and node count, and reports its progress."""
 
+import contextlib
 import time
 from pathlib import Path
 from typing import Any, Callable, Optional, Union
@@ -9,8 +10,8 @@ from ..programs import machine
 from ..rounds import Failed
 from . import NAME, TITLE, churn, detection, start, systems, updates
 from .cluster import Broken, Cluster, OutOfTime
-from .launcher import Host
-from .outcomes import FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, marked
+from .launcher import Host, HostFailed
+from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, marked
 from .plans import QUICK, Plan
 from .saturation import is_saturated
 from .systems import MEMBERLIST, MEMBERLIST_TUNED, MUSTER, MUSTER_WITH_TYPES, Memberlist, Muster, System
@@ -22,12 +23,23 @@ Run = dict[str, Any]  # of one system at one node count
 TARGETS = (Muster.PROGRAM, Memberlist.PROGRAM)
 NODES_MIN = 5  # the seeds are never victims
 NODES_MAX = 5000  # each node, also a replacement, takes a new port
+_UNSETTLED_COUNTS_MAX = 2  # a single one may have met a noisy period of the host
 
 
 def _measurements_of(name: str) -> list[str]:
     if name == MUSTER_WITH_TYPES:
         return ["start", "idle"]
     return ["start", "idle", *detection.names("idle"), *churn.NAMES, *detection.names("loaded"), updates.NAME]
+
+
+def _weight(name: str, size: int) -> float:
+    """How long a cluster takes, relative to others. Most of its waits do not grow with its size."""
+    return (200 + size) * (0.5 if name == MUSTER_WITH_TYPES else 1)
+
+
+def _seconds_min(size: int) -> float:
+    """With less time, a cluster would end before its first result."""
+    return 10 + size / 20
 
 
 class _Driver:
@@ -39,6 +51,8 @@ class _Driver:
         self._began = time.monotonic()
         self._runs: list[Run] = []
         self._schedule = [(name, size) for size in plan.counts for name in systems.NAMES]
+        # A reply may be outstanding after either error, so the agents get no further request.
+        self.aborted_by: Union[HostFailed, KeyboardInterrupt, None] = None
 
     def run_all(self) -> list[Run]:
         for name, size in self._schedule:
@@ -49,15 +63,22 @@ class _Driver:
         outcomes: dict[str, Outcome] = {}
         run: Run = {"system": name, "nodes": size, "measurements": outcomes}
         system = self._system(name, size)
-        if isinstance(system, System) and self._deadline() <= time.monotonic():
+        deadline = self._deadline()
+        if isinstance(system, System) and deadline - time.monotonic() < _seconds_min(size):
             system = marked(OUT_OF_TIME, f"the {self._plan.name} form had no more time for this cluster")
+        rest: Optional[Outcome] = None
         if isinstance(system, System):
-            cluster = Cluster(self._testbed, system, self._build, size, self._plan, self._deadline())
-            rest = self._measure(cluster, run)
+            cluster = Cluster(self._testbed, system, self._build, size, self._plan, deadline)
+            try:
+                rest = self._measure(cluster, run)
+                self._testbed.call_all("reset")
+            except (HostFailed, KeyboardInterrupt) as error:
+                self.aborted_by = error
+                self._progress(run, str(error) or "interrupted")
+                rest = rest or self._abort_mark()
             run |= {"settings": vars(system), "nodes_lost": len(cluster.lost),
                     "clock_error_ms": 2000 * cluster.clock_error,  # a delay is the difference of two times
                     "seconds": time.monotonic() - cluster.began}
-            self._testbed.call_all("reset")
         else:
             rest = system
         if rest:
@@ -86,14 +107,22 @@ class _Driver:
             return cluster.outcome_of(error)
         return None
 
+    def _abort_mark(self) -> Outcome:
+        if isinstance(self.aborted_by, HostFailed):
+            return {**marked(ABORTED, "the agent on a host failed"), "error": str(self.aborted_by)}
+        return marked(ABORTED, "the benchmark was interrupted")
+
     def _system(self, name: str, size: int) -> Union[System, Outcome]:
         """What to run, or the mark that says why nothing is."""
+        if self.aborted_by:
+            return self._abort_mark()
         program = self._build / (Memberlist.PROGRAM if name in (MEMBERLIST, MEMBERLIST_TUNED) else Muster.PROGRAM)
         if host := self._testbed.host_without(str(program)):
             return marked(SKIPPED, f"{host} lacks {program.name}")
         idle = self._latest_idle(name)
-        if not idle and any(run["system"] == name and "seconds" in run for run in self._runs):
-            return marked(SKIPPED, f"a smaller cluster of {name} did not start or settle")
+        tried = sum(run["system"] == name and "seconds" in run for run in self._runs)
+        if not idle and tried >= _UNSETTLED_COUNTS_MAX:
+            return marked(SKIPPED, f"{tried} smaller clusters of {name} did not start or settle")
         if idle and self._plan.needs_spare_cpu:
             cores = idle["cpu_ms_per_s"] * size / 1000
             if is_saturated(cores / self._testbed.cores):
@@ -115,10 +144,12 @@ class _Driver:
         return next((figures for figures in known if figures), None)
 
     def _deadline(self) -> float:
-        """A cluster gets up to three even shares of the time that is left, so that a stuck one cannot take it all."""
+        """The time that is left is shared by weight. The next cluster counts three times, as most end early."""
         now = time.monotonic()
-        runs_left = sum(isinstance(self._system(*run), System) for run in self._schedule[len(self._runs):])
-        return now + (self._began + self._plan.seconds_max - now) * 3 / (runs_left + 2)
+        current, *later = self._schedule[len(self._runs):]
+        own = 3 * _weight(*current)
+        reserved = sum(_weight(*run) for run in later if isinstance(self._system(*run), System))
+        return now + (self._began + self._plan.seconds_max - now) * own / (own + reserved)
 
     def _progress(self, run: Run, text: str) -> None:
         minutes, seconds = divmod(round(time.monotonic() - self._began), 60)
@@ -133,13 +164,18 @@ def measure(build: Path, plan: Plan, hosts: list[Host], say: Callable[[str], Non
     with open_testbed(hosts, [str(build / program) for program in TARGETS]) as testbed:
         if host := testbed.host_without(str(build / Muster.PROGRAM)):
             raise Failed(f"{host} lacks {build / Muster.PROGRAM}")
-        runs = _Driver(testbed, build, plan, say).run_all()
+        described = testbed.describe()
+        driver = _Driver(testbed, build, plan, say)
+        runs = driver.run_all()
+        if not driver.aborted_by:
+            with contextlib.suppress(HostFailed):
+                described = testbed.describe()  # the clocks are known better by now
         method = {"form": plan.name, "quick": plan.name == QUICK.name, "seconds": time.monotonic() - began}
-        return {"question": NAME, "title": TITLE, "machine": machine(), "hosts": testbed.describe(), "method": method,
-                "runs": runs}
+        return {"question": NAME, "title": TITLE, "machine": machine(), "hosts": described, "method": method,
+                "runs": runs, "interrupted": isinstance(driver.aborted_by, KeyboardInterrupt)}
 
 
 def has_failed(result: Result) -> bool:
-    """Whether muster failed on hosts with time to spare. What memberlist fails to do is a finding of the comparison."""
-    return any(outcome.get("mark") == FAILED for run in result["runs"] if run["system"] in (MUSTER, MUSTER_WITH_TYPES)
-               for outcome in run["measurements"].values())
+    """Whether the benchmark was aborted, or muster failed. What memberlist fails to do is a finding."""
+    marks = {(run["system"], outcome.get("mark")) for run in result["runs"] for outcome in run["measurements"].values()}
+    return any(mark == ABORTED or (mark == FAILED and system in (MUSTER, MUSTER_WITH_TYPES)) for system, mark in marks)

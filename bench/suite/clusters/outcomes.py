@@ -12,6 +12,7 @@ SATURATED = "saturated"  # a host had no CPU time to spare
 FAILED = "failed"  # the system did not do it in time, although the hosts had time to spare
 SKIPPED = "skipped"  # something that it needs is missing
 OUT_OF_TIME = "out of time"
+ABORTED = "aborted"  # the user or the failure of a host ended the benchmark
 
 
 def marked(mark: str, reason: str) -> Outcome:

@@ -27,7 +27,8 @@ FULL = Plan("full", (10, 30, 100, 300), seconds_max=math.inf, patience=4, settle
             trials_min=20, detection_seconds=0, churn_seconds=30, update_rates=(5, 20, 40, 80, 160, 320, 640, 1280),
             update_seconds=10)
 SHORT = Plan("short", FULL.counts, seconds_max=585, patience=1, settle_seconds=0, idle_seconds=4,
-             trials_min=1, detection_seconds=6, churn_seconds=2, update_rates=(20, 80, 320), update_seconds=2)
+             trials_min=1, detection_seconds=6, churn_seconds=2, update_rates=(20, 80, 320), update_seconds=2,
+             victims_min=3)
 # Shows that everything runs. Its figures mean nothing.
 QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, settle_seconds=0, idle_seconds=1,
              trials_min=1, detection_seconds=0, churn_seconds=0, update_rates=(20,), update_seconds=0.5, victims_min=3,

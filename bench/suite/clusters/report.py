@@ -6,7 +6,7 @@ from typing import Any, Callable, Iterable, Optional
 from ..markdown import figure, table
 from . import churn, updates
 from .detection import FAULTS
-from .outcomes import SATURATED, SKIPPED, Figures, Outcome
+from .outcomes import ABORTED, SATURATED, SKIPPED, Figures, Outcome
 from .systems import MUSTER, MUSTER_WITH_TYPES
 
 Result = dict[str, Any]
@@ -58,11 +58,12 @@ def _detection(result: Result, condition: str) -> str:
         faults = [run["measurements"][f"{fault}, {condition}"] for fault in FAULTS]
         trials = [outcome["figures"]["trials"] for outcome in faults if "figures" in outcome]
         load = [("replies_per_s", "/s")] if condition == "loaded" else []
-        return [*(cell for outcome in faults for cell in _cells(outcome, ("p50_ms", " ms"), ("p99_ms", " ms"))),
+        return ["unreachable" if run["system"] == MUSTER else "dead",
+                *(cell for outcome in faults for cell in _cells(outcome, ("p50_ms", " ms"), ("p99_ms", " ms"))),
                 str(min(trials, default="")),
                 *_cells(run["measurements"][f"accusations, {condition}"], ("falsely_accused", ""), *load)]
 
-    head = [*(name for fault in FAULTS for name in (f"{fault}, median", "p99")), "Trials", "Falsely accused"]
+    head = ["Until", *(name for fault in FAULTS for name in (f"{fault}, median", "p99")), "Trials", "Falsely accused"]
     return _table(result, f"accusations, {condition}", head + ["Replies"] * (condition == "loaded"), cells)
 
 
@@ -87,7 +88,8 @@ def gossip(result: Result) -> str:
     head = ["Seen by all", "Delay, median", "p99", "CPU per change", "Sent per change"]
 
     def of_churn(name: str) -> str:
-        rows = _table(result, name, head, lambda run: _cells(run["measurements"][name], *columns))
+        rows = _table(result, name, [*head, "Samples", "Missed"],
+                      lambda run: _cells(run["measurements"][name], *columns, ("samples", ""), ("missed", "")))
         return f"{name.capitalize()}:\n\n{rows}"
 
     def update_cells(run: Run) -> list[str]:
@@ -99,7 +101,7 @@ def gossip(result: Result) -> str:
 
 
 def largest(result: Result) -> str:
-    """For sizing.md."""
+    """For sizing.md. Raises ValueError if there is none."""
     rows = []
     for system in (MUSTER, MUSTER_WITH_TYPES):
         held = [run for run in result["runs"]
@@ -107,6 +109,8 @@ def largest(result: Result) -> str:
         if run := max(held, key=lambda run: int(run["nodes"]), default=None):
             types, shards = run["settings"]["types"], run["settings"]["shards"]
             rows.append([str(run["nodes"]), str(types), figure(shards) if types else ""])
+    if not rows:
+        raise ValueError("no cluster of muster became idle with CPU time to spare and kept all its nodes")
     return table(["Nodes", "Entity types", "Shards per type"], rows)
 
 
@@ -116,7 +120,7 @@ def _reasons(result: Result) -> Iterable[str]:
         reasons = {outcome["reason"]: outcome["mark"] for outcome in run["measurements"].values()
                    if "mark" in outcome and not (outcome["mark"] == SATURATED and "discarded" in outcome)}
         for reason, mark in reasons.items():
-            where = "" if mark == SKIPPED else f" ({run['nodes']} nodes, {run['system']})"
+            where = "" if mark in (SKIPPED, ABORTED) else f" ({run['nodes']} nodes, {run['system']})"
             yield f"- {mark.capitalize()}{where}: {reason}."
 
 
@@ -127,6 +131,8 @@ def circumstances(result: Result) -> str:
             f"with {sum(host['cores'] for host in hosts)} cores in all.")
     if error := max(run.get("clock_error_ms", 0) for run in result["runs"]):
         text += f" The hosts' clocks add at most {figure(error, 2)} ms of error to a delay."
+    if any(host["name"] != "localhost" for host in hosts):
+        text += " Bytes and packets include the events sent to the driver, if those use the nodes' interface."
     return "\n\n".join(filter(None, [text, "\n".join(dict.fromkeys(_reasons(result)))]))
 
 

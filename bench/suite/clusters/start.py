@@ -84,6 +84,8 @@ def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) 
         cluster.await_agreement()
 
     first, last = _await_steady(cluster, seconds_max)
+    if not is_saturated(cluster.testbed.busiest(first.seconds, last.seconds)):
+        cluster.calm_at = last.seconds
     if serving is not None:
         cost = (first - before).beyond(last - first)
         outcomes["start"] = measured({

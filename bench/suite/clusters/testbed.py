@@ -40,7 +40,7 @@ class Testbed:
     def describe(self) -> list[dict[str, Any]]:
         hosts = []
         for one, description in self._described():
-            host_time = one.call("poll")["cpu"][0]
+            host_time = one.call("poll")["cpu"][-1][0]
             hosts.append({"name": one.host.name, "address": one.host.address, "cores": description["cores"],
                           "clock_offset_s": host_time - one.clock.to_driver(host_time),
                           "clock_error_s": one.clock.error(host_time)})
@@ -69,8 +69,8 @@ class Testbed:
         """Asks one host at a time, which keeps the round trips short for the clocks."""
         for connection, history in zip(self.connections, self._histories):
             reply = connection.call("poll")
-            host_time, idle, throttled = reply["cpu"]
-            history.add(CpuSample(connection.clock.to_driver(host_time), idle, throttled))
+            for host_time, idle, throttled in reply["cpu"]:
+                history.add(CpuSample(connection.clock.to_driver(host_time), idle, throttled))
             yield connection, reply
 
     def busiest(self, begin: float, end: float) -> float:

@@ -15,6 +15,11 @@ from .processes import Processes
 
 PARTITION = "partition"
 _SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP}
+_SAMPLE_SECONDS = 0.1
+
+
+def _cpu_sample() -> tuple[float, float, float]:
+    return time.monotonic(), counters.idle_seconds(), counters.throttled_seconds()
 
 
 class Agent:
@@ -25,6 +30,7 @@ class Agent:
         self._firewall = Firewall(address)
         self._partition_obstacle = self._firewall.obstacle()
         self._nodes = Processes(own_groups=self._partition_obstacle is None)
+        self._cpu_samples: list[tuple[float, float, float]] = []  # taken in act(), until the next poll()
 
     def describe(self, programs: list[str]) -> dict[str, Any]:
         return {"cores": counters.cores(), "partition_obstacle": self._partition_obstacle,
@@ -37,8 +43,13 @@ class Agent:
     def act(self, steps: list[tuple[float, int, str]]) -> list[float]:
         """Takes each step at its delay from now: a fault, or else a command to the node. Returns when each began."""
         began = time.monotonic()
+        sample_at = began + _SAMPLE_SECONDS  # the driver cannot poll meanwhile
         times = []
         for delay, port, action in steps:
+            while sample_at <= max(began + delay, time.monotonic()):
+                time.sleep(max(0.0, sample_at - time.monotonic()))
+                self._cpu_samples.append(_cpu_sample())
+                sample_at = time.monotonic() + _SAMPLE_SECONDS
             if (wait := began + delay - time.monotonic()) > 0:
                 time.sleep(wait)
             times.append(time.monotonic())
@@ -54,8 +65,8 @@ class Agent:
         self._firewall.heal()
 
     def poll(self) -> dict[str, Any]:
-        return {"cpu": (time.monotonic(), counters.idle_seconds(), counters.throttled_seconds()),
-                "events": self._nodes.new_events(), "exits": self._nodes.reap()}
+        samples, self._cpu_samples = self._cpu_samples, []
+        return {"cpu": [*samples, _cpu_sample()], "events": self._nodes.new_events(), "exits": self._nodes.reap()}
 
     def usage(self) -> tuple[float, int, int]:
         return self._nodes.cpu_seconds(), *counters.sent(self._interfaces)

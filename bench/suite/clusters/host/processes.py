@@ -9,6 +9,13 @@ from pathlib import Path
 
 from . import counters
 
+_NICENESS = 10  # nodes that fill the CPUs must not starve the agent and the driver
+
+
+def _prepare_node() -> None:
+    os.setpgrp()
+    os.nice(_NICENESS)
+
 
 class Processes:
     """Nodes append their events to one file, so that an event wakes no other process."""
@@ -28,7 +35,7 @@ class Processes:
         with self._log_of(port).open("wb") as log:
             self._running[port] = subprocess.Popen(
                 command, bufsize=0, stdin=subprocess.PIPE, stdout=self._event_writer, stderr=log,
-                group=port if self._own_groups else None, preexec_fn=os.setpgrp)
+                group=port if self._own_groups else None, preexec_fn=_prepare_node)
 
     def signal(self, port: int, number: int) -> None:
         if port in self._running:
