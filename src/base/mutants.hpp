@@ -10,7 +10,7 @@
 
 namespace muster::mutants {
 
-inline constexpr std::array<std::string_view, 24> names = {
+inline constexpr std::array<std::string_view, 25> names = {
     "tombstones_ignored",
     "seen_kept_on_change",
     "merge_keeps_wrong_side",
@@ -35,6 +35,7 @@ inline constexpr std::array<std::string_view, 24> names = {
     "join_unproven",
     "texts_renumbered",
     "decided_on_waking",
+    "lagging_holder_asks_all",
 };
 /// Selects the active mutant; empty: none. Set before anything runs.
 inline std::string_view active;

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-muster_node_lib = static_library('muster_node',
-  files('messaging/actor_watches.cpp', 'messaging/asks.cpp', 'messaging/delivery.cpp', 'messaging/dispatcher.cpp',
+muster_node_sources = files(
+        'messaging/actor_watches.cpp', 'messaging/asks.cpp', 'messaging/delivery.cpp', 'messaging/dispatcher.cpp',
         'messaging/forwarding.cpp', 'messaging/handler_mailbox.cpp', 'messaging/handler_table.cpp', 'messaging/local_tells.cpp',
         'messaging/local_replies.cpp',
         'messaging/loop_messaging.cpp', 'messaging/messaging.cpp', 'messaging/outlet.cpp', 'messaging/path_index.cpp',
@@ -14,6 +14,7 @@ muster_node_lib = static_library('muster_node',
         'ownership/claims.cpp', 'ownership/fallback.cpp', 'ownership/holder.cpp', 'ownership/ledger.cpp', 'ownership/message.cpp',
         'ownership/protocol.cpp', 'ownership/service.cpp', 'ownership/view.cpp', 'ownership_lease.cpp',
         'metadata/message.cpp', 'metadata/service.cpp', 'metadata/table.cpp',
-        'services.cpp'),
+        'services.cpp')
+muster_node_lib = static_library('muster_node', muster_node_sources,
   include_directories: includes, cpp_args: layer_args, dependencies: [muster_mailbox], pic: true, override_options: layer_options)
 muster_node = declare_dependency(link_with: muster_node_lib, include_directories: includes, dependencies: [muster_mailbox])

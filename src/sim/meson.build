@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 muster_sim_lib = static_library('muster_sim',
-  files('fabric.cpp', 'faults.cpp', 'leak_counter.cpp', 'link_model.cpp', 'process.cpp', 'random.cpp', 'runtime.cpp', 'socket.cpp', '../testing/process.cpp'),
+  files('fabric.cpp', 'faults.cpp', 'leak_counter.cpp', 'link_model.cpp', 'process.cpp', 'random.cpp', 'runtime.cpp', 'shared_cpu.cpp',
+        'socket.cpp', '../testing/process.cpp'),
   include_directories: includes, cpp_args: layer_args, dependencies: [muster_net], pic: true, override_options: layer_options)
 muster_sim = declare_dependency(link_with: muster_sim_lib, include_directories: includes, dependencies: [muster_net])
 
@@ -34,6 +35,8 @@ sim_world_sources = files(
   'world/discovery_scenario.cpp',
   'world/entity_kit.cpp',
   'world/failover_scenario.cpp',
+  'world/fleet_scenario.cpp',
+  'world/fleet_workload.cpp',
   'world/hiccup_scenario.cpp',
   'world/host_faults.cpp',
   'world/load.cpp',

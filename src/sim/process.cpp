@@ -44,6 +44,7 @@ void Process::turn() {
         ~Sleep() { process.sleep(); }
     } sleep_after{*this};
     const net::OnWorker on_worker{worker_};
+    if (cpu_ != nullptr) spend(cpu_->begin_turn(account_, fabric_.now()));
     run_until(now(), AtLimit::Return);
 }
 
@@ -57,6 +58,14 @@ bool Process::settle() {
 
 void Process::spend(Duration cost) noexcept {
     if (cost > Duration::zero()) busy_until_ = std::max(busy_until_, fabric_.now()) + cost;
+}
+
+void Process::pay_for(const Segment& segment) {
+    if (cpu_ != nullptr) spend(cpu_->send(account_, segment, fabric_.now()));
+}
+
+void Process::owe_for(const Segment& segment) {
+    if (cpu_ != nullptr) account_.unpaid += cpu_->cost_of(segment, host_);
 }
 
 bool Process::defer_turn() {

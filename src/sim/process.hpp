@@ -4,6 +4,7 @@
 #include "fabric.hpp"
 #include "leak_counter.hpp"
 #include "net/worker_loops.hpp"
+#include "shared_cpu.hpp"
 #include <muster/net/loop_context.hpp>
 #include <muster/net/waiter.hpp>
 
@@ -36,6 +37,12 @@ public:
     void terminate() noexcept;
     /// Runtime::spend().
     void spend(Duration cost) noexcept;
+    /// From now on its segments cost time on `cpu`.
+    void run_on(SharedCpu& cpu) noexcept { cpu_ = &cpu; }
+    /// A handler sends `segment`.
+    void pay_for(const Segment& segment);
+    /// `segment` has arrived. The next turn pays for it.
+    void owe_for(const Segment& segment);
     /// How far the time spent by handlers has put this process ahead of the world.
     Duration busy_for() const noexcept {
         return busy_until_ > fabric_.now() ? busy_until_ - fabric_.now() : Duration::zero();
@@ -83,6 +90,8 @@ private:
     Instant armed_ = Instant::max();
     Instant busy_until_ = Instant::min(); ///< by the world's clock
     net::TimerId deferred_turn_ = net::TimerId::None;
+    SharedCpu* cpu_ = nullptr; ///< null: segments cost nothing
+    SharedCpu::Account account_{.host = host_};
     bool asleep_ = false;
     bool paused_ = false;
     bool queued_ = false; ///< in the Fabric's runnable_

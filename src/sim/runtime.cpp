@@ -188,6 +188,7 @@ public:
         return workers_.empty() ? is_settled : process_.settle() && is_settled;
     }
     void spend(Duration cost) noexcept override { process_.spend(cost); }
+    void run_on(SharedCpu& cpu) noexcept { process_.run_on(cpu); }
 
 private:
     result<Socket::Names> route(const net::Endpoint& to);
@@ -309,6 +310,8 @@ result<std::unique_ptr<net::Listener>> SimRuntime::listen(net::Endpoint at, net:
 }
 
 } // namespace
+
+void run_on(SharedCpu& cpu, Runtime& process) { dynamic_cast<SimRuntime&>(process).run_on(cpu); }
 
 Network::Network(NetworkOptions options) : fabric_(std::make_unique<Fabric>(std::move(options))) {}
 Network::~Network() = default;

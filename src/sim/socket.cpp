@@ -79,7 +79,9 @@ Error Socket::error(Errc code) const { return Error{code, names_.remote.to_strin
 /// such as retransmissions, do not wait for the process.
 Fate Socket::decide(const Segment& segment, std::span<std::byte> payload) {
     Fate fate = fabric_.decide(segment, payload);
-    if (process_ && process_->running_in_this_thread()) fate.delay += process_->busy_for();
+    if (!process_ || !process_->running_in_this_thread()) return fate;
+    process_->pay_for(segment);
+    fate.delay += process_->busy_for();
     return fate;
 }
 
@@ -137,6 +139,7 @@ void Socket::land(const Transmission& segment) {
     fabric_.trace(TraceEvent::Kind::Arrived, segment_of(segment.kind, segment.payload.size()));
     if (swallowed_) return;
     const auto peer = peer_.lock();
+    if (peer && peer->process_) peer->process_->owe_for(segment_of(segment.kind, segment.payload.size()));
     if (peer && !peer->shut_) return peer->arrive(segment);
     // The machine no longer knows the connection.
     if (segment.kind == Segment::Kind::Data || segment.kind == Segment::Kind::Accept) answer_reset();
@@ -246,6 +249,7 @@ void Socket::knocked() {
     answered_ = true;
     peer_ = other;
     other->peer_ = weak_from_this();
+    if (other->process_) other->process_->owe_for(segment_of(Segment::Kind::Connect));
     other->transmit({.kind = Segment::Kind::Accept, .payload = {}, .bytes = 0});
 }
 

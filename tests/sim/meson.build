@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the simulated network, below any cluster.
 test('sim', executable('muster-sim-tests',
-  files('busy_process_test.cpp', 'determinism_test.cpp', 'faults_test.cpp', 'network_test.cpp', 'process_test.cpp', 'stream_test.cpp'),
+  files('busy_process_test.cpp', 'determinism_test.cpp', 'faults_test.cpp', 'network_test.cpp', 'process_test.cpp',
+        'shared_cpu_test.cpp', 'stream_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sim, gtest, threads]),
   protocol: 'gtest', timeout: 300)
 
@@ -11,6 +12,7 @@ sim_world_test_sources = files(
   'checker_test.cpp',
   'data_centers_test.cpp',
   'failover_test.cpp',
+  'fleet_test.cpp',
   'found_test.cpp',
   'hiccups_test.cpp',
   'leak_test.cpp',

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fallback.hpp"
 
+#include "base/mutants.hpp"
 #include <bit>
 #include <utility>
 
@@ -21,6 +22,10 @@ std::size_t wave_of(std::size_t rank) noexcept {
 
 bool Fallback::on_renewal(Instant valid_until, bool is_late, const View& view, Duration interval,
                           Instant now) {
+    if (MUSTER_MUTANT(lagging_holder_asks_all)) {
+        const bool lags = is_lagging(valid_until, interval, now);
+        return std::exchange(was_low_, lags) && lags;
+    }
     if (valid_until <= now) {
         // No deadline is left. With these periods, all holders together start fewer than ln N rounds per
         // interval.
@@ -53,6 +58,7 @@ bool Fallback::on_renewal(Instant valid_until, bool is_late, const View& view, D
 
 bool Fallback::on_round_of(const UniqueAddress& from, bool is_failing, const View& view, Duration interval,
                            Instant now) {
+    if (MUSTER_MUTANT(lagging_holder_asks_all)) return false;
     if (now >= substitute_until_) substitute_.reset();
     // Only a member earlier in the order is taken, so substitutes cannot keep each other at work.
     if (view.is_relay(from) || !substitutes_before(from, view.self())) return false;

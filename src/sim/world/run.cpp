@@ -3,6 +3,7 @@
 #include "actors/actor_workload.hpp"
 #include "aim.hpp"
 #include "discovery_scenario.hpp"
+#include "fleet_workload.hpp"
 #include "hiccup_scenario.hpp"
 #include "host_faults.hpp"
 #include "load.hpp"
@@ -127,6 +128,7 @@ public:
         load_.emplace(*world_, s_);
         if (s_.shards != 0)
             shards_ = s_.actors ? make_actor_workload(*world_, s_) : make_counter_workload(*world_, s_);
+        if (s_.fleet) shards_ = make_fleet_workload(*world_, s_);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
         if (s_.large_tells) world_->checker().slow_sinks(kept_for_max);
@@ -194,7 +196,7 @@ private:
         o.log_lines_max = 200;
         o.configure = [this](std::size_t node, RemoteAdapterConfig& config) { configure(node, config); };
         o.make_sink = [this](std::size_t node) { return load_->make_sink(node); };
-        if (s_.shards != 0)
+        if (s_.shards != 0 || s_.fleet)
             o.application = [this](std::size_t node, ClusterRemoteAdapter&) { return shards_->start(node); };
         return o;
     }
@@ -433,6 +435,7 @@ private:
         case Kind::ProxyStall: break_proxies(m, since_disturbed); break;
         case Kind::Claimant:
         case Kind::WrongAddress: admit_strangers(m); break;
+        case Kind::SlowCpu:       // the workload has met it
         case Kind::Expiry: break; // they were made so
         case Kind::ClockOff: put_clocks_off(m); break;
         case Kind::Foreign: make_foreign(m); break;
@@ -802,7 +805,7 @@ private:
             world_->set_proxy(node, Proxy::Transparent);
         world_->checker().united();
         world_->heal();
-        world_->checker().healed();
+        if (!s_.fleet) world_->checker().healed(); // a fleet heals when its traffic is idle again
         // Who was to come, comes now.
         for (const Fault& m : s_.faults)
             if (m.kind == Kind::Start)

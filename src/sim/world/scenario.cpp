@@ -2,6 +2,7 @@
 #include <muster/sim/world/scenario.hpp>
 
 #include "failover_scenario.hpp"
+#include "fleet_scenario.hpp"
 #include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
 #include "non_voting_scenario.hpp"
@@ -60,6 +61,7 @@ constexpr std::array kind_names = {
     std::pair{Kind::StaleDns, std::string_view("stale-dns")},
     std::pair{Kind::Heal, std::string_view("heal")},
     std::pair{Kind::WorkerStall, std::string_view("worker-stall")},
+    std::pair{Kind::SlowCpu, std::string_view("slow-cpu")},
 };
 
 /// No silence shorter than this leads to a decision. The classic detectors accept three seconds. The others
@@ -275,6 +277,7 @@ bool Scenario::corrupts() const {
 }
 
 std::vector<std::size_t> Scenario::protected_nodes() const {
+    if (fleet) return staying_nodes(*this);
     if (corrupts() || is_aimed(*this)) return {};
     if (non_voting != 0) return voters_only(*this).protected_nodes();
     if (is_one_survivable_outage(*this)) {
@@ -338,7 +341,7 @@ bool Scenario::may_split() const {
 }
 
 bool Scenario::has_regular_heartbeats() const {
-    if (nodes > all_monitored_max) return false;
+    if (nodes > all_monitored_max || fleet) return false;
     return std::ranges::all_of(faults, [](const Fault& m) {
         switch (m.kind) {
         case Kind::Start:
@@ -451,6 +454,7 @@ result<void> Scenario::validate() const {
         if (m.kind == Kind::ClockDrift && std::abs(m.amount) > 100'000'000)
             return wrong(subject, "use 100000000 ppb at most");
     }
+    if (auto ok = validate_fleet(*this); !ok) return ok;
     return validate_shards(*this);
 }
 

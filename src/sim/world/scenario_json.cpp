@@ -93,6 +93,11 @@ json::object to_object(const Scenario& s) {
                                    {"store_delay_max_ms", to_ms(s.actors->store_delay_max)},
                                    {"store_failed_permille", s.actors->store_failed_permille},
                                    {"save_interval_ms", to_ms(s.actors->save_interval)}};
+    if (s.fleet)
+        o["fleet"] = json::object{{"types", s.fleet->types},
+                                  {"shards", s.fleet->shards},
+                                  {"cores", s.fleet->cores},
+                                  {"segment_cost_us", s.fleet->segment_cost / std::chrono::microseconds(1)}};
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -253,6 +258,19 @@ Scenario::ActorSettings actors_from(const json::value& value) {
     return actors;
 }
 
+Scenario::Fleet fleet_from(const json::value& value) {
+    Scenario::Fleet fleet;
+    std::optional<Duration> segment_cost;
+    Fields fields(value, "fleet");
+    fields.integer("types", fleet.types);
+    fields.integer("shards", fleet.shards);
+    fields.integer("cores", fleet.cores);
+    fields.microseconds("segment_cost_us", segment_cost);
+    fields.done();
+    fleet.segment_cost = segment_cost.value_or(fleet.segment_cost);
+    return fleet;
+}
+
 Scenario scenario_from(const json::value& value) {
     Scenario s;
     std::string distance = "lan";
@@ -296,6 +314,7 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("bootstrap_expect", s.bootstrap_expect);
     if (const json::value* discovery = fields.take("discovery")) s.discovery = discovery_from(*discovery);
     if (const json::value* actors = fields.take("actors")) s.actors = actors_from(*actors);
+    if (const json::value* fleet = fields.take("fleet")) s.fleet = fleet_from(*fleet);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

@@ -2,6 +2,7 @@
 // Scenarios by name, and faults in words.
 #include "discovery_scenario.hpp"
 #include "failover_scenario.hpp"
+#include "fleet_scenario.hpp"
 #include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
 #include "non_voting_scenario.hpp"
@@ -144,6 +145,7 @@ constexpr std::array named_scenarios = {
               add_workers(s);
           }},
     Named{"actors", draw_actors},
+    Named{"fleet", draw_fleet},
 };
 
 // --- faults in words
@@ -217,6 +219,7 @@ std::string describe(const Fault& m) {
     case Kind::Freeze: return fmt::format("freeze: {}; {} apart", who, short_time(amount));
     case Kind::StaleDns: return fmt::format("stale DNS after the next start: {}", who);
     case Kind::WorkerStall: return fmt::format("stalled worker: {}; worker {}", who, m.amount);
+    case Kind::SlowCpu: return fmt::format("slow CPU: {}; {} times the cost", who, m.amount);
     case Kind::Heal: return fmt::format("heal: link faults of {}", who);
     case Kind::ProxyRestart: return fmt::format("proxy restarts: {}", who);
     case Kind::Overload: return fmt::format("overload: {}; {} per message", who, short_time(amount));

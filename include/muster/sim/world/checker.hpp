@@ -67,6 +67,7 @@ namespace muster::sim {
 /// - actor-save-lost: an entity starts without a save that was acknowledged, or overwrites one
 /// - actor-reminder-lost: a reminder was committed and is never handled
 /// - actor-drill: a drill at the end of the run has failed; the detail says which
+/// - traffic-not-idle: a fleet's traffic is not back at its idle level 60 s after the faults
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its
 ///   limit
 /// - no-agreement: at rest, the running nodes do not agree [3, 13]

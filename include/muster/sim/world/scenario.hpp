@@ -66,6 +66,8 @@ struct Fault {
                   ///< resolve to an address that refuses (`amount` 0) or is silent (1), or do not resolve (2)
         Heal,     ///< ends the link faults in force whose `nodes` include one of nodes
         WorkerStall, ///< the worker number `amount` of nodes is stuck in one call for `length`
+        SlowCpu,     ///< the traffic of nodes takes `amount` times as much CPU, for `length`; needs
+                     ///< Scenario::fleet
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};
@@ -132,6 +134,16 @@ struct Scenario {
         bool operator==(const ActorSettings&) const = default;
     };
 
+    /// Idle entity types on every node, and cores that all nodes share. Their own traffic uses the cores up.
+    struct Fleet {
+        std::size_t types = 1;    ///< at most 16
+        std::size_t shards = 100; ///< of each type; at most 4096
+        std::size_t cores = 2;
+        /// The CPU time of a small data segment, at each end. Whole microseconds, at most 10 ms.
+        Duration segment_cost = std::chrono::microseconds(100);
+        bool operator==(const Fleet&) const = default;
+    };
+
     std::string name; ///< of a named one
     std::uint64_t seed = 1;
     std::size_t nodes = 3;                  ///< 1 to nodes_max machines
@@ -181,6 +193,8 @@ struct Scenario {
     std::size_t non_voting = 0;
     Duration failover_after{};   ///< of the resolver (protocol.md §15.11); 0: off
     bool failover_mixed = false; ///< one process in five runs without it
+    /// If set, no node may be lost, and the traffic must return to its idle level (muster-sim.md, Fleets).
+    std::optional<Fleet> fleet{};
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

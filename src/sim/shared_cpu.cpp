@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "shared_cpu.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace muster::sim {
+namespace {
+
+/// Sockets, associations and the close cost each end as much as this many segments. The handshake's own
+/// segments come on top.
+constexpr std::int64_t segments_per_connection = 8;
+/// Encoding or decoding this much costs as much as a segment.
+constexpr std::int64_t bytes_per_segment = 4096;
+
+} // namespace
+
+SharedCpu::SharedCpu(std::size_t cores, Duration segment_cost) noexcept
+    : cores_(static_cast<std::int64_t>(cores)), segment_cost_(segment_cost) {}
+
+Duration SharedCpu::cost_of(const Segment& segment, HostId at) const {
+    const auto slowdown = slowdowns_.find(at);
+    const Duration cost = segment_cost_ * (slowdown == slowdowns_.end() ? 1 : slowdown->second);
+    if (segment.kind == Segment::Kind::Connect) return segments_per_connection * cost;
+    if (segment.kind != Segment::Kind::Data) return {};
+    return cost + cost * static_cast<std::int64_t>(segment.bytes) / bytes_per_segment;
+}
+
+Duration SharedCpu::begin_turn(Account& account, Instant now) {
+    if (now > account.busy_until) account.slice_left = {};
+    // However much work a busy process has, it runs for one slice before the next one does.
+    std::erase_if(busy_until_, [now](const auto& process) { return process.second <= now; });
+    const std::int64_t ahead = std::max<std::int64_t>(std::ssize(busy_until_) - cores_ + 1, 0);
+    account.wait = std::min(std::max(idle_at_, now) - now, ahead * time_slice / cores_);
+    return run(account, std::exchange(account.unpaid, {}), now);
+}
+
+Duration SharedCpu::send(Account& account, const Segment& segment, Instant now) {
+    if (segment.kind == Segment::Kind::Connect) segments_ += segments_per_connection;
+    if (segment.kind == Segment::Kind::Data) segments_ += 1 + segment.bytes / bytes_per_segment;
+    return run(account, cost_of(segment, account.host), now);
+}
+
+Duration SharedCpu::run(Account& account, Duration work, Instant now) {
+    idle_at_ = std::max(idle_at_, now) + work / cores_;
+    Duration occupied = work;
+    for (account.slice_left -= work; account.slice_left <= Duration{}; account.slice_left += time_slice)
+        occupied += account.wait;
+    account.busy_until = std::max(account.busy_until, now) + occupied;
+    busy_until_[account.host] = account.busy_until;
+    return occupied;
+}
+
+} // namespace muster::sim

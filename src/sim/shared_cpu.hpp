@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Cores that simulated processes share, and that their own traffic uses up (muster-sim.md, Fleets).
+#include <map>
+#include <muster/sim/runtime.hpp>
+
+namespace muster::sim {
+
+/// A round-robin scheduler. A process waits for the busy ones before it, and again after each time
+/// slice. So all together do no more than the cores can, and a busy one gets no more than its share.
+class SharedCpu {
+public:
+    static constexpr Duration time_slice = std::chrono::milliseconds{3};
+
+    /// The state of one process.
+    struct Account {
+        HostId host{};
+        Duration unpaid{};                   ///< work that has arrived since its last turn
+        Duration slice_left{};               ///< 0: it needs a core again
+        Duration wait{};                     ///< for a core, as of the start of its turn
+        Instant busy_until = Instant::min(); ///< a turn that begins by then still has the core
+    };
+
+    /// A small data segment costs its sender and its receiver `segment_cost` each.
+    SharedCpu(std::size_t cores, Duration segment_cost) noexcept;
+
+    /// The work at one end of a segment.
+    Duration cost_of(const Segment& segment, HostId at) const;
+    /// From now on the work of this machine takes `factor` times as long.
+    void set_slowdown(HostId host, std::int64_t factor) { slowdowns_[host] = factor; }
+
+    /// Each returns the time for which the process is occupied, waits included.
+    Duration begin_turn(Account& account, Instant now);
+    Duration send(Account& account, const Segment& segment, Instant now);
+
+    /// What the processes have sent. Connections and large segments count by their cost, or else cores that
+    /// they fill would look idle.
+    std::uint64_t segments() const noexcept { return segments_; }
+
+private:
+    Duration run(Account& account, Duration work, Instant now);
+
+    std::int64_t cores_;
+    Duration segment_cost_;
+    std::map<HostId, std::int64_t> slowdowns_;
+    std::map<HostId, Instant> busy_until_; ///< of the processes that run or wait for a core
+    Instant idle_at_ = Instant::min();     ///< when the cores have done all work so far
+    std::uint64_t segments_ = 0;
+};
+
+/// From now on the main loop of `process`, which a Network has made, runs on `cpu`. That must outlive it.
+void run_on(SharedCpu& cpu, Runtime& process);
+
+} // namespace muster::sim
