@@ -370,7 +370,9 @@ TEST(ShardMessageCodec, KeepsItsBytes) {
     EXPECT_EQ(encode(Message{Locate{{{4, {2, 3}}}}}), "\x1e\x01\x04\x02\x03"s);
     EXPECT_EQ(encode(Message{Demand{}}), "\x1f"s);
     EXPECT_EQ(encode(Message{Offer{1, {2, 3}, {2, 0}, StateOrigin::HandedOver, {{NodeId{9}, 4}}, 1, "s"}}),
-              "\x10\x01\x02\x03\x02\x00\x01\x01\x09\x04\x01\x01s"s);
+              "\x10\x01\x02\x03\x02\x00\x01\x01\x09\x04\x01\x01s\x00"s);
+    EXPECT_FALSE(std::get<SurveyReply>(decode_message("\x1a\x07\x01\x00"s, 2).value()).is_unlent)
+        << "of 0.5.0";
     EXPECT_EQ(encode(Segment{1, 2, false, 3, 4, "x"}), "\x01\x02\x00\x03\x04\x01x"s);
     EXPECT_EQ(encode(Message{Ping{}}), "\x0d"s);
     EXPECT_EQ(encode(Message{Survey{.epoch = 7, .hosts = {{NodeId{3}, 1}}}}), "\x19\x07\x00\x01\x03\x01"s);

@@ -116,7 +116,7 @@ public:
                 core.on_takeover(world_.lease_epoch_ = std::max(world_.lease_epoch_, floor) + 1);
             });
         }
-        void call_begin(ShardStart start) override {
+        void call_begin(ShardStart start, bool) override {
             world_.check_begin(index_, start);
             const auto shard = static_cast<Shard>(start.shard);
             const bool throws = world_.chance(world_.failure_percent);

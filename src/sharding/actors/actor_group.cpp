@@ -178,7 +178,7 @@ private:
     static boost::asio::awaitable<void> begin(std::shared_ptr<ActorGroup> self, ShardStart start) {
         { const std::scoped_lock started{self->start_mutex_}; }
         Census::Loans loans = std::make_shared<const std::vector<RunningLoan>>();
-        if (start.origin == StateOrigin::Lost) {
+        if (start.origin == StateOrigin::Lost && !self->context_.group->is_unlent(start.shard)) {
             // The census owns this coroutine meanwhile, which therefore must not own the census.
             const std::weak_ptr<ActorGroup> weak = self;
             auto census = detail::initiate<result<Census::Loans>>(

@@ -40,7 +40,8 @@ public:
         std::function<void(sharding::Shard)> on_running{};
         /// Once, before the shards end for good. `is_missed`: other members stay.
         std::function<void(bool is_missed)> on_halted{};
-        /// Whether a leave must wait for keys that have not followed their shards.
+        /// Whether keys that have not followed their shards still run, or with `expects_owners` are on their
+        /// way.
         std::function<bool(bool expects_owners)> holds_keys{};
         std::function<void(const std::string& state)> on_dropped{}; ///< as Port::note_dropped
     };
@@ -70,6 +71,8 @@ public:
     bool is_host() const noexcept { return lease_.has_value(); }
     /// HostTraits::database of its hosts; 0 while that is unknown.
     std::uint64_t database() const noexcept { return database_; }
+    /// During the begin of a lost shard: whether no host can be running a key of it.
+    bool is_unlent(std::size_t shard) const noexcept { return is_unlent_[shard]; }
     /// See ShardGroupStatus::obstacle.
     void set_obstacle(std::optional<Error> why);
     std::optional<Error> obstacle() const;
@@ -136,7 +139,8 @@ private:
     std::vector<sharding::Mark> close_queue(Shard shard) override { return hosting_->close_queue(shard); }
     bool has_lease() override;
     void take_over(sharding::Epoch floor) override;
-    void call_begin(ShardStart start) override;
+    bool runs_lent_keys() override { return extras_.holds_keys && extras_.holds_keys(false); }
+    void call_begin(ShardStart start, bool is_unlent) override;
     void call_end(Shard shard) override;
     void set_running(Shard shard, std::optional<FencingToken> token) override;
     void note_dropped(const std::string& state) override {
@@ -160,6 +164,7 @@ private:
     std::atomic<bool> is_stopped_{false};
     std::atomic<bool> insists_on_delivery_{false};
     std::atomic<std::uint64_t> database_{0};
+    std::vector<std::atomic<bool>> is_unlent_ = std::vector<std::atomic<bool>>(options_.count); ///< by shard
     std::atomic<bool> is_woken_{false}; ///< a tend() is posted
 
     // Set by start().

@@ -137,8 +137,9 @@ void ShardGroup::Impl::take_over(sharding::Epoch floor) {
                                   }));
 }
 
-void ShardGroup::Impl::call_begin(ShardStart start) {
+void ShardGroup::Impl::call_begin(ShardStart start, bool is_unlent) {
     ++calls_;
+    is_unlent_[start.shard] = is_unlent;
     if (start.origin == StateOrigin::Lost) node_.count("sharding.shards.lost");
     sharding::HostQueue& queue = hosting_->queue_of(start.shard);
     queue.call_begin(std::move(start));

@@ -76,7 +76,7 @@ void Arrivals::take(Shard shard) {
     Offer offer = std::move(offers_.extract(shard).mapped().offer);
     if (holdings_.find(shard)) return port_.count(Tally::Stale); // created anew meanwhile
     port_.count(Tally::OfferCommitted);
-    holdings_.add(shard, std::move(offer.bytes), offer.origin);
+    holdings_.add(shard, std::move(offer.bytes), offer.origin, offer.is_unlent);
     tenures_.start(shard, offer.tenure, offer.since, std::move(offer.marks));
     arrived_.push_back(shard);
 }

@@ -194,7 +194,7 @@ void Departures::send_some(NodeId node, Target& target) {
             const Tenures::Tenure& tenure = tenures_.update(shard);
             port_.count(Tally::OfferSent);
             roster_.send(node, Offer{shard, move.tenure, tenure.since, held->origin, tenure.marks,
-                                     held->state.size(), std::move(part)});
+                                     held->state.size(), std::move(part), held->is_unlent});
         }
         move.sent_bytes = sent;
     }

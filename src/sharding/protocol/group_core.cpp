@@ -109,7 +109,8 @@ void GroupCore::coordinate(Instant now) {
     } else if (const auto missing = recovery_.tend(now)) {
         const bool are_lost = roster_.has_existed();
         if (are_lost) outages_.on_lost(missing->shards, now);
-        host_.create(missing->shards, missing->tenure, are_lost ? StateOrigin::Lost : StateOrigin::First);
+        host_.create(missing->shards, missing->tenure, are_lost ? StateOrigin::Lost : StateOrigin::First,
+                     missing->is_unlent);
     }
     advisor_.tend(now);
 }
@@ -200,8 +201,8 @@ void GroupCore::answer_survey() {
     // A host that the coordinator believes gone must not be able to commit an offer here any more.
     if (settings_.is_host) {
         if (!std::ranges::includes(survey_->survey.hosts, roster_.hosts())) return;
-        roster_.send(survey_->from,
-                     SurveyReply{survey_->survey.epoch, roster_.has_existed(), host_.sightings()});
+        roster_.send(survey_->from, SurveyReply{survey_->survey.epoch, roster_.has_existed(),
+                                                host_.sightings(), !port_.runs_lent_keys()});
     }
     survey_.reset();
 }

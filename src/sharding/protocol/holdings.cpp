@@ -27,8 +27,8 @@ const Holdings::Held* Holdings::find(Shard shard) const noexcept {
     return at == shards_.end() ? nullptr : &at->second;
 }
 
-void Holdings::add(Shard shard, std::string state, StateOrigin origin) {
-    shards_.try_emplace(shard, Held{.state = std::move(state), .origin = origin});
+void Holdings::add(Shard shard, std::string state, StateOrigin origin, bool is_unlent) {
+    shards_.try_emplace(shard, Held{.state = std::move(state), .origin = origin, .is_unlent = is_unlent});
 }
 
 void Holdings::erase(Shard shard) {
@@ -110,6 +110,7 @@ void Holdings::on_begin_returned(Shard shard, Held& held, const Returned& return
     if (returned.kind != Returned::Kind::Succeeded) return on_parked(shard, held);
     held.state = {};
     held.state.shrink_to_fit();
+    held.is_unlent = false;
     held.failed_begins = 0;
     if (failures_.on_succeeded(shard)) ++version_;
     if (is_halted_ || held.must_end) return end(shard, held);
@@ -181,7 +182,8 @@ void Holdings::tend(Instant now) {
         Held& held = at->second;
         if (held.phase != Phase::Parked || !held.token) continue;
         held.phase = Phase::Beginning;
-        port_.call_begin({shard, held.state, held.origin, *held.token}); // a copy, in case it fails
+        // The state is copied, in case the begin fails.
+        port_.call_begin({shard, held.state, held.origin, *held.token}, held.is_unlent);
     }
     if (!begins_.empty()) due_ = begins_.begin()->first;
 }

@@ -28,6 +28,8 @@ public:
         Phase phase = Phase::Parked;
         std::string state{};
         StateOrigin origin{};
+        /// It was created anew while no host ran a lent key, and has not begun since.
+        bool is_unlent = false;
         bool must_end = false;               ///< after the begin that is under way
         std::optional<FencingToken> token{}; ///< of the begin that is ordered or under way
         unsigned failed_begins = 0;
@@ -37,7 +39,7 @@ public:
     Holdings(const GroupSettings& settings, Port& port);
 
     /// The shard is parked.
-    void add(Shard shard, std::string state, StateOrigin origin);
+    void add(Shard shard, std::string state, StateOrigin origin, bool is_unlent);
     void erase(Shard shard);
     /// Calls begin for a parked shard, as soon as the lease and the pause after a failure allow.
     void begin(Shard shard, FencingToken token);

@@ -44,10 +44,10 @@ void Host::on_stray(NodeId sender, Shard shard, Stamp stamp) {
     if (known && stamp_of(known->name) != stamp) tenures_.on_stray(sender, shard);
 }
 
-void Host::create(std::span<const Shard> shards, FencingToken tenure, StateOrigin origin) {
+void Host::create(std::span<const Shard> shards, FencingToken tenure, StateOrigin origin, bool is_unlent) {
     for (const Shard shard : shards) {
         if (holdings_.find(shard)) continue;
-        holdings_.add(shard, {}, origin);
+        holdings_.add(shard, {}, origin, is_unlent);
         tenures_.start(shard, tenure, tenure, {});
         homeless_.insert(shard);
         undecided_.insert(shard);

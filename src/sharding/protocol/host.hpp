@@ -25,7 +25,7 @@ public:
     /// A routed message names a tenure that is not here. Its queue may be open afterwards.
     void on_stray(NodeId sender, Shard shard, Stamp stamp);
 
-    void create(std::span<const Shard> shards, FencingToken tenure, StateOrigin origin);
+    void create(std::span<const Shard> shards, FencingToken tenure, StateOrigin origin, bool is_unlent);
     /// Aborts all moves, and drops the offers that it holds. No message and no tend() may follow.
     void halt();
     /// After halt(): no message to a tenure is handled any more, and the senders are told.

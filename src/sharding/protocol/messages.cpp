@@ -144,10 +144,30 @@ struct FieldReader {
     std::string_view in;
 };
 
+/// The fields that may be absent at the end of a whole message, and are then at their defaults.
+template <class Value>
+auto optional_fields_of(Value& v) {
+    using T = std::remove_const_t<Value>;
+    if constexpr (std::is_same_v<T, Profile>)
+        return std::tie(v.takes_hints, v.awaits_reply);
+    else if constexpr (std::is_same_v<T, Standing>)
+        return std::tie(v.is_sending);
+    else if constexpr (std::is_same_v<T, Offer> || std::is_same_v<T, SurveyReply>)
+        return std::tie(v.is_unlent);
+    else
+        return std::tuple{};
+}
+
+template <class T>
+void write_fields(FieldWriter& writer, const T& value) {
+    writer.put(value);
+    std::apply([&](const auto&... field) { (writer.put(field), ...); }, optional_fields_of(value));
+}
+
 template <class T>
 std::string write_fields(const T& value) {
     FieldWriter writer;
-    writer.put(value);
+    write_fields(writer, value);
     return std::move(writer.out);
 }
 
@@ -155,12 +175,10 @@ template <class T>
 std::optional<T> read_fields(std::string_view bytes) {
     T value;
     FieldReader reader{bytes};
-    if (!reader.get(value)) return std::nullopt;
-    if constexpr (std::is_same_v<T, Standing>)
-        if (!reader.in.empty() && !reader.get(value.is_sending)) return std::nullopt;
-    if constexpr (std::is_same_v<T, Profile>)
-        if (!reader.in.empty() && !(reader.get(value.takes_hints) && reader.get(value.awaits_reply)))
-            return std::nullopt;
+    const auto get_present = [&](auto&... field) {
+        return ((reader.in.empty() || reader.get(field)) && ...);
+    };
+    if (!reader.get(value) || !std::apply(get_present, optional_fields_of(value))) return std::nullopt;
     return value;
 }
 
@@ -204,18 +222,14 @@ std::optional<Message> read_message(std::size_t kind, std::string_view bytes, st
 
 } // namespace
 
-std::string encode(const Profile& profile) {
-    return write_fields(profile) + write_fields(profile.takes_hints) + write_fields(profile.awaits_reply);
-}
+std::string encode(const Profile& profile) { return write_fields(profile); }
 
 std::string encode(const Segment& segment) { return write_fields(segment); }
 
 std::string encode(const Message& message) {
     FieldWriter writer;
     writer.put(message_number_min + message.index());
-    std::visit([&](const auto& one) { writer.put(one); }, message);
-    if (const auto* const standing = std::get_if<Standing>(&message); standing && standing->is_sending)
-        writer.put(true);
+    std::visit([&](const auto& one) { write_fields(writer, one); }, message);
     return std::move(writer.out);
 }
 

@@ -66,7 +66,8 @@ struct Offer {
     StateOrigin origin{};
     std::vector<Mark> marks{}; ///< the last handled message of each sender
     std::uint64_t state_bytes = 0;
-    std::string bytes{}; ///< the first part of the state
+    std::string bytes{};    ///< the first part of the state
+    bool is_unlent = false; ///< as Holdings::Held::is_unlent; false from a node of 0.5.0
 };
 struct OfferPart {
     Shard shard = 0;
@@ -131,6 +132,7 @@ struct SurveyReply {
     Epoch epoch = 0;
     bool has_existed = false;
     std::vector<Sighting> sightings{};
+    bool is_unlent = false; ///< the host runs no lent key; false from a node of 0.5.0
 };
 struct SurveyRefusal {
     Epoch promised = 0;

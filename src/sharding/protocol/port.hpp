@@ -102,8 +102,10 @@ public:
     virtual bool has_lease() = 0;
     /// Leads to GroupCore::on_takeover() with an epoch above `floor`.
     virtual void take_over(Epoch floor) = 0;
-    /// Each must lead to exactly one GroupCore::on_returned().
-    virtual void call_begin(ShardStart start) = 0;
+    /// Whether a key still runs here although its shard has moved on (internals/actors.md, Loans).
+    virtual bool runs_lent_keys() { return false; }
+    /// Each must lead to exactly one GroupCore::on_returned(). `is_unlent`: see Holdings::Held.
+    virtual void call_begin(ShardStart start, bool is_unlent) = 0;
     virtual void call_end(Shard shard) = 0;
     /// Nothing: the shard no longer runs.
     virtual void set_running(Shard shard, std::optional<FencingToken> token) = 0;

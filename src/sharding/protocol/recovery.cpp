@@ -22,6 +22,7 @@ void Recovery::restart() noexcept {
 
 void Recovery::on(NodeId from, const SurveyReply& reply) {
     if (!survey_ || reply.epoch != survey_->epoch || awaited_.erase(from) == 0) return;
+    is_unlent_ = is_unlent_ && reply.is_unlent;
     if (reply.has_existed) roster_.note_existence();
     for (const Sighting& sighting : reply.sightings) {
         if (sighting.tenure > highest_[sighting.shard].tenure) highest_[sighting.shard] = sighting;
@@ -57,6 +58,7 @@ void Recovery::start() {
     version_ = roster_.voters_version();
     highest_.assign(settings_.count, {});
     awaited_.clear();
+    is_unlent_ = true;
     for (const Participant& host : survey_->hosts) awaited_.insert(host.node);
     // Proxies do not reply, but learn the epoch.
     const Message message = *survey_;
@@ -66,7 +68,7 @@ void Recovery::start() {
 
 /// A shard between its Commit and the arrival of that is with neither host, but its source names the heir.
 std::optional<Recovery::Missing> Recovery::conclude() {
-    Missing missing{.tenure = {survey_->epoch, 0}};
+    Missing missing{.tenure = {survey_->epoch, 0}, .is_unlent = is_unlent_};
     for (Shard shard = 0; shard < settings_.count; ++shard) {
         if (std::ranges::binary_search(survey_->hosts, highest_[shard].host)) continue;
         if (highest_[shard].tenure >= missing.tenure) { // a host's token_floor was unknown here

@@ -10,10 +10,11 @@ namespace muster::sharding {
 
 class Recovery {
 public:
-    /// Shards to be created on this node.
+    /// Shards to be created.
     struct Missing {
         std::vector<Shard> shards;
         FencingToken tenure;
+        bool is_unlent = false; ///< no host runs a lent key, so none of theirs
     };
 
     Recovery(const GroupSettings& settings, Roster& roster, const Standings& standings, Takeover& takeover,
@@ -44,6 +45,7 @@ private:
     std::optional<Survey> survey_;
     std::uint64_t version_ = 0; ///< of the roster at its start
     std::set<NodeId> awaited_;
+    bool is_unlent_ = false;        ///< by all replies so far
     std::vector<Sighting> highest_; ///< by shard
     Instant not_before_{};
     Instant due_ = Instant::max();

@@ -269,6 +269,17 @@ TEST_F(Moves, AShardThatIsCreatedAnewWaitsForTheTurnsOfItsLentKeys) {
     EXPECT_FALSE(nap->has_value());
     EXPECT_EQ(add("a", "x").value(), "(ij)x");
     EXPECT_THAT(scripts.starts["a"], ElementsAre(StartReason::New, StartReason::Moved));
+    EXPECT_EQ(total("sharding.censuses"), 1);
+}
+
+TEST_F(Moves, LostShardsNeedNoCensusIfNoKeyIsLent) {
+    form(4);
+    const std::string key = key_on(2);
+    ASSERT_TRUE(add(key, "lost"));
+    crash(2);
+    ASSERT_TRUE(settle());
+    EXPECT_EQ(add(key, "x").value(), "x");
+    EXPECT_EQ(total("sharding.censuses"), 0);
 }
 
 TEST_F(Moves, ATurnAndATimerWaitWhileTheLeaseHasExpired) {
