@@ -24,17 +24,26 @@ public:
     bool on_round_of(const UniqueAddress& from, bool is_failing, const View& view, Duration interval,
                      Instant now);
     /// One of View::relays() has a lease for this node until then.
-    void on_regular_lease(Instant until) noexcept { regular_until_ = std::max(regular_until_, until); }
+    void on_regular_lease(Instant until) noexcept {
+        regular_until_ = std::max(regular_until_, until);
+        silent_renewals_ = 0;
+    }
 
     /// The member to ask besides the relays. Null while they are healthy.
     const UniqueAddress* substitute(Duration interval, Instant now) const noexcept;
 
 private:
+    bool is_own_wave(Instant valid_until, bool is_late, const View& view, Duration interval, Instant now);
+    bool is_last_resort(Instant valid_until, Duration interval, Instant now) const noexcept;
+
     Instant regular_until_ = Instant::min();
     Instant seen_until_ = Instant::min(); ///< the end of the lease when it last grew
     std::size_t missed_ = 0;              ///< punctual renewals in a row at which it lagged and had not grown
-    std::size_t waited_ = 0; ///< renewals without a lease, since this node last asked all members
-    bool was_low_ = false;   ///< less than half was left at the last renewal
+    std::size_t waited_ = 0;          ///< renewals without a lease, since this node last asked all members
+    bool was_low_ = false;            ///< less than half was left at the last renewal
+    bool has_asked_ = false;          ///< all members, since the lease last grew
+    bool has_last_resort_ = false;    ///< it has not asked all members since the lease was last healthy
+    std::size_t silent_renewals_ = 0; ///< in a row, without a message from a relay
     std::optional<UniqueAddress> substitute_;
     Instant substitute_until_ = Instant::min(); ///< by then its next round is overdue
 };

@@ -8,7 +8,7 @@
 namespace muster::ownership {
 namespace {
 
-/// A grantor of 0.4.0 names no length, and records the default.
+/// Zero stands for the default.
 Duration granted_length(const Message& grant) noexcept {
     return grant.length == Duration{} ? lease_length : grant.length;
 }
@@ -18,8 +18,8 @@ Duration granted_length(const Message& grant) noexcept {
 void Protocol::release() {
     holder_.release();
     if (!is_in_use_ || !view_.is_live(view_.self())) return;
-    for (const UniqueAddress& witness : view_.witnesses())
-        out_.push_back({witness, {.kind = Message::Kind::Release}});
+    for (const Member& peer : view_.peers())
+        out_.push_back({peer.unique_address(), {.kind = Message::Kind::Release}});
 }
 
 bool Protocol::on_published(std::shared_ptr<const MembershipState> state,

@@ -18,7 +18,7 @@ public:
         : view_(std::move(strategy)), ledger_(removal_margin), short_length_(short_length) {}
 
     void set_wanted(bool is_wanted, Instant now) { holder_.set_wanted(is_wanted, view_, now, out_); }
-    /// Ends the lease for good, and tells a few members, so that no successor waits for it.
+    /// Ends the lease for good, and tells the members, so that no successor waits for it.
     void release();
     void add_call(Claims::Call call) { claims_.add(call); }
     void cancel_call(std::uint64_t call) { claims_.cancel(call); }

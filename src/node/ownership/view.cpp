@@ -4,14 +4,11 @@
 #include "base/sorted_vector.hpp"
 #include "cluster/sbr/electorate.hpp"
 #include <algorithm>
-#include <tuple>
 
 namespace muster::ownership {
 namespace {
 
 constexpr std::size_t relays_max = 2;
-/// One witness is enough. The others are for the case that it leaves or fails, too.
-constexpr std::size_t witnesses_max = 4;
 
 } // namespace
 
@@ -64,31 +61,14 @@ bool View::is_relay(const UniqueAddress& node) const { return sorted_contains(re
 
 std::size_t View::substitute_rank() const {
     if (substitute_rank_) return *substitute_rank_;
-    const Reachability reachability = state_->dc_reach_excl_downed();
+    // Unreachable members count too: in an overload most of them are alive, and would share a rank.
     const auto is_before = [&](const Member& member) {
         const UniqueAddress& node = member.unique_address();
         return substitutes_before(node, self()) && takes_part(*state_, member) && has_joined(member) &&
-               member.status() != MemberStatus::Down && !is_relay(node) && reachability.is_reachable(node);
+               member.status() != MemberStatus::Down && !is_relay(node);
     };
     return substitute_rank_.emplace(
         static_cast<std::size_t>(std::ranges::count_if(state_->latest().members(), is_before)));
-}
-
-std::vector<UniqueAddress> View::witnesses() const {
-    const Reachability reachability = state_->dc_reach_excl_downed();
-    // After the relays come the oldest members, which run the coordinators and so make the takeovers.
-    const auto preference = [&](const Member& member) {
-        const UniqueAddress& node = member.unique_address();
-        return std::tuple{!is_relay(node), !reachability.is_reachable(node),
-                          member.status() != MemberStatus::Up, member.up_number(), node};
-    };
-    std::vector<Member> members = peers();
-    std::erase_if(members, [](const Member& member) { return member.status() == MemberStatus::Down; });
-    const std::span chosen = std::span{members}.first(std::min(witnesses_max, members.size()));
-    std::ranges::partial_sort(members, members.begin() + std::ssize(chosen), {}, preference);
-    std::vector<UniqueAddress> witnesses;
-    for (const Member& member : chosen) witnesses.push_back(member.unique_address());
-    return witnesses;
 }
 
 std::uint64_t View::digest() const {

@@ -58,8 +58,6 @@ public:
     bool is_relay(const UniqueAddress& node) const;
     /// How many reachable members, relays and joiners aside, substitute before this node.
     std::size_t substitute_rank() const;
-    /// The few members that this node tells of its release: those most likely to stay and to be connected.
-    std::vector<UniqueAddress> witnesses() const;
     /// Equal on two nodes if they know the same members, joiners aside. Never 0.
     std::uint64_t digest() const;
 

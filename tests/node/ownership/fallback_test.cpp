@@ -262,9 +262,34 @@ TEST(LeaseFallback, HoldersThatAreLateThemselvesDoNotConcludeThatTheRelaysFail) 
     Protocols cluster;
     cluster.hold(Protocols::all());
     cluster.lateness = 200ms;
-    cluster.is_cut = [](auto, auto) { return true; };
+    cluster.is_cut = [](auto from, auto) { return from >= 2; }; // the relays are heard, but get no grants
     cluster.run_for(lease_length);
     EXPECT_LE(cluster.rounds(), 10 * 4U) << "the relays and the first wave";
+}
+
+TEST(LeaseFallback, ALateHolderThatIsCutOffFromTheRelaysKeepsItsLease) {
+    Protocols cluster;
+    cluster.hold(Protocols::all());
+    const std::size_t holder = cluster.candidates().back();
+    cluster.lateness = 200ms;
+    cluster.is_cut = [&](auto a, auto b) { return (a == holder && b < 2) || (b == holder && a < 2); };
+    cluster.run_rounds(40);
+    EXPECT_EQ(cluster.lapsed(Protocols::all()), Indices{});
+}
+
+TEST(LeaseFallback, AHolderWhoseLinksToTheRelaysAreSlowAndThenCutKeepsItsLease) {
+    Protocols cluster;
+    cluster.hold(Protocols::all());
+    const std::size_t holder = cluster.candidates().back();
+    const auto is_link = [&](auto a, auto b) { return (a == holder && b < 2) || (b == holder && a < 2); };
+    for (Duration slowness = 100ms; slowness <= 1100ms; slowness += 100ms) {
+        cluster.delay = [&](auto a, auto b) { return is_link(a, b) ? slowness : 5ms; };
+        cluster.run_rounds(2);
+    }
+    cluster.delay = [](auto, auto) { return 5ms; };
+    cluster.is_cut = is_link;
+    cluster.run_rounds(30);
+    EXPECT_EQ(cluster.lapsed(Protocols::all()), Indices{});
 }
 
 TEST(LeaseFallback, HoldersThatNeverGetALeaseAddFewRounds) {
@@ -307,19 +332,6 @@ TEST(LeaseTraffic, AnUnansweredClaimIsRepeatedEverLessOften) {
     cluster.act(5, [](Protocol& protocol) { protocol.add_call({.id = 1, .takes_over = true}); });
     cluster.run_for(12s);
     EXPECT_EQ(cluster.sent(Kind::Claim), 6 * (Protocols::size - 1)) << "at 0, 0.5, 1.5, 3.5, 7.5 and 11.5 s";
-}
-
-TEST(LeaseTraffic, AReleaseGoesToFourMembersThatStay) {
-    Protocols cluster;
-    cluster.hold(Protocols::all());
-    cluster.set_status({0, 2, 7}, MemberStatus::Exiting);
-    Indices told;
-    cluster.is_cut = [&](auto, auto to) {
-        told.push_back(to);
-        return false;
-    };
-    cluster.act(7, [](Protocol& protocol) { protocol.release(); });
-    EXPECT_EQ(told, (Indices{1, 3, 4, 5}));
 }
 
 } // namespace

@@ -288,7 +288,7 @@ TEST(Takeover, DoesNotWaitForAMemberThatLeftGracefully) {
     EXPECT_LT(cluster.take_over(2), 100ms);
 }
 
-TEST(Takeover, DoesNotWaitOnAMemberThatWasNoWitnessOfTheRelease) {
+TEST(Takeover, DoesNotWaitOnTheYoungestMemberAfterALeave) {
     LeaseCluster cluster{8};
     cluster.hold_all();
     cluster.world.leave(0);
