@@ -169,7 +169,42 @@ TEST_F(RelayedRoutes, AreFoundByASenderThatTheAdvisorCannotReach) {
     world.crash(3);
     world.run_for(500ms);
     ASSERT_GT(wrong_routes(4), 0U);
-    world.run_for(3s);
+    world.contacts.clear();
+    world.run_for(20s);
+    for (const auto& [lower, higher] : world.contacts) EXPECT_EQ(lower, 0U) << "it has nothing to send";
+    for (Shard shard = 0; shard < world.count; ++shard)
+        if (!world.nodes[4]->core.owner(shard)) world.nodes[4]->tell(shard);
+    world.run_for(8s);
+    EXPECT_EQ(wrong_routes(4), 0U);
+}
+
+TEST_F(RelayedRoutes, AreToldByTheirOwnersIfTheNextAdvisorIsOfThePreviousRelease) {
+    for (const std::size_t percent : {0U, 100U, 0U, 0U, 0U}) {
+        world.previous_release_percent = percent;
+        join_hosts(1, 3s);
+    }
+    world.nodes[0]->hold(3);
+    world.leave(4);
+    world.nodes[4]->hold(3);
+    world.run_for(500ms);
+    ASSERT_GT(wrong_routes(3), 0U);
+    world.crash(0);
+    world.crash(4);
+    world.run_for(500ms);
+    expect_current_routes();
+}
+
+TEST_F(RelayedRoutes, ReachANewcomerThatTheAdvisorAdmitsAfterItsBatch) {
+    form(4);
+    world.nodes[0]->misses_gossip = true;
+    world.join(false, 5);
+    world.run_for(50ms);
+    world.nodes[3]->hold(4);
+    world.leave(3);
+    world.run_for(200ms);
+    world.nodes[0]->misses_gossip = false;
+    world.nodes[0]->later([this] { world.nodes[0]->update_members(); });
+    world.run_for(600ms);
     EXPECT_EQ(wrong_routes(4), 0U);
 }
 
@@ -230,6 +265,15 @@ TEST_F(ShardCosts, ALateHostWaitsLongerForItsTarget) {
     EXPECT_EQ(world.moves, world.count / 3) << "none goes to host 0 first";
 }
 
+TEST_F(ShardCosts, AFrozenParticipantGetsNoSegmentTwice) {
+    form(2);
+    world.nodes[1]->freeze(30s);
+    world.run_for(6s); // the coordinator has sent a ping
+    world.segments = 0;
+    world.run_for(20s);
+    EXPECT_EQ(world.segments, 0U);
+}
+
 TEST(GreetingQueue, KeepsFewUnderWayAndPassesOverDeadMembers) {
     GreetingQueue queue{NodeId{50}};
     const Instant start{};
@@ -286,9 +330,8 @@ protected:
             world.now);
     }
     const UniqueAddress& other() const { return world.nodes[1]->address; }
-    bool is_ready_after_greeting(bool awaits_reply) {
-        roster->on_greeting(other(),
-                            {.instance = 1, .count = 2, .is_host = true, .awaits_reply = awaits_reply});
+    bool is_ready_after_greeting(NodeId awaited) {
+        roster->on_greeting(other(), {.instance = 1, .count = 2, .is_host = true, .awaited = awaited});
         return roster->is_ready();
     }
 
@@ -298,14 +341,15 @@ protected:
 };
 
 TEST_F(CrossingGreetings, OnlyOneWhoseSenderAwaitsTheReplyReplacesTheOwn) {
-    EXPECT_FALSE(is_ready_after_greeting(false));
-    EXPECT_TRUE(is_ready_after_greeting(true));
+    EXPECT_FALSE(is_ready_after_greeting(NodeId::None));
+    EXPECT_FALSE(is_ready_after_greeting(NodeId{7})) << "it was meant for an earlier incarnation";
+    EXPECT_TRUE(is_ready_after_greeting(id_of(world.nodes[0]->address)));
 }
 
 TEST_F(CrossingGreetings, OneThatHasBeenSentMustGetItsReply) {
     roster->flush(world.now);
     roster->on_greeted(other(), {}, world.now);
-    EXPECT_FALSE(is_ready_after_greeting(true));
+    EXPECT_FALSE(is_ready_after_greeting(id_of(world.nodes[0]->address)));
 }
 
 } // namespace

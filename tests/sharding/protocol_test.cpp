@@ -363,7 +363,7 @@ TEST(ShardMessageCodec, KeepsItsBytes) {
               "\x01\x02\x02\x01\x05\x00\x01\x00\x00\x00\x00\x00\x00"s);
     const std::string of_0_5_0 = "\x01\x02\x02\x01\x05\x00\x01\x00\x03\x00\x00"s;
     EXPECT_FALSE(decode_profile(of_0_5_0).value().takes_hints);
-    EXPECT_TRUE(decode_profile(of_0_5_0 + "\x01\x01").value().awaits_reply);
+    EXPECT_EQ(decode_profile(of_0_5_0 + "\x01\x09").value().awaited, NodeId{9});
     EXPECT_EQ(encode(Message{Hints{{{1, {2, 3}, {2, 0}, NodeId{9}}}, true}}),
               "\x1c\x01\x01\x02\x03\x02\x00\x09\x01"s);
     EXPECT_EQ(encode(Message{MarkRequest{{4}}}), "\x1d\x01\x04"s);

@@ -81,6 +81,7 @@ public:
             stream_ends[id_of(to)] = std::max(stream_ends[id_of(to)], read.offset + read.bytes.size());
             Node& other = world_.node(id_of(to));
             world_.contacts.insert(std::minmax(index_, other.index_));
+            if (other.is_of_previous_release) expect_no_new_message(other, read);
             if (is_displaced || other.is_displaced) return true;
             const int copies =
                 world_.chance(world_.loss_percent) ? 0 : 1 + world_.chance(world_.loss_percent);
@@ -93,8 +94,9 @@ public:
             ++world_.greetings;
             later([this, &other = world_.node(id_of(to)), own] {
                 const auto as_seen = [&](Profile profile) {
-                    if (is_of_previous_release || other.is_of_previous_release)
-                        profile.takes_hints = profile.awaits_reply = false;
+                    if (!is_of_previous_release && !other.is_of_previous_release) return profile;
+                    profile.takes_hints = false;
+                    profile.awaited = NodeId::None;
                     return profile;
                 };
                 Greeted outcome{.has_replied = other.core.has_ended() || other.is_displaced};
@@ -155,6 +157,10 @@ public:
         }
 
     private:
+        void expect_no_new_message(const Node& to, const Segment& segment) {
+            for (const std::string& bytes : taps_[to.index_].receive(segment, world_.now))
+                EXPECT_LT(decode_message(bytes, world_.count).value().index(), Message{Hints{}}.index());
+        }
         void post(Node& to, std::function<void()> input) {
             if (held_.contains(to.index_)) return held_[to.index_].push_back(std::move(input));
             Instant& arrival = control_arrivals_[to.index_];
@@ -204,6 +210,7 @@ public:
         const std::size_t index_;
         std::map<NodeId, Instant> arrivals_;
         std::map<std::size_t, Instant> control_arrivals_;
+        std::map<std::size_t, Channel> taps_; ///< read what this node sends
         std::uint64_t told_ = 0;
         std::map<std::size_t, std::vector<std::function<void()>>> held_;
         std::deque<std::function<void()>> postponed_;

@@ -215,7 +215,15 @@ private:
         co_return std::string{drops_states ? "dropped" : ""};
     }
 
+    /// An entity's last hook cannot wait for the first shards of a type that it calls.
+    void demand_callees() const {
+        const auto registry = ActorRegistry::of(context_.node);
+        for (const auto* callee = context_.type.callees->first; callee; callee = callee->next)
+            if (const auto sender = registry->find(callee->tag)) sender->group().demand_shards();
+    }
+
     void on_running(Shard shard) {
+        demand_callees();
         Part& part = part_of(shard);
         part.loop->call([this, &part, shard] {
             if (context_.group->hosting().table().has(shard)) part.host->activate(shard);

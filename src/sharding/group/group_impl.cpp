@@ -251,6 +251,11 @@ void ShardGroup::Impl::set_withdrawn(bool is_withdrawn) {
     wake();
 }
 
+void ShardGroup::Impl::demand_shards() {
+    if (core_) core_->demand_shards();
+    wake();
+}
+
 void ShardGroup::Impl::set_obstacle(std::optional<Error> why) {
     const std::scoped_lock lock{status_mutex_};
     status_.obstacle = std::move(why);

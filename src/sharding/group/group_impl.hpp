@@ -82,6 +82,8 @@ public:
     void on_prepared(const sharding::HostTraits& traits);
     /// On the Runtime's thread. As Standings::set_withdrawn.
     void set_withdrawn(bool is_withdrawn);
+    /// On the Runtime's thread. As GroupCore::demand_shards.
+    void demand_shards();
     /// On the Runtime's thread. Null until the node is a member.
     const sharding::GroupCore* core() const noexcept { return core_ ? &*core_ : nullptr; }
 

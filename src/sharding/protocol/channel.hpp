@@ -27,7 +27,7 @@ public:
     /// True if the channel has stalled: the peer has acknowledged nothing for so long that it must be
     /// greeted.
     bool flush(unsigned patience, Instant now, const std::function<bool(Segment)>& send);
-    /// A greeting has completed. It has travelled behind the segments, so those of a stalled channel are lost
+    /// A greeting has its reply. It has travelled behind the segments, so those of a stalled channel are lost
     /// unless their acknowledgement follows at once. Only then are they sent again: a peer that is merely
     /// slow gets nothing twice.
     void on_greeted(Instant now) noexcept;

@@ -106,7 +106,7 @@ void GroupCore::coordinate(Instant now) {
     creates_at_ = now < creates_at ? creates_at : Instant::max();
     if (!is_coordinator_ || now < creates_at) {
         recovery_.restart();
-    } else if (const auto missing = recovery_.tend(now)) {
+    } else if (const auto missing = recovery_.tend(joins_.owes_first_shards(), now)) {
         const bool are_lost = roster_.has_existed();
         if (are_lost) outages_.on_lost(missing->shards, now);
         host_.create(missing->shards, missing->tenure, are_lost ? StateOrigin::Lost : StateOrigin::First,
@@ -129,6 +129,7 @@ void GroupCore::handle(Roster::Event& event, Instant now) {
     if (!dismissed) {
         directory_.on_admitted(event.node, outages_, now);
         host_.on_admitted(event.node);
+        relay_.on_admitted(event.node);
         return standings_.on_admitted(event.node);
     }
     standings_.on_dismissed(event.node);
@@ -228,7 +229,8 @@ bool GroupCore::has_handed_over(Instant now) const {
 
 bool GroupCore::expects_owners(Instant now) const {
     if (remaining() == Remaining::Hosts && roster_.oldest_host() != NodeId::None) return true;
-    return (remaining() == Remaining::Proxies || has_bystander(false)) &&
+    const bool awaits_creation = joins_.awaits_first_shards() && roster_.oldest_host() != NodeId::None;
+    return (awaits_creation || remaining() == Remaining::Proxies || has_bystander(false)) &&
            now < successor_deadline_.value_or(now);
 }
 
@@ -266,7 +268,8 @@ bool GroupCore::has_accused_host() const {
 }
 
 bool GroupCore::expects_messages() const {
-    return has_shards() && std::ranges::any_of(roster_.entries(), [this](const auto& one) {
+    const bool is_needed = has_shards() || (is_coordinator_ && joins_.owes_first_shards());
+    return is_needed && std::ranges::any_of(roster_.entries(), [this](const auto& one) {
                const Standing* const standing = standings_.of(one.first);
                return one.first != roster_.self() && one.second.member.is_voting() && standing &&
                       standing->is_sending && !standings_.accused().contains(one.first);

@@ -44,6 +44,8 @@ public:
 
     /// As Standings::set_withdrawn.
     void set_withdrawn(bool is_withdrawn) noexcept { standings_.set_withdrawn(is_withdrawn); }
+    /// Ends the wait for further hosts, if the shards have never been created.
+    void demand_shards() noexcept { joins_.demand(); }
     /// Starts to give this node's shards away.
     void leave();
     /// After leave(): the owners have handled this node's last messages.
@@ -61,7 +63,8 @@ public:
     bool is_halted() const noexcept { return is_halted_; }
     bool has_ended() const noexcept { return roster_.has_ended(); }
     /// After leave(): whether messages without an owner are worth waiting for. That is so while a host stays,
-    /// and for a while if another member does, since that may be about to leave as well.
+    /// and for a while if another member does, since that may be about to leave as well, or if the first
+    /// shards are on their way.
     bool expects_owners(Instant now) const;
     bool has_accused_host() const;
     /// HostTraits::database of a ready host, or 0.

@@ -29,7 +29,11 @@ void JoinWatch::on_balanced() noexcept {
 
 void JoinWatch::tend(Instant now) {
     for (; arrivals_ < standings_.arrivals(); ++arrivals_) burst_.on_host_ready(now);
-    if (roster_.has_existed() || !port_.has_waiting_messages()) return;
+    if (roster_.has_existed()) {
+        if (awaits_first_shards() && !port_.has_waiting_messages()) demanded_from_ = NodeId::None;
+        return;
+    }
+    if (!needs_shards_ && !port_.has_waiting_messages()) return;
 
     const Roster::Entry* const coordinator = roster_.participant(roster_.oldest_host());
     if (coordinator == nullptr || !coordinator->takes_hints()) return;
@@ -38,7 +42,7 @@ void JoinWatch::tend(Instant now) {
 }
 
 bool JoinWatch::may_delay_creation() const {
-    if (roster_.has_existed() || is_demanded_ || demanded_from_ != NodeId::None) return false;
+    if (roster_.has_existed() || is_demanded_ || awaits_first_shards()) return false;
     const Roster::Entry* const coordinator = roster_.participant(roster_.oldest_host());
     if (coordinator == nullptr || settings_.placement == ShardPlacement::Sticky) return false;
     // A plain shard works without messages. A shard of entities is empty until its first one.

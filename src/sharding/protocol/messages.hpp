@@ -34,8 +34,8 @@ struct Profile {
     /// It takes the messages from Hints on, and needs no Standing from a node that is not ready.
     /// False for a node of 0.5.0.
     bool takes_hints = false;
-    /// In a greeting: the sender repeats it until it has a reply, and is not ready before.
-    bool awaits_reply = false;
+    /// In a greeting: the incarnation without whose reply the sender does not become ready, if any.
+    NodeId awaited{};
 };
 
 struct Ping {};

@@ -35,12 +35,12 @@ void Recovery::on(const SurveyRefusal& refusal) {
     if (survey_ && refusal.promised >= survey_->epoch) restart();
 }
 
-std::optional<Recovery::Missing> Recovery::tend(Instant now) {
+std::optional<Recovery::Missing> Recovery::tend(bool is_demanded, Instant now) {
     due_ = Instant::max();
     if (!is_needed_) return std::nullopt;
     if (survey_ && (version_ != roster_.voters_version() || roster_.promised() > survey_->epoch))
         survey_.reset();
-    if (survey_) return awaited_.empty() ? conclude() : std::nullopt;
+    if (survey_) return awaited_.empty() ? conclude(is_demanded) : std::nullopt;
     // Only a ready host replies. Meanwhile each further joiner would start the survey again.
     if (!standings_.are_hosts_ready()) return std::nullopt;
     if (now < not_before_) {
@@ -67,7 +67,7 @@ void Recovery::start() {
 }
 
 /// A shard between its Commit and the arrival of that is with neither host, but its source names the heir.
-std::optional<Recovery::Missing> Recovery::conclude() {
+std::optional<Recovery::Missing> Recovery::conclude(bool is_demanded) {
     Missing missing{.tenure = {survey_->epoch, 0}, .is_unlent = is_unlent_};
     for (Shard shard = 0; shard < settings_.count; ++shard) {
         if (std::ranges::binary_search(survey_->hosts, highest_[shard].host)) continue;
@@ -80,7 +80,7 @@ std::optional<Recovery::Missing> Recovery::conclude() {
     }
     if (!missing.shards.empty()) {
         const Standing* const own = standings_.of(roster_.self());
-        const bool has_home = !own->is_leaving || standings_.remaining() == Remaining::Hosts;
+        const bool has_home = is_demanded || !own->is_leaving || standings_.remaining() == Remaining::Hosts;
         if (!has_home || !standings_.is_complete() || !takeover_.clear()) return std::nullopt;
     }
     is_needed_ = false;

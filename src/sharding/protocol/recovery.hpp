@@ -25,14 +25,15 @@ public:
     /// A host is gone, or a takeover has completed.
     void restart() noexcept;
 
-    std::optional<Missing> tend(Instant now);
+    /// `is_demanded`: messages wait for the first shards, which are therefore created even if no host stays.
+    std::optional<Missing> tend(bool is_demanded, Instant now);
     /// Whether shards may be missing.
     bool is_needed() const noexcept { return is_needed_; }
     Instant next_due() const noexcept { return due_; }
 
 private:
     void start();
-    std::optional<Missing> conclude();
+    std::optional<Missing> conclude(bool is_demanded);
 
     const GroupSettings& settings_;
     Roster& roster_;

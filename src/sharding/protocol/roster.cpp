@@ -253,7 +253,7 @@ Greeted Roster::on_greeting(const UniqueAddress& from, const Profile& theirs) {
         // Before the sender is ready, it learns from a reply what this node's own greeting would say. A
         // greeting that has been sent must be completed, because the sender may rely on it in the same way.
         const bool replaces_own =
-            theirs.awaits_reply && phase_ == Phase::Greeting && !entry->is_greeting_sent;
+            theirs.awaited == self() && phase_ == Phase::Greeting && !entry->is_greeting_sent;
         if (replaces_own && !entry->differs && entry->takes_part()) note_reply(*entry);
     } else if (!theirs.is_early && gives_way_to(*entry)) {
         refuse(from, theirs);
@@ -267,7 +267,7 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
     if (!entry || has_ended()) return;
     const auto greeted_instance = std::exchange(entry->greeted_instance, std::nullopt);
     greetings_.on_completed(entry->id);
-    if (entry->profile) {
+    if (entry->profile && outcome.has_replied) {
         entry->channel.on_greeted(now);
         flush_at(*entry, Instant::min());
     }
@@ -403,7 +403,7 @@ void Roster::flush(Instant now) {
         entry.is_greeted_early = phase_ == Phase::Early;
         entry.is_greeting_sent = entry.is_greeting_sent || entry.must_reply;
         Profile own = own_profile();
-        own.awaits_reply = awaited_voters_.contains(entry.id);
+        if (awaited_voters_.contains(entry.id)) own.awaited = entry.id;
         port_.greet(entry.member.unique_address(), own);
     }
 }

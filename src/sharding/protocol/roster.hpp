@@ -3,7 +3,7 @@
 /// Roster: which members take part in a group, and the channels to them.
 ///
 /// A node greets every member once it is Up, and is ready when all have replied. Of any two participants the
-/// later one has greeted the earlier one. So every participant knows every ready participant.
+/// later one has greeted the earlier one. So all ready participants know each other.
 /// Of two nodes that are to greet each other, one skips its greeting if the other's arrives first.
 /// Before it is Up a node greets *early*, only to learn routes. Those greetings count for nothing else.
 /// Non-voting members are greeted until they reply, but readiness does not wait for them.

@@ -37,9 +37,18 @@ void RouteRelay::on(NodeId from, const Locate& locate) {
     std::vector<Hint> hints;
     for (const auto& [shard, known] : locate.shards) {
         const Hint& hint = running_[shard];
-        if (hint.tenure > known) hints.push_back(hint);
+        if (hint.tenure > known && roster_.participant(hint.host)) hints.push_back(hint);
     }
     for (Hints& message : split(hints)) roster_.send(from, std::move(message));
+}
+
+void RouteRelay::on_admitted(NodeId node) {
+    const Roster::Entry* const newcomer = roster_.participant(node);
+    if (!newcomer || !newcomer->takes_hints() || standings_.advisor() != roster_.self()) return;
+    std::vector<Hint> hints;
+    for (const Hint& hint : running_)
+        if (hint.host != roster_.self() && roster_.participant(hint.host)) hints.push_back(hint);
+    for (Hints& message : split(hints)) roster_.send(node, std::move(message));
 }
 
 void RouteRelay::tend(Instant now) {

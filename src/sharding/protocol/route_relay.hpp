@@ -15,6 +15,8 @@ public:
     void on(NodeId from, const Whereabouts& whereabouts);
     void on(const Hints& hints);
     void on(NodeId from, const Locate& locate);
+    /// The advisor tells a newcomer all routes. It may have missed a batch that its hosts rely on.
+    void on_admitted(NodeId node);
 
     void tend(Instant now);
     Instant next_due() const noexcept { return timer_.next_due(); }

@@ -19,7 +19,9 @@ RouteSearch::RouteSearch(Roster& roster, const Standings& standings, const Shard
     : roster_(roster), standings_(standings), directory_(directory), port_(port) {}
 
 void RouteSearch::tend(Instant now) {
-    if (std::exchange(losses_, directory_.losses()) != directory_.losses()) {
+    const bool had_messages = std::exchange(has_messages_, port_.has_waiting_messages());
+    const bool has_become_urgent = has_messages_ && !had_messages && due_ != Instant::max();
+    if (std::exchange(losses_, directory_.losses()) != directory_.losses() || has_become_urgent) {
         attempts_ = 0;
         due_ = std::min(due_, on_timer_grid(now + pause()));
     }
@@ -31,19 +33,28 @@ void RouteSearch::tend(Instant now) {
         return;
     }
     // Without a message or an earlier route, the shards may simply not have been created yet.
-    if (roster_.has_existed() || port_.has_waiting_messages() || attempts_ >= search_doublings_max)
+    if (roster_.has_existed() || has_messages_ || attempts_ >= search_doublings_max)
         roster_.send(next_host(), std::move(locate));
     ++attempts_;
     due_ = on_timer_grid(now + pause());
 }
 
-NodeId RouteSearch::next_host() const {
+NodeId RouteSearch::next_host() {
+    const Roster::Entry* const advisor = roster_.participant(standings_.advisor());
+    const bool can_ask_advisor = advisor && advisor->takes_hints() && advisor->id != roster_.self();
+    if (!has_messages_ || (can_ask_advisor && attempts_ == 0))
+        return can_ask_advisor ? advisor->id : NodeId::None;
+
     std::vector<NodeId> hosts;
-    for (const Roster::Entry* const entry : roster_.by_age())
-        if (entry->is_host() && entry->takes_hints() && entry->id != roster_.self() &&
-            !standings_.accused().contains(entry->id))
-            hosts.push_back(entry->id);
-    return hosts.empty() ? NodeId::None : hosts[attempts_ % hosts.size()];
+    for (const auto& [id, entry] : roster_.entries())
+        if (entry.is_host() && entry.takes_hints() && id != roster_.self() &&
+            !standings_.accused().contains(id))
+            hosts.push_back(id);
+    if (hosts.empty()) return NodeId::None;
+    // Each node starts behind its own place, so that they do not all ask the same host.
+    const auto own_place =
+        static_cast<std::size_t>(std::ranges::upper_bound(hosts, roster_.self()) - hosts.begin());
+    return hosts[(own_place + others_asked_++) % hosts.size()];
 }
 
 Duration RouteSearch::pause() const {

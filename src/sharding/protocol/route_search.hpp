@@ -8,6 +8,7 @@
 namespace muster::sharding {
 
 /// It asks one host at a time, with a growing pause, so an outage causes a bounded number of messages.
+/// Only for waiting messages does it ask others than the advisor, which would need a new connection.
 class RouteSearch {
 public:
     RouteSearch(Roster& roster, const Standings& standings, const ShardDirectory& directory, Port& port);
@@ -16,8 +17,8 @@ public:
     Instant next_due() const noexcept { return due_; }
 
 private:
-    /// The hosts take turns, the oldest first. None if there is nobody to ask.
-    NodeId next_host() const;
+    /// None if there is nobody to ask.
+    NodeId next_host();
     Duration pause() const;
 
     Roster& roster_;
@@ -26,6 +27,8 @@ private:
     Port& port_;
     std::optional<std::uint64_t> losses_; ///< of the directory, at the last tend()
     std::size_t attempts_ = 0;            ///< since all routes were known
+    std::size_t others_asked_ = 0;
+    bool has_messages_ = false; ///< at the last tend()
     Instant due_ = Instant::max();
 };
 

@@ -98,8 +98,14 @@ void Tenures::announce(Shard shard, Instant now) {
     batch_timer_.start(roster_.entries().size(), port_.patience(), now);
 }
 
-void Tenures::set_advisor(NodeId advisor) {
-    if (std::exchange(advisor_, advisor) != advisor && advisor != roster_.self()) tell_running(advisor);
+void Tenures::set_advisor(NodeId advisor, Instant now) {
+    if (std::exchange(advisor_, advisor) == advisor || advisor == roster_.self()) return;
+    tell_running(advisor);
+    const Roster::Entry* const entry = roster_.participant(advisor);
+    if (!entry || entry->takes_hints() || !std::exchange(has_relied_on_relay_, false)) return;
+    for (const auto& [shard, tenure] : tenures_)
+        if (is_here(tenure) && tenure.is_announced) batch_.insert(shard);
+    batch_timer_.start(roster_.entries().size(), port_.patience(), now);
 }
 
 void Tenures::tell_running(NodeId node) {
@@ -137,6 +143,7 @@ bool Tenures::has_departures() const {
 void Tenures::send_batch() {
     const Roster::Entry* const advisor = roster_.participant(advisor_);
     const bool is_relayed = advisor != nullptr && advisor->takes_hints();
+    has_relied_on_relay_ = has_relied_on_relay_ || is_relayed;
     for (const auto& [id, entry] : roster_.entries()) {
         if (is_relayed && entry.takes_hints()) continue;
         // One that has moved on is told as well, since its heir may be out of a sender's reach.

@@ -37,7 +37,8 @@ public:
     /// batch.
     void announce(Shard shard, Instant now);
     /// A new advisor is told of all shards here, because the previous one may not have relayed them.
-    void set_advisor(NodeId advisor);
+    /// If the new one relays nothing, all participants are told.
+    void set_advisor(NodeId advisor, Instant now);
     void on(NodeId from, const MarkRequest& request);
     void on_admitted(NodeId node);
     /// The sender has used a tenure that is not here.
@@ -70,6 +71,7 @@ private:
     std::set<Shard> batch_;
     BatchTimer batch_timer_;
     NodeId advisor_{};
+    bool has_relied_on_relay_ = false;    ///< a batch has left out participants, since all were last told
     std::map<NodeId, unsigned> absences_; ///< calls of prune() in a row
 };
 

@@ -58,6 +58,28 @@ protected:
     std::vector<std::shared_ptr<void>> others;
 };
 
+TEST_F(Hosts, ThatStopBeforeTheirFirstShardsExistHandleTheirLastMessages) {
+    for (std::size_t i = 0; i < 2; ++i) add_node();
+    run_for(3s);
+    start<Till>(0, "tills", std::ref(booked));
+    const auto& tills = start<Till>(1, "tills", std::ref(booked));
+    run_for(100ms);
+    ASSERT_TRUE(tills.group().status().running.empty());
+    ASSERT_TRUE(tills.tell("a", with<Add>("xy")));
+    EXPECT_TRUE(leave_all());
+    EXPECT_EQ(booked, 2U);
+}
+
+TEST_F(Hosts, CreateTheShardsOfACalleeWithThoseOfItsCaller) {
+    const std::size_t node = add_node();
+    start<Till>(node, "tills", std::ref(booked));
+    start<Clerk>(node, "clerks");
+    ASSERT_TRUE(start<Visit>(node, "visits").tell("1", with<Add>("x")));
+    run_for(200ms);
+    EXPECT_TRUE(leave_all());
+    EXPECT_EQ(booked, 2U);
+}
+
 TEST_F(Hosts, OneWithAnotherDatabaseIsRefusedAndNotTheNewcomerBesideIt) {
     options.count = 60;
     const MemoryEntityStore database;
