@@ -89,10 +89,14 @@ TEST_F(JoinBursts, PlainShardsBeginAtOnceAndMoveOnce) {
     EXPECT_EQ(world.moves, world.count - world.count / 30);
 }
 
-TEST_F(JoinBursts, ASingleHostGetsItsShardsAtOnce) {
+TEST_F(JoinBursts, AFewHostsGetTheirShardsAtOnce) {
     form(10);
+    for (int host = 0; host < 5; ++host) {
+        join_hosts(1, 200ms);
+        expect_balance();
+    }
     join_hosts(1, 200ms);
-    expect_balance();
+    EXPECT_TRUE(world.nodes.back()->running.empty());
 }
 
 TEST_F(JoinBursts, JoinsThatNeverEndDelayARebalanceByTwentySecondsAtMost) {

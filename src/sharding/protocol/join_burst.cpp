@@ -6,7 +6,9 @@
 namespace muster::sharding {
 namespace {
 
-/// The more hosts have just joined, the likelier is another one. A single host gets its shards at once.
+/// Fewer hosts get their shards at once, because a few rebalances cost little.
+constexpr std::int64_t burst_hosts_min = 6;
+/// The more hosts have just joined, the likelier is another one.
 constexpr std::chrono::milliseconds quiet_per_earlier_host{100};
 /// A member normally gets from Joining to ready within this time. A longer gap between two hosts ends a
 /// burst.
@@ -22,7 +24,9 @@ void JoinBurst::on_host_ready(Instant now) noexcept {
 }
 
 Instant JoinBurst::ends_at(const Outlook& outlook, Instant now) noexcept {
-    const Duration wanted = outlook.expects_host ? burst_quiet_max : quiet_per_earlier_host * earlier_hosts_;
+    Duration wanted{};
+    if (earlier_hosts_ + 1 + outlook.expected_hosts >= burst_hosts_min)
+        wanted = outlook.expected_hosts > 0 ? burst_quiet_max : quiet_per_earlier_host * earlier_hosts_;
     const Duration quiet = std::max(std::min<Duration>(wanted, burst_quiet_max), outlook.quiet_min);
     const Instant quiet_at = last_join_at_ + outlook.patience * quiet;
     if (now < quiet_at && !wait_ends_at_) wait_ends_at_ = now + burst_wait_max;

@@ -12,9 +12,9 @@ class JoinBurst {
 public:
     /// What the node knows when it asks for the end of the burst.
     struct Outlook {
-        bool expects_host = false; ///< a member is on its way to become a ready host
-        Duration quiet_min{};      ///< the least time that must pass without a join
-        unsigned patience = 1;     ///< see Port::patience()
+        std::int64_t expected_hosts = 0; ///< members that are on their way to become ready hosts
+        Duration quiet_min{};            ///< the least time that must pass without a join
+        unsigned patience = 1;           ///< see Port::patience()
     };
 
     /// A member has appeared that may become a host.

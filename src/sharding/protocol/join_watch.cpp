@@ -55,25 +55,21 @@ bool JoinWatch::may_delay_creation() const {
 
 Instant JoinWatch::creation_at(Instant now) {
     if (!may_delay_creation()) return now;
-    return burst_.ends_at({expects_host(), first_creation_quiet, port_.patience()}, now);
+    return burst_.ends_at({expected_hosts(), first_creation_quiet, port_.patience()}, now);
 }
 
 Instant JoinWatch::rebalance_at(Instant now) {
-    return burst_.ends_at({.expects_host = expects_host(), .patience = port_.patience()}, now);
+    return burst_.ends_at({.expected_hosts = expected_hosts(), .patience = port_.patience()}, now);
 }
 
-bool JoinWatch::expects_host() const {
-    // The youngest members are the likeliest.
-    return std::any_of(roster_.by_age().rbegin(), roster_.by_age().rend(),
-                       [this](const Roster::Entry* entry) {
-                           if (!could_host(entry->member) || standings_.accused().contains(entry->id))
-                               return false;
-                           const MemberStatus status = entry->member.status();
-                           if (!entry->takes_part())
-                               return status == MemberStatus::Joining || status == MemberStatus::WeaklyUp;
-                           const Standing* const standing = standings_.of(entry->id);
-                           return entry->is_host() && (standing == nullptr || !standing->is_ready);
-                       });
+std::int64_t JoinWatch::expected_hosts() const {
+    return std::ranges::count_if(roster_.by_age(), [this](const Roster::Entry* entry) {
+        if (!could_host(entry->member) || standings_.accused().contains(entry->id)) return false;
+        const MemberStatus status = entry->member.status();
+        if (!entry->takes_part()) return status == MemberStatus::Joining || status == MemberStatus::WeaklyUp;
+        const Standing* const standing = standings_.of(entry->id);
+        return entry->is_host() && (standing == nullptr || !standing->is_ready);
+    });
 }
 
 } // namespace muster::sharding

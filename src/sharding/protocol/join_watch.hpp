@@ -36,7 +36,7 @@ public:
 
 private:
     bool could_host(const Member& member) const;
-    bool expects_host() const;
+    std::int64_t expected_hosts() const;
 
     const GroupSettings& settings_;
     const std::string& role_;
