@@ -8,14 +8,16 @@ namespace muster {
 
 bool DialBudget::take(DialPriority priority, Instant now, Effects& out) {
     constexpr Duration second = std::chrono::seconds{1};
-    repaid_at_ = std::max(repaid_at_, now);
-    if (repaid_at_ - now >= (priority == DialPriority::Low ? second / 2 : second)) {
+    const bool is_high = priority == DialPriority::High;
+    if (is_high ? high_repaid_at_ >= now + second : repaid_at_ >= now + second / 2) {
         count(out, "cluster.dials.deferred");
         return false;
     }
     // Squared, because a late node finds more peers slow, and has less CPU for each of them.
     const unsigned patience = health_.patience();
-    repaid_at_ += second / dials_per_second * patience * patience;
+    const Duration cost = second / dials_per_second * patience * patience;
+    repaid_at_ = std::max(repaid_at_, now) + cost;
+    if (is_high) high_repaid_at_ = std::max(high_repaid_at_, now) + cost;
     return true;
 }
 

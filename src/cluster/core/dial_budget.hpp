@@ -25,6 +25,8 @@ public:
 private:
     const LocalHealth& health_;
     Instant repaid_at_ = Instant::min(); ///< when the budget is full again
+    /// The same without the dials of low priority, of which a single one may use up a late node's budget.
+    Instant high_repaid_at_ = Instant::min();
 };
 
 } // namespace muster

@@ -95,8 +95,10 @@ void Prober::send_due(Instant now, Effects& out) {
     for (const auto& [since, node] : due) {
         if (budget_ == 0) break;
         Subject& subject = subjects_.at(node);
-        // The resolver waits for the first unanswered probe. Further ones only hasten a heal.
-        if (subject.unanswered_since && !dials_.take(DialPriority::High, now, out)) {
+        // The resolver acts on unanswered probes, so the latest one must never be older than their timeout.
+        const bool is_optional =
+            subject.unanswered_since && now - subject.probed_at < health_.probe_timeout();
+        if (is_optional && !dials_.take(DialPriority::High, now, out)) {
             subject.next_probe = budget_ends_;
             continue;
         }

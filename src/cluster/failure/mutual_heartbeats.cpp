@@ -350,16 +350,21 @@ void MutualHeartbeats::inquire(const UniqueAddress& node, Peer& peer, bool is_sa
     send_beat(node, peer, true, now, out);
     if (is_said) return;
     probe(node, peer, now, out);
-    check_with(asked, node, now, out);
+    // A witness that is left out might have heard the member, so the other votes confirm nothing.
+    if (!check_with(asked, node, now, out)) peer.inquiry->hold_until(alone_at);
     count_if_any(heartbeat_code::asked, 1, out);
 }
 
-/// A witness that is left out counts as one that has not voted yet, which never hastens an accusation.
-void MutualHeartbeats::check_with(std::span<const UniqueAddress> witnesses, const UniqueAddress& node,
+bool MutualHeartbeats::check_with(std::span<const UniqueAddress> witnesses, const UniqueAddress& node,
                                   Instant now, Effects& out) const {
-    for (const UniqueAddress& witness : witnesses)
+    bool has_asked_all = true;
+    for (const UniqueAddress& witness : witnesses) {
         if (!is_linked_ || is_linked_(witness) || may_dial(now, out))
             send(witness, SilenceCheck{self_, node}, out);
+        else
+            has_asked_all = false;
+    }
+    return has_asked_all;
 }
 
 bool MutualHeartbeats::probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const {

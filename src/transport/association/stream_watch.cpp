@@ -44,8 +44,7 @@ void StreamWatch::check() {
         heartbeats_.side = SideChannel::open(context_, link_.peer());
 
     if (const std::optional<Duration> stalled = sender->stalled(now)) {
-        if (*stalled >= context_.options.half_open_timeout ||
-            (is_stuck(*stalled, side.get(), now) && context_.reporter.may_dial_extra(DialPriority::High)))
+        if (*stalled >= context_.options.half_open_timeout || is_stuck(*stalled, side.get(), now))
             return replace(*stalled);
     }
     if (session_.needs_keepalive(now)) writer_.notify();

@@ -47,9 +47,14 @@ TEST_F(DialBudgetTest, CountsWhatItDefers) {
     EXPECT_EQ(counts.front().id, "cluster.dials.deferred");
 }
 
-TEST_F(DialBudgetTest, KeepsHalfForDialsOfHighPriority) {
+TEST_F(DialBudgetTest, LetsNoDialOfLowPriorityDelayOneOfHighPriority) {
     EXPECT_EQ(take_all(DialPriority::Low), 16U);
-    EXPECT_EQ(take_all(DialPriority::High), 16U);
+    EXPECT_EQ(take_all(DialPriority::High), 32U);
+    now += seconds{1};
+    EXPECT_EQ(take_all(DialPriority::Low), 0U);
+    become_late(LocalHealth::score_max);
+    EXPECT_EQ(take_all(DialPriority::Low), 1U);
+    EXPECT_EQ(take_all(DialPriority::High), 1U);
 }
 
 TEST_F(DialBudgetTest, ShrinksWithTheSquareOfThePatienceButNeverToNothing) {

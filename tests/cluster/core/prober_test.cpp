@@ -75,7 +75,7 @@ TEST(Probes, AreBoundedInTotalAndReachEverybodyInTurn) {
     EXPECT_EQ(probed.size(), many.size());
 }
 
-TEST(Probes, AreSentWithoutBudgetOnlyIfTheResolverWaitsForThem) {
+TEST(Probes, AreRepeatedWithoutBudgetOnceTheLatestHasTimedOut) {
     Accuser node({b});
     node.link(LinkEvent::Answered);
     for (int step = 0; step < 500; ++step) {
@@ -83,7 +83,7 @@ TEST(Probes, AreSentWithoutBudgetOnlyIfTheResolverWaitsForThem) {
         }
         node.run_for(milliseconds{10});
     }
-    EXPECT_EQ(node.probes.size(), 2U) << "the first one, and the first after the reply";
+    EXPECT_GE(node.probes.size(), 5U) << "the resolver must not act on an old probe";
     EXPECT_TRUE(node.confirms_b());
 }
 
@@ -100,7 +100,7 @@ TEST(Probes, OfALateNodeAreFewAndStillTakeTurns) {
     run_late(6);
     std::set<UniqueAddress> probed;
     for (const auto& [when, who] : node.probes) probed.insert(who);
-    EXPECT_EQ(node.probes.size(), 3U);
+    EXPECT_LE(node.probes.size(), 9U) << "a punctual node sends 18";
     EXPECT_EQ(probed.size(), 3U);
 }
 

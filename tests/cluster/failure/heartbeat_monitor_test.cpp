@@ -358,10 +358,12 @@ TEST(MutualHeartbeats, WithoutDialBudgetKeepBeatingAndAskOnlyLinkedWitnesses) {
             if (std::holds_alternative<Beat>(send->message) && send->to.address == node("b").address())
                 ++beats;
         }
+        if (!witnesses.empty())
+            heartbeats.on_vote(SilenceVote{node("c"), node("b"), false}, at(ms), m.effects);
     }
     EXPECT_EQ(witnesses, std::vector{node("c").address()});
     EXPECT_GE(beats, 2U);
-    EXPECT_TRUE(heartbeats.is_available(node("b"))) << "missing votes confirm nothing before alone-after";
+    EXPECT_TRUE(heartbeats.is_available(node("b"))) << "the witness that was left out might hear it";
 }
 
 /// A connection may get stuck again and again.

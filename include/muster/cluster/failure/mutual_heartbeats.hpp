@@ -142,7 +142,8 @@ private:
     /// Dials it besides the connection that is silent, which may be at fault instead of the member. False:
     /// the last probe is too recent.
     bool probe(const UniqueAddress& node, Peer& peer, Instant now, Effects& out) const;
-    void check_with(std::span<const UniqueAddress> witnesses, const UniqueAddress& node, Instant now,
+    /// False if the dial budget has kept a witness from being asked.
+    bool check_with(std::span<const UniqueAddress> witnesses, const UniqueAddress& node, Instant now,
                     Effects& out) const;
     bool may_dial(Instant now, Effects& out) const { return !may_dial_ || may_dial_(now, out); }
     /// Repeats the probe of an open inquiry, and under poor local health the checks.
