@@ -11,13 +11,11 @@ StreamWatch::StreamWatch(Context& context, LiveLink& link, const OutboundSession
       timer_(context.runtime, [this] { check(); }) {}
 
 void StreamWatch::arm() {
-    const SessionSender* const sender = session_.sender();
-    if (!sender || (!session_.awaits_confirmation() && !sender->stalled(context_.now()))) {
-        stop(); // saves an idle process a wake-up
-        return release_side();
-    }
     if (timer_.is_set()) return;
-    due_ = context_.now() + context_.stretched(interval);
+    if (!session_.sender()) return release_side();
+    const Instant now = context_.now();
+    if (!session_.awaits_confirmation() && !session_.sender()->stalled(now)) return release_side();
+    due_ = now + context_.stretched(interval);
     timer_.set(due_);
 }
 
