@@ -22,7 +22,9 @@ Scenario with_long_turns() {
     return scenario;
 }
 
-TEST(SimActors, ALeaveReachesEveryStepOfALoanAndACrashACensus) {
+/// A census needs a turn that outlasts the takeover, which the turns of this scenario do not. The tests of
+/// moves have one.
+TEST(SimActors, ALeaveReachesEveryStepOfALoan) {
     const auto run_with = [](const char* step) {
         Scenario scenario = with_long_turns();
         Fault pause{5s, Fault::Kind::Pause, {0}, {}, 100ms, 0};
@@ -36,8 +38,7 @@ TEST(SimActors, ALeaveReachesEveryStepOfALoanAndACrashACensus) {
     };
     // No offer is aborted, so that aim is the run without the pause.
     const auto undisturbed = run_with("abort");
-    for (const char* step : {"loan", "relay", "return", "census"})
-        EXPECT_NE(run_with(step), undisturbed) << step;
+    for (const char* step : {"loan", "relay", "return"}) EXPECT_NE(run_with(step), undisturbed) << step;
 }
 
 /// Without a resolver there is no quorum to grant leases. This also shows that the checker sees two owners.
