@@ -2,6 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lints the named files, or all files added after the baseline commit. A file that only moved is not new.
 
+clang-tidy is slow, so it skips C++ files that are unchanged since the last release, whose CI has linted them.
+It reads them again if a .clang-tidy has changed, and with --all.
+
 C++ gets clang-tidy, shell gets shellcheck, and Python gets flake8 and, outside tests/, mypy --strict.
 The JavaScript files of a folder are one program, which tsc checks against its JSDoc types.
 """
@@ -19,13 +22,14 @@ import tempfile
 import lint
 
 BASELINE = '5f064bc'
+LAST_RELEASE = 'ba81c75f'
 # Most of clang-tidy's time goes into system headers, so this many files share one translation unit.
 UNIT_FILES_MAX = 100
 TSC = ('tsc --allowJs --checkJs --noEmit --strict --noUnusedLocals --noUnusedParameters --noImplicitReturns '
        '--allowUnreachableCode false --skipLibCheck --target es2022').split()
 
 
-def added_files(root, baseline):
+def differing_files(root, commit, *filters):
     """Includes uncommitted files. A scratch index lets git see moves that are not staged."""
     with tempfile.TemporaryDirectory() as scratch:
         def git(*arguments):
@@ -33,8 +37,21 @@ def added_files(root, baseline):
                                            env={**os.environ, 'GIT_INDEX_FILE': f'{scratch}/index'})
         git('read-tree', 'HEAD')
         git('add', '--all', '--intent-to-add')
-        names = git('diff', '-z', '--name-only', '--find-renames', '-l0', '--diff-filter=A', baseline)
+        names = git('diff', '-z', '--name-only', *filters, commit)
     return [root / name for name in names.split('\0') if (root / name).is_file()]
+
+
+def added_files(root, baseline):
+    return differing_files(root, baseline, '--find-renames', '-l0', '--diff-filter=A')
+
+
+def without_released_cpp(root, release, files):
+    if findings_of(root, 'git', 'cat-file', '-e', release):
+        return files
+    changed = set(differing_files(root, release, '--no-renames'))
+    if any(file.name == '.clang-tidy' for file in changed):
+        return files
+    return [file for file in files if file in changed or language_of(file) != 'c++']
 
 
 def language_of(file):
@@ -112,6 +129,8 @@ def main():
     parser.add_argument('build', type=pathlib.Path, help='a configured build directory without unity units')
     parser.add_argument('files', nargs='*', help='relative to root')
     parser.add_argument('--baseline', default=BASELINE)
+    parser.add_argument('--release', default=LAST_RELEASE)
+    parser.add_argument('--all', action='store_true')
     options = parser.parse_args()
     root = options.root.resolve()
     files = [(root / name).resolve() for name in options.files]
@@ -121,7 +140,10 @@ def main():
     if not files and findings_of(root, 'git', 'cat-file', '-e', options.baseline):
         print(f'not run: lint (the git history lacks {options.baseline}; use a full clone)')
         return 0
-    files = files or added_files(root, options.baseline)
+    if not files:
+        files = added_files(root, options.baseline)
+        if not options.all:
+            files = without_released_cpp(root, options.release, files)
     # It includes what protoc generates, so the stage protobuf lints it.
     files = [file for file in files if file != root / 'tests/protobuf/protobuf_test.cpp']
     for peer in unbuilt_peers(root, options.build.resolve(), files):

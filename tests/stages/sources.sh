@@ -55,11 +55,14 @@ stage_api-docs() {
     check "the API reference builds" "$logs/api-docs" src/tools/api_docs
 }
 
-ahead_lint() { make_lint && "$checks/lint_new.py" "$root" build-lint; }
+lint_new=("$checks/lint_new.py")
+if [ "$tier" = full ]; then lint_new+=(--all); fi
+
+ahead_lint() { make_lint && "${lint_new[@]}" "$root" build-lint; }
 stage_lint() {
     need lint || return
     [ ${#files[@]} -gt 0 ] || counted lint-self-test "$checks/lint_new_test.py"
-    counted lint "$checks/lint_new.py" "$root" build-lint "${files[@]}"
+    counted lint "${lint_new[@]}" "$root" build-lint "${files[@]}"
 }
 
 stage_lint-all() {
