@@ -99,7 +99,7 @@ void Prober::send_due(Instant now, Effects& out) {
         const bool is_optional =
             subject.unanswered_since && now - subject.probed_at < health_.probe_timeout();
         if (is_optional && !dials_.take(DialPriority::High, now, out)) {
-            subject.next_probe = budget_ends_;
+            subject.next_probe = std::min(budget_ends_, subject.probed_at + health_.probe_timeout());
             continue;
         }
         subject.probed_at = now;

@@ -30,7 +30,8 @@ bool Fallback::on_renewal(Instant valid_until, bool is_late, const View& view, D
         const bool lags = is_lagging(valid_until, interval, now);
         return std::exchange(was_low_, lags) && lags;
     }
-    if (!is_lagging(valid_until, interval, now)) has_last_resort_ = true;
+    const bool is_first_lease = valid_until > now && seen_until_ == Instant::min();
+    if (is_first_lease || !is_lagging(valid_until, interval, now)) has_last_resort_ = true;
     ++silent_renewals_;
     if (!is_own_wave(valid_until, is_late, view, interval, now) &&
         !is_last_resort(valid_until, interval, now))

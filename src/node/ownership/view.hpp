@@ -56,7 +56,7 @@ public:
     /// If none is, members of a later status serve, as while the whole cluster shuts down.
     const std::vector<UniqueAddress>& relays() const;
     bool is_relay(const UniqueAddress& node) const;
-    /// How many reachable members, relays and joiners aside, substitute before this node.
+    /// How many members, relays and joiners aside, substitute before this node.
     std::size_t substitute_rank() const;
     /// Equal on two nodes if they know the same members, joiners aside. Never 0.
     std::uint64_t digest() const;

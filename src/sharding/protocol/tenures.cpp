@@ -174,6 +174,7 @@ void Tenures::prune() {
 
 std::vector<Sighting> Tenures::sightings() const {
     std::vector<Sighting> all;
+    all.reserve(tenures_.size());
     for (const auto& [shard, tenure] : tenures_) all.push_back({shard, tenure.name, tenure.host});
     return all;
 }

@@ -292,6 +292,20 @@ TEST(LeaseFallback, AHolderWhoseLinksToTheRelaysAreSlowAndThenCutKeepsItsLease) 
     EXPECT_EQ(cluster.lapsed(Protocols::all()), Indices{});
 }
 
+TEST(LeaseFallback, AHolderWhoseLinksToTheRelaysHaveAlwaysBeenSlowKeepsItsLeaseToo) {
+    Protocols cluster;
+    const std::size_t holder = cluster.candidates().back();
+    const auto is_link = [&](auto a, auto b) { return (a == holder && b < 2) || (b == holder && a < 2); };
+    cluster.delay = [&](auto a, auto b) { return is_link(a, b) ? 1100ms : 5ms; };
+    cluster.want(Protocols::all());
+    cluster.run_rounds(8);
+    cluster.hold({});
+    cluster.delay = [](auto, auto) { return 5ms; };
+    cluster.is_cut = is_link;
+    cluster.run_rounds(30);
+    EXPECT_EQ(cluster.lapsed({holder}), Indices{});
+}
+
 TEST(LeaseFallback, HoldersThatNeverGetALeaseAddFewRounds) {
     Protocols cluster;
     cluster.is_cut = [](auto, auto) { return true; };
