@@ -4,6 +4,7 @@
 #include "entity_store/location.hpp"
 #include "postgres_arrays.hpp"
 #include "postgres_connection.hpp"
+#include "postgres_queries.hpp"
 #include "postgres_schema.hpp"
 #include "warning.hpp"
 #include <algorithm>
@@ -208,7 +209,7 @@ private:
         QueryResult found = connection_.query(postgres_may_call_2, {}, stop);
         std::string reason = "this user lacks EXECUTE on muster_apply_2";
         if (!found.has_failed() && !found.column(0)) {
-            const QueryResult created = connection_.query(postgres_procedure_2().c_str(), {}, stop);
+            const QueryResult created = connection_.query(postgres_procedure_2, {}, stop);
             if (!connection_.is_open()) return schema_failure(created);
             reason = "cannot create the procedure muster_apply_2: " + created.error;
             found = connection_.query(postgres_may_call_2, {}, stop); // another node may have been faster

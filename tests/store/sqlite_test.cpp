@@ -196,7 +196,7 @@ TEST(Schema, VersionOneNeverChanges) {
     };
     EXPECT_EQ(fnv1a(sqlite_schema), 0x1fc58c6f0bd9c60aU);
     EXPECT_EQ(fnv1a(std::string{postgres_tables} + postgres_procedure_1), 0xb2f2132222b00679U);
-    EXPECT_EQ(fnv1a(postgres_procedure_2()), 0xa3ae51ed44a1f5a3U);
+    EXPECT_EQ(fnv1a(postgres_procedure_2), 0x573c94a1f468e251U);
 }
 
 } // namespace

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What a node asks PostgreSQL outside the procedures.
+
+namespace muster::store {
+
+/// A column is null if its part is missing. Unlike to_regclass(), it sees all parts as of one moment.
+inline constexpr const char* postgres_find_parts = R"sql(
+WITH path AS (SELECT oid FROM pg_namespace WHERE nspname = ANY (current_schemas(false)))
+SELECT (SELECT max(1) FROM pg_class WHERE relname = 'muster_schema' AND relnamespace IN (TABLE path)),
+       (SELECT max(1) FROM pg_proc WHERE proname = 'muster_apply_1' AND pronamespace IN (TABLE path))
+)sql";
+
+/// No row if it is missing.
+inline constexpr const char* postgres_may_call_2 = R"sql(
+SELECT has_function_privilege(oid, 'EXECUTE') FROM pg_proc
+WHERE proname = 'muster_apply_2' AND pg_function_is_visible(oid)
+)sql";
+
+/// Whether at least half of the connections are free, by the limits of the server, the user and the database.
+inline constexpr const char* postgres_has_free_connections = R"sql(
+SELECT 2 * count(*) <= least(current_setting('max_connections')::integer,
+    (SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
+    (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database()))
+FROM pg_stat_activity WHERE datid IS NOT NULL
+)sql";
+
+// These reads need no procedure, and return their rows as the procedures do.
+inline constexpr const char* postgres_peek = R"sql(
+SELECT coalesce((SELECT ARRAY[int8send(0) || int8send(version) || int8send(0), state] FROM muster_entities
+                 WHERE (cluster, data_center, type, key) = ($1, $2, $3, $4)), '{}')
+)sql";
+/// With both bounds in the innermost query, a planner without statistics would sort the table.
+inline constexpr const char* postgres_list = R"sql(
+WITH stop AS (
+    SELECT key FROM (SELECT key FROM muster_entities WHERE key > $4 ORDER BY key LIMIT 1 OFFSET 50000) far
+    WHERE key < $5),
+page AS (
+    (SELECT version, octet_length(state) AS size, key FROM muster_entities
+     WHERE key >= $4 AND key < coalesce((TABLE stop), $5)
+         AND (cluster, data_center, type) = ($1, $2, $3) AND state IS NOT NULL ORDER BY key LIMIT $6 + 1)
+    UNION ALL SELECT -1, 0, key FROM stop)
+SELECT ARRAY(
+    SELECT part FROM page, unnest(ARRAY[int8send(0) || int8send(version) || int8send(size) || key, NULL]) part
+    ORDER BY key, part NULLS LAST)
+)sql";
+
+} // namespace muster::store
