@@ -2,7 +2,7 @@
 /// The routes of `muster entity`. Each asks the key's owner past its queues, so they work under overload.
 #include "base/utf8.hpp"
 #include "routes.hpp"
-#include "sharding/actors/records.hpp"
+#include "sharding/actors/common/records.hpp"
 #include "wire/service_path.hpp"
 #include <boost/json/parse.hpp>
 #include <charconv>

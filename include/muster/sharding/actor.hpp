@@ -129,7 +129,7 @@ protected:
         return entity_context().remind_at(name, detail::message_for<Self>(message), due, std::nullopt);
     }
     /// The same every `period`, until cancel_reminder(). In on_start it leaves an equal reminder as it is, so
-    /// a start postpones none.
+    /// a start postpones none. A reminder that is due runs before on_start's calls replace it.
     template <class Message>
     [[nodiscard]] boost::asio::awaitable<void> remind_every(std::string_view name, Message&& message,
                                                             std::chrono::milliseconds period) {

@@ -44,7 +44,7 @@ public:
             static_assert(fits,
                           "muster::Actor: on(Message) must return the message's Reply or result<Reply>");
             if constexpr (fits)
-                return {manifest, interleaves<Message>, Outcome::is_coroutine, &start<Outcome>, is_const};
+                return {manifest, interleaves<Message>, Outcome::is_coroutine, &start<Outcome>, access()};
         } else if constexpr (replies_later) {
             static_assert(
                 std::is_void_v<decltype(std::declval<Self&>().on(std::declval<Message>(), ReplyTo<Reply>{}))>,
@@ -56,19 +56,39 @@ public:
 
 private:
     using Reply = ReplyOf<Message>;
-    static constexpr bool is_const = requires(const Self& self) {
-        requires Durable<Self>;
-        self.on(std::declval<Message>());
-    };
-    using Target = std::conditional_t<is_const, const Self, Self>;
     static constexpr bool replies_now = requires(Self& self) { self.on(std::declval<Message>()); };
     static constexpr bool replies_later =
         requires(Self& self) { self.on(std::declval<Message>(), std::declval<ReplyTo<Reply>>()); };
 
+    /// Whether `on` has an overload of this type.
+    template <class... Overloads>
+    static constexpr bool has_any_of = (requires { static_cast<Overloads Self::*>(&Self::on); } || ...);
+
+    /// The language does not say which overload a call takes. But an overload that takes the message itself is
+    /// better than one that takes its base class, and a call that prefers a const one over a viable other one is
+    /// ambiguous.
+    static constexpr StateAccess access() noexcept {
+        if constexpr (!Durable<Self>) {
+            return StateAccess::Writes;
+        } else if constexpr (!requires(const Self& self) { self.on(std::declval<Message>()); }) {
+            return StateAccess::Writes;
+        } else {
+            using R = decltype(std::declval<Self&>().on(std::declval<Message>()));
+            using M = Message;
+            if constexpr (has_any_of<R(M), R(const M&), R(M&&), R(M)&, R(const M&)&, R(M&&)&>)
+                return StateAccess::Writes;
+            else if constexpr (has_any_of<R(M) const, R(const M&) const, R(M&&) const, R(M) const&,
+                                          R(const M&) const&, R(M&&) const&>)
+                return StateAccess::Reads;
+            else
+                return StateAccess::MayChange;
+        }
+    }
+
     template <class Outcome>
     static boost::asio::awaitable<void> start(ActorBase& base, std::span<const std::byte> bytes,
                                               TurnReply& turn) {
-        Target& self = static_cast<Self&>(base);
+        Self& self = static_cast<Self&>(base);
         Message message{};
         if (const auto decoded = wire::detail::decode_with_serializer(message, bytes); !decoded)
             [[unlikely]] {
@@ -88,7 +108,7 @@ private:
 
     /// Its frame owns the message, so `on` may also take a reference.
     template <class Value>
-    static boost::asio::awaitable<void> run(Target& self, Message message, TurnReply& turn) {
+    static boost::asio::awaitable<void> run(Self& self, Message message, TurnReply& turn) {
         auto call = self.on(std::move(message));
         if constexpr (std::is_void_v<Value>) {
             co_await std::move(call);

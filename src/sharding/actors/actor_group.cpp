@@ -324,10 +324,7 @@ result<StartedActors> StartedActors::start(ClusterDaemonHandle& node, ActorOptio
     if (auto ok = sharding::check_actor_options(options, type.create != nullptr); !ok)
         return std::move(ok).error();
     const std::shared_ptr<EntityStore> store = std::move(options.store);
-    if (type.is_durable && !(store && store->commits_turns()))
-        return Error{Errc::not_supported, "entities " + options.name,
-                     store ? "this EntityStore does not implement commit_turns(), which a DurableActor needs"
-                           : "a DurableActor needs a store"};
+    if (auto ok = sharding::check_store(type, options.name, store.get()); !ok) return std::move(ok).error();
     StartedActors started{std::make_shared<sharding::ActorGroup>(node, std::move(options), std::move(type))};
     if (auto ok = started.group_->start(node, store); !ok) return std::move(ok).error();
     return started;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "actor_host.hpp"
 
+#include "operating/commands.hpp"
 #include "operating/inspection.hpp"
 #include "persistence/generation.hpp"
 #include "sending/actor_sender.hpp"
@@ -21,9 +22,8 @@ result<KeyRecord> dormant_record(std::string_view bytes) {
 } // namespace
 
 ActorHost::ActorHost(ActorContext& context, std::shared_ptr<ActorLoop> loop, std::size_t index)
-    : context_(context), loop_(std::move(loop)), index_(index), turns_(context, loop_, memory_, meter_),
-      shards_(context.options.count), lender_(*this), borrower_(*this) {
-    loop_->runtime().fill_entropy(std::as_writable_bytes(std::span{&seed_, 1}));
+    : CellHost(context, std::move(loop), index), shards_(context.options.count), lender_(*this), borrower_(*this) {
+    this->loop().runtime().fill_entropy(std::as_writable_bytes(std::span{&seed_, 1}));
 }
 
 ActorHost::~ActorHost() {
@@ -36,23 +36,15 @@ std::shared_ptr<ActorSender> ActorHost::sender_for(const std::type_info& tag) {
     for (const auto& sender : senders_)
         if (sender->tag() == tag && !sender->is_stopped()) return sender;
     std::erase_if(senders_, [](const auto& sender) { return sender->is_stopped(); });
-    const auto found = tag == *context_.type.tag ? context_.sender : context_.registry->find(tag);
+    const auto found = tag == *context().type.tag ? context().sender : context().registry->find(tag);
     return found ? senders_.emplace_back(found.get(), [found](ActorSender*) {}) : nullptr;
-}
-
-void ActorHost::on_memory_changed(bool is_full) {
-    if (loop_->is_stopped()) return;
-    queue().hold_tells(is_full);
-    if (!is_full) return;
-    context_.node.count("sharding.host.full");
-    context_.node.log(LogLevel::Warning, "sharding.host.full", {{"name", context_.options.name}});
 }
 
 // --- cells
 
 void ActorHost::add_keys(std::int64_t keys) noexcept {
     keys_ += static_cast<std::size_t>(keys);
-    context_.add_entities(keys);
+    context().add_entities(keys);
 }
 
 std::vector<Cell*> ActorHost::cells_of(const Hosted& hosted) {
@@ -76,7 +68,7 @@ Cell& ActorHost::wake(Hosted& hosted, EntityTable::Slot& slot) {
     ++hosted.cells;
     Cell& cell = cell_in(slot);
     if (!record) {
-        context_.report(Trouble::KeyLost, cell.key(), "move", record.error());
+        context().report(Trouble::KeyLost, cell.key(), "move", record.error());
         record.emplace().inheritance.emplace().is_lost = true;
     }
     cell.restore(*std::move(record));
@@ -103,52 +95,54 @@ void ActorHost::receive(Shard shard, std::string_view key, const Delivery& messa
         return borrower_.on_return(find(shard, key), message);
     if (key.empty() && message.manifest() == detail::list_keys_manifest) [[unlikely]]
         if (const auto parts = split_chain(message.text()))
-            return list_keys(context_, parts->payload, message.responder());
+            return list_keys(context(), parts->payload, message.responder());
     EntityTable::Slot* const slot = hosted.table->find(key);
     if (!slot) [[unlikely]] {
         if (message.manifest() == room_manifest)
             return static_cast<void>(message.reply({.manifest = reply_manifest}));
-        if (starts_.evicts() ? message.is_question() && starts_.is_stuck()
-                             : context_.entities >= context_.options.entities_max)
+        if (starts().evicts() ? message.is_question() && starts().is_stuck()
+                             : context().entities >= context().options.entities_max)
             return refuse_new_key(key, message);
     }
     Cell* cell = slot && slot->entity ? &cell_in(*slot) : nullptr;
     if (!cell) [[unlikely]]
         cell = slot ? &wake(hosted, *slot) : &add_cell(hosted, key);
     cell->receive(message);
-    if (!cell->is_at_rest() || context_.type.is_durable) drive(*cell);
+    if (!cell->is_at_rest()) drive(*cell);
 }
 
 void ActorHost::operate(Shard shard, std::string_view key, std::string_view manifest, Responder asker) {
     Hosted& hosted = shards_[shard];
-    if (!hosted.is_active || context_.is_halted) return asker.fail(key_is_moving());
-    if (context_.type.is_singleton && !key.empty())
+    if (!hosted.is_active || context().is_halted) return asker.fail(key_is_moving());
+    if (context().type.is_singleton && !key.empty())
         return asker.fail({Errc::invalid_argument, {}, "a singleton has no key"});
     EntityTable::Slot* const slot = hosted.table->find(key);
     if (slot && !slot->entity) wake(hosted, *slot);
     Cell& cell = slot ? cell_in(*slot) : add_cell(hosted, key);
     if (manifest == show_manifest)
-        cell.show(std::move(asker));
+        show_entity(cell, std::move(asker));
+    else if (manifest == erase_manifest)
+        erase_entity(cell, std::move(asker));
     else
-        cell.take_order(manifest == erase_manifest, std::move(asker));
+        stop_entity(cell, std::move(asker));
     drive(cell);
 }
 
 void ActorHost::refuse_new_key(std::string_view key, const Delivery& message) {
     const Error why{Errc::limit_reached,
                     {},
-                    "its host holds " + std::to_string(context_.options.entities_max) +
+                    "its host holds " + std::to_string(context().options.entities_max) +
                         " entities; raise entities_max or set idle_timeout"};
-    context_.node.count("sharding.entities.refused");
-    context_.meter->note(TypeMeter::Refusal, why);
-    if (!message.is_question()) context_.report(Trouble::Dropped, key, message.manifest(), why);
+    context().node.count("sharding.entities.refused");
+    context().meter->note(TypeMeter::Refusal, why);
+    if (!message.is_question()) context().report(Trouble::Dropped, key, message.manifest(), why);
     message.fail(why);
 }
 
 void ActorHost::drive(Cell& cell) {
     if (cell.is_borrowed()) return borrower_.tend(cell);
     cell.advance();
-    if (cell.is_lent() && cell.is_absent()) return lender_.give_back(cell);
+    if (cell.is_lent() && cell.life().is_inactive()) return lender_.give_back(cell);
     if (!cell.is_vacant()) return;
     Hosted& hosted = shards_[cell.shard()];
     remove(hosted, *hosted.table->find(cell.key()));
@@ -176,7 +170,7 @@ void ActorHost::activate(Shard shard) {
     if (hosted.is_active || !hosted.table) return;
     hosted.is_active = true;
     evicted_shard_ = 0;
-    if (context_.type.is_singleton && !hosted.table->find({})) {
+    if (context().type.is_singleton && !hosted.table->find({})) {
         KeyRecord record;
         record.inheritance = Inheritance{.is_lost = hosted.table->has_lost_states(), .starts_at_once = true};
         add_cell(hosted, {}).restore(std::move(record));
@@ -184,13 +178,13 @@ void ActorHost::activate(Shard shard) {
     for (EntityTable::Slot& slot : hosted.table->slots()) {
         if (!slot.entity && slot.is_used() && hosted.table->state_of(slot).starts_with('\1'))
             wake(hosted, slot);
-        if (slot.entity) cell_in(slot).drive_at(loop_->now());
+        if (slot.entity) cell_in(slot).drive_at(loop().now());
         if (slot.entity && cell_in(slot).is_borrowed()) hosted.borrowed.emplace_back(slot.entity->key());
     }
     // It also makes the store know this cluster before the next one, even if no key is ever claimed.
-    if (context_.generation) context_.generation->refresh();
-    if (const auto& timeout = context_.options.idle_timeout; timeout && !sweep_alarm_.is_set())
-        loop_->set(sweep_alarm_, loop_->now() + sweep_period_of(*timeout));
+    if (context().generation) context().generation->refresh();
+    if (const auto& timeout = context().options.idle_timeout; timeout && !sweep_alarm_.is_set())
+        loop().set(sweep_alarm_, loop().now() + sweep_period_of(*timeout));
 }
 
 bool ActorHost::has_borrowed_keys(Shard shard) {
@@ -204,9 +198,9 @@ std::string ActorHost::end(Shard shard) {
     for (EntityTable::Slot& slot : hosted.table->slots()) {
         if (!slot.entity || cell_in(slot).is_borrowed()) continue;
         Cell& cell = cell_in(slot);
-        cell.move_to(Cell::Place::Leaving);
+        cell.request(LifeEvent::ShardLeaves);
         cell.advance();
-        if (cell.is_absent()) continue;
+        if (cell.life().is_inactive()) continue;
         KeyRecord record;
         record.borrow =
             Borrow{lender_.lend(shard, EntityTable::replace(slot, std::make_unique<Cell>(*this)))};
@@ -216,7 +210,7 @@ std::string ActorHost::end(Shard shard) {
     const Hosted ended = std::exchange(hosted, {});
     add_keys(-static_cast<std::int64_t>(ended.table->size()));
     return ended.table->unload([this](std::string_view key, const std::string& why) {
-        context_.report(Trouble::KeyLost, key, "move", {Errc::closed, {}, why});
+        context().report(Trouble::KeyLost, key, "move", {Errc::closed, {}, why});
     });
 }
 
@@ -230,19 +224,19 @@ bool ActorHost::has_unsaved(EntityTable& table) {
 
 void ActorHost::close(Shard shard, UniqueFunction<void()> done) {
     Hosted& hosted = shards_[shard];
-    const bool has_lease = loop_->has_lease();
-    if (!has_lease && hosted.cells > 0 && context_.options.save_interval)
-        context_.note_unsaved({Errc::timed_out, {}, "the node's lease has expired"});
+    const bool has_lease = loop().has_lease();
+    if (!has_lease && hosted.cells > 0 && context().options.save_interval)
+        context().note_unsaved({Errc::timed_out, {}, "the node's lease has expired"});
     if (!hosted.is_active && hosted.table && has_unsaved(*hosted.table))
-        context_.note_unsaved({Errc::closed, {}, "the last host stopped during its move"});
+        context().note_unsaved({Errc::closed, {}, "the last host stopped during its move"});
     if (!hosted.is_active || !has_lease) return done();
     for (Cell* const cell : cells_of(hosted)) {
         if (cell->is_borrowed()) {
-            cell->drop_letters({Errc::closed, {}, "its host has stopped"});
-            cell->take_record();
+            cell->pending().drop_all({Errc::closed, {}, "its host has stopped"});
+            cell->pending().take_record();
         }
-        cell->move_to(Cell::Place::Closing);
-        cell->drive_at(loop_->now());
+        cell->on_shard_closing();
+        cell->drive_at(loop().now());
     }
     if (hosted.cells == 0) return done();
     hosted.on_closed = std::move(done);
@@ -253,8 +247,11 @@ void ActorHost::discard(Shard shard, const Error& why) {
     const Hosted ended = std::exchange(shards_[shard], {});
     add_keys(-static_cast<std::int64_t>(ended.table->size()));
     if (!ended.is_active) return; // its letters are in the group's copy of the state
-    turns_.abandon([shard](const Cell& cell) { return !cell.is_lent() && cell.shard() == shard; }, why);
-    for (Cell* const cell : cells_of(ended)) cell->drop_letters(why);
+    turns().abandon(
+        [shard](const TurnOwner& key) { return !key.is_lent() && static_cast<const Cell&>(key).shard() == shard; },
+        why);
+    for (Cell* const cell : cells_of(ended))
+        if (cell->pending_if_any()) cell->pending().drop_all(why);
 }
 
 // --- passivation
@@ -266,7 +263,7 @@ bool ActorHost::evict_dormant() {
         for (const auto slots = hosted.table->slots();; ++evicted_slot_) {
             EntityTable::Slot& slot = slots[evicted_slot_ % slots.size()];
             if (slot.entity || !slot.is_used()) continue;
-            context_.node.count("sharding.entities.evicted");
+            context().node.count("sharding.entities.evicted");
             remove(hosted, slot);
             return true;
         }
@@ -275,12 +272,12 @@ bool ActorHost::evict_dormant() {
 }
 
 void ActorHost::sweep_some() {
-    for (ActorLoop::Slice slice{*loop_}; swept_shard_ < shards_.size();) {
+    for (ActorLoop::Slice slice{loop()}; swept_shard_ < shards_.size();) {
         Hosted& hosted = shards_[swept_shard_];
         if (hosted.is_active && !hosted.on_closed && swept_slot_ < hosted.table->slots().size()) {
             if (!sweep(hosted, hosted.table->slots()[swept_slot_])) ++swept_slot_;
             if (swept_slot_ % 16 == 0 && slice.is_over())
-                return loop_->set(sweep_alarm_, loop_->now() + Duration{1});
+                return loop().set(sweep_alarm_, loop().now() + Duration{1});
             continue;
         }
         if (hosted.table) hosted.table->shrink();
@@ -289,8 +286,8 @@ void ActorHost::sweep_some() {
     }
     swept_shard_ = 0;
     ++sweeps_;
-    if (const auto& timeout = context_.options.idle_timeout)
-        loop_->set(sweep_alarm_, loop_->now() + sweep_period_of(*timeout));
+    if (const auto& timeout = context().options.idle_timeout)
+        loop().set(sweep_alarm_, loop().now() + sweep_period_of(*timeout));
 }
 
 bool ActorHost::sweep(Hosted& hosted, EntityTable::Slot& slot) {
@@ -298,14 +295,14 @@ bool ActorHost::sweep(Hosted& hosted, EntityTable::Slot& slot) {
     Cell* const cell = slot.entity ? &cell_in(slot) : nullptr;
     if (cell && cell->take_use()) slot.mark = sweeps_;
     if (sweeps_ - (cell ? slot.mark : hosted.begun_at) < sweeps_per_timeout || (cell && !cell->is_idle()) ||
-        context_.group->hosting().may_have_message(hosted.table->key_of(slot)))
+        context().group->hosting().may_have_message(hosted.table->key_of(slot)))
         return false;
-    if (cell && !cell->is_absent()) {
-        cell->doom(Cell::Fate::Idle);
-        cell->drive_at(loop_->now());
+    if (cell && !cell->life().is_inactive()) {
+        cell->request(LifeEvent::Passivate);
+        cell->drive_at(loop().now());
         return false;
     }
-    context_.node.count("sharding.entities.passivated");
+    context().node.count("sharding.entities.passivated");
     remove(hosted, slot);
     return true;
 }

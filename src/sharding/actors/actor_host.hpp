@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// ActorHost: the shards of one type that run on one loop, and their cells.
-#include "cell.hpp"
-#include "durable/send_wakes.hpp"
 #include "loans/borrower.hpp"
 #include "loans/lender.hpp"
-#include "overload/start_queue.hpp"
 #include "sharding/entities/entity_table.hpp"
 
 namespace muster::sharding {
 
 /// For the loop's thread, unless noted.
-class ActorHost {
+class ActorHost final : public CellHost {
 public:
     /// An entity is idle after this many sweeps without a use.
     static constexpr std::uint32_t sweeps_per_timeout = 4;
@@ -41,35 +38,23 @@ public:
     /// Whether a key that has not started holds a state that save_interval could not write.
     static bool has_unsaved(EntityTable& table);
 
-    /// Lets the cell go on, and destroys or returns it when it is done.
-    void drive(Cell& cell);
-    /// Null for a key without a cell, also if it is dormant.
-    Cell* find(Shard shard, std::string_view key);
-
-    ActorContext& context() const noexcept { return context_; }
-    ActorLoop& loop() const noexcept { return *loop_; }
-    Turns& turns() noexcept { return turns_; }
     Lender& lender() noexcept { return lender_; }
-    HostQueue& queue() const noexcept { return context_.group->hosting().queue_of(index_); }
-    LoopMemory& memory() noexcept { return memory_; }
-    TurnMeter& meter() noexcept { return meter_; }
-    AskExpiry& expiry() noexcept { return expiry_; }
-    StartQueue& starts() noexcept { return starts_; }
-    SendWakes& send_wakes() noexcept { return send_wakes_; }
-    std::size_t keys() const noexcept { return keys_; }
-    /// Passivates a key that has not been used since its shard began here, if there is one.
-    bool evict_dormant();
     bool has_keys(Shard shard) const {
         return shards_.at(shard).table && shards_.at(shard).table->size() > 0;
     }
     const EntityTable* table(Shard shard) const noexcept { return shards_[shard].table.get(); }
-    bool has_borrowed_keys(Shard shard);
-    bool has_lost_states(Shard shard) const { return shards_.at(shard).table->has_lost_states(); }
-    KeyFence next_fence(Shard shard) {
+
+    // CellHost
+    void drive(Cell& cell) override;
+    Cell* find(Shard shard, std::string_view key) override;
+    bool has_borrowed_keys(Shard shard) override;
+    bool has_lost_states(Shard shard) const override { return shards_.at(shard).table->has_lost_states(); }
+    KeyFence next_fence(Shard shard) override {
         return {.token = shards_.at(shard).token, .activation = ++activations_};
     }
-    /// Null if this node has not started the type.
-    std::shared_ptr<ActorSender> sender_for(const std::type_info& tag);
+    std::shared_ptr<ActorSender> sender_for(const std::type_info& tag) override;
+    std::size_t key_count() const noexcept override { return keys_; }
+    bool evict_dormant() override;
 
 private:
     struct Hosted {
@@ -88,26 +73,16 @@ private:
     Cell& wake(Hosted& hosted, EntityTable::Slot& slot);
     void remove(Hosted& hosted, EntityTable::Slot& slot);
     void add_keys(std::int64_t keys) noexcept;
-    void on_memory_changed(bool is_full);
     void refuse_new_key(std::string_view key, const Delivery& message);
     void sweep_some();
     /// True if it has emptied the slot.
     bool sweep(Hosted& hosted, EntityTable::Slot& slot);
 
-    ActorContext& context_;
-    const std::shared_ptr<ActorLoop> loop_;
     std::uint64_t seed_ = 0;
     std::uint64_t activations_ = 0;
-    const std::size_t index_;
     std::size_t keys_ = 0;
     std::size_t evicted_shard_ = 0; ///< no active shard below it has a dormant key
     std::size_t evicted_slot_ = 0;
-    TurnMeter meter_{context_, *loop_, index_};
-    LoopMemory memory_{[this](bool is_full) { on_memory_changed(is_full); }};
-    AskExpiry expiry_{context_.type.handlers.size()};
-    StartQueue starts_{*this};
-    SendWakes send_wakes_{*this};
-    Turns turns_;
     std::vector<Hosted> shards_;
     Lender lender_;
     Borrower borrower_;

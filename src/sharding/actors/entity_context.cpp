@@ -1,25 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "actor_host.hpp"
-#include "durable/row_names.hpp"
-#include "encoded.hpp"
-#include "persistence/row.hpp"
+#include "cell/cell.hpp"
+#include "common/encoded.hpp"
+#include "entity_store/row_names.hpp"
 
 namespace muster {
 
 std::optional<std::chrono::milliseconds> EntityContext::time_left() const {
     const sharding::Call* const call = sharding::Call::current();
     if (!call || !call->time()) return std::nullopt;
-    const Duration left = call->time().deadline - entity_->cell().host().loop().now();
+    const Duration left = call->time().deadline - entity_->cell().loop().now();
     return std::chrono::floor<std::chrono::milliseconds>(std::max(left, Duration{}));
 }
 
 std::chrono::sys_time<std::chrono::milliseconds> EntityContext::now() const {
-    const std::chrono::milliseconds since_epoch{entity_->cell().host().loop().runtime().wall_now().ms};
+    const std::chrono::milliseconds since_epoch{entity_->cell().loop().runtime().wall_now().ms};
     return std::chrono::sys_time<std::chrono::milliseconds>{since_epoch};
 }
 
 void EntityContext::log(LogLevel level, std::string_view code, LogFields fields) const {
-    const sharding::ActorContext& context = entity_->cell().host().context();
+    const sharding::ActorContext& context = entity_->cell().context();
     fields.push_back({"name", context.options.name});
     fields.push_back({"key", std::string{entity_->key()}});
     context.node.log(level, code, std::move(fields));
@@ -31,17 +30,16 @@ void EntityContext::after_commit(UniqueFunction<void()> action) const {
         try {
             if (!failure) action();
         } catch (...) {
-            cell.host().context().report(sharding::Trouble::TurnFailed, cell.key(), "after_commit",
+            cell.context().report(sharding::Trouble::TurnFailed, cell.key(), "after_commit",
                                          sharding::error_of_thrown(std::current_exception()));
         }
     };
-    if (!cell.host().context().type.is_durable) return output(nullptr);
-    sharding::Commits::of_turn(cell).hold(std::move(output));
+    cell.saving().after_commit(std::move(output));
 }
 
 void EntityContext::send(const std::type_info& tag, std::string_view key,
                          const detail::ActorMessage& message) const {
-    sharding::Commits::of_turn(entity_->cell()).send(entity_->link_to(tag), key, message);
+    entity_->cell().saving().send(entity_->link_to(tag), key, message);
 }
 
 boost::asio::awaitable<void> EntityContext::remind_at(std::string_view name,
@@ -50,18 +48,16 @@ boost::asio::awaitable<void> EntityContext::remind_at(std::string_view name,
     constexpr std::size_t name_bytes_max = 200;
     if (name.size() > name_bytes_max)
         throw ErrorException{{Errc::too_large, "reminder", "use a name of at most 200 bytes"}};
-    if (name.starts_with(sharding::send_name_front) || name.starts_with(sharding::reply_name_front))
+    if (store::is_send_name(name) || store::is_reply_name(name))
         throw ErrorException{{Errc::invalid_argument, "reminder", "this name is reserved"}};
-    const sharding::Cell& cell = entity_->cell();
-    sharding::ReminderRecord record{std::string{message.manifest}, sharding::Encoded{message.body}.text(),
-                                    period ? period->count() : 0};
-    const std::string reminder{name};
-    if (!period || !cell.is_starting() || (cell.commits() && cell.commits()->has_changed(reminder)))
-        return cell.row().change_reminder(reminder, due, sharding::encode_record(record));
-    auto keep = cell.row().keep_reminder(reminder, due, std::move(record));
-    if (!cell.host().context().type.is_durable) return keep;
-    sharding::Commits::of_turn(cell).after_start.emplace(reminder, std::move(keep));
-    return {};
+    sharding::Cell& cell = entity_->cell();
+    sharding::ReminderMessage reminder{{.name = std::string{name},
+                                        .manifest = std::string{message.manifest},
+                                        .payload = sharding::Encoded{message.body}.text(),
+                                        .next_attempt_at = due},
+                                       due,
+                                       period.value_or(std::chrono::milliseconds{})};
+    return cell.saving().set_reminder(cell, std::move(reminder));
 }
 
 } // namespace muster

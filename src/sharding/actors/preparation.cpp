@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "preparation.hpp"
 
+#include "saving/saving.hpp"
 #include <boost/core/demangle.hpp>
 #include <muster/net/runtime.hpp>
 
@@ -33,7 +34,7 @@ StopRank stop_rank_of(const detail::ActorType& type) {
 Preparation::Preparation(std::shared_ptr<ShardGroup::Impl> group, std::shared_ptr<Storage> storage,
                          const detail::ActorType& type)
     : group_(std::move(group)), storage_(std::move(storage)), callees_(*type.callees),
-      is_durable_(type.is_durable) {}
+      needs_commits_(needs_commits(type)) {}
 
 void Preparation::start() {
     if (storage_)
@@ -72,7 +73,7 @@ void Preparation::identify() {
 void Preparation::on_identified(const result<std::uint64_t>& database) {
     if (!database) return fail(database.error());
     traits_.database = *database;
-    if (is_durable_) return try_commit();
+    if (needs_commits_) return try_commit();
     await_callees();
 }
 

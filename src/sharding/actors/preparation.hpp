@@ -31,7 +31,7 @@ private:
     const std::shared_ptr<ShardGroup::Impl> group_;
     const std::shared_ptr<Storage> storage_;
     const detail::ActorCallees& callees_;
-    const bool is_durable_;
+    const bool needs_commits_;
     HostTraits traits_{HostKind::Actors};
     std::chrono::milliseconds waited_{}; ///< for the callees, as a member
 };

@@ -29,6 +29,7 @@ namespace sharding {
 class ActorGroup;
 class ActorSender;
 class Cell;
+class EntityPort;
 } // namespace sharding
 
 /// Where the state of a starting entity comes from.
@@ -36,7 +37,9 @@ enum class StartReason : std::uint8_t {
     New,    ///< it has none: the key is new, or was passivated without a saved state
     Moved,  ///< its previous host has handed it over
     Loaded, ///< from the store
-    Lost,   ///< it has none after a failure, or, without a store, may have had one before a crash
+    /// It has none after a failure, or, without a store, may have had one before a crash. Never for a
+    /// DurableActor.
+    Lost,
 };
 
 enum class StopReason : std::uint8_t {
@@ -134,13 +137,20 @@ protected:
     ~TurnReply() = default;
 };
 
+/// What a turn of a DurableActor may do to the state.
+enum class StateAccess : std::uint8_t {
+    Reads,     ///< a const on()
+    MayChange, ///< a hook, or an on() that may be const: the state is stored if it has changed
+    Writes,    ///< any other on(): the state is also stored if it never was
+};
+
 struct ActorHandler {
     std::string_view manifest;
     bool interleaves = false;
     bool is_coroutine = false;
     /// Decodes the message. It calls a plain handler, and returns a coroutine that has yet to start.
     boost::asio::awaitable<void> (*start)(ActorBase&, std::span<const std::byte>, TurnReply&) = nullptr;
-    bool is_const = false; ///< of a DurableActor
+    StateAccess access = StateAccess::Writes;
 };
 
 /// The types that the code of one type names in actors() and singleton(). It is complete before main().
@@ -253,7 +263,7 @@ void fail_later(Responder& responder, const Error& why);
 /// What an entity reaches through entity_context(). Use it only in its hooks and turns.
 class EntityContext {
 public:
-    /// Until the asker of the running turn gives up. Absent for a tell, and for an ask from a node of 0.4.0.
+    /// Until the asker of the running turn gives up. Absent for a tell.
     std::optional<std::chrono::milliseconds> time_left() const;
     /// The node's wall clock, which is virtual in a simulation.
     std::chrono::sys_time<std::chrono::milliseconds> now() const;
@@ -329,7 +339,7 @@ private:
     template <class Self, class... Messages>
     friend class Actor;
     friend class EntityContext;
-    friend class sharding::Cell;
+    friend class sharding::EntityPort;
 
     /// `period` is absent for a single one.
     void set_timer(std::string_view name, const detail::ActorMessage& message,
@@ -341,7 +351,7 @@ private:
     detail::ActorLink link_to(const std::type_info& tag) const;
     sharding::Cell& cell() const;
 
-    sharding::Cell* cell_; ///< null once the entity has ended
+    sharding::EntityPort* port_; ///< null once the entity has ended
 };
 
 } // namespace muster

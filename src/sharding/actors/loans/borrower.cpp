@@ -2,7 +2,6 @@
 #include "borrower.hpp"
 
 #include "census.hpp"
-#include "sharding/actors/actor_host.hpp"
 
 namespace muster::sharding {
 namespace {
@@ -24,7 +23,7 @@ Cell* Borrower::find(const Handle& handle) const {
 }
 
 void Borrower::tend(Cell& cell) {
-    Cell::Pending& pending = cell.pending();
+    PendingWork& pending = cell.pending();
     if (pending.is_relaying) return;
     const Instant now = host_.loop().now();
     if (pending.not_before == Instant{}) pending.not_before = now + holder_check_interval;
@@ -35,7 +34,7 @@ void Borrower::tend(Cell& cell) {
 }
 
 void Borrower::relay(Cell& cell) {
-    Cell::Pending& pending = cell.pending();
+    PendingWork& pending = cell.pending();
     Borrow& borrow = pending.borrow.value();
     Relay relay{borrow.loan, cell.shard(), borrow.confirmed};
     // No further letters until these are confirmed, because they are dropped if the holder has crashed.
@@ -44,7 +43,7 @@ void Borrower::relay(Cell& cell) {
     for (const EntityLetter& letter : pending.backlog.exclusive()) {
         bytes += letter.payload.size() + letter.chain.size();
         if (relay.letters.size() == count_max || (!relay.letters.empty() && bytes > relay_bytes_max)) break;
-        cell.pack_time(relay.letters.emplace_back(letter));
+        pending.pack_time(relay.letters.emplace_back(letter));
     }
     borrow.unconfirmed = std::max<std::uint64_t>(borrow.unconfirmed, relay.letters.size());
     pending.is_relaying = true;
@@ -77,7 +76,7 @@ void Borrower::on_relay_reply(const Handle& handle, const result<Answer>& answer
             loop->call([this, handle] { lose(handle); });
         });
     }
-    Cell::Pending& pending = cell->pending();
+    PendingWork& pending = cell->pending();
     Borrow& borrow = pending.borrow.value();
     pending.is_relaying = false;
     const bool is_known = reply && reply->is_known;
@@ -93,7 +92,7 @@ void Borrower::on_relay_reply(const Handle& handle, const result<Answer>& answer
 }
 
 /// Forgets the letters that the holder has taken.
-void Borrower::confirm(Cell::Pending& pending, Borrow& borrow, const RelayMark& taken) {
+void Borrower::confirm(PendingWork& pending, Borrow& borrow, const RelayMark& taken) {
     if (taken.era != borrow.confirmed.era) return;
     for (; borrow.confirmed.count < taken.count && borrow.unconfirmed > 0 && !pending.backlog.empty();
          ++borrow.confirmed.count, --borrow.unconfirmed)
@@ -106,7 +105,7 @@ void Borrower::lose(const Handle& handle) {
     const ActorContext& context = host_.context();
     const Error why{Errc::reset, {}, "the host on which its last turn ran has stopped"};
     context.report(Trouble::KeyLost, handle.key, "move", why);
-    Cell::Pending& pending = cell->pending();
+    PendingWork& pending = cell->pending();
     // They may have been handled.
     for (std::uint64_t left = pending.borrow.value().unconfirmed; left > 0 && !pending.backlog.empty();
          --left)
@@ -126,7 +125,7 @@ void Borrower::on_return(Cell* cell, const Delivery& message) {
     // It is a repetition, or the shard was created anew and has run the key since.
     if (!cell || !cell->is_borrowed() || cell->pending().borrow.value().loan != part->loan)
         return reply(part->total);
-    Cell::Pending& pending = cell->pending();
+    PendingWork& pending = cell->pending();
     Borrow& borrow = pending.borrow.value();
     if (part->offset == borrow.parcel.size()) borrow.parcel += part->bytes;
     reply(borrow.parcel.size());
@@ -140,7 +139,7 @@ void Borrower::on_return(Cell* cell, const Delivery& message) {
 /// The record's letters are older than those that wait here.
 void Borrower::end_loan(Cell& cell, KeyRecord record) {
     record.borrow.reset();
-    for (EntityLetter& letter : cell.take_record().letters) record.letters.push_back(std::move(letter));
+    for (EntityLetter& letter : cell.pending().take_record().letters) record.letters.push_back(std::move(letter));
     cell.restore(std::move(record));
     host_.drive(cell);
 }

@@ -2,13 +2,13 @@
 #pragma once
 /// Borrower: serves the keys of a shard that are still on an earlier host. It relays their letters, takes
 /// their Return, and notices a holder that is gone (internals/actors.md, Loans).
-#include "sharding/actors/cell.hpp"
+#include "sharding/actors/cell/cell.hpp"
 
 namespace muster::sharding {
 
 class Borrower {
 public:
-    explicit Borrower(ActorHost& host) noexcept : host_(host) {}
+    explicit Borrower(CellHost& host) noexcept : host_(host) {}
 
     void tend(Cell& cell);
     /// `cell` is that of the message's key, if there is one.
@@ -27,10 +27,10 @@ private:
     void on_relay_reply(const Handle& handle, const result<Answer>& answer);
     bool is_member(const LoanId& loan) const;
     void lose(const Handle& handle);
-    static void confirm(Cell::Pending& pending, Borrow& borrow, const RelayMark& taken);
+    static void confirm(PendingWork& pending, Borrow& borrow, const RelayMark& taken);
     void end_loan(Cell& cell, KeyRecord record);
 
-    ActorHost& host_;
+    CellHost& host_;
 };
 
 } // namespace muster::sharding

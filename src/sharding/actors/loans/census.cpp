@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "census.hpp"
 
-#include "sharding/actors/back_off.hpp"
-#include "sharding/actors/callback_asker.hpp"
+#include "sharding/actors/common/back_off.hpp"
+#include "sharding/actors/common/callback_asker.hpp"
 #include <algorithm>
 
 namespace muster::sharding {

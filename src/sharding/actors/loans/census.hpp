@@ -2,7 +2,7 @@
 #pragma once
 /// What a host does before it runs keys that another host may still be running (internals/actors.md,
 /// Crashes).
-#include "sharding/actors/records.hpp"
+#include "sharding/actors/common/records.hpp"
 #include "sharding/group/group_impl.hpp"
 
 namespace muster::sharding {

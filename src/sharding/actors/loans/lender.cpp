@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lender.hpp"
 
-#include "sharding/actors/actor_host.hpp"
-
 namespace muster::sharding {
 namespace {
 
@@ -50,7 +48,7 @@ RelayReply Lender::on_relay(Relay relay) {
 
 void Lender::give_back(Cell& cell) {
     Loan& loan = loans_.at(cell.pending().loan);
-    KeyRecord record = cell.take_record();
+    KeyRecord record = cell.pending().take_record();
     record.taken = loan.taken;
     loan.parcel = encode_record(record);
     loan.is_unsaved = record.is_unsaved();
@@ -105,14 +103,14 @@ void Lender::on_return_reply(Shard shard, std::uint64_t number, const result<Ans
 
 void Lender::drop_all(const Error& why) {
     ActorContext& context = host_.context();
-    host_.turns().abandon([](const Cell& cell) { return cell.is_lent(); }, why);
+    host_.turns().abandon([](const TurnOwner& key) { return key.is_lent(); }, why);
     returns_.clear();
     for (auto& [number, loan] : std::exchange(loans_, {})) {
         context.report(Trouble::KeyLost, loan.name.key, "move", why);
         if (loan.cell ? context.options.save_interval.has_value() : loan.is_unsaved)
             context.note_unsaved(why);
         if (loan.cell) {
-            static_cast<Cell&>(*loan.cell).drop_letters(why);
+            static_cast<Cell&>(*loan.cell).pending().drop_all(why);
             context.loans.note_returning(number);
         }
         context.loans.note_returned();

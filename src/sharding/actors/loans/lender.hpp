@@ -2,7 +2,7 @@
 #pragma once
 /// Lender: keeps the keys whose shard has moved on during a turn, and returns each when its entity has
 /// stopped (internals/actors.md, Loans).
-#include "sharding/actors/cell.hpp"
+#include "sharding/actors/cell/cell.hpp"
 #include <deque>
 #include <map>
 
@@ -10,7 +10,7 @@ namespace muster::sharding {
 
 class Lender {
 public:
-    explicit Lender(ActorHost& host) noexcept : host_(host) {}
+    explicit Lender(CellHost& host) noexcept : host_(host) {}
 
     /// `cell` is a Cell.
     LoanId lend(Shard shard, std::unique_ptr<Entity> cell);
@@ -42,7 +42,7 @@ private:
     void send_returns(Shard shard);
     void on_return_reply(Shard shard, std::uint64_t number, const result<Answer>& answer);
 
-    ActorHost& host_;
+    CellHost& host_;
     std::map<std::uint64_t, Loan> loans_;
     std::map<Shard, PendingReturns> returns_;
 };

@@ -3,8 +3,7 @@
 
 #include "base/utf8.hpp"
 #include "base/what_of.hpp"
-#include "sharding/actors/actor_host.hpp"
-#include "sharding/actors/durable/row_names.hpp"
+#include "entity_store/row_names.hpp"
 #include "sharding/actors/persistence/storage.hpp"
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -42,9 +41,9 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
 
     void add(std::vector<StoredReminder> rows) {
         facts["keptReplies"] =
-            std::erase_if(rows, [](const auto& row) { return row.name.starts_with(reply_name_front); });
+            std::erase_if(rows, [](const auto& row) { return store::is_reply_name(row.name); });
         const auto sends = std::ranges::partition(
-            rows, [](const auto& row) { return !row.name.starts_with(send_name_front); });
+            rows, [](const auto& row) { return !store::is_send_name(row.name); });
         add_rows("reminder", {rows.begin(), sends.begin()});
         add_rows("send", sends);
     }
@@ -102,26 +101,28 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
 
 } // namespace
 
-void Cell::show(Responder asker) const {
-    constexpr std::array phases{"stopped", "starting", "running", "stopping", "stopping", "stopping"};
-    const ActorContext& context = host_.context();
+void show_entity(Cell& cell, Responder asker) {
+    // By LifeCycle::Phase.
+    constexpr std::array phases{"stopped", "starting", "running", "stopping", "stopping", "stopping", "stopping"};
+    const ActorContext& context = cell.context();
+    const PendingWork* const pending = cell.pending_if_any();
     const auto look = std::make_shared<Inspection>();
     look->asker = std::move(asker);
     look->as_json = context.type.state_as_json;
-    look->facts["status"] = is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(phase_));
-    look->facts["waitingMessages"] = (pending_ ? pending_->backlog.size() : 0) +
-                                     (pending_ && pending_->borrow ? pending_->borrow->held : 0);
-    if (exclusive_) look->facts["turn"] = to_utf8(exclusive_->manifest());
+    look->facts["status"] = cell.is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(cell.life().phase));
+    look->facts["waitingMessages"] =
+        (pending ? pending->backlog.size() : 0) + (pending && pending->borrow ? pending->borrow->held : 0);
+    if (const Turn* const turn = cell.exclusive_turn()) look->facts["turn"] = to_utf8(turn->manifest());
     try {
-        if (actor_)
-            look->state = encode_state();
-        else if (pending_ && pending_->inheritance && pending_->inheritance->has_state)
-            look->state = pending_->inheritance->state;
+        if (cell.actor())
+            look->state = cell.state().encode(context.type);
+        else if (pending && pending->inheritance && pending->inheritance->has_state)
+            look->state = pending->inheritance->state;
     } catch (...) {
         look->facts["stateError"] = to_utf8(what_of(std::current_exception()));
     }
     if (look->state) look->facts["memoryBytes"] = look->state->size();
-    context.node.post([look, node = context.node, storage = context.storage, key = std::string{key()}] {
+    context.node.post([look, node = context.node, storage = context.storage, key = std::string{cell.key()}] {
         look->start(node, storage.get(), key);
     });
 }

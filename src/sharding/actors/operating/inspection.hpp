@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Looks at keys without starting or claiming them (operations/inspecting-entities.md).
-#include "sharding/actors/actor_context.hpp"
+#include "sharding/actors/cell/cell.hpp"
 #include <limits>
 
 namespace muster::sharding {
@@ -9,9 +9,8 @@ namespace muster::sharding {
 /// Every reminder is due by then.
 inline constexpr WallTime end_of_time{std::numeric_limits<std::int64_t>::max()};
 
-inline Error key_is_moving() {
-    return {Errc::unreachable, {}, "the key is moving to another host; try again"};
-}
+/// Replies with JSON.
+void show_entity(Cell& cell, Responder asker);
 
 /// Answers an encoded StoredKeyQuery with a StoredKeyPage. Any thread.
 void list_keys(const ActorContext& context, std::string_view query, Responder asker);

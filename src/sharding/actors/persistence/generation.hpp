@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Generation: the number by which a store orders the lives of a cluster (internals/actors.md, The fence).
-#include "sharding/actors/records.hpp"
+#include "sharding/actors/common/records.hpp"
 #include "storage.hpp"
 
 namespace muster::sharding {

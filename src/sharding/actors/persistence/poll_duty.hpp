@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// PollDuty: which host of a type fetches the reminders, and by which clock (internals/actors.md, Reminders).
-#include "sharding/actors/records.hpp"
+#include "sharding/actors/common/records.hpp"
 #include "sharding/protocol/ids.hpp"
 #include <map>
 #include <span>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store_health.hpp"
 
-#include "sharding/actors/back_off.hpp"
+#include "sharding/actors/common/back_off.hpp"
 
 namespace muster::sharding {
 namespace {

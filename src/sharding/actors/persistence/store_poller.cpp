@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store_poller.hpp"
 
-#include "sharding/actors/back_off.hpp"
+#include "sharding/actors/common/back_off.hpp"
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "wake_window.hpp"
 
-#include "sharding/actors/callback_asker.hpp"
-#include "sharding/actors/records.hpp"
+#include "sharding/actors/common/callback_asker.hpp"
+#include "sharding/actors/common/records.hpp"
 #include <algorithm>
 #include <set>
 

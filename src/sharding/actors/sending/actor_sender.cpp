@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "actor_sender.hpp"
 
-#include "sharding/actors/durable/commits.hpp"
-#include "sharding/actors/encoded.hpp"
+#include "sharding/actors/common/encoded.hpp"
 #include "sharding/actors/turns/call.hpp"
 #include "sharding/group/message_subject.hpp"
 #include <boost/core/demangle.hpp>
@@ -16,9 +15,9 @@ constexpr std::size_t idempotency_key_bytes_max = 200;
 constexpr std::chrono::seconds committed_tell_timeout{60};
 
 /// Null outside of the turns of a DurableActor.
-Commits* current_commits() noexcept {
+Transaction* current_transaction() noexcept {
     const Call* const call = Call::current();
-    return call ? call->commits : nullptr;
+    return call ? call->transaction : nullptr;
 }
 
 /// Stands in for the caller of a tell whose turn has committed, and reports the tell's loss.
@@ -56,9 +55,9 @@ Error too_large_tell(const ActorSender& sender, std::string_view key) {
 template <class Caller>
 bool hold_request(detail::ActorRequest& request, Caller& caller,
                   void (detail::ActorRequest::*start)(Caller) &&) {
-    Commits* const commits = request.is_awaited ? nullptr : current_commits();
-    if (!commits) return false;
-    commits->hold(
+    Transaction* const transaction = request.is_awaited ? nullptr : current_transaction();
+    if (!transaction) return false;
+    transaction->hold(
         [held = std::move(request), waiting = std::move(caller), start](const Error* failure) mutable {
             if (failure) return waiting->complete(*failure);
             (std::move(held).*start)(std::move(waiting));
@@ -202,7 +201,7 @@ namespace detail {
 result<void> ActorLink::tell(std::string_view key, const ActorMessage& message) const {
     if (!sender) [[unlikely]]
         return sharding::not_started(*this);
-    if (!sharding::current_commits() && idempotency_key.empty()) [[likely]]
+    if (!sharding::current_transaction() && idempotency_key.empty()) [[likely]]
         return sender->tell(key, message, sharding::trace_context_for(*this));
     ActorRequest request = prepare(key, message, sharding::committed_tell_timeout, Purpose::Tell);
     if (request.error) return *std::move(request.error);
@@ -211,7 +210,7 @@ result<void> ActorLink::tell(std::string_view key, const ActorMessage& message) 
                     .trace_context = payload_of(request.trace_context)};
     if (key.size() > ShardGroup::key_bytes_max || sender->group().router().is_too_large(key, tell))
         return sharding::too_large_tell(*sender, key);
-    sharding::current_commits()->hold([held = std::move(request)](const Error* failure) mutable {
+    sharding::current_transaction()->hold([held = std::move(request)](const Error* failure) mutable {
         if (failure) return;
         auto caller = std::make_shared<sharding::CommittedTell>(held);
         std::move(held).tell(std::move(caller));

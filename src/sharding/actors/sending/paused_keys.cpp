@@ -2,8 +2,8 @@
 #include "paused_keys.hpp"
 
 #include "base/setting_limits.hpp"
-#include "sharding/actors/back_off.hpp"
-#include "sharding/actors/callback_asker.hpp"
+#include "sharding/actors/common/back_off.hpp"
+#include "sharding/actors/common/callback_asker.hpp"
 #include "sharding/group/message_subject.hpp"
 #include <muster/net/runtime.hpp>
 

@@ -2,7 +2,7 @@
 #pragma once
 /// PausedKeys: the keys to which this node sends nothing for now, because their backlog is long.
 #include "base/waiting_line.hpp"
-#include "sharding/actors/records.hpp"
+#include "sharding/actors/common/records.hpp"
 #include "sharding/group/group_impl.hpp"
 #include <map>
 #include <muster/sharding/actor_base.hpp>

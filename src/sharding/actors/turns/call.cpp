@@ -2,8 +2,7 @@
 #include "call.hpp"
 
 #include "call_chain.hpp"
-#include "sharding/actors/durable/commits.hpp"
-#include "sharding/actors/encoded.hpp"
+#include "sharding/actors/common/encoded.hpp"
 #include "sharding/group/message_subject.hpp"
 
 namespace muster {
@@ -43,7 +42,7 @@ void Call::reply(detail::Encodable value) {
         return;
     const Encoded encoded{value};
     if (const auto& error = encoded.error()) return report(Trouble::TurnFailed, unencodable_reply(*error));
-    if (commits) return commits->set_outcome(encoded.text());
+    if (transaction) return transaction->set_outcome(encoded.text());
     const auto send = [&encoded](const Delivery& ask) { ask.reply(encoded.tell(reply_manifest)); };
     if (message_.ask)
         send(*std::exchange(message_.ask, nullptr));
@@ -54,13 +53,11 @@ void Call::reply(detail::Encodable value) {
 }
 
 void Call::fail(const Error& why) {
-    has_failed_ = true;
     if (!has_asker()) context_->report(Trouble::TurnFailed, key_, message_.manifest, why);
     fail_asker(why);
 }
 
 void Call::reject(const Error& why) {
-    has_failed_ = true;
     if (why == Errc::mismatch) return report(Trouble::Rejected, why);
     report(
         Trouble::Rejected,
@@ -78,7 +75,8 @@ void Call::report(Trouble trouble, const Error& why) {
 }
 
 void Call::fail_asker(const Error& why) {
-    if (commits) return commits->set_outcome(why);
+    if (!refusal_) refusal_ = std::make_unique<Error>(why);
+    if (transaction) return transaction->set_outcome(why);
     defer().fail(for_asker(why));
 }
 

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Call: one call of an entity's handler or hook, with the way to its asker.
-#include "sharding/actors/actor_context.hpp"
+#include "sharding/actors/common/actor_context.hpp"
+#include "transaction.hpp"
 #include <fmt/format.h>
 
 namespace muster::sharding {
-
-class Commits;
 
 /// A message that is about to be handled. It borrows from a Delivery or a EntityLetter.
 struct Incoming {
@@ -83,14 +82,13 @@ public:
     virtual bool is_last_hook() const noexcept { return false; }
     /// 0 for a plain call, which awaits nothing.
     std::uint64_t id() const noexcept { return id_; }
-    /// Whether fail() or reject() was called since the last time.
-    bool take_failure() noexcept { return std::exchange(has_failed_, false); }
+    /// The first error that has gone to the asker, or would have for a tell.
+    const Error* refusal() const noexcept { return refusal_.get(); }
 
     bool has_asker() const noexcept { return message_.ask != nullptr || message_.asker != nullptr; }
     std::string_view manifest() const noexcept { return message_.manifest; }
 
-    Commits* commits = nullptr; ///< if it is a transaction; its outcome waits there
-    bool is_tell = false;       ///< without an asker, it is a sender's message
+    Transaction* transaction = nullptr; ///< null unless it is one; its outcome waits there
 
 private:
     friend class Turn;
@@ -101,7 +99,7 @@ private:
     std::string_view key_;
     Incoming message_;
     std::uint64_t id_ = 0;
-    bool has_failed_ = false;
+    std::unique_ptr<Error> refusal_;
 };
 
 } // namespace muster::sharding

@@ -2,13 +2,13 @@
 #include "entity_timers.hpp"
 
 #include "base/setting_limits.hpp"
-#include "sharding/actors/cell.hpp"
 
 namespace muster::sharding {
 
 EntityTimers::Timer::Timer(EntityTimers& owner, TimerRecord content)
     : record(std::move(content)), serial(++owner.last_serial_), alarm([&owner, this] {
-          owner.cell_.on_due(
+          const OnDue on_due = owner.on_due_;
+          on_due(
               {.manifest = record.name, .source = EntityLetter::Source::Timer, .timer = serial},
               record.manifest);
       }) {}

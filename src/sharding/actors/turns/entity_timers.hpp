@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// EntityTimers: the named timers of one entity.
-#include "actor_loop.hpp"
-#include "sharding/actors/records.hpp"
+#include "sharding/actors/common/actor_loop.hpp"
+#include "sharding/actors/common/records.hpp"
 #include <map>
 
 namespace muster::sharding {
-
-class Cell;
 
 /// A due timer puts a letter into the entity's backlog, and is set again only when that letter is taken. So
 /// ticks do not pile up.
@@ -15,7 +13,10 @@ class EntityTimers {
 public:
     static constexpr std::size_t count_max = 65'536;
 
-    EntityTimers(Cell& cell, ActorLoop& loop) noexcept : cell_(cell), loop_(loop) {}
+    /// Gets the letter of a timer, and the manifest of the message that it stands for. It may destroy this.
+    using OnDue = std::function<void(EntityLetter letter, std::string_view manifest)>;
+
+    EntityTimers(ActorLoop& loop, OnDue on_due) noexcept : loop_(loop), on_due_(std::move(on_due)) {}
 
     /// Throws ErrorException beyond count_max.
     void set(TimerRecord timer);
@@ -33,8 +34,8 @@ private:
         Alarm alarm;
     };
 
-    Cell& cell_;
     ActorLoop& loop_;
+    const OnDue on_due_;
     std::map<std::string, Timer, std::less<>> timers_;
     std::size_t keeping_alive_ = 0;
     std::uint64_t last_serial_ = 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// TurnMeter: counts and times the turns of one type on one loop (internals/actors.md, Measuring turns).
-#include "actor_loop.hpp"
+#include "sharding/actors/common/actor_loop.hpp"
 #include "call.hpp"
 #include <ctime>
 

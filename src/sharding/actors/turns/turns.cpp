@@ -2,7 +2,6 @@
 #include "turns.hpp"
 
 #include "foreign_resumes.hpp"
-#include "sharding/actors/cell.hpp"
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/this_coro.hpp>
@@ -87,7 +86,7 @@ struct Turns::Park {
 Turn::Turn(Turns& turns, const ActorContext& context, std::shared_ptr<ActorLoop> loop)
     : Call(context, {}, {}), turns_(&turns), loop_(std::move(loop)) {}
 
-bool Turn::is_last_hook() const noexcept { return kind == Kind::Stop && context().is_halted; }
+bool Turn::is_last_hook() const noexcept { return plan.code == TurnPlan::Code::StopHook && context().is_halted; }
 
 std::chrono::milliseconds Turn::limit_timeout(std::chrono::milliseconds timeout) const noexcept {
     if (!context().options.asks_expire || !time()) return timeout;
@@ -145,27 +144,31 @@ std::shared_ptr<Turn> Turns::launch() {
     return turn;
 }
 
-Turn& Turns::open(Cell& cell, Turn::Kind kind, const Incoming& message) {
+Turn& Turns::open(TurnOwner& owner, const TurnPlan& plan, const Incoming& message) {
     if (idle_.empty()) idle_.push_back(launch());
     Turn& turn = *idle_.back();
     turn.self_ = std::move(idle_.back());
     idle_.pop_back();
-    turn.cell = &cell;
-    turn.kind = kind;
+    turn.owner = &owner;
+    turn.plan = plan;
     turn.timed.reset();
+    turn.timing = {};
+    turn.access = detail::StateAccess::MayChange;
+    turn.is_from_sender = false;
     turn.id_ = ++last_id_;
-    turn.key_ = cell.key();
+    turn.key_ = owner.key();
     turn.message_ = message;
+    turn.message_.manifest = plan.name;
     // The application may keep a view of it across a suspension.
     if (!message.trace_context.empty())
         turn.message_.trace_context = turn.trace_context_ = message.trace_context;
     return turn;
 }
 
-bool Turns::run(Turn& turn, boost::asio::awaitable<void> job, bool is_exclusive) {
-    const bool has_message =
-        turn.kind < Turn::Kind::Reminder || (turn.kind == Turn::Kind::Reminder && is_exclusive);
-    turn.timing = has_message ? meter_.begin(turn.cell->watch(), is_exclusive) : TurnTiming{};
+bool Turns::run(Turn& turn, boost::asio::awaitable<void> job) {
+    turn.timing = turn.plan.code == TurnPlan::Code::Message
+                      ? meter_.begin(turn.owner->watched_turns, turn.plan.is_exclusive)
+                      : TurnTiming{};
     std::destroy_at(&turn.job_);
     std::construct_at(&turn.job_, std::move(job));
     {
@@ -179,7 +182,7 @@ bool Turns::run(Turn& turn, boost::asio::awaitable<void> job, bool is_exclusive)
     message.ask = nullptr;
     message.chain = turn.chain_ = message.chain;
     turn.has_suspended_ = true;
-    meter_.suspend(turn.timing, turn.cell->watch());
+    meter_.suspend(turn.timing, turn.owner->watched_turns);
     watch(turn, context_.options.turn_timeout);
     return false;
 }
@@ -187,11 +190,13 @@ bool Turns::run(Turn& turn, boost::asio::awaitable<void> job, bool is_exclusive)
 void Turns::close(Turn& turn) {
     if (!turn.turns_) return;
     if (std::exchange(turn.has_suspended_, false)) unwatch(turn);
-    turn.cell = nullptr;
+    turn.owner = nullptr;
     turn.key_ = {};
     turn.message_ = {};
     turn.thrown = nullptr;
-    turn.has_ended_ = turn.is_overdue = turn.has_failed_ = false;
+    turn.has_ended_ = turn.is_overdue = false;
+    turn.refusal_.reset();
+    turn.completion = nullptr;
     if (idle_.size() < idle_turns_max) return idle_.push_back(std::move(turn.self_));
     const auto retired = std::move(turn.self_);
     turn.turns_ = nullptr;
@@ -215,23 +220,23 @@ void Turns::hold(Held step) {
 
 /// A cancelled turn must unwind, so that a save in it reloads the entity.
 bool Turns::is_in_doubt(const Turn& turn) noexcept {
-    return turn.cell && turn.cell->is_in_doubt() && !turn.is_overdue && turn.kind != Turn::Kind::Verify &&
-           turn.kind != Turn::Kind::Seal && turn.kind != Turn::Kind::Start && turn.kind != Turn::Kind::Commit;
+    return turn.owner && turn.plan.needs_claim && !turn.is_overdue &&
+           turn.owner->claim() != TurnOwner::Claim::Valid;
 }
 
-void Turns::on_verified(const Cell& cell) {
-    if (auto waiting = doubted_.extract(&cell))
+void Turns::on_verified(const TurnOwner& owner) {
+    if (auto waiting = doubted_.extract(&owner))
         for (Held& step : waiting.mapped()) hold(std::move(step));
 }
 
 template <class Function>
 bool Turns::resume(Turn& turn, Function& function) {
-    if (turn.cell && turn.cell->is_lent() && context_.is_halted) return false;
+    if (turn.owner && turn.owner->is_lent() && context_.is_halted) return false;
     {
-        const Call::Scope scope{turn.cell ? &turn : nullptr};
+        const Call::Scope scope{turn.owner ? &turn : nullptr};
         function();
     }
-    if (turn.cell && turn.has_ended_ && turn.parked_.release) turn.cell->on_resumed_to_end(turn);
+    if (turn.owner && turn.has_ended_ && turn.parked_.release) turn.owner->on_resumed_to_end(turn);
     return true;
 }
 
@@ -259,14 +264,14 @@ void Turns::resume_held() {
     if (!turn.turns_) return;
     if (!is_in_doubt(turn)) {
         resume(turn, next.resume);
-    } else if (turn.cell->is_stale()) {
+    } else if (turn.owner->claim() == TurnOwner::Claim::Lost) {
         turn.report(Trouble::TurnAbandoned, {Errc::fenced, {}, "a second cluster has claimed this key"});
         loop_->post([abandoned = abandon(turn)] { cancel(*abandoned); });
         turn.is_overdue = true; // it has failed
-        turn.cell->on_resumed_to_end(turn);
+        turn.owner->on_resumed_to_end(turn);
     } else {
-        doubted_[turn.cell].push_back(std::move(next));
-        turn.cell->verify();
+        doubted_[turn.owner].push_back(std::move(next));
+        turn.owner->verify_claim();
     }
 }
 
@@ -313,7 +318,7 @@ void Turns::on_tick() {
     for (std::size_t seen = 0; const Turn& turn : suspended_) {
         if (++seen > KeySketch::entries_max) break;
         if (turn.timing.mode != TurnTiming::Mode::None ||
-            (turn.kind == Turn::Kind::Start && turn.cell->actor()))
+            (turn.plan.code == TurnPlan::Code::StartHook && turn.owner->actor()))
             meter_.record(turn.timing, turn, false);
     }
     for (ActorLoop::Slice slice{*loop_};
@@ -331,30 +336,30 @@ void Turns::on_deadline(Turn& turn) {
             Trouble::TurnTimedOut,
             {Errc::timed_out, {}, "its turn was cancelled after the turn_timeout of " + timeout + " ms"});
         watch(turn, turn_unwind_time_max);
-        on_verified(*turn.cell);
+        on_verified(*turn.owner);
         return cancel(turn);
     }
     turn.report(Trouble::TurnAbandoned,
                 {Errc::timed_out, {}, "its turn has ignored the cancellation, and will not resume"});
     const auto abandoned = abandon(turn);
-    turn.cell->on_resumed_to_end(turn);
+    turn.owner->on_resumed_to_end(turn);
 }
 
 std::shared_ptr<Turn> Turns::abandon(Turn& turn) {
     unwatch(turn);
     turn.turns_ = nullptr;
-    turn.keep_ = turn.cell->actor();
+    turn.keep_ = turn.owner->actor();
     release(turn, false);
     return std::move(turn.self_);
 }
 
-void Turns::abandon(const std::function<bool(const Cell&)>& is_chosen, const Error& why) {
+void Turns::abandon(const std::function<bool(const TurnOwner&)>& is_chosen, const Error& why) {
     for (auto* const list : {&cancelled_, &suspended_})
         for (auto at = list->begin(); at != list->end();) {
             Turn& turn = *at++;
-            if (!is_chosen(*turn.cell)) continue;
-            turn.commits = nullptr;
-            on_verified(*turn.cell);
+            if (!is_chosen(*turn.owner)) continue;
+            turn.transaction = nullptr;
+            on_verified(*turn.owner);
             turn.report(Trouble::TurnAbandoned, why);
             loop_->post([abandoned = abandon(turn)] { cancel(*abandoned); });
         }

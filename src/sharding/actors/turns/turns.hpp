@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Turns: runs the coroutines of entities on one ActorLoop, with their deadlines.
-#include "actor_loop.hpp"
+#include "sharding/actors/common/actor_loop.hpp"
 #include "call.hpp"
-#include "sharding/actors/overload/loop_memory.hpp"
+#include "sharding/actors/common/loop_memory.hpp"
 #include "turn_meter.hpp"
+#include "turn_owner.hpp"
 #include <array>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/intrusive/list.hpp>
@@ -19,20 +20,6 @@ class Turns;
 /// inside its call.
 class Turn final : public Call, public boost::intrusive::list_base_hook<> {
 public:
-    enum class Kind : std::uint8_t {
-        Handler, ///< of a sender's message
-        Timer,
-        Background, ///< of a timer that does not count as use of the entity
-        Reminder,   ///< a step of DueReminders
-        Save,       ///< of ActorOptions::save_interval
-        Verify,     ///< Row::verify()
-        Load,       ///< Commits::load_replies()
-        Commit,
-        Start,
-        Stop,
-        Seal, ///< captures the state of a stopped entity, and may save it
-    };
-
     /// For AskExpiry.
     struct Timed {
         std::uint16_t handler = 0;
@@ -41,18 +28,18 @@ public:
 
     Turn(Turns& turns, const ActorContext& context, std::shared_ptr<ActorLoop> loop);
 
-    Cell* cell = nullptr;
-    Kind kind = Kind::Handler;
+    TurnOwner* owner = nullptr; ///< null between two calls
+    TurnPlan plan;
+    TurnCompletion completion;
     std::exception_ptr thrown;
     std::optional<Timed> timed;
     TurnTiming timing;
-    bool is_const = false;   ///< as its handler
+    detail::StateAccess access = detail::StateAccess::MayChange;
+    bool is_from_sender = false;
     bool is_overdue = false; ///< and reported
 
     bool is_last_hook() const noexcept override;
     std::chrono::milliseconds limit_timeout(std::chrono::milliseconds timeout) const noexcept override;
-    /// Replaces its manifest in the log.
-    void rename(std::string name) { message_.manifest = name_ = std::move(name); }
 
 private:
     friend class Turns;
@@ -71,7 +58,6 @@ private:
     Parked parked_;
     boost::asio::cancellation_signal signal_;
     Instant deadline_{}; ///< in Turns::running_time()
-    std::string name_;
     std::string chain_;
     std::string trace_context_;
     ReturnAddress asker_;
@@ -88,16 +74,16 @@ public:
     Turns(const Turns&) = delete;
     Turns& operator=(const Turns&) = delete;
 
-    /// `message.manifest` must outlive the turn, and the rest only run().
-    Turn& open(Cell& cell, Turn::Kind kind, const Incoming& message);
-    /// True if `job` has ended. Otherwise Cell::on_resumed_to_end() follows, unless the turn is abandoned.
-    bool run(Turn& turn, boost::asio::awaitable<void> job, bool is_exclusive);
+    /// `message` must outlive run(). The plan's name takes the place of its manifest.
+    Turn& open(TurnOwner& owner, const TurnPlan& plan, const Incoming& message);
+    /// True if `job` has ended. Otherwise TurnOwner::on_resumed_to_end() follows, unless the turn is abandoned.
+    bool run(Turn& turn, boost::asio::awaitable<void> job);
     /// After it has ended, or in place of run().
     void close(Turn& turn);
-    /// The turns of these cells never resume, and their asks fail. The cells must be destroyed next.
-    void abandon(const std::function<bool(const Cell&)>& is_chosen, const Error& why);
-    /// Lets the turns go on that have waited for Cell::verify().
-    void on_verified(const Cell& cell);
+    /// The turns of these keys never resume, and their asks fail. The keys must be destroyed next.
+    void abandon(const std::function<bool(const TurnOwner&)>& is_chosen, const Error& why);
+    /// Lets the turns go on that have waited for TurnOwner::verify_claim().
+    void on_verified(const TurnOwner& owner);
 
     /// The running turn, if `executor` is its own. Else null.
     static Turn* current_on(const boost::asio::any_io_executor& executor) noexcept;
@@ -148,7 +134,7 @@ private:
     Alarm tick_{[this] { on_tick(); }};
     Duration stalled_for_{};                           ///< the sum of the ticks' delays
     std::deque<Held> held_;                            ///< until the lease holds again
-    std::map<const Cell*, std::vector<Held>> doubted_; ///< by the cell whose Verify turn they wait for
+    std::map<const TurnOwner*, std::vector<Held>> doubted_; ///< until their key has verified its claim
     Alarm lease_alarm_{[this] { resume_held(); }};
 };
 

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "cell_host.hpp"
+
+#include "cell.hpp"
+
+namespace muster::sharding {
+
+CellHost::CellHost(ActorContext& context, std::shared_ptr<ActorLoop> loop, std::size_t index)
+    : context_(context), loop_(std::move(loop)), index_(index),
+      saving_services_{starts_, send_wakes_, [this](const TurnOwner& owner) { turns_.on_verified(owner); },
+                       [](EntityPort& entity, const Error& why) {
+                           static_cast<Cell&>(entity).pending().drop_idempotent_asks(why);
+                       }} {}
+
+void CellHost::on_memory_changed(bool is_full) {
+    if (loop_->is_stopped()) return;
+    queue().hold_tells(is_full);
+    if (!is_full) return;
+    context_.node.count("sharding.host.full");
+    context_.node.log(LogLevel::Warning, "sharding.host.full", {{"name", context_.options.name}});
+}
+
+void CellHost::pause_sender(std::string_view key, Duration time) {
+    if (const Cell* const cell = find(static_cast<Shard>(shard_of_key(key, context_.options.count)), key))
+        cell->saving().pause(time);
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "actor_loop.hpp"
+
+#include "callback_asker.hpp"
+
+namespace muster::sharding {
+namespace {
+
+constexpr std::size_t slice_steps_max = 1024;
+constexpr std::chrono::microseconds slice_time_max{500};
+constexpr std::chrono::milliseconds lease_poll_interval{20};
+
+} // namespace
+
+bool ActorLoop::Slice::is_over() noexcept {
+    const Instant now = loop_.now();
+    if (steps_++ == 0) ends_at_ = now + slice_time_max;
+    return steps_ >= slice_steps_max || now >= ends_at_;
+}
+
+ActorLoop::ActorLoop(net::Runtime& runtime, std::function<bool()> has_lease)
+    : runtime_(runtime), gate_(context_gate(runtime)), executor_(runtime.executor()),
+      context_(boost::asio::query(executor_, boost::asio::execution::context)),
+      has_lease_(std::move(has_lease)) {}
+
+void ActorLoop::call(UniqueFunction<void()> action) {
+    post([loop = shared_from_this(), action = std::move(action)]() mutable {
+        const std::scoped_lock lock{loop->mutex_};
+        if (!loop->is_stopped()) action();
+    });
+}
+
+NodeServices::Asker ActorLoop::asker(UniqueFunction<void(result<Answer>)> done) {
+    return callback_asker([loop = shared_from_this(), done = std::move(done)](result<Answer> answer) mutable {
+        loop->call(
+            [done = std::move(done), answer = std::move(answer)]() mutable { done(std::move(answer)); });
+    });
+}
+
+void ActorLoop::stop() noexcept {
+    is_stopped_ = true;
+    const std::scoped_lock lock{mutex_};
+    post([loop = shared_from_this()] {
+        if (!loop->timer_life_.expired()) loop->timer_.cancel(loop->runtime_);
+    });
+}
+
+void ActorLoop::set(Alarm& alarm, Instant due) {
+    alarm.cancel();
+    alarm.due_ = due;
+    alarms_.insert(alarms_.end(), alarm);
+    if (due < timer_due_ && !is_stopped()) schedule(due);
+}
+
+void ActorLoop::schedule(Instant due) {
+    timer_due_ = due;
+    const auto life = std::make_shared<bool>();
+    timer_life_ = life;
+    timer_.set(runtime_, due, weak_from_this(), [life](ActorLoop& loop) { loop.ring_due(); });
+}
+
+void ActorLoop::ring_due() {
+    const std::scoped_lock lock{mutex_};
+    timer_due_ = Instant::min(); // no set() schedules meanwhile
+    const Instant start = now();
+    for (Slice slice{*this}; !is_stopped() && !alarms_.empty() && alarms_.begin()->due_ <= start;) {
+        if (!has_lease()) return schedule(start + lease_poll_interval);
+        if (slice.is_over()) break;
+        Alarm& alarm = *alarms_.begin();
+        alarm.cancel();
+        const auto ring = alarm.ring_;
+        ring();
+    }
+    timer_due_ = Instant::max();
+    // Not in the past, so that the loop does its I/O in between.
+    if (!is_stopped() && !alarms_.empty()) schedule(std::max(alarms_.begin()->due_, now() + Duration{1}));
+}
+
+} // namespace muster::sharding

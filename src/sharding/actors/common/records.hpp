@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// What the hosts of Actors send to each other and keep in a store, in the evolving format
+/// (internals/actors.md, Messages).
+#include "return_address.hpp"
+#include <boost/serialization/version.hpp>
+#include <cstdint>
+#include <map>
+#include <muster/error.hpp>
+#include <muster/sharding/fencing_token.hpp>
+#include <muster/time.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace muster::sharding {
+
+template <class Archive, class Field>
+void serialize_field(Archive& archive, Field& field) {
+    archive& field;
+}
+template <class Archive, class... Fields>
+void serialize_fields(Archive& archive, Fields&... fields) {
+    (serialize_field(archive, fields), ...);
+}
+#define MUSTER_RECORD_FIELDS(...)                                                                            \
+    template <class Archive>                                                                                 \
+    void serialize(Archive& archive, unsigned /*version*/) {                                                 \
+        serialize_fields(archive, __VA_ARGS__);                                                              \
+    }
+
+// Routed to a key.
+inline constexpr std::string_view room_manifest = "muster.room";
+inline constexpr std::string_view wake_manifest = "muster.wake";
+inline constexpr std::string_view return_manifest = "muster.return";
+// Sent to a node's control path.
+inline constexpr std::string_view busy_manifest = "busy";
+inline constexpr std::string_view relay_manifest = "relay";
+inline constexpr std::string_view census_manifest = "census";
+inline constexpr std::string_view pulse_manifest = "pulse";
+// An operator's asks, with a key as their payload and JSON as their reply.
+inline constexpr std::string_view show_manifest = "show";
+inline constexpr std::string_view stop_manifest = "stop";
+inline constexpr std::string_view erase_manifest = "erase";
+
+inline constexpr std::string_view reply_manifest = "reply";
+
+/// How long an asker waits, by this node's clock. A tell has no deadline.
+struct AskTime {
+    explicit operator bool() const noexcept { return deadline != Instant::max(); }
+
+    Instant deadline = Instant::max();
+    Duration timeout{};
+};
+
+/// A message that waits for its key.
+struct EntityLetter {
+    bool is_ask_of_application() const noexcept { return !asker.empty() && !manifest.starts_with("muster."); }
+
+    std::string manifest{}; ///< or the name of a timer
+    std::string payload{};
+    std::string chain{};
+    std::string trace_context{};
+    ReturnAddress asker{};
+
+    // These stay on one host.
+    enum class Source : std::uint8_t { Sender, Timer };
+    Source source = Source::Sender;
+    std::uint64_t timer = 0; ///< its serial number
+    std::uint64_t position = 0;
+    Instant queued_at = Instant::max();
+    AskTime time{};                         ///< between hosts it travels in `chain`
+    std::optional<std::uint16_t> handler{}; ///< its index, unless it interleaves
+
+    MUSTER_RECORD_FIELDS(manifest, payload, chain, trace_context, asker)
+};
+
+struct TimerRecord {
+    std::string name;
+    std::string manifest;
+    std::string payload;
+    std::int64_t left_ns = 0;
+    std::int64_t period_ns = 0; ///< 0: a single one
+    bool keeps_alive = true;
+    MUSTER_RECORD_FIELDS(name, manifest, payload, left_ns, period_ns, keeps_alive)
+};
+
+/// What an entity leaves to the next one of its key.
+struct Inheritance {
+    bool has_state = false;
+    std::string state{};
+    std::uint64_t version = 0; ///< of the last write to the store that was attempted
+    bool is_unsaved = false;   ///< ActorOptions::save_interval is owed a write
+    bool is_lost = false;
+    bool starts_at_once = false;
+    std::vector<TimerRecord> timers{};
+    bool is_passivated = false; ///< the state is only kept because its save has failed
+    bool is_stateless = false;  ///< the program that left it has no `state`
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, has_state, state, version, is_unsaved, is_lost, starts_at_once, timers,
+                         is_passivated);
+        if (format >= 1) serialize_fields(archive, is_stateless);
+    }
+};
+
+/// Names a key's stay on a host that its shard has left.
+struct LoanId {
+    std::string holder; ///< the text of its control path's ActorAddress
+    std::int64_t uid = 0;
+    std::uint64_t number = 0;
+    bool operator==(const LoanId&) const = default;
+    MUSTER_RECORD_FIELDS(holder, uid, number)
+};
+
+/// Counts the letters that a holder has taken from the shard's owners. A shard that is created anew counts
+/// from 0 in a higher era.
+struct RelayMark {
+    FencingToken era{};
+    std::uint64_t count = 0;
+    MUSTER_RECORD_FIELDS(era.epoch, era.counter, count)
+};
+
+/// A lent key, as its shard knows it.
+struct Borrow {
+    LoanId loan;
+    RelayMark confirmed{};
+    std::uint64_t unconfirmed = 0; ///< how many of the waiting letters the holder may have taken
+    std::uint64_t held = 0;        ///< letters that wait on the holder
+    std::string parcel{};          ///< the parts of the Return so far
+    MUSTER_RECORD_FIELDS(loan, confirmed, unconfirmed, held, parcel)
+};
+
+/// One key in the state of a shard, or in a Return.
+struct KeyRecord {
+    bool is_unsaved() const noexcept { return inheritance && inheritance->is_unsaved; }
+
+    std::optional<Inheritance> inheritance{};
+    std::optional<Borrow> borrow{};
+    std::vector<EntityLetter> letters{};
+    RelayMark taken{}; ///< in a Return
+    MUSTER_RECORD_FIELDS(inheritance, borrow, letters, taken)
+};
+
+struct Relay {
+    LoanId loan;
+    std::uint32_t shard = 0;
+    RelayMark first; ///< counts the letters before these
+    std::vector<EntityLetter> letters{};
+    MUSTER_RECORD_FIELDS(loan, shard, first, letters)
+};
+struct RelayReply {
+    bool is_known = false;
+    bool is_returning = false;
+    RelayMark taken{};
+    std::uint64_t held = 0;
+    MUSTER_RECORD_FIELDS(is_known, is_returning, taken, held)
+};
+
+/// A part of an encoded KeyRecord.
+struct ReturnPart {
+    LoanId loan;
+    std::uint64_t offset = 0;
+    std::uint64_t total = 0;
+    std::string bytes;
+    MUSTER_RECORD_FIELDS(loan, offset, total, bytes)
+};
+struct ReturnReply {
+    std::uint64_t received = 0; ///< the total once the owner needs no more
+    MUSTER_RECORD_FIELDS(received)
+};
+
+struct RunningLoan {
+    LoanId loan;
+    std::uint32_t shard = 0;
+    std::string key;
+    MUSTER_RECORD_FIELDS(loan, shard, key)
+};
+struct CensusReply {
+    std::vector<RunningLoan> loans;
+    MUSTER_RECORD_FIELDS(loans)
+};
+
+struct BusyKey {
+    std::string key;
+    bool refuses_all = false; ///< also interleaving messages
+    MUSTER_RECORD_FIELDS(key, refuses_all)
+};
+
+struct Wake {
+    std::int64_t now_ms = 0;
+    MUSTER_RECORD_FIELDS(now_ms)
+};
+/// Sent only if a sender is to pause.
+struct WakeReply {
+    std::map<std::string, std::int64_t> pause_ms; ///< by sender_name()
+    MUSTER_RECORD_FIELDS(pause_ms)
+};
+
+/// From the host that fetches the reminders to the others, and back.
+struct Pulse {
+    std::int64_t wall_ms = 0;
+    bool is_reply = false;
+    bool has_polled = false;      ///< just now, with success
+    bool hears_half = false;      ///< PollDuty::hears_half()
+    std::uint64_t generation = 0; ///< Generation::newest()
+    MUSTER_RECORD_FIELDS(wall_ms, is_reply, has_polled, hears_half, generation)
+};
+
+/// StoredReminder::message.
+struct ReminderRecord {
+    std::string manifest;
+    std::string payload;
+    std::int64_t period_ms = 0; ///< 0: a single one
+    // A record that 0.4.0 has stored ends here.
+    std::uint64_t attempts = 0; ///< that have not succeeded
+    /// A reminder's time before those postponed it. A send's or kept reply's creation, or a send's next
+    /// attempt.
+    std::int64_t time_ms = 0;
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, manifest, payload, period_ms);
+        if (format >= 1) serialize_fields(archive, attempts, time_ms);
+    }
+};
+
+/// The state in a type's row of "muster.lives": the cluster with the highest generation.
+struct LifeRecord {
+    std::uint64_t generation = 0;
+    std::string identity;
+    MUSTER_RECORD_FIELDS(generation, identity)
+};
+
+#undef MUSTER_RECORD_FIELDS
+
+/// For the types above that are not only a field of another.
+template <class Record>
+std::string encode_record(const Record& record);
+/// Errors: malformed.
+template <class Record>
+result<Record> decode_record(std::string_view bytes);
+
+} // namespace muster::sharding
+
+BOOST_CLASS_VERSION(muster::sharding::Inheritance, 1)
+BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 1)

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// EntityPort: all that the code which stores an entity may know of its key, and do to it.
+#include "sharding/actors/common/actor_loop.hpp"
+#include "sharding/actors/life/life_cycle.hpp"
+#include "sharding/actors/turns/call.hpp"
+#include "sharding/actors/turns/turn_owner.hpp"
+
+namespace muster::sharding {
+
+class EntityState;
+
+class EntityPort : public TurnOwner {
+public:
+    /// Null once the entity has ended.
+    static EntityPort* of(const ActorBase& actor) noexcept { return actor.port_; }
+
+    virtual const ActorContext& context() const noexcept = 0;
+    virtual ActorLoop& loop() const noexcept = 0;
+    virtual EntityState& state() noexcept = 0;
+    virtual LifeCycle life() const noexcept = 0;
+    /// `event` is one of the requests that the entity ends.
+    virtual void request(LifeEvent event) noexcept = 0;
+    virtual bool has_exclusive_turn() const noexcept = 0;
+    /// It has no turn, no message and no timer that keeps it alive.
+    virtual bool is_idle() const noexcept = 0;
+
+    /// Above that of every earlier activation on this host. It lacks the generation.
+    virtual KeyFence next_fence() = 0;
+    /// Whether the shard's fence can take the place of this key's. A lent key of the shard has an earlier one.
+    virtual bool may_release_claim() = 0;
+
+    /// Runs work of the library as a turn of this key. `completion` may be called before this returns.
+    virtual void run_task(const TurnPlan& plan, boost::asio::awaitable<void> task,
+                          TurnCompletion completion) = 0;
+    /// Runs the handler of a reminder or a send in an exclusive turn. `message.manifest` names that turn in the
+    /// log, and must outlive it.
+    virtual void run_stored_message(const detail::ActorHandler& handler, Incoming message,
+                                    TurnCompletion completion) = 0;
+    /// Starts the turns that may run. This may destroy the key, so call it last, and not from a turn.
+    virtual void drive() = 0;
+    /// The same, from the loop at that time.
+    virtual void drive_at(Instant due) = 0;
+
+    Shard shard() const noexcept { return static_cast<Shard>(shard_of_key(key(), context().options.count)); }
+    WallTime wall_now() const noexcept { return loop().runtime().wall_now(); }
+
+protected:
+    /// For an entity that outlives its activation, in an abandoned turn.
+    static void detach(ActorBase& actor) noexcept { actor.port_ = nullptr; }
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "manual_saving.hpp"
+
+#include "entity_state.hpp"
+
+namespace muster::sharding {
+
+/// After a failed write nobody knows what the store has, and the entity has changes that its caller takes for
+/// failed. This guard is a parameter of the coroutine, whose body never runs in a cancelled turn.
+class ManualSaving::ReloadOnFailure {
+public:
+    explicit ReloadOnFailure(const EntityPort& entity) noexcept : actor_(entity.actor()) {}
+    ReloadOnFailure(ReloadOnFailure&&) noexcept = default;
+    ~ReloadOnFailure() {
+        if (std::uncaught_exceptions() == 0) return;
+        if (const auto actor = actor_.lock())
+            if (EntityPort* const entity = EntityPort::of(*actor)) entity->request(LifeEvent::Reload);
+    }
+
+    void dismiss() noexcept { actor_.reset(); }
+
+private:
+    std::weak_ptr<ActorBase> actor_;
+};
+
+void ManualSaving::adopt(EntityPort& entity, const StartingState& start, const Inheritance& inheritance) {
+    adopt_starting_state(entity, start, inheritance);
+    const bool is_owed_a_write = start.source == StartingState::Source::Inheritance && inheritance.is_unsaved;
+    if (saves_at_stop() && !is_owed_a_write) digest_ = digest_of_state(encode_state());
+}
+
+Saving::Step ManualSaving::admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/) {
+    note_message_taken();
+    return Step::None;
+}
+
+// --- save() and erase()
+
+boost::asio::awaitable<void> ManualSaving::save(EntityPort& entity) {
+    return write_or_reload(false, ReloadOnFailure{entity});
+}
+
+boost::asio::awaitable<void> ManualSaving::erase(EntityPort& entity) {
+    return write_or_reload(true, ReloadOnFailure{entity});
+}
+
+boost::asio::awaitable<void> ManualSaving::write_or_reload(bool erases, ReloadOnFailure until_started) {
+    until_started.dismiss();
+    const ActorContext& context = entity().context();
+    if (!erases && !context.type.state_of) throw ErrorException{context.lacks_state()};
+    if (entity().life().ending >= LifeCycle::Ending::Erase)
+        throw ErrorException{{Errc::closed, {}, "this entity was erased, or is discarded after a failure"}};
+    if (erases && entity().life().is_activating())
+        throw ErrorException{
+            {Errc::invalid_argument, {}, "on_start cannot erase; reset the state and save it"}};
+    if (erases) entity().request(LifeEvent::Erase);
+    entity().state().forget_unknown_fields();
+    const ReloadOnFailure until_written{entity()};
+    std::optional<std::string> state;
+    if (!erases) state = encode_state();
+    auto write = write_state(std::move(state));
+    co_await std::move(write);
+}
+
+boost::asio::awaitable<void> ManualSaving::write_state(std::optional<std::string> state) {
+    const std::uint64_t digest = saves_at_stop() && state ? digest_of_state(*state) : 0;
+    const std::uint64_t version = row().version() + 1;
+    digest_ = 0;
+    auto write = row().write(std::move(state));
+    co_await std::move(write);
+    if (version == row().version()) digest_ = digest;
+}
+
+// --- save_interval
+
+bool ManualSaving::saves_at_stop() const noexcept {
+    const ActorContext& context = entity().context();
+    return context.options.save_interval && context.type.state_of && !entity().life().is_erased();
+}
+
+bool ManualSaving::has_unsaved_state() const noexcept try {
+    return saves_at_stop() && is_unsaved(encode_state());
+} catch (...) {
+    return true;
+}
+
+bool ManualSaving::is_unsaved(std::string_view state) const { return digest_of_state(state) != digest_; }
+
+boost::asio::awaitable<void> ManualSaving::save_at_stop(std::string state) {
+    return row().write_when_room(std::move(state));
+}
+
+void ManualSaving::note_turn(bool is_use) {
+    if (is_use) note_use();
+    plan_save();
+}
+
+void ManualSaving::plan_save() {
+    const auto& interval = entity().context().options.save_interval;
+    if (!interval || interval_ != Interval::Idle || !saves_at_stop()) return;
+    interval_ = Interval::Running;
+    if (!save_alarm_)
+        save_alarm_ = std::make_unique<Alarm>([this] {
+            interval_ = Interval::Over;
+            entity().drive();
+        });
+    entity().loop().set(*save_alarm_, entity().loop().now() + *interval);
+}
+
+/// It stores no half of an exclusive turn. An entity that is ending saves in its deactivation.
+bool ManualSaving::is_write_due() const noexcept {
+    return interval_ == Interval::Over && !is_saving_ && entity().life().takes_stored_messages() &&
+           !entity().has_exclusive_turn();
+}
+
+/// The state is encoded before the turn suspends, so other turns need not wait for the store.
+void ManualSaving::begin_write() {
+    interval_ = Interval::Idle;
+    is_saving_ = true;
+    entity().run_task({.name = "save_interval", .is_exclusive = false, .logs_exception = false},
+                      save_if_changed(), [this](const TurnOutcome& outcome) {
+                          is_saving_ = false;
+                          if (!outcome.failure) return;
+                          entity().context().report(Trouble::SaveFailed, entity().key(), "save_interval",
+                                                    *outcome.failure);
+                          plan_save();
+                      });
+}
+
+boost::asio::awaitable<void> ManualSaving::save_if_changed() {
+    if (!saves_at_stop()) co_return;
+    std::string state = encode_state();
+    if (!is_unsaved(state)) co_return;
+    auto write = write_state(std::move(state));
+    co_await std::move(write);
+}
+
+// --- reminders
+
+boost::asio::awaitable<void> ManualSaving::set_reminder(EntityPort& entity, ReminderMessage reminder) {
+    if (entity.life().is_activating() && !has_row_changed(reminder.name))
+        return set_start_reminder(std::move(reminder));
+    return change_reminder(row_of(reminder));
+}
+
+boost::asio::awaitable<void> ManualSaving::cancel_reminder(EntityPort& /*entity*/, std::string name) {
+    return change_reminder(removal_of(std::move(name)));
+}
+
+boost::asio::awaitable<void> ManualSaving::set_start_reminder(ReminderMessage reminder) {
+    std::vector<ReminderMessage> reminders;
+    reminders.push_back(std::move(reminder));
+    auto reconciling = reconcile_start_reminders(std::move(reminders));
+    const std::vector<ReminderMessage> to_write = co_await std::move(reconciling);
+    if (to_write.empty()) co_return;
+    auto write = change_reminder(row_of(to_write.front()));
+    co_await std::move(write);
+}
+
+boost::asio::awaitable<void> ManualSaving::change_reminder(ReminderChange change) {
+    const std::string name = change.name;
+    entity().context().meter->note_attempt(entity().key(), "reminder " + name, std::nullopt);
+    note_row_changed(name);
+    auto write = row().write_reminder(std::move(change));
+    co_await std::move(write);
+    note_row_changed(name); // a pass may have begun meanwhile
+}
+
+// --- the rows of stored messages
+
+void ManualSaving::write_before_turn(ReminderChange change, TurnCompletion completion) {
+    entity().run_task({.name = "reminder"}, row().write_reminder(std::move(change)), std::move(completion));
+}
+
+void ManualSaving::write_after_turn(std::optional<ReminderChange> change, bool has_succeeded) {
+    entity().run_task({.name = "reminder"}, save_and_write(std::move(change), has_succeeded), {});
+}
+
+/// Under save_interval, a reminder is removed only once its effects are stored.
+boost::asio::awaitable<void> ManualSaving::save_and_write(std::optional<ReminderChange> change, bool saves) {
+    if (saves) {
+        auto saving = save_if_changed();
+        co_await std::move(saving);
+    }
+    if (!change || has_row_changed(change->name)) co_return;
+    auto write = row().write_reminder(*std::move(change));
+    co_await std::move(write);
+}
+
+} // namespace muster::sharding

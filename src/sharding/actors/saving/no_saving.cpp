@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The Saving of a type without a store: a state only moves with its entity.
+#include "saving.hpp"
+
+namespace muster::sharding {
+namespace {
+
+/// It throws when it is awaited, as the call of a store would.
+boost::asio::awaitable<void> fail_without_store(const ActorContext& context) {
+    throw ErrorException{{Errc::invalid_argument, "entities " + context.options.name,
+                          "set ActorOptions::store to use save(), erase() and reminders"}};
+    co_return;
+}
+
+class NoSaving final : public Saving {
+public:
+    bool may_activate(bool /*has_ask*/) override { return true; }
+    boost::asio::awaitable<std::optional<StartingState>> load(Activation activation) override {
+        const bool is_lost = activation.inheritance.is_lost || activation.has_lost_states;
+        co_return starting_state_of(activation.inheritance, is_lost ? StartReason::Lost : StartReason::New);
+    }
+    void adopt(EntityPort& entity, const StartingState& start, const Inheritance& inheritance) override {
+        adopt_starting_state(entity, start, inheritance);
+    }
+    boost::asio::awaitable<void> after_start_hook() override { return {}; }
+    bool is_unavailable() const noexcept override { return false; }
+
+    bool has_work() const noexcept override { return false; }
+    Step write_or_verify(bool /*is_ending*/) override { return Step::None; }
+    Step run_stored_message(std::size_t /*waiting*/) override { return Step::None; }
+    bool lets_run_at_once(const detail::ActorHandler& /*handler*/, std::string_view /*chain*/) const override {
+        return true;
+    }
+    Step admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/) override {
+        return Step::None;
+    }
+    void wake(const Wake& /*wake*/, Responder waker) override {
+        waker.fail({Errc::mismatch, {}, "this host has no store for the type"});
+    }
+    bool leaves_stored_messages() const noexcept override { return false; }
+    TurnOwner::Claim claim() const noexcept override { return TurnOwner::Claim::Valid; }
+    void verify_claim() override {}
+
+    bool answers_repetition(const Incoming& /*ask*/, std::string_view /*idempotency_key*/) override {
+        return false;
+    }
+    void begin_turn(Call& /*call*/) override {}
+    void end_turn(Call& /*call*/, detail::StateAccess /*access*/, bool /*has_thrown*/,
+                  bool /*is_from_sender*/) override {}
+    void note_turn(bool /*is_use*/) override {}
+
+    boost::asio::awaitable<void> save(EntityPort& entity) override { return fail_without_store(entity.context()); }
+    boost::asio::awaitable<void> erase(EntityPort& entity) override { return save(entity); }
+    boost::asio::awaitable<void> set_reminder(EntityPort& entity, ReminderMessage /*reminder*/) override {
+        return save(entity);
+    }
+    boost::asio::awaitable<void> cancel_reminder(EntityPort& entity, std::string /*name*/) override {
+        return save(entity);
+    }
+
+    std::uint64_t version() const noexcept override { return 0; }
+    void release_if_unused() const override {}
+};
+
+} // namespace
+
+Saving& no_saving() noexcept {
+    static NoSaving shared;
+    return shared;
+}
+
+} // namespace muster::sharding

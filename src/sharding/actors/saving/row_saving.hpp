@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// RowSaving: what manual and transactional saving share. It loads and verifies the row, and owns the key's
+/// stored messages.
+#include "saving.hpp"
+#include "sharding/actors/stored/stored_messages.hpp"
+#include "start_queue.hpp"
+
+namespace muster::sharding {
+
+class RowSaving : public Saving, protected StoredRowWriter {
+public:
+    bool may_activate(bool has_ask) final { return seat_.may_load(has_ask); }
+    boost::asio::awaitable<std::optional<StartingState>> load(Activation activation) final;
+    bool is_unavailable() const noexcept final { return row_.is_unavailable(); }
+
+    bool has_work() const noexcept final;
+    Step write_or_verify(bool is_ending) final;
+    Step run_stored_message(std::size_t waiting) final;
+    void wake(const Wake& wake, Responder waker) final { stored_messages().wake(wake, std::move(waker)); }
+    bool leaves_stored_messages() const noexcept final { return stored_ && stored_->has_work(); }
+    TurnOwner::Claim claim() const noexcept final;
+    void verify_claim() final;
+
+    std::uint64_t version() const noexcept final { return row_.version(); }
+    void release_if_unused() const final { row_.release_if_unused(); }
+
+protected:
+    RowSaving(EntityPort& entity, SavingServices& services) noexcept
+        : entity_(entity), services_(services), seat_(services.starts, entity), row_(entity) {}
+
+    /// For a key that has neither a stored nor an inherited state.
+    virtual StartReason reason_without_state(const Inheritance& inheritance) const noexcept = 0;
+    virtual bool is_write_due() const noexcept = 0;
+    virtual void begin_write() = 0;
+
+    EntityPort& entity() const noexcept { return entity_; }
+    SavingServices& services() const noexcept { return services_; }
+    Row& row() noexcept { return row_; }
+    std::string encode_state() const;
+    void note_use() { seat_.note_use(); }
+
+    /// A stored message is ready, and a new message must not pass it.
+    bool has_stored_rows() const noexcept { return stored_ && stored_->has_rows(); }
+    void note_message_taken() noexcept;
+    void note_row_changed(const std::string& name);
+    bool has_row_changed(const std::string& name) const { return stored_ && stored_->has_changed(name); }
+    /// For the reminders that on_start sets. It returns those that are to be written now.
+    boost::asio::awaitable<std::vector<ReminderMessage>>
+    reconcile_start_reminders(std::vector<ReminderMessage> reminders);
+
+private:
+    enum class Verification : std::uint8_t { Passed, Running, Failed, Fenced };
+
+    StoredMessages& stored_messages();
+    boost::asio::awaitable<bool> needs_entity(bool has_other_cause);
+    boost::asio::awaitable<void> verify();
+
+    EntityPort& entity_;
+    SavingServices& services_;
+    StartQueue::Seat seat_;
+    Row row_;
+    std::unique_ptr<StoredMessages> stored_; ///< null while there is nothing to remember
+    Verification verification_ = Verification::Passed;
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "saving.hpp"
+
+#include "entity_state.hpp"
+#include "manual_saving.hpp"
+#include "transactional_saving.hpp"
+
+namespace muster::sharding {
+
+void Saving::send(const detail::ActorLink& /*to*/, std::string_view /*key*/,
+                  const detail::ActorMessage& /*message*/) {
+    throw ErrorException{{Errc::not_supported, "send", "only a DurableActor can do this"}};
+}
+
+std::unique_ptr<Saving> make_saving(EntityPort& entity, SavingServices& services) {
+    const ActorContext& context = entity.context();
+    if (!context.storage) return nullptr;
+    if (context.type.is_durable) return std::make_unique<TransactionalSaving>(entity, services);
+    return std::make_unique<ManualSaving>(entity, services);
+}
+
+result<void> check_store(const detail::ActorType& type, const std::string& name, const EntityStore* store) {
+    if (!type.is_durable || (store && store->commits_turns())) return {};
+    return Error{Errc::not_supported, "entities " + name,
+                 store ? "this EntityStore does not implement commit_turns(), which a DurableActor needs"
+                       : "a DurableActor needs a store"};
+}
+
+bool needs_commits(const detail::ActorType& type) noexcept { return type.is_durable; }
+
+StartingState starting_state_of(const Inheritance& inheritance, StartReason without_state) {
+    if (!inheritance.has_state) return {without_state};
+    return {inheritance.is_passivated ? StartReason::Loaded : StartReason::Moved,
+            StartingState::Source::Inheritance};
+}
+
+void adopt_starting_state(EntityPort& entity, const StartingState& start, const Inheritance& inheritance) {
+    const detail::ActorType& type = entity.context().type;
+    if (start.source == StartingState::Source::Store) entity.state().adopt(type, start.stored.value(), false);
+    if (start.source == StartingState::Source::Inheritance && !inheritance.is_stateless)
+        entity.state().adopt(type, inheritance.state, true);
+}
+
+} // namespace muster::sharding

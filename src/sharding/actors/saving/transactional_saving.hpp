@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// TransactionalSaving: the Saving of a DurableActor, in which each turn is a transaction
+/// (internals/actors.md, Durable turns).
+#include "batch.hpp"
+#include "kept_replies.hpp"
+#include "row_saving.hpp"
+
+namespace muster::sharding {
+
+/// A turn's changes join the *open* batch when it succeeds. One batch at a time is being written, and an
+/// output waits for the newest batch that its turn has seen.
+class TransactionalSaving final : public RowSaving, private Transaction {
+public:
+    TransactionalSaving(EntityPort& entity, SavingServices& services) noexcept : RowSaving(entity, services) {}
+    ~TransactionalSaving() override;
+    TransactionalSaving(const TransactionalSaving&) = delete;
+    TransactionalSaving& operator=(const TransactionalSaving&) = delete;
+
+    void adopt(EntityPort& entity, const StartingState& start, const Inheritance& inheritance) override;
+    boost::asio::awaitable<void> after_start_hook() override;
+
+    bool lets_run_at_once(const detail::ActorHandler& handler, std::string_view chain) const override;
+    Step admit(const detail::ActorHandler* handler, std::string_view chain) override;
+
+    bool answers_repetition(const Incoming& ask, std::string_view idempotency_key) override;
+    void begin_turn(Call& call) override { call.transaction = this; }
+    void end_turn(Call& call, detail::StateAccess access, bool has_thrown, bool is_from_sender) override;
+    void note_turn(bool is_use) override;
+
+    boost::asio::awaitable<void> save(EntityPort& entity) override;
+    boost::asio::awaitable<void> erase(EntityPort& entity) override;
+    boost::asio::awaitable<void> set_reminder(EntityPort& entity, ReminderMessage reminder) override;
+    boost::asio::awaitable<void> cancel_reminder(EntityPort& entity, std::string name) override;
+    void send(const detail::ActorLink& to, std::string_view key, const detail::ActorMessage& message) override;
+    void pause(Duration time) noexcept override;
+    void after_commit(Output output) override { running_turn().outputs.push_back(std::move(output)); }
+
+private:
+    /// Nothing is lost with a failure, since what was not committed has not happened.
+    StartReason reason_without_state(const Inheritance& /*inheritance*/) const noexcept override {
+        return StartReason::New;
+    }
+    bool is_write_due() const noexcept override { return open_ && !writing_; }
+    void begin_write() override;
+
+    bool lets_turn_start(bool may_await) const noexcept override;
+    bool writes_in_batches() const noexcept override { return true; }
+    void write_before_turn(ReminderChange change, TurnCompletion completion) override;
+    void write_after_turn(std::optional<ReminderChange> change, bool has_succeeded) override;
+    std::vector<const ReminderChange*> unsettled() const override;
+    std::optional<Instant> paused_until() const noexcept override;
+
+    void hold(Output output) override { after_commit(std::move(output)); }
+    void set_outcome(result<std::string> outcome) override;
+
+    /// Throws ErrorException outside of this entity's turns.
+    Batch& running_turn();
+    void charge(std::size_t bytes);
+    boost::asio::awaitable<void> set_start_reminders();
+
+    bool lacks_replies(std::string_view chain) const noexcept;
+    boost::asio::awaitable<void> load_replies();
+    void keep_reply(std::string name, std::string_view manifest, std::string bytes);
+
+    result<void> take_state(detail::StateAccess access);
+    bool is_state_unchanged() const;
+    bool restore_state() const;
+    void undo_turn(detail::StateAccess access);
+    void merge_turn();
+
+    Batch& open_batch();
+    Batch* newest_batch() const noexcept { return (open_ ? open_ : writing_).get(); }
+    void add(ReminderChange change);
+    void reply(Call& call, result<std::string> outcome);
+    void when_committed(Output output);
+    void on_commit_ended(const std::optional<Error>& failure);
+    void release(std::unique_ptr<Batch> batch, const Error* failure) const noexcept;
+
+    std::string state_; ///< after the last turn that has succeeded
+    std::unique_ptr<Batch> turn_;
+    std::unique_ptr<Batch> open_; ///< null unless it has a change
+    std::unique_ptr<Batch> writing_;
+    /// Of write_before_turn(). No turn begins until it is called.
+    std::unique_ptr<TurnCompletion> next_turn_;
+    std::optional<result<std::string>> outcome_;
+    std::string reply_name_; ///< of the running turn's idempotency key
+    std::unique_ptr<KeptReplies> replies_;
+    Instant paused_until_{};
+    bool has_stored_state_ = false; ///< once the batches have committed
+    bool has_failed_ = false;       ///< a commit, so the next one needs a new claim
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "stored_row.hpp"
+
+#include "base/setting_limits.hpp"
+#include "entity_store/row_names.hpp"
+#include "sharding/actors/common/records.hpp"
+#include <algorithm>
+#include <muster/hash.hpp>
+
+namespace muster::sharding {
+namespace {
+
+/// Big endian, so that names sort by it.
+std::string with_number(std::string name, std::uint64_t number) {
+    for (int shift = 56; shift >= 0; shift -= 8) name += static_cast<char>(number >> shift);
+    return name;
+}
+
+} // namespace
+
+std::string_view SentMessage::sender() const noexcept { return store::sender_of(name); }
+
+StoredRow parse_row(StoredReminder row) {
+    auto decoded = decode_record<ReminderRecord>(row.message);
+    ReminderRecord record = decoded ? *std::move(decoded) : ReminderRecord{};
+    const WallTime time{record.time_ms};
+    if (store::is_reply_name(row.name))
+        return KeptReply{std::move(row.name), std::move(record.manifest), std::move(record.payload), time,
+                         row.due};
+
+    const bool is_send = store::is_send_name(row.name);
+    StoredMessage message{.name = std::move(row.name),
+                          .manifest = std::move(record.manifest),
+                          .payload = std::move(record.payload),
+                          .attempts = record.attempts,
+                          .next_attempt_at = is_send ? time : row.due};
+    if (!decoded) message.unreadable = std::move(row.message);
+    if (is_send) return SentMessage{std::move(message)};
+    const std::chrono::milliseconds period{
+        std::clamp<std::int64_t>(record.period_ms, 0, setting_duration_max.count())};
+    return ReminderMessage{std::move(message), record.attempts == 0 ? row.due : time, period};
+}
+
+ReminderChange row_of(const ReminderMessage& reminder) {
+    const ReminderRecord record{.manifest = reminder.manifest,
+                                .payload = reminder.payload,
+                                .period_ms = reminder.period.count(),
+                                .attempts = reminder.attempts,
+                                .time_ms = reminder.attempts == 0 ? 0 : reminder.scheduled_at.ms};
+    return {.name = reminder.name,
+            .due = reminder.next_attempt_at,
+            .wake_at = reminder.next_attempt_at,
+            .message = reminder.unreadable ? *reminder.unreadable : encode_record(record)};
+}
+
+/// A send is always due, so that each read finds a failing one before its sender's later ones.
+ReminderChange row_of(const SentMessage& send) {
+    const ReminderRecord record{.manifest = send.manifest,
+                                .payload = send.payload,
+                                .attempts = send.attempts,
+                                .time_ms = send.next_attempt_at.ms};
+    return {.name = send.name,
+            .wake_at = send.next_attempt_at,
+            .message = send.unreadable ? *send.unreadable : encode_record(record)};
+}
+
+ReminderChange row_of(const KeptReply& reply) {
+    const ReminderRecord record{.manifest = reply.manifest, .payload = reply.bytes, .time_ms = reply.kept_at.ms};
+    return {.name = reply.name,
+            .due = reply.expires_at,
+            .wake_at = reply.expires_at,
+            .message = encode_record(record)};
+}
+
+std::string title_of(const ReminderMessage& reminder) { return "reminder " + reminder.name; }
+
+std::string title_of(const SentMessage& send) { return "send " + send.manifest; }
+
+std::string sender_name(std::string_view type, std::string_view key) {
+    const auto hash = Hasher{"muster.sender"}.add(type).add(key).finish();
+    return with_number(with_number(std::string{store::send_name_front}, hash.high), hash.low);
+}
+
+std::string send_name(std::string sender, std::uint64_t version, std::uint64_t index) {
+    return with_number(with_number(std::move(sender), version), index);
+}
+
+std::string reply_name(std::string_view idempotency_key) {
+    return std::string{store::reply_name_front}.append(idempotency_key);
+}
+
+} // namespace muster::sharding
