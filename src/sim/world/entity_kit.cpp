@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/world/entity_kit.hpp>
 
+#include "sharding/actors/common/actor_context.hpp"
+#include "sharding/actors/common/callback_asker.hpp"
 #include "sharding/actors/turns/foreign_resumes.hpp"
 #include <boost/asio/detail/scheduler.hpp>
 #include <boost/core/demangle.hpp>
@@ -35,10 +37,14 @@ struct EntityKit::Program {
     }
 
     std::vector<boost::asio::execution_context*> loops;
+    std::shared_ptr<sharding::EagerPassivation> eager_passivation;
     std::vector<std::shared_ptr<void>> objects; ///< by part
 };
 
-EntityKit::EntityKit(WorldOptions options) : world_(with_program(std::move(options))) {
+EntityKit::EntityKit(WorldOptions options) : EntityKit(std::move(options), {}) {}
+
+EntityKit::EntityKit(WorldOptions options, KitOptions kit)
+    : options_(kit), world_(with_program(std::move(options))) {
     world_.start_all();
     settle();
 }
@@ -55,6 +61,9 @@ WorldOptions EntityKit::with_program(WorldOptions options) {
         world_[index].application = program; // a part may refer to earlier ones
         program->watch(*world_[index].runtime);
         for (const auto& worker : node.workers()) program->watch(*worker);
+        if (options_.passivates_after_every_turn)
+            program->eager_passivation = NodeServices{node}.shared<sharding::EagerPassivation>(
+                sharding::EagerPassivation::name, [] { return std::make_shared<sharding::EagerPassivation>(); });
         for (const Part& part : parts_) program->objects.push_back(part.make(index));
         return program;
     };
@@ -103,6 +112,20 @@ std::size_t EntityKit::host_of(std::size_t part, std::string_view key) {
     if (!is_found() && !run_until(is_found, kit_settle_time_max))
         fail(Errc::timed_out, "the key has no host: " + obstacle());
     return *host;
+}
+
+/// It is an operator's stop, which the host asks of itself.
+bool EntityKit::passivate(std::size_t part, std::string_view key) {
+    const std::size_t host = host_of(part, key);
+    const NodeServices node{*world_[host].node};
+    const std::string path = sharding::control_path_of(parts_[part].group(part_on(host, part)).status().name);
+    const auto outcome = std::make_shared<std::optional<result<Answer>>>();
+    node.ask({node.snapshot().state->self.address(), path},
+             {.manifest = sharding::stop_manifest, .payload = payload_of(key)}, kit_settle_time_max,
+             sharding::callback_asker([outcome](result<Answer> answer) { *outcome = std::move(answer); }));
+    if (!run_until([&] { return outcome->has_value(); }, kit_settle_time_max))
+        fail(Errc::timed_out, "the entity has not stopped");
+    return outcome->value().value().payload.text().find(R"("stopped":true)") != std::string_view::npos;
 }
 
 std::string EntityKit::obstacle() {

@@ -13,6 +13,12 @@ struct KitAskOptions {
     std::string idempotency_key{}; ///< for a DurableActor
 };
 
+struct KitOptions {
+    /// Passivates an entity that has a store after each of its turns, unless a timer keeps it alive. A test that
+    /// passes only without this depends on what an entity keeps in memory.
+    bool passivates_after_every_turn = false;
+};
+
 /// A World whose nodes all host the started types. One thread; virtual time passes only inside its calls.
 /// They throw ErrorException for a mistake in the test, such as a turn that awaits real I/O (not_supported).
 ///
@@ -31,6 +37,7 @@ public:
 
     /// Forms the cluster, by default of three nodes. Use on_each_node() in place of `application`.
     explicit EntityKit(WorldOptions options = {});
+    EntityKit(WorldOptions options, KitOptions kit);
 
     /// Actors::start() on every node, also after a restart. The default store is store(). For a PerNode among
     /// the arguments, an entity gets a reference to its node's object.
@@ -75,6 +82,12 @@ public:
     void advance(Duration time);
     /// Sets all wall clocks forward, and runs for a second. Reminders become due, but timers do not.
     void skip(std::chrono::milliseconds time);
+
+    /// Stops the key's entity as the idle_timeout would, and runs until it has stopped. False if there was none.
+    template <class Self>
+    bool passivate(std::string_view key = {}) {
+        return passivate(find(typeid(Actors<Self>), typeid(SingletonActor<Self>)), key);
+    }
 
     /// The node that runs the key's shard. A singleton needs no key.
     template <class Self>
@@ -149,6 +162,7 @@ private:
     void* part_on(std::size_t node, std::size_t part);
     std::size_t first_running() const;
     std::size_t host_of(std::size_t part, std::string_view key);
+    bool passivate(std::size_t part, std::string_view key);
     std::string obstacle();
     void settle();
     bool run_until(const std::function<bool()>& done, Duration limit);
@@ -158,6 +172,7 @@ private:
     std::shared_ptr<MemoryEntityStore> store_ = std::make_shared<MemoryEntityStore>();
     std::vector<Part> parts_;
     bool has_new_parts_ = false;
+    KitOptions options_;
     World world_;
 };
 

@@ -47,7 +47,7 @@ PendingWork& Cell::pending() {
 EntityTimers& Cell::timers() {
     if (!timers_)
         timers_ = std::make_unique<EntityTimers>(loop(), [this](EntityLetter letter, std::string_view manifest) {
-            if (life_.shard != LifeCycle::Shard::Closes) pending().enqueue_timer(std::move(letter), manifest);
+            if (life_.shard != LifeCycle::ShardState::Closes) pending().enqueue_timer(std::move(letter), manifest);
             drive();
         });
     return *timers_;
@@ -74,7 +74,7 @@ bool Cell::is_idle() const noexcept {
 }
 
 bool Cell::may_release_claim() {
-    return life_.shard == LifeCycle::Shard::Stays && !has_letters() && !host_.has_borrowed_keys(shard());
+    return life_.shard == LifeCycle::ShardState::Stays && !has_letters() && !host_.has_borrowed_keys(shard());
 }
 
 // --- moves
@@ -382,7 +382,7 @@ bool Cell::wants_entity() {
         backlog.take(*backlog.first());
     }
     const bool is_wanted = has_letters() || (pending_->inheritance && pending_->inheritance->starts_at_once);
-    if (!is_wanted || life_.shard == LifeCycle::Shard::Leaves) return false;
+    if (!is_wanted || life_.shard == LifeCycle::ShardState::Leaves) return false;
     // An asker learns the cause of a failure without waiting for the next attempt.
     if (backlog.has_ask() || loop().now() >= pending_->not_before) return true;
     drive_at(pending_->not_before);
@@ -434,13 +434,13 @@ void Cell::on_activation_failed(Error why) {
     context().report(Trouble::StartFailed, key(), "on_start", why);
     if (why != Errc::application) why = {why.code, {}, "the entity did not start: " + why.message()};
     const bool is_fenced = life_.ending == LifeCycle::Ending::Fence;
-    const bool may_pass = life_.shard != LifeCycle::Shard::Closes && !is_fenced &&
+    const bool may_pass = life_.shard != LifeCycle::ShardState::Closes && !is_fenced &&
                           (saving().is_unavailable() || life_.ending == LifeCycle::Ending::Reload);
     std::optional<Inheritance> next = std::move(pending_->inheritance);
     if (next) next->starts_at_once = next->starts_at_once && (may_pass || next->has_state);
     if (next && next->is_unsaved && is_fenced) report_fenced_state(context(), key());
     if (is_fenced || (next && !next->has_state && !next->starts_at_once)) next.reset();
-    if (next && next->is_unsaved && life_.shard == LifeCycle::Shard::Closes) context().note_unsaved(why);
+    if (next && next->is_unsaved && life_.shard == LifeCycle::ShardState::Closes) context().note_unsaved(why);
     remove_entity(std::move(next));
     pending_->drop_after_failed_start(why, may_pass);
     pending_->back_off(start_back_off);
@@ -449,7 +449,7 @@ void Cell::on_activation_failed(Error why) {
 // --- commands
 
 void Cell::submit(std::unique_ptr<KeyCommand> command) {
-    if (is_borrowed() || life_.shard != LifeCycle::Shard::Stays) return command->finish(key_is_moving());
+    if (is_borrowed() || life_.shard != LifeCycle::ShardState::Stays) return command->finish(key_is_moving());
     if (pending().command)
         return command->finish(Error{Errc::limit_reached, {}, "an earlier command for this key is under way"});
     pending_->command = std::move(command);
@@ -457,7 +457,7 @@ void Cell::submit(std::unique_ptr<KeyCommand> command) {
 }
 
 void Cell::run_command() {
-    if (life_.shard != LifeCycle::Shard::Stays)
+    if (life_.shard != LifeCycle::ShardState::Stays)
         return std::exchange(pending_->command, nullptr)->finish(key_is_moving());
     saving_.reset();
     request(LifeEvent::Reserve);
@@ -495,7 +495,7 @@ void Cell::discard_entity() {
     Inheritance next{.is_lost = true, .starts_at_once = true};
     if (life_.ending == LifeCycle::Ending::Reload && timers_) next.timers = timers_->records();
     remove_entity(std::move(next));
-    if (restarts_ > 0 && life_.shard == LifeCycle::Shard::Stays)
+    if (restarts_ > 0 && life_.shard == LifeCycle::ShardState::Stays)
         pending_->not_before = loop().now() + start_back_off.after(restarts_ - 1U);
     if (restarts_ < restarts_counted_max) ++restarts_;
 }
@@ -543,9 +543,9 @@ void Cell::on_deactivated(const TurnOutcome& outcome) {
     if (timers_ && moves) next->timers = timers_->records();
     next->starts_at_once = next->is_unsaved || !next->timers.empty();
     next->is_passivated = !moves;
-    if (failure && next->is_unsaved && life_.shard == LifeCycle::Shard::Closes) context().note_unsaved(*failure);
+    if (failure && next->is_unsaved && life_.shard == LifeCycle::ShardState::Closes) context().note_unsaved(*failure);
     remove_entity(std::move(next));
-    if (failure && life_.shard == LifeCycle::Shard::Stays) pending_->back_off(save_back_off);
+    if (failure && life_.shard == LifeCycle::ShardState::Stays) pending_->back_off(save_back_off);
 }
 
 void Cell::remove_entity(std::optional<Inheritance> next) {
@@ -562,7 +562,7 @@ void Cell::remove_entity(std::optional<Inheritance> next) {
         (next ? *next : next.emplace()).starts_at_once = true;
         work.not_before = loop().now() + start_back_off.first;
     }
-    work.inheritance = life_.shard == LifeCycle::Shard::Closes ? std::nullopt : std::move(next);
+    work.inheritance = life_.shard == LifeCycle::ShardState::Closes ? std::nullopt : std::move(next);
 }
 
 void Cell::destroy_entity() noexcept {

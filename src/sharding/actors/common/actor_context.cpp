@@ -57,7 +57,7 @@ ActorContext::ActorContext(const ClusterDaemonHandle& daemon, ActorOptions setti
                            detail::ActorType actor_type)
     : node(daemon), options(std::move(settings)), type(std::move(actor_type)),
       message_path("/sharding/" + options.name),
-      control_path(std::string{service_path_front} + "actors/" + options.name) {
+      control_path(control_path_of(options.name)) {
     node.with_runtime([this](net::Runtime& runtime) {
         started_ = &runtime.metrics().counter("sharding.entities.started");
         held_ = &runtime.metrics().gauge("sharding.entities.held");
@@ -120,6 +120,10 @@ void ActorContext::add_entities(std::int64_t keys) noexcept {
 
 void ActorContext::count_start() const {
     node.with_runtime([this](net::Runtime&) { started_->add(); });
+}
+
+std::string control_path_of(std::string_view type) {
+    return std::string{service_path_front}.append("actors/").append(type);
 }
 
 Error error_of_thrown(const std::exception_ptr& thrown) {

@@ -107,6 +107,8 @@ private:
     Gauge* held_ = nullptr;
 };
 
+/// Where a node receives the messages about a type that are not for one of its keys.
+std::string control_path_of(std::string_view type);
 /// What an exception means to an asker.
 Error error_of_thrown(const std::exception_ptr& thrown);
 /// An asker gets only the code and the advice, so this moves the rest into the advice.

@@ -17,9 +17,9 @@ LifeCycle with_ending(LifeCycle life, LifeCycle::Ending ending) noexcept {
 }
 
 LifeCycle::Stop stop_of(LifeCycle life) noexcept {
-    if (life.ending >= LifeCycle::Ending::Passivate || life.shard == LifeCycle::Shard::Stays)
+    if (life.ending >= LifeCycle::Ending::Passivate || life.shard == LifeCycle::ShardState::Stays)
         return LifeCycle::Stop::Passivation;
-    return life.shard == LifeCycle::Shard::Leaves ? LifeCycle::Stop::Move : LifeCycle::Stop::Shutdown;
+    return life.shard == LifeCycle::ShardState::Leaves ? LifeCycle::Stop::Move : LifeCycle::Stop::Shutdown;
 }
 
 std::optional<LifeCycle> enter_if(bool is_possible, LifeCycle life, LifeCycle::Phase phase) noexcept {
@@ -36,16 +36,16 @@ bool is_consistent(LifeCycle life) noexcept {
         life.phase == Phase::Stopping || life.phase == Phase::Stopped || life.phase == Phase::Deactivating;
     return (life.stop != Stop::None) == has_stopped &&
            (!life.is_inactive() || life.ending == LifeCycle::Ending::None) &&
-           (life.stop <= Stop::Passivation || life.shard != LifeCycle::Shard::Stays);
+           (life.stop <= Stop::Passivation || life.shard != LifeCycle::ShardState::Stays);
 }
 
 std::optional<LifeCycle> next_state(LifeCycle life, LifeEvent event) noexcept {
     using Phase = LifeCycle::Phase;
     using Ending = LifeCycle::Ending;
-    using Shard = LifeCycle::Shard;
+    using ShardState = LifeCycle::ShardState;
     switch (event) {
     case LifeEvent::Activate:
-        return enter_if(life.is_inactive() && life.shard != Shard::Leaves, life, Phase::Activating);
+        return enter_if(life.is_inactive() && life.shard != ShardState::Leaves, life, Phase::Activating);
     case LifeEvent::Activated:
         return enter_if(life.is_activating() && !life.is_discarded(), life, Phase::Active);
     case LifeEvent::CallStopHook:
@@ -61,7 +61,7 @@ std::optional<LifeCycle> next_state(LifeCycle life, LifeEvent event) noexcept {
         return enter_if(life.is_in_transition() || skips_steps, {.shard = life.shard}, Phase::Inactive);
     }
     case LifeEvent::Reserve:
-        return enter_if(life.is_inactive() && life.shard == Shard::Stays, life, Phase::Reserved);
+        return enter_if(life.is_inactive() && life.shard == ShardState::Stays, life, Phase::Reserved);
 
     case LifeEvent::PassivateWhenDrained: return with_ending(life, Ending::PassivateWhenDrained);
     case LifeEvent::Passivate: return with_ending(life, Ending::Passivate);
@@ -70,8 +70,8 @@ std::optional<LifeCycle> next_state(LifeCycle life, LifeEvent event) noexcept {
     case LifeEvent::Restart: return with_ending(life, Ending::Restart);
     case LifeEvent::Fence: return with_ending(life, Ending::Fence);
 
-    case LifeEvent::ShardLeaves: life.shard = Shard::Leaves; return life;
-    case LifeEvent::ShardCloses: life.shard = Shard::Closes; return life;
+    case LifeEvent::ShardLeaves: life.shard = ShardState::Leaves; return life;
+    case LifeEvent::ShardCloses: life.shard = ShardState::Closes; return life;
     }
     return std::nullopt;
 }

@@ -42,7 +42,7 @@ struct LifeCycle {
         Restart, ///< OnFailure::Restart
         Fence,   ///< a later owner has claimed its row
     };
-    enum class Shard : std::uint8_t {
+    enum class ShardState : std::uint8_t {
         Stays,
         Leaves, ///< for another host, or has left
         Closes, ///< for good
@@ -63,11 +63,11 @@ struct LifeCycle {
     bool is_erased() const noexcept { return ending == Ending::Erase; }
     /// It is active, and nothing has asked it to end.
     bool is_undisturbed() const noexcept {
-        return phase == Phase::Active && ending == Ending::None && shard == Shard::Stays;
+        return phase == Phase::Active && ending == Ending::None && shard == ShardState::Stays;
     }
     /// It is active, and may begin the turn of a reminder or a send.
     bool takes_stored_messages() const noexcept {
-        return phase == Phase::Active && ending < Ending::Passivate && shard == Shard::Stays;
+        return phase == Phase::Active && ending < Ending::Passivate && shard == ShardState::Stays;
     }
     /// Some message may still be handled: in a move, interleaving ones run until the state is taken.
     bool handles_messages() const noexcept {
@@ -75,13 +75,13 @@ struct LifeCycle {
     }
     /// Whether the entity ends as soon as no turn runs. Not for an inactive key.
     bool must_end(bool has_messages) const noexcept {
-        if (phase != Phase::Active || ending >= Ending::Passivate || shard == Shard::Leaves) return true;
-        return (ending == Ending::PassivateWhenDrained || shard == Shard::Closes) && !has_messages;
+        if (phase != Phase::Active || ending >= Ending::Passivate || shard == ShardState::Leaves) return true;
+        return (ending == Ending::PassivateWhenDrained || shard == ShardState::Closes) && !has_messages;
     }
 
     Phase phase = Phase::Inactive;
     Ending ending = Ending::None;
-    Shard shard = Shard::Stays;
+    ShardState shard = ShardState::Stays;
     Stop stop = Stop::None;
 };
 

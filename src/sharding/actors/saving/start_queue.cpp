@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "start_queue_.hpp"
+#include "start_queue.hpp"
 
 namespace muster::sharding {
 namespace {

@@ -96,7 +96,7 @@ bool TransactionalSaving::lets_run_at_once(const detail::ActorHandler& handler, 
 Saving::Step TransactionalSaving::admit(const detail::ActorHandler* handler, std::string_view chain) {
     // It ends when its commits have, so it begins no further one.
     if (entity().life().must_end(true)) return Step::Waits;
-    if (const auto until = entity().life().shard == LifeCycle::Shard::Stays ? paused_until() : std::nullopt) {
+    if (const auto until = entity().life().shard == LifeCycle::ShardState::Stays ? paused_until() : std::nullopt) {
         entity().drive_at(*until);
         return Step::Waits;
     }

@@ -20,7 +20,7 @@ constexpr std::chrono::milliseconds stall_min{50};
 
 /// The completion handler of a turn's coroutine. With bind_cancellation_slot(), Asio would send a
 /// cancellation through the turn's executor: it would come late, or never once the turn is abandoned.
-struct TurnCompletion {
+struct ServeHandler {
     using cancellation_slot_type = boost::asio::cancellation_slot;
     cancellation_slot_type get_cancellation_slot() const noexcept { return slot; }
     void operator()(const std::exception_ptr& /*thrown*/) const noexcept {}
@@ -139,7 +139,7 @@ std::shared_ptr<Turn> Turns::launch() {
     if (foreign) turn = std::shared_ptr<Turn>{turn.get(), [turn, foreign](Turn* /*owned*/) {}};
     turn->is_launching_ = true;
     boost::asio::co_spawn(boost::asio::any_io_executor{Executor{turn, foreign.get()}}, serve(*turn),
-                          TurnCompletion{turn->signal_.slot()});
+                          ServeHandler{turn->signal_.slot()});
     MUSTER_ENSURE(turn->parked_.release != nullptr, "co_spawn dispatches the first step of its coroutine");
     return turn;
 }
