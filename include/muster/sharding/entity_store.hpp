@@ -88,6 +88,100 @@ struct StoredKeyPage {
     std::optional<std::string> next{};
 };
 
+// The types of EntityStore's queue calls. Those tell the rows of a key apart by their names: a *send* begins
+// with
+// "\xffsend" and 16 bytes that name its sender, a *kept reply* with "\xffreply", and any other row is a
+// reminder. The names of one sender's sends sort in the order of sending.
+
+struct StoredEntityRow {
+    StoredState stored{};
+    /// The tag that the state was written with. 0 if it had none, or if a later write has replaced that
+    /// state.
+    std::uint64_t shape = 0;
+    std::uint64_t waiting_sends = 0; ///< counted up to 1024
+    bool has_archived_replies = false;
+};
+
+struct CheckedTurnChanges {
+    TurnChanges changes{};
+    /// The version that the changes were computed from. Absent: any.
+    std::optional<std::uint64_t> base_version{};
+    std::uint64_t shape = 0; ///< the tag of `changes.state`, below 2^63
+    /// Sends to this key, which the commit removes. They are not also among `changes.reminders`.
+    std::vector<std::string> consumed_sends{};
+    /// The first remaining send of each sender whose sends the commit removes is woken no later than this.
+    WallTime next_send_wake_at{};
+    /// Kept replies that move to the archive, after `changes.reminders` are made. One that is missing is
+    /// skipped.
+    std::vector<std::string> archived_replies{};
+    /// If present, the commit first removes all reminders of the key, and gives all of its kept replies, also
+    /// the archived ones, this message. Sends stay.
+    std::optional<std::string> erased_reply{};
+};
+
+/// After any verdict but Applied nothing has changed.
+enum class CommitVerdict : std::uint8_t {
+    Applied, ///< now, or by an earlier call with this version
+    /// A consumed send is missing, or an earlier send of its sender would remain.
+    SendsChanged,
+    /// The database has lost commits: the row is missing, or has a lower fence, or this fence and a version
+    /// below `base_version`.
+    RowBehind,
+};
+
+/// Each part is optional. They are read in this order, until `bytes_max` of messages are reached.
+struct WaitingRowQuery {
+    /// The reminders with a `due` other than 0 and at most `due_by`, in the order of `due` and then `name`.
+    struct Reminders {
+        WallTime due_by{};
+        std::optional<std::pair<WallTime, std::string>> after{};
+        std::uint32_t rows_max = 0;
+    };
+    /// The first sends of each sender, by name.
+    struct Senders {
+        std::string after{}; ///< only senders above the one of this name; empty for all
+        std::uint32_t senders_max = 0;
+        std::uint32_t rows_per_sender = 1;
+    };
+    /// Further sends of one sender, by name.
+    struct Sends {
+        std::string after{}; ///< the name of one of its sends, which need not exist any more
+        std::uint32_t rows_max = 0;
+    };
+
+    Reminders reminders{};
+    Senders senders{};
+    std::vector<Sends> sends{};
+    std::uint64_t bytes_max = std::uint64_t{4} << 20;
+};
+struct WaitingRowPage {
+    std::vector<StoredReminder> rows{}; ///< in the order of the query
+    /// The messages have reached `bytes_max` with the last row, so the rest of the query was not read.
+    bool is_cut = false;
+};
+
+struct WaitingRowCounts {
+    std::uint64_t reminders = 0;
+    std::uint64_t sends = 0;
+    std::uint64_t send_bytes = 0; ///< of their messages, as stored
+    std::uint64_t kept_replies = 0;
+};
+
+/// The reminders and sends of a type that take_due_keys() will return by `wake_by`.
+struct UpcomingRowQuery {
+    WallTime wake_by{};
+    std::string from{}; ///< the `next` of the last page; empty for the first
+};
+struct UpcomingRowPage {
+    std::vector<StoredReminder> rows{}; ///< at most 1000, and about 4 MiB
+    std::optional<std::string> next{};  ///< absent after the last. Any page may be short or empty.
+};
+
+struct OverdueEntityType {
+    std::string type{};
+    WallTime wake_at{}; ///< the earliest of its reminders and sends
+};
+
 /// Every function may be called on any thread, and never blocks. It calls `done` exactly once, on any thread
 /// and possibly before it returns. `done` does not block. The destructor fails the pending calls with
 /// Errc::closed; it may run on any thread, also inside a `done`.
@@ -168,6 +262,61 @@ public:
     /// As load(), but it ignores the fence and changes nothing. Then reminders_of() needs no claim either.
     virtual void load_unclaimed(KeyClaim /*claim*/, Done<StoredState> done) {
         done(Error{Errc::not_supported, "entity store", "it does not implement load_unclaimed()"});
+    }
+
+    // The queue calls. Implement all or none. If load_entity_row() or take_due_keys() fails with
+    // not_supported, a node warns once and uses the calls above, with the limits in
+    // operations/entity-store.md. The reads need no claim, and ignore the fence.
+
+    /// As load_in_shard().
+    virtual void load_entity_row(KeyClaim /*claim*/, std::uint64_t /*shard*/, Done<StoredEntityRow> done) {
+        done(without_queue_calls());
+    }
+    /// As commit_turns(), if the checks pass. Error: fenced if the row has a higher fence.
+    virtual void commit_checked_turns(KeyClaim /*claim*/, std::uint64_t /*version*/,
+                                      CheckedTurnChanges /*changes*/, Done<CommitVerdict> done) {
+        done(without_queue_calls());
+    }
+    /// The cost follows the rows that it returns.
+    virtual void read_waiting_rows(KeyClaim /*claim*/, WaitingRowQuery /*query*/, Done<WaitingRowPage> done) {
+        done(without_queue_calls());
+    }
+    virtual void count_waiting_rows(KeyClaim /*claim*/, Done<WaitingRowCounts> done) {
+        done(without_queue_calls());
+    }
+    /// The key's kept replies that are not archived, in any order.
+    virtual void read_recent_replies(KeyClaim /*claim*/, Done<std::vector<StoredReminder>> done) {
+        done(without_queue_calls());
+    }
+    /// Those of at most 256 names that are archived, in any order. No other call returns an archived reply.
+    virtual void find_archived_replies(KeyClaim /*claim*/, std::vector<std::string> /*names*/,
+                                       Done<std::vector<StoredReminder>> done) {
+        done(without_queue_calls());
+    }
+    /// As take_due(), with three differences. It deletes a bounded number of kept replies that are due, also
+    /// archived ones, and returns no key for them. It returns no key for a send behind an earlier one of its
+    /// sender either, and *parks* it: it is not looked at for an hour, or until a commit makes it the first.
+    /// And it changes a reminder's `due` of 0 to 1.
+    virtual void take_due_keys(std::shared_ptr<const StoreScope> /*scope*/, WallTime /*now*/,
+                               WallTime /*retry_at*/, std::size_t /*count_max*/,
+                               Done<std::vector<std::string>> done) {
+        done(without_queue_calls());
+    }
+    /// The work of one call is bounded.
+    virtual void list_upcoming_rows(std::shared_ptr<const StoreScope> /*scope*/, UpcomingRowQuery /*query*/,
+                                    Done<UpcomingRowPage> done) {
+        done(without_queue_calls());
+    }
+    /// The types of the scope's cluster and data center with a reminder or a send that take_due() would
+    /// return at `wake_by`. The cost follows the number of types. It may miss a type behind 1000 due replies.
+    virtual void list_overdue_types(std::shared_ptr<const StoreScope> /*scope*/, WallTime /*wake_by*/,
+                                    Done<std::vector<OverdueEntityType>> done) {
+        done(without_queue_calls());
+    }
+
+private:
+    static Error without_queue_calls() {
+        return {Errc::not_supported, "entity store", "it does not implement the queue calls"};
     }
 };
 

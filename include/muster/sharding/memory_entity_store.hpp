@@ -48,8 +48,11 @@ public:
     struct Row {
         KeyFence fence;
         StoredState stored;
-        std::vector<StoredReminder> reminders; ///< by name
+        std::vector<StoredReminder> reminders;          ///< by name
+        std::vector<StoredReminder> archived_replies{}; ///< by name
     };
+    /// A copy of the whole database.
+    struct Backup;
 
     /// The first client of an empty database.
     MemoryEntityStore();
@@ -63,6 +66,9 @@ public:
     std::optional<Row> row(const StoreScope& scope, std::string_view key) const;
     /// The calls of all clients that the fence has refused.
     std::uint64_t fenced_calls() const;
+    std::shared_ptr<const Backup> back_up_database() const;
+    /// All clients lose what they have committed since, as after the promotion of an asynchronous standby.
+    void restore_database(const Backup& backup);
 
     void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override;
     void load(KeyClaim claim, Done<StoredState> done) override;
@@ -85,6 +91,24 @@ public:
     void list_stored_keys(std::shared_ptr<const StoreScope> scope, StoredKeyQuery query,
                           Done<StoredKeyPage> done) override;
     void load_unclaimed(KeyClaim claim, Done<StoredState> done) override;
+    void load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) override;
+    /// Hooks see it as a Save.
+    void commit_checked_turns(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes,
+                              Done<CommitVerdict> done) override;
+    // Hooks see these as a RemindersOf.
+    void read_waiting_rows(KeyClaim claim, WaitingRowQuery query, Done<WaitingRowPage> done) override;
+    void count_waiting_rows(KeyClaim claim, Done<WaitingRowCounts> done) override;
+    void read_recent_replies(KeyClaim claim, Done<std::vector<StoredReminder>> done) override;
+    void find_archived_replies(KeyClaim claim, std::vector<std::string> names,
+                               Done<std::vector<StoredReminder>> done) override;
+    /// Hooks see it as a TakeDue.
+    void take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
+                       std::size_t count_max, Done<std::vector<std::string>> done) override;
+    // These call no hook.
+    void list_upcoming_rows(std::shared_ptr<const StoreScope> scope, UpcomingRowQuery query,
+                            Done<UpcomingRowPage> done) override;
+    void list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
+                            Done<std::vector<OverdueEntityType>> done) override;
 
 private:
     struct Database;

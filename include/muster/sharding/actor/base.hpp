@@ -79,6 +79,8 @@ struct ActorOptions {
     /// Fails an ask with Errc::overloaded, without a turn, if it cannot be answered within its timeout. The
     /// asks that a turn awaits inherit its deadline.
     bool asks_expire = false;
+    /// Only for a DurableActor: see DurableActorOptions.
+    std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
 };
 
 /// ActorOptions for a DurableActor, which needs a store.
@@ -93,6 +95,9 @@ struct DurableActorOptions {
     std::size_t entities_max = 1'000'000;
     std::shared_ptr<EntityStore> store{};
     bool asks_expire = true;
+    /// A repetition of an ask with an idempotency key gets the first reply for at least this long. From a
+    /// second to a year.
+    std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
 };
 
 struct TimerOptions {
@@ -185,6 +190,8 @@ struct ActorType {
     result<void> (*convert_state)(ActorBase&, std::span<const std::byte>) = nullptr;
     result<std::string> (*state_as_json)(std::span<const std::byte>) = nullptr;
     std::function<std::shared_ptr<ActorBase>()> create{}; ///< empty on a proxy
+    /// The encoded shape of the state. Null without a state, and for one with a Serializer of its own.
+    std::string (*state_shape)() = nullptr;
 };
 
 /// An encoded message that owns its bytes, since a deferred operation outlives its arguments.
@@ -272,6 +279,17 @@ public:
     /// A DurableActor calls `action` once the running turn has committed, and never if it fails. An Actor
     /// calls it at once. It must not use the entity. An exception is logged.
     void after_commit(UniqueFunction<void()> action) const;
+    /// In the turn of a reminder or a send: 1 at first, and one more after each attempt that has not
+    /// succeeded. 1 in any other turn.
+    std::uint64_t attempt() const;
+    /// For a DurableActor. As its erase(), but the commit also removes all reminders of the key, and the
+    /// contents of its kept replies. A repetition of such an ask fails with Errc::not_found, and does not run
+    /// again. The reply of this turn is kept, and sends that wait for the key still arrive.
+    void erase_all() const;
+    /// For a DurableActor. As its remind_every(), but for the first time at `first`.
+    template <class Message, class Unit>
+    void remind_every(std::string_view name, const Message& message, std::chrono::milliseconds period,
+                      std::chrono::sys_time<Unit> first) const;
     /// Publishes a copy of a Tell or a value after the commit. `topics` must outlive the type.
     template <class TopicsOfNode, class Message>
     void publish(const TopicsOfNode& topics, std::string topic, Message message) const {
@@ -298,6 +316,8 @@ private:
     boost::asio::awaitable<void> remind_at(std::string_view name, const detail::ActorMessage& message,
                                            WallTime due,
                                            std::optional<std::chrono::milliseconds> period) const;
+    void remind_every_from(std::string_view name, const detail::ActorMessage& message, WallTime first,
+                           std::chrono::milliseconds period) const;
 
     const ActorBase* entity_;
 };
