@@ -64,9 +64,9 @@ private:
     template <class... Overloads>
     static constexpr bool has_any_of = (requires { static_cast<Overloads Self::*>(&Self::on); } || ...);
 
-    /// The language does not say which overload a call takes. But an overload that takes the message itself is
-    /// better than one that takes its base class, and a call that prefers a const one over a viable other one is
-    /// ambiguous.
+    /// The language does not say which overload a call takes. But an overload that takes the message itself
+    /// is better than one that takes its base class, and a call that prefers a const one over a viable other
+    /// one is ambiguous.
     static constexpr StateAccess access() noexcept {
         if constexpr (!Durable<Self>) {
             return StateAccess::Writes;

@@ -58,7 +58,9 @@ void ActorBase::set_timer(std::string_view name, const detail::ActorMessage& mes
                          period ? Duration{*period}.count() : 0, options.keeps_alive});
 }
 
-bool ActorBase::cancel_timer(std::string_view name) noexcept { return port_ && static_cast<sharding::Cell*>(port_)->cancel_timer(name); }
+bool ActorBase::cancel_timer(std::string_view name) noexcept {
+    return port_ && static_cast<sharding::Cell*>(port_)->cancel_timer(name);
+}
 
 boost::asio::awaitable<void> ActorBase::save() { return cell().saving().save(cell()); }
 

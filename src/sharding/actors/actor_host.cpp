@@ -22,7 +22,8 @@ result<KeyRecord> dormant_record(std::string_view bytes) {
 } // namespace
 
 ActorHost::ActorHost(ActorContext& context, std::shared_ptr<ActorLoop> loop, std::size_t index)
-    : CellHost(context, std::move(loop), index), shards_(context.options.count), lender_(*this), borrower_(*this) {
+    : CellHost(context, std::move(loop), index), shards_(context.options.count), lender_(*this),
+      borrower_(*this) {
     this->loop().runtime().fill_entropy(std::as_writable_bytes(std::span{&seed_, 1}));
 }
 
@@ -101,7 +102,7 @@ void ActorHost::receive(Shard shard, std::string_view key, const Delivery& messa
         if (message.manifest() == room_manifest)
             return static_cast<void>(message.reply({.manifest = reply_manifest}));
         if (starts().evicts() ? message.is_question() && starts().is_stuck()
-                             : context().entities >= context().options.entities_max)
+                              : context().entities >= context().options.entities_max)
             return refuse_new_key(key, message);
     }
     Cell* cell = slot && slot->entity ? &cell_in(*slot) : nullptr;
@@ -248,7 +249,9 @@ void ActorHost::discard(Shard shard, const Error& why) {
     add_keys(-static_cast<std::int64_t>(ended.table->size()));
     if (!ended.is_active) return; // its letters are in the group's copy of the state
     turns().abandon(
-        [shard](const TurnOwner& key) { return !key.is_lent() && static_cast<const Cell&>(key).shard() == shard; },
+        [shard](const TurnOwner& key) {
+            return !key.is_lent() && static_cast<const Cell&>(key).shard() == shard;
+        },
         why);
     for (Cell* const cell : cells_of(ended))
         if (cell->pending_if_any()) cell->pending().drop_all(why);

@@ -31,7 +31,7 @@ void EntityContext::after_commit(UniqueFunction<void()> action) const {
             if (!failure) action();
         } catch (...) {
             cell.context().report(sharding::Trouble::TurnFailed, cell.key(), "after_commit",
-                                         sharding::error_of_thrown(std::current_exception()));
+                                  sharding::error_of_thrown(std::current_exception()));
         }
     };
     cell.saving().after_commit(std::move(output));

@@ -62,8 +62,10 @@ WorldOptions EntityKit::with_program(WorldOptions options) {
         program->watch(*world_[index].runtime);
         for (const auto& worker : node.workers()) program->watch(*worker);
         if (options_.passivates_after_every_turn)
-            program->eager_passivation = NodeServices{node}.shared<sharding::EagerPassivation>(
-                sharding::EagerPassivation::name, [] { return std::make_shared<sharding::EagerPassivation>(); });
+            program->eager_passivation =
+                NodeServices{node}.shared<sharding::EagerPassivation>(sharding::EagerPassivation::name, [] {
+                    return std::make_shared<sharding::EagerPassivation>();
+                });
         for (const Part& part : parts_) program->objects.push_back(part.make(index));
         return program;
     };

@@ -14,8 +14,8 @@ struct KitAskOptions {
 };
 
 struct KitOptions {
-    /// Passivates an entity that has a store after each of its turns, unless a timer keeps it alive. A test that
-    /// passes only without this depends on what an entity keeps in memory.
+    /// Passivates an entity that has a store after each of its turns, unless a timer keeps it alive. A test
+    /// that passes only without this depends on what an entity keeps in memory.
     bool passivates_after_every_turn = false;
 };
 
@@ -83,7 +83,8 @@ public:
     /// Sets all wall clocks forward, and runs for a second. Reminders become due, but timers do not.
     void skip(std::chrono::milliseconds time);
 
-    /// Stops the key's entity as the idle_timeout would, and runs until it has stopped. False if there was none.
+    /// Stops the key's entity as the idle_timeout would, and runs until it has stopped. False if there was
+    /// none.
     template <class Self>
     bool passivate(std::string_view key = {}) {
         return passivate(find(typeid(Actors<Self>), typeid(SingletonActor<Self>)), key);

@@ -12,7 +12,8 @@ namespace {
 constexpr std::size_t turns_per_key_max = 16'384;
 /// The most that Cell::restarts_ holds, and far beyond the longest pause of start_back_off.
 constexpr std::uint8_t restarts_counted_max = 15;
-/// After a failed save at a stop, the entity starts again to repeat it. Once a second does not load the store.
+/// After a failed save at a stop, the entity starts again to repeat it. Once a second does not load the
+/// store.
 constexpr BackOff save_back_off{std::chrono::seconds{1}, std::chrono::seconds{1}};
 
 thread_local Cell* constructing_cell = nullptr;
@@ -46,10 +47,12 @@ PendingWork& Cell::pending() {
 
 EntityTimers& Cell::timers() {
     if (!timers_)
-        timers_ = std::make_unique<EntityTimers>(loop(), [this](EntityLetter letter, std::string_view manifest) {
-            if (life_.shard != LifeCycle::ShardState::Closes) pending().enqueue_timer(std::move(letter), manifest);
-            drive();
-        });
+        timers_ =
+            std::make_unique<EntityTimers>(loop(), [this](EntityLetter letter, std::string_view manifest) {
+                if (life_.shard != LifeCycle::ShardState::Closes)
+                    pending().enqueue_timer(std::move(letter), manifest);
+                drive();
+            });
     return *timers_;
 }
 
@@ -132,7 +135,8 @@ void Cell::receive(const Delivery& message) {
 }
 
 void Cell::take_relayed(EntityLetter letter) {
-    if (!closes_cycle(Incoming::of(letter), context().find(letter.manifest))) pending().enqueue(std::move(letter));
+    if (!closes_cycle(Incoming::of(letter), context().find(letter.manifest)))
+        pending().enqueue(std::move(letter));
 }
 
 /// Without an entity that takes it, a Wake is a letter: it activates the key, and moves with it.
@@ -148,7 +152,8 @@ void Cell::take_wake(const Incoming& wake) {
 }
 
 bool Cell::may_run_at_once(const detail::ActorHandler& handler, const Incoming& message) const {
-    if (!life_.is_active() || life_.ending != LifeCycle::Ending::None || turns_ >= turns_per_key_max) return false;
+    if (!life_.is_active() || life_.ending != LifeCycle::Ending::None || turns_ >= turns_per_key_max)
+        return false;
     if (saving_ && (saving_->claim() != Claim::Valid || !saving_->lets_run_at_once(handler, message.chain)))
         return false;
     if (!exclusive_) return !has_letters();
@@ -157,9 +162,10 @@ bool Cell::may_run_at_once(const detail::ActorHandler& handler, const Incoming& 
 
 bool Cell::closes_cycle(const Incoming& message, const detail::ActorHandler* handler) const {
     if (!exclusive_ || message.chain.empty()) return false;
-    const bool lets_it_in =
-        life_.is_active() || (life_.phase == LifeCycle::Phase::Stopping && life_.stop == LifeCycle::Stop::Move);
-    return !(handler && handler->interleaves && lets_it_in) && admission().closes_cycle(message, exclusive_->id());
+    const bool lets_it_in = life_.is_active() || (life_.phase == LifeCycle::Phase::Stopping &&
+                                                  life_.stop == LifeCycle::Stop::Move);
+    return !(handler && handler->interleaves && lets_it_in) &&
+           admission().closes_cycle(message, exclusive_->id());
 }
 
 // --- choosing the next turn
@@ -209,7 +215,8 @@ bool Cell::run_next_message() {
     }
     const EntityLetter* const next = has_letters() ? next_letter() : nullptr;
     if (!next) return false;
-    const detail::ActorHandler* const handler = next->handler ? &context().type.handlers[*next->handler] : nullptr;
+    const detail::ActorHandler* const handler =
+        next->handler ? &context().type.handlers[*next->handler] : nullptr;
     const Saving::Step before = saving().admit(handler, next->chain);
     if (before == Saving::Step::None) run_letter(pending_->backlog.take(*next));
     return before != Saving::Step::Waits;
@@ -243,7 +250,8 @@ void Cell::run_letter(EntityLetter letter) {
     run_handler(*handler, incoming, origin, {});
 }
 
-void Cell::run_stored_message(const detail::ActorHandler& handler, Incoming message, TurnCompletion completion) {
+void Cell::run_stored_message(const detail::ActorHandler& handler, Incoming message,
+                              TurnCompletion completion) {
     run_handler(handler, message, Origin::Store, std::move(completion));
 }
 
@@ -279,7 +287,8 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
 
 void Cell::run_coroutine(const detail::ActorHandler& handler, const Incoming& message, Origin origin,
                          TurnCompletion completion) {
-    const TurnPlan plan{message.manifest, TurnPlan::Code::Message, origin == Origin::Store || !handler.interleaves};
+    const TurnPlan plan{message.manifest, TurnPlan::Code::Message,
+                        origin == Origin::Store || !handler.interleaves};
     Turn& turn = host_.turns().open(*this, plan, message);
     turn.access = handler.access;
     turn.is_from_sender = origin == Origin::Sender;
@@ -335,7 +344,8 @@ void Cell::finish_turn(Turn& turn) {
         outcome.failure = error_of_thrown(turn.thrown);
         if (turn.plan.logs_exception) turn.report(Trouble::TurnFailed, *outcome.failure);
     }
-    if (turn.transaction) saving_->end_turn(turn, turn.access, outcome.failure.has_value(), turn.is_from_sender);
+    if (turn.transaction)
+        saving_->end_turn(turn, turn.access, outcome.failure.has_value(), turn.is_from_sender);
     if (turn.refusal()) outcome.refusal = *turn.refusal();
     if (turn.timed) host_.expiry().note_turn(turn.timed->handler, loop().now() - turn.timed->began_at);
     const TurnCompletion completion = std::move(turn.completion);
@@ -405,7 +415,8 @@ boost::asio::awaitable<void> Cell::activate() {
 
     constructing_cell = this;
     const auto forget = [](Cell* /*cell*/) { constructing_cell = nullptr; };
-    if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget}) state_.replace(context().type.create());
+    if (const std::unique_ptr<Cell, decltype(forget)> guard{this, forget})
+        state_.replace(context().type.create());
     saving().adopt(*this, *start, inheritance);
     for (const TimerRecord& timer : inheritance.timers) timers().set(timer);
     saving().begin_turn(*exclusive_);
@@ -418,7 +429,8 @@ boost::asio::awaitable<void> Cell::activate() {
 void Cell::on_activated(const TurnOutcome& outcome) {
     if (outcome.failure) return on_activation_failed(*outcome.failure);
     if (!actor()) return remove_entity(std::nullopt);
-    if (life_.is_discarded()) return on_activation_failed({Errc::closed, {}, "a save in on_start has failed"});
+    if (life_.is_discarded())
+        return on_activation_failed({Errc::closed, {}, "a save in on_start has failed"});
     request(LifeEvent::Activated);
     if (pending_->command) request(LifeEvent::Passivate);
     // It was started only to repeat its last save.
@@ -451,7 +463,8 @@ void Cell::on_activation_failed(Error why) {
 void Cell::submit(std::unique_ptr<KeyCommand> command) {
     if (is_borrowed() || life_.shard != LifeCycle::ShardState::Stays) return command->finish(key_is_moving());
     if (pending().command)
-        return command->finish(Error{Errc::limit_reached, {}, "an earlier command for this key is under way"});
+        return command->finish(
+            Error{Errc::limit_reached, {}, "an earlier command for this key is under way"});
     pending_->command = std::move(command);
     request(LifeEvent::Passivate);
 }
@@ -487,7 +500,8 @@ void Cell::end_entity() {
 
 void Cell::discard_entity() {
     const bool is_fenced = life_.ending == LifeCycle::Ending::Fence;
-    if ((is_fenced || claim() == Claim::Lost) && saving().has_unsaved_state()) report_fenced_state(context(), key());
+    if ((is_fenced || claim() == Claim::Lost) && saving().has_unsaved_state())
+        report_fenced_state(context(), key());
     if (is_fenced) {
         remove_entity(std::nullopt);
         return pending_->drop_all(fenced_entity_error());
@@ -543,7 +557,8 @@ void Cell::on_deactivated(const TurnOutcome& outcome) {
     if (timers_ && moves) next->timers = timers_->records();
     next->starts_at_once = next->is_unsaved || !next->timers.empty();
     next->is_passivated = !moves;
-    if (failure && next->is_unsaved && life_.shard == LifeCycle::ShardState::Closes) context().note_unsaved(*failure);
+    if (failure && next->is_unsaved && life_.shard == LifeCycle::ShardState::Closes)
+        context().note_unsaved(*failure);
     remove_entity(std::move(next));
     if (failure && life_.shard == LifeCycle::ShardState::Stays) pending_->back_off(save_back_off);
 }
@@ -551,13 +566,15 @@ void Cell::on_deactivated(const TurnOutcome& outcome) {
 void Cell::remove_entity(std::optional<Inheritance> next) {
     MUSTER_ENSURE(turns_ == 0, "an entity outlives its turns");
     // After a failed activation the store offers the messages again, with a pause.
-    const bool wakes_next = !life_.is_activating() && !context().is_halted && saving().leaves_stored_messages();
+    const bool wakes_next =
+        !life_.is_activating() && !context().is_halted && saving().leaves_stored_messages();
     destroy_entity();
     request(LifeEvent::Deactivated);
     has_handled_ = false;
     PendingWork& work = pending();
     work.forget_entity();
-    if (wakes_next && !work.backlog.has_wake()) work.enqueue({std::string{wake_manifest}, encode_record(Wake{})});
+    if (wakes_next && !work.backlog.has_wake())
+        work.enqueue({std::string{wake_manifest}, encode_record(Wake{})});
     if (context().type.is_singleton) {
         (next ? *next : next.emplace()).starts_at_once = true;
         work.not_before = loop().now() + start_back_off.first;

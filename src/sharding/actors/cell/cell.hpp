@@ -9,8 +9,8 @@ namespace muster::sharding {
 
 class EntityTimers;
 
-/// Functions that run the application's code leave the rest to drive(), which may destroy the cell. So only the
-/// outermost one calls that.
+/// Functions that run the application's code leave the rest to drive(), which may destroy the cell. So only
+/// the outermost one calls that.
 class Cell final : public EntityPort {
 public:
     explicit Cell(CellHost& host) noexcept;
@@ -72,7 +72,8 @@ public:
     bool is_idle() const noexcept override;
     KeyFence next_fence() override { return host_.next_fence(shard()); }
     bool may_release_claim() override;
-    void run_task(const TurnPlan& plan, boost::asio::awaitable<void> task, TurnCompletion completion) override;
+    void run_task(const TurnPlan& plan, boost::asio::awaitable<void> task,
+                  TurnCompletion completion) override;
     void run_stored_message(const detail::ActorHandler& handler, Incoming message,
                             TurnCompletion completion) override;
     void drive() override { host_.drive(*this); }

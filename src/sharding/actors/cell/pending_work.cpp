@@ -97,7 +97,8 @@ bool PendingWork::admits_interleaver() {
 }
 
 void PendingWork::forget_entity() {
-    backlog.remove_if([](const EntityLetter& letter) { return letter.source == EntityLetter::Source::Timer; });
+    backlog.remove_if(
+        [](const EntityLetter& letter) { return letter.source == EntityLetter::Source::Timer; });
     admitted_ = 0;
     is_prolonged = false;
     not_before = {};

@@ -30,7 +30,8 @@ public:
     // These fail the asks, and count the tells.
     void drop_all(const Error& why);
     void drop_idempotent_asks(const Error& why);
-    /// A discarded entity handles nothing, and ends only after its turns, which may be waiting for these askers.
+    /// A discarded entity handles nothing, and ends only after its turns, which may be waiting for these
+    /// askers.
     void drop_awaited_interleavers();
     /// The same would fail again, so only the tells that wait for the store to come back stay.
     void drop_after_failed_start(const Error& why, bool keeps_tells);

@@ -50,7 +50,8 @@ std::optional<LifeCycle> next_state(LifeCycle life, LifeEvent event) noexcept {
         return enter_if(life.is_activating() && !life.is_discarded(), life, Phase::Active);
     case LifeEvent::CallStopHook:
         life.stop = stop_of(life);
-        return enter_if(life.is_active() && life.must_end(false) && !life.is_discarded(), life, Phase::Stopping);
+        return enter_if(life.is_active() && life.must_end(false) && !life.is_discarded(), life,
+                        Phase::Stopping);
     case LifeEvent::StopHookEnded: return enter_if(life.phase == Phase::Stopping, life, Phase::Stopped);
     case LifeEvent::Deactivate:
         // on_stop, or an interleaving turn, may have passivated an entity that was to move.

@@ -30,7 +30,15 @@ enum class LifeEvent : std::uint8_t {
 };
 
 struct LifeCycle {
-    enum class Phase : std::uint8_t { Inactive, Activating, Active, Stopping, Stopped, Deactivating, Reserved };
+    enum class Phase : std::uint8_t {
+        Inactive,
+        Activating,
+        Active,
+        Stopping,
+        Stopped,
+        Deactivating,
+        Reserved
+    };
     /// Why the entity is to end, in rising order of precedence.
     enum class Ending : std::uint8_t {
         None,
@@ -71,7 +79,8 @@ struct LifeCycle {
     }
     /// Some message may still be handled: in a move, interleaving ones run until the state is taken.
     bool handles_messages() const noexcept {
-        return ending < Ending::Erase && (phase == Phase::Active || (stop == Stop::Move && !is_in_transition()));
+        return ending < Ending::Erase &&
+               (phase == Phase::Active || (stop == Stop::Move && !is_in_transition()));
     }
     /// Whether the entity ends as soon as no turn runs. Not for an inactive key.
     bool must_end(bool has_messages) const noexcept {

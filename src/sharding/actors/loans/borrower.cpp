@@ -139,7 +139,8 @@ void Borrower::on_return(Cell* cell, const Delivery& message) {
 /// The record's letters are older than those that wait here.
 void Borrower::end_loan(Cell& cell, KeyRecord record) {
     record.borrow.reset();
-    for (EntityLetter& letter : cell.pending().take_record().letters) record.letters.push_back(std::move(letter));
+    for (EntityLetter& letter : cell.pending().take_record().letters)
+        record.letters.push_back(std::move(letter));
     cell.restore(std::move(record));
     host_.drive(cell);
 }

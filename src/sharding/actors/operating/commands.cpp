@@ -14,8 +14,9 @@ class StopCommand : public KeyCommand {
 public:
     StopCommand(const Cell& cell, Responder asker) : asker_(std::move(asker)) {
         const PendingWork* const pending = cell.pending_if_any();
-        facts_ = fmt::format(R"("stopped":{})", !cell.life().is_inactive() ||
-                                                    (pending && pending->inheritance && pending->inheritance->has_state));
+        facts_ = fmt::format(R"("stopped":{})",
+                             !cell.life().is_inactive() ||
+                                 (pending && pending->inheritance && pending->inheritance->has_state));
     }
 
     boost::asio::awaitable<void> run(EntityPort& /*key*/, std::optional<Inheritance>& inheritance) override {
@@ -50,8 +51,8 @@ public:
             co_await std::move(erasing);
         }
         inheritance.reset();
-        add_facts(fmt::format(R"("erasedState":{},"erasedReminders":{},"sendCount":{})", had_state_, reminders_,
-                              sends_));
+        add_facts(fmt::format(R"("erasedState":{},"erasedReminders":{},"sendCount":{})", had_state_,
+                              reminders_, sends_));
     }
 
 private:
@@ -91,7 +92,9 @@ private:
 
 } // namespace
 
-void stop_entity(Cell& cell, Responder asker) { cell.submit(std::make_unique<StopCommand>(cell, std::move(asker))); }
+void stop_entity(Cell& cell, Responder asker) {
+    cell.submit(std::make_unique<StopCommand>(cell, std::move(asker)));
+}
 
 void erase_entity(Cell& cell, Responder asker) {
     cell.submit(std::make_unique<EraseCommand>(cell, std::move(asker)));

@@ -42,8 +42,8 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
     void add(std::vector<StoredReminder> rows) {
         facts["keptReplies"] =
             std::erase_if(rows, [](const auto& row) { return store::is_reply_name(row.name); });
-        const auto sends = std::ranges::partition(
-            rows, [](const auto& row) { return !store::is_send_name(row.name); });
+        const auto sends =
+            std::ranges::partition(rows, [](const auto& row) { return !store::is_send_name(row.name); });
         add_rows("reminder", {rows.begin(), sends.begin()});
         add_rows("send", sends);
     }
@@ -103,13 +103,15 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
 
 void show_entity(Cell& cell, Responder asker) {
     // By LifeCycle::Phase.
-    constexpr std::array phases{"stopped", "starting", "running", "stopping", "stopping", "stopping", "stopping"};
+    constexpr std::array phases{"stopped",  "starting", "running", "stopping",
+                                "stopping", "stopping", "stopping"};
     const ActorContext& context = cell.context();
     const PendingWork* const pending = cell.pending_if_any();
     const auto look = std::make_shared<Inspection>();
     look->asker = std::move(asker);
     look->as_json = context.type.state_as_json;
-    look->facts["status"] = cell.is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(cell.life().phase));
+    look->facts["status"] =
+        cell.is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(cell.life().phase));
     look->facts["waitingMessages"] =
         (pending ? pending->backlog.size() : 0) + (pending && pending->borrow ? pending->borrow->held : 0);
     if (const Turn* const turn = cell.exclusive_turn()) look->facts["turn"] = to_utf8(turn->manifest());

@@ -27,14 +27,15 @@ public:
 
     /// Above that of every earlier activation on this host. It lacks the generation.
     virtual KeyFence next_fence() = 0;
-    /// Whether the shard's fence can take the place of this key's. A lent key of the shard has an earlier one.
+    /// Whether the shard's fence can take the place of this key's. A lent key of the shard has an earlier
+    /// one.
     virtual bool may_release_claim() = 0;
 
     /// Runs work of the library as a turn of this key. `completion` may be called before this returns.
     virtual void run_task(const TurnPlan& plan, boost::asio::awaitable<void> task,
                           TurnCompletion completion) = 0;
-    /// Runs the handler of a reminder or a send in an exclusive turn. `message.manifest` names that turn in the
-    /// log, and must outlive it.
+    /// Runs the handler of a reminder or a send in an exclusive turn. `message.manifest` names that turn in
+    /// the log, and must outlive it.
     virtual void run_stored_message(const detail::ActorHandler& handler, Incoming message,
                                     TurnCompletion completion) = 0;
     /// Starts the turns that may run. This may destroy the key, so call it last, and not from a turn.

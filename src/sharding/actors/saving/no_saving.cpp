@@ -28,7 +28,8 @@ public:
     bool has_work() const noexcept override { return false; }
     Step write_or_verify(bool /*is_ending*/) override { return Step::None; }
     Step run_stored_message(std::size_t /*waiting*/) override { return Step::None; }
-    bool lets_run_at_once(const detail::ActorHandler& /*handler*/, std::string_view /*chain*/) const override {
+    bool lets_run_at_once(const detail::ActorHandler& /*handler*/,
+                          std::string_view /*chain*/) const override {
         return true;
     }
     Step admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/) override {
@@ -49,7 +50,9 @@ public:
                   bool /*is_from_sender*/) override {}
     void note_turn(bool /*is_use*/) override {}
 
-    boost::asio::awaitable<void> save(EntityPort& entity) override { return fail_without_store(entity.context()); }
+    boost::asio::awaitable<void> save(EntityPort& entity) override {
+        return fail_without_store(entity.context());
+    }
     boost::asio::awaitable<void> erase(EntityPort& entity) override { return save(entity); }
     boost::asio::awaitable<void> set_reminder(EntityPort& entity, ReminderMessage /*reminder*/) override {
         return save(entity);

@@ -25,7 +25,8 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     start.stored = std::move(stored.state);
 
     if (activation.has_wakes) {
-        auto check = needs_entity(start.source != StartingState::Source::Constructor || !activation.has_only_wakes);
+        auto check =
+            needs_entity(start.source != StartingState::Source::Constructor || !activation.has_only_wakes);
         const bool is_needed = co_await std::move(check);
         if (!is_needed) co_return std::nullopt;
     }
@@ -94,7 +95,8 @@ Saving::Step RowSaving::write_or_verify(bool is_ending) {
 // --- stored messages
 
 StoredMessages& RowSaving::stored_messages() {
-    if (!stored_) stored_ = std::make_unique<StoredMessages>(entity_, row_, static_cast<StoredRowWriter&>(*this));
+    if (!stored_)
+        stored_ = std::make_unique<StoredMessages>(entity_, row_, static_cast<StoredRowWriter&>(*this));
     return *stored_;
 }
 

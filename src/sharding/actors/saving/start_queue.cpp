@@ -26,8 +26,7 @@ void StartQueue::Seat::move_to(Stage stage) {
     const Stage before = std::exchange(stage_, stage);
     queue_.count(before, ~std::size_t{0});
     queue_.count(stage, 1);
-    if (ActorLoop& loop = queue_.loop_;
-        before >= Stage::Loading && queue_.waiting_ > 0 && !loop.is_stopped())
+    if (ActorLoop& loop = queue_.loop_; before >= Stage::Loading && queue_.waiting_ > 0 && !loop.is_stopped())
         loop.set(queue_.alarm_, loop.now());
 }
 
@@ -53,9 +52,7 @@ void StartQueue::count(Seat::Stage stage, std::size_t change) noexcept {
     if (waiting_ == 0) full_since_ = Instant::max();
 }
 
-bool StartQueue::evicts() const noexcept {
-    return context_.storage && context_.options.idle_timeout;
-}
+bool StartQueue::evicts() const noexcept { return context_.storage && context_.options.idle_timeout; }
 
 bool StartQueue::is_stuck() const noexcept { return loop_.now() - stuck_after > full_since_; }
 

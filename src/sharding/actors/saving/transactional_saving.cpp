@@ -13,8 +13,8 @@
 namespace muster::sharding {
 namespace {
 
-/// From either on, the next turn waits until the open batch is being written. A database takes 1024 calls in one
-/// transaction, and more turns in one commit would gain little.
+/// From either on, the next turn waits until the open batch is being written. A database takes 1024 calls in
+/// one transaction, and more turns in one commit would gain little.
 constexpr std::size_t open_items_max = 1024;
 constexpr std::size_t open_bytes_max = std::size_t{1} << 20;
 // The limits of guide/durable-details.md.
@@ -77,7 +77,8 @@ boost::asio::awaitable<void> TransactionalSaving::set_start_reminders() {
     turn_->start_reminders.clear();
     auto reconciling = reconcile_start_reminders(std::move(reminders));
     const std::vector<ReminderMessage> to_write = co_await std::move(reconciling);
-    for (const ReminderMessage& reminder : to_write) turn_->own_rows.insert_or_assign(reminder.name, row_of(reminder));
+    for (const ReminderMessage& reminder : to_write)
+        turn_->own_rows.insert_or_assign(reminder.name, row_of(reminder));
 }
 
 // --- which turn runs next
@@ -89,14 +90,17 @@ bool TransactionalSaving::lets_turn_start(bool may_await) const noexcept {
            newest->bytes < open_bytes_max;
 }
 
-bool TransactionalSaving::lets_run_at_once(const detail::ActorHandler& handler, std::string_view chain) const {
-    return lets_turn_start(handler.is_coroutine) && !has_stored_rows() && !paused_until() && !lacks_replies(chain);
+bool TransactionalSaving::lets_run_at_once(const detail::ActorHandler& handler,
+                                           std::string_view chain) const {
+    return lets_turn_start(handler.is_coroutine) && !has_stored_rows() && !paused_until() &&
+           !lacks_replies(chain);
 }
 
 Saving::Step TransactionalSaving::admit(const detail::ActorHandler* handler, std::string_view chain) {
     // It ends when its commits have, so it begins no further one.
     if (entity().life().must_end(true)) return Step::Waits;
-    if (const auto until = entity().life().shard == LifeCycle::ShardState::Stays ? paused_until() : std::nullopt) {
+    if (const auto until =
+            entity().life().shard == LifeCycle::ShardState::Stays ? paused_until() : std::nullopt) {
         entity().drive_at(*until);
         return Step::Waits;
     }
@@ -286,7 +290,8 @@ bool TransactionalSaving::is_state_unchanged() const try {
 
 /// False also for a load() that keeps some of what the state holds, or for a hash table in a new order.
 bool TransactionalSaving::restore_state() const try {
-    return entity().context().type.decode_state(*entity().actor(), payload_of(state_)) && is_state_unchanged();
+    return entity().context().type.decode_state(*entity().actor(), payload_of(state_)) &&
+           is_state_unchanged();
 } catch (const ErrorException&) {
     return false;
 }
@@ -372,7 +377,8 @@ void TransactionalSaving::begin_write() {
     if (writing_->has_state && !writing_->erases) changes.state = state_;
     for (const auto& [name, change] : writing_->own_rows) changes.reminders.push_back(change);
 
-    const std::string sender = writing_->sends.empty() ? "" : sender_name(context.options.name, entity().key());
+    const std::string sender =
+        writing_->sends.empty() ? "" : sender_name(context.options.name, entity().key());
     auto scope = context.storage->scope();
     for (const auto& [recipient, record] : writing_->sends) {
         if (scope->type != recipient.type())
@@ -384,9 +390,10 @@ void TransactionalSaving::begin_write() {
                                      .wake_at = entity().wall_now() + send_polled_after,
                                      .message = record});
     }
-    entity().run_task({.name = "commit", .is_exclusive = false, .needs_claim = false, .logs_exception = false},
-                      row().commit(std::move(changes)),
-                      [this](const TurnOutcome& outcome) { on_commit_ended(outcome.failure); });
+    entity().run_task(
+        {.name = "commit", .is_exclusive = false, .needs_claim = false, .logs_exception = false},
+        row().commit(std::move(changes)),
+        [this](const TurnOutcome& outcome) { on_commit_ended(outcome.failure); });
 }
 
 void TransactionalSaving::on_commit_ended(const std::optional<Error>& failure) {
@@ -409,7 +416,8 @@ void TransactionalSaving::on_commit_ended(const std::optional<Error>& failure) {
 
 void TransactionalSaving::release(std::unique_ptr<Batch> batch, const Error* failure) const noexcept {
     if (!batch) return;
-    if (failure && batch->tells > 0) entity().context().node.count("sharding.tells.uncommitted", batch->tells);
+    if (failure && batch->tells > 0)
+        entity().context().node.count("sharding.tells.uncommitted", batch->tells);
     for (Output& output : batch->outputs) output(failure);
 }
 

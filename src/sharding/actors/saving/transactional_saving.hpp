@@ -12,7 +12,8 @@ namespace muster::sharding {
 /// output waits for the newest batch that its turn has seen.
 class TransactionalSaving final : public RowSaving, private Transaction {
 public:
-    TransactionalSaving(EntityPort& entity, SavingServices& services) noexcept : RowSaving(entity, services) {}
+    TransactionalSaving(EntityPort& entity, SavingServices& services) noexcept
+        : RowSaving(entity, services) {}
     ~TransactionalSaving() override;
     TransactionalSaving(const TransactionalSaving&) = delete;
     TransactionalSaving& operator=(const TransactionalSaving&) = delete;
@@ -32,7 +33,8 @@ public:
     boost::asio::awaitable<void> erase(EntityPort& entity) override;
     boost::asio::awaitable<void> set_reminder(EntityPort& entity, ReminderMessage reminder) override;
     boost::asio::awaitable<void> cancel_reminder(EntityPort& entity, std::string name) override;
-    void send(const detail::ActorLink& to, std::string_view key, const detail::ActorMessage& message) override;
+    void send(const detail::ActorLink& to, std::string_view key,
+              const detail::ActorMessage& message) override;
     void pause(Duration time) noexcept override;
     void after_commit(Output output) override { running_turn().outputs.push_back(std::move(output)); }
 

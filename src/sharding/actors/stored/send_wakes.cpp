@@ -2,8 +2,8 @@
 #include "send_wakes.hpp"
 
 #include "sharding/actors/common/back_off.hpp"
-#include "stored_row.hpp"
 #include "sharding/actors/sending/actor_sender.hpp"
+#include "stored_row.hpp"
 
 namespace muster::sharding {
 namespace {
@@ -45,7 +45,8 @@ void SendWakes::add(std::string_view sender, std::span<const Send> sends) {
 
 Duration SendWakes::pause_for(const Recipient& recipient) const {
     const auto outbox = outboxes_.find(recipient);
-    if (outbox == outboxes_.end()) return outboxes_.size() >= outboxes_max ? sender_back_off.after(4) : Duration{};
+    if (outbox == outboxes_.end())
+        return outboxes_.size() >= outboxes_max ? sender_back_off.after(4) : Duration{};
     const std::size_t doublings = outbox->second.sends / sends_per_doubling;
     return doublings == 0 ? Duration{} : sender_back_off.after(doublings - 1);
 }

@@ -27,8 +27,10 @@ public:
     /// Pauses the entity of this loop that has that key, if it is active.
     using PauseSender = std::function<void(std::string_view key, Duration time)>;
 
-    SendWakes(const ActorContext& context, ActorLoop& loop, LoopCount& waiting_sends, PauseSender pause_sender)
-        : context_(context), loop_(loop), waiting_sends_(waiting_sends), pause_sender_(std::move(pause_sender)) {}
+    SendWakes(const ActorContext& context, ActorLoop& loop, LoopCount& waiting_sends,
+              PauseSender pause_sender)
+        : context_(context), loop_(loop), waiting_sends_(waiting_sends),
+          pause_sender_(std::move(pause_sender)) {}
     ~SendWakes();
     SendWakes(const SendWakes&) = delete;
     SendWakes& operator=(const SendWakes&) = delete;

@@ -151,7 +151,8 @@ const StoredMessage& StoredMessages::next_message() const {
     return reminders_.front();
 }
 
-/// Sends are often late in thousands. So only the first is suspect, unless that has been tried again and again.
+/// Sends are often late in thousands. So only the first is suspect, unless that has been tried again and
+/// again.
 bool StoredMessages::is_suspect(const StoredMessage& message, bool is_send) const {
     if (message.attempts > 0) return true;
     const bool is_late = entity_.wall_now().ms - message.next_attempt_at.ms >= suspect_after_ms;
@@ -199,7 +200,8 @@ StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
 // --- one attempt
 
 StoredMessage& StoredMessages::attempted() {
-    return std::visit([](StoredMessage& message) -> StoredMessage& { return message; }, attempt_.value().message);
+    return std::visit([](StoredMessage& message) -> StoredMessage& { return message; },
+                      attempt_.value().message);
 }
 
 void StoredMessages::begin_attempt(bool is_counted_first) {
@@ -232,7 +234,8 @@ void StoredMessages::begin_attempt(bool is_counted_first) {
 
 ReminderChange StoredMessages::count_attempt() {
     StoredMessage& message = attempted();
-    const auto pause = message.unreadable ? reminder_back_off.longest : reminder_back_off.after(message.attempts);
+    const auto pause =
+        message.unreadable ? reminder_back_off.longest : reminder_back_off.after(message.attempts);
     message.next_attempt_at = entity_.wall_now() + pause;
     ++message.attempts;
     attempt_.value().is_counted = true;
@@ -251,7 +254,8 @@ void StoredMessages::run_attempt() {
                             entity_.key(), attempt.title);
 
     const Incoming incoming{.manifest = attempt.title, .payload = message.payload};
-    if (const detail::ActorHandler* const handler = message.unreadable ? nullptr : context.find(message.manifest))
+    if (const detail::ActorHandler* const handler =
+            message.unreadable ? nullptr : context.find(message.manifest))
         return entity_.run_stored_message(*handler, incoming,
                                           [this](const TurnOutcome& outcome) { on_turn_ended(outcome); });
     Call call{context, entity_.key(), incoming};

@@ -50,7 +50,9 @@ public:
     /// the removals of the replies that have expired.
     std::vector<ReminderChange> end_empty_pass();
     /// A reminder or a send is due, or will be when a waker's clock says so.
-    bool has_messages() const noexcept { return !sends_.empty() || !reminders_.empty() || has_early_reminder_; }
+    bool has_messages() const noexcept {
+        return !sends_.empty() || !reminders_.empty() || has_early_reminder_;
+    }
 
     /// The entity has set or removed this row, so what was read of it is outdated.
     void note_changed(const std::string& name);

@@ -65,7 +65,8 @@ ReminderChange row_of(const SentMessage& send) {
 }
 
 ReminderChange row_of(const KeptReply& reply) {
-    const ReminderRecord record{.manifest = reply.manifest, .payload = reply.bytes, .time_ms = reply.kept_at.ms};
+    const ReminderRecord record{
+        .manifest = reply.manifest, .payload = reply.bytes, .time_ms = reply.kept_at.ms};
     return {.name = reply.name,
             .due = reply.expires_at,
             .wake_at = reply.expires_at,

@@ -8,9 +8,8 @@ namespace muster::sharding {
 EntityTimers::Timer::Timer(EntityTimers& owner, TimerRecord content)
     : record(std::move(content)), serial(++owner.last_serial_), alarm([&owner, this] {
           const OnDue on_due = owner.on_due_;
-          on_due(
-              {.manifest = record.name, .source = EntityLetter::Source::Timer, .timer = serial},
-              record.manifest);
+          on_due({.manifest = record.name, .source = EntityLetter::Source::Timer, .timer = serial},
+                 record.manifest);
       }) {}
 
 void EntityTimers::set(TimerRecord timer) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// TurnMeter: counts and times the turns of one type on one loop (internals/actors.md, Measuring turns).
-#include "sharding/actors/common/actor_loop.hpp"
 #include "call.hpp"
+#include "sharding/actors/common/actor_loop.hpp"
 #include <ctime>
 
 namespace muster::sharding {

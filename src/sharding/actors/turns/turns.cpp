@@ -86,7 +86,9 @@ struct Turns::Park {
 Turn::Turn(Turns& turns, const ActorContext& context, std::shared_ptr<ActorLoop> loop)
     : Call(context, {}, {}), turns_(&turns), loop_(std::move(loop)) {}
 
-bool Turn::is_last_hook() const noexcept { return plan.code == TurnPlan::Code::StopHook && context().is_halted; }
+bool Turn::is_last_hook() const noexcept {
+    return plan.code == TurnPlan::Code::StopHook && context().is_halted;
+}
 
 std::chrono::milliseconds Turn::limit_timeout(std::chrono::milliseconds timeout) const noexcept {
     if (!context().options.asks_expire || !time()) return timeout;

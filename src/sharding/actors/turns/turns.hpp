@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Turns: runs the coroutines of entities on one ActorLoop, with their deadlines.
-#include "sharding/actors/common/actor_loop.hpp"
 #include "call.hpp"
+#include "sharding/actors/common/actor_loop.hpp"
 #include "sharding/actors/common/loop_memory.hpp"
 #include "turn_meter.hpp"
 #include "turn_owner.hpp"
@@ -76,7 +76,8 @@ public:
 
     /// `message` must outlive run(). The plan's name takes the place of its manifest.
     Turn& open(TurnOwner& owner, const TurnPlan& plan, const Incoming& message);
-    /// True if `job` has ended. Otherwise TurnOwner::on_resumed_to_end() follows, unless the turn is abandoned.
+    /// True if `job` has ended. Otherwise TurnOwner::on_resumed_to_end() follows, unless the turn is
+    /// abandoned.
     bool run(Turn& turn, boost::asio::awaitable<void> job);
     /// After it has ended, or in place of run().
     void close(Turn& turn);
@@ -132,8 +133,8 @@ private:
     boost::intrusive::list<Turn> suspended_;
     boost::intrusive::list<Turn> cancelled_;
     Alarm tick_{[this] { on_tick(); }};
-    Duration stalled_for_{};                           ///< the sum of the ticks' delays
-    std::deque<Held> held_;                            ///< until the lease holds again
+    Duration stalled_for_{};                                ///< the sum of the ticks' delays
+    std::deque<Held> held_;                                 ///< until the lease holds again
     std::map<const TurnOwner*, std::vector<Held>> doubted_; ///< until their key has verified its claim
     Alarm lease_alarm_{[this] { resume_held(); }};
 };
