@@ -22,6 +22,7 @@ public:
 private:
     void identify();
     void on_identified(const result<std::uint64_t>& database);
+    void try_queue_calls();
     void try_commit();
     void fail(const Error& why);
     void await_callees();

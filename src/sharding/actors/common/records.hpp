@@ -39,10 +39,14 @@ inline constexpr std::string_view busy_manifest = "busy";
 inline constexpr std::string_view relay_manifest = "relay";
 inline constexpr std::string_view census_manifest = "census";
 inline constexpr std::string_view pulse_manifest = "pulse";
-// An operator's asks, with a key as their payload and JSON as their reply.
+// An operator's asks, with JSON as their reply. The payload of these three is a key.
 inline constexpr std::string_view show_manifest = "show";
 inline constexpr std::string_view stop_manifest = "stop";
 inline constexpr std::string_view erase_manifest = "erase";
+// The payload of these is JSON.
+inline constexpr std::string_view failing_manifest = "failing";
+inline constexpr std::string_view retry_manifest = "retry";
+inline constexpr std::string_view discard_manifest = "discard";
 
 inline constexpr std::string_view reply_manifest = "reply";
 
@@ -189,14 +193,45 @@ struct BusyKey {
     MUSTER_RECORD_FIELDS(key, refuses_all)
 };
 
-struct Wake {
-    std::int64_t now_ms = 0;
-    MUSTER_RECORD_FIELDS(now_ms)
+/// A committed send, as its row has it.
+struct CarriedSend {
+    std::string name;
+    std::string record;
+    MUSTER_RECORD_FIELDS(name, record)
 };
-/// Sent only if a sender is to pause.
+/// The committed sends of one sender that a Wake does not carry.
+struct AnnouncedSends {
+    std::string sender; ///< sender_name()
+    std::uint64_t count = 0;
+    std::uint64_t bytes = 0;
+    MUSTER_RECORD_FIELDS(sender, count, bytes)
+};
+
+/// Tells a key that the store may have a message for it.
+struct Wake {
+    bool is_from_sender() const noexcept { return !carried.empty() || !announced.empty(); }
+
+    std::int64_t now_ms = 0; ///< of the poll that has found the key; 0 from a sender
+    // A Wake of 0.5.0 ends here. A sender fills one of these two.
+    std::vector<CarriedSend> carried{};
+    std::vector<AnnouncedSends> announced{};
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, now_ms);
+        if (format >= 1) serialize_fields(archive, carried, announced);
+    }
+};
+/// Sent only if the senders are to pause.
 struct WakeReply {
-    std::map<std::string, std::int64_t> pause_ms; ///< by sender_name()
-    MUSTER_RECORD_FIELDS(pause_ms)
+    std::map<std::string, std::int64_t> pause_ms_by_sender{}; ///< only from 0.5.0
+    std::int64_t pause_ms = 0;
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, pause_ms_by_sender);
+        if (format >= 1) serialize_fields(archive, pause_ms);
+    }
 };
 
 /// From the host that fetches the reminders to the others, and back.
@@ -219,11 +254,22 @@ struct ReminderRecord {
     /// A reminder's time before those postponed it. A send's or kept reply's creation, or a send's next
     /// attempt.
     std::int64_t time_ms = 0;
+    // A record that 0.5.0 has stored ends here.
+    std::string sender_type{};
+    std::string sender_key{};
+    std::string trace_context{};
+    std::int64_t sent_ms = 0;
+    std::string last_error{};
+    std::uint64_t postponements = 0;
+    std::int64_t postponed_to_ms = 0;
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, manifest, payload, period_ms);
         if (format >= 1) serialize_fields(archive, attempts, time_ms);
+        if (format >= 2)
+            serialize_fields(archive, sender_type, sender_key, trace_context, sent_ms, last_error, postponements,
+                             postponed_to_ms);
     }
 };
 
@@ -246,4 +292,6 @@ result<Record> decode_record(std::string_view bytes);
 } // namespace muster::sharding
 
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 1)
-BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 1)
+BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 2)
+BOOST_CLASS_VERSION(muster::sharding::Wake, 1)
+BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)

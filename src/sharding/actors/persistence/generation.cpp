@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "generation.hpp"
 
+#include <fmt/format.h>
 #include <muster/cluster/protocol/messages.hpp>
 
 namespace muster::sharding {
@@ -43,6 +44,11 @@ void Generation::refresh() {
     if (!std::exchange(is_busy_, true)) node_.post([self = shared_from_this()] { self->start(); });
 }
 
+void Generation::note_rewound(std::uint64_t generation) {
+    storage_->alarms().note_rewound(row_.key, std::max(generation, known()));
+    refresh();
+}
+
 void Generation::stop() {
     std::unique_lock lock{mutex_};
     const auto waiting = std::exchange(waiting_, {});
@@ -51,7 +57,7 @@ void Generation::stop() {
 
 void Generation::watch(Instant now, bool has_lease, bool beats) {
     has_lease_ = has_lease;
-    if (now < watched_at_ + (is_outranked_ ? outranked_watch_interval : life_beat_interval)) return;
+    if (!is_rewound() && now < watched_at_ + (is_outranked_ ? outranked_watch_interval : life_beat_interval)) return;
     if (const std::scoped_lock lock{mutex_}; std::exchange(is_busy_, true)) return;
     // The other cluster cannot write either while the database is away.
     watched_for_ = std::min<Duration>(now - std::exchange(watched_at_, now), 2 * outranked_watch_interval);
@@ -90,7 +96,29 @@ void Generation::start() {
         must_repeat_ = false;
     }
     if (number_ == 0) return take_number({});
+    if (is_rewound()) return take_number_after_rewind(0);
     read();
+}
+
+/// Any type of this node may have noticed it.
+bool Generation::is_rewound() const noexcept {
+    return number_ != 0 && number_ <= storage_->alarms().rewound_generation();
+}
+
+/// The database may have lost generations too. Every host asks for the same identities, and so gets the same number.
+void Generation::take_number_after_rewind(std::uint64_t attempt) {
+    const auto store = storage_->store();
+    if (!store) return;
+    const std::uint64_t rewound = storage_->alarms().rewound_generation();
+    const auto next = [attempt, rewound](Generation& self, const result<std::uint64_t>& number) {
+        if (*number <= rewound) return self.take_number_after_rewind(attempt + 1);
+        self.number_ = *number;
+        self.seen_version_ = 0;
+        ++self.doubts_;
+        self.read();
+    };
+    store->generation(row_.scope->cluster, fmt::format("{}#rewound {}/{}", identity_, rewound, attempt),
+                      then<std::uint64_t>(next));
 }
 
 void Generation::take_number(const std::string& suffix) {
@@ -111,6 +139,10 @@ void Generation::read() {
 void Generation::on_read(const StoredState& row) {
     const auto decoded = decode_record<LifeRecord>(row.state.value_or(""));
     const LifeRecord newest = decoded ? *decoded : LifeRecord{};
+    if (row.version < seen_version_ && newest.generation <= number_) {
+        storage_->alarms().note_rewound(row_.key, number_);
+        return take_number_after_rewind(0);
+    }
     const bool is_beat = std::exchange(must_write_, false);
     silent_for_ += std::exchange(watched_for_, {});
     if (std::exchange(seen_version_, row.version) != row.version) silent_for_ = {};

@@ -15,11 +15,14 @@ public:
     // Any thread.
     /// 0 if get() has to ask the store.
     std::uint64_t known() const noexcept { return known_; }
-    /// Rises whenever a second cluster may have claimed rows of this one.
+    /// Rises whenever a second cluster may have claimed rows of this one, or the database has lost commits.
     std::uint32_t doubts() const noexcept { return doubts_.load(std::memory_order_relaxed); }
     void get(EntityStore::Done<std::uint64_t> done);
     /// Asks the store again, since another host may have taken a new number.
     void refresh();
+    /// The database has lost a commit of a claim with this generation. It may have lost the generation too, so
+    /// all hosts take a higher one, and their entities verify their rows.
+    void note_rewound(std::uint64_t generation);
     /// Fails the waiting calls.
     void stop();
 
@@ -38,6 +41,8 @@ private:
     // The node's loop.
     void start();
     void take_number(const std::string& suffix);
+    bool is_rewound() const noexcept;
+    void take_number_after_rewind(std::uint64_t attempt);
     void read();
     void on_read(const StoredState& row);
     void finish(const result<std::uint64_t>& outcome);

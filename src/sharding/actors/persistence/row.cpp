@@ -26,6 +26,27 @@ T Row::check(result<T> outcome) {
     return std::move(outcome).value();
 }
 
+/// Awaits `start(store, done)`, and throws its error.
+template <class T, class Start>
+boost::asio::awaitable<T> Row::call(Start start) {
+    auto calling = storage().call<T>(std::move(start));
+    auto outcome = co_await std::move(calling);
+    co_return check(std::move(outcome));
+}
+
+CommitVerdict Row::check_verdict(result<CommitVerdict> outcome, std::uint64_t version) {
+    const CommitVerdict verdict = check(std::move(outcome));
+    if (verdict == CommitVerdict::Applied) acknowledged_version_ = std::max(acknowledged_version_, version);
+    if (verdict != CommitVerdict::RowBehind) return verdict;
+    entity_.request(LifeEvent::Reload);
+    // A later owner deletes a row that was never written when it releases its own claim.
+    if (acknowledged_version_ == 0)
+        throw ErrorException{{Errc::fenced, {}, "the store no longer has this entity's claim on its key"}};
+    // A row in doubt has been overtaken by the news.
+    if (!is_in_doubt()) entity_.context().generation->note_rewound(fence_.generation);
+    throw ErrorException{{Errc::io, {}, "the database has lost earlier commits of this key, so it is loaded again"}};
+}
+
 boost::asio::awaitable<void> Row::pause() {
     auto sleep = entity_.loop().runtime().sleep_for(full_store_pause);
     const result<void> slept = co_await std::move(sleep);
@@ -34,7 +55,7 @@ boost::asio::awaitable<void> Row::pause() {
 
 // --- the claim
 
-boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
+boost::asio::awaitable<StoredEntityRow> Row::load(std::uint64_t known_version) {
     fence_ = entity_.next_fence();
     Generation& generations = *entity_.context().generation;
     fence_.generation = generations.known();
@@ -46,17 +67,18 @@ boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
         auto generation = co_await std::move(ask);
         fence_.generation = check(std::move(generation));
     }
+    doubts_ = generations.doubts();
     auto claiming = read_state();
     auto outcome = co_await std::move(claiming);
-    StoredState stored = check(std::move(outcome));
-    version_ = std::max(known_version, stored.version);
-    doubts_ = generations.doubts();
-    co_return stored;
+    StoredEntityRow row = check(std::move(outcome));
+    acknowledged_version_ = row.stored.version;
+    version_ = std::max(known_version, row.stored.version);
+    co_return row;
 }
 
-boost::asio::awaitable<result<StoredState>> Row::read_state() {
-    return storage().call<StoredState>([this](EntityStore& store, EntityStore::Done<StoredState> done) {
-        store.load_in_shard(claim(), entity_.shard(), std::move(done));
+boost::asio::awaitable<result<StoredEntityRow>> Row::read_state() {
+    return storage().call<StoredEntityRow>([this](EntityStore& store, EntityStore::Done<StoredEntityRow> done) {
+        storage().queue_calls(store).load(claim(), entity_.shard(), std::move(done));
     });
 }
 
@@ -69,9 +91,12 @@ void Row::release_if_unused() const {
 bool Row::is_in_doubt() const noexcept { return doubts_ != entity_.context().generation->doubts(); }
 
 boost::asio::awaitable<bool> Row::verify() {
+    const std::uint64_t acknowledged = acknowledged_version_;
+    const std::uint32_t doubts = entity_.context().generation->doubts();
     auto claiming = read_state();
     const auto outcome = co_await std::move(claiming);
-    if (outcome) doubts_ = entity_.context().generation->doubts();
+    if (outcome && outcome->stored.version < acknowledged) co_return false;
+    if (outcome) doubts_ = doubts;
     if (outcome || outcome.error() == Errc::fenced) co_return outcome.has_value();
     // The caller repeats it at once.
     auto wait = pause();
@@ -79,31 +104,52 @@ boost::asio::awaitable<bool> Row::verify() {
     throw ErrorException{outcome.error()};
 }
 
-// --- writes and reads
+// --- writes
 
-boost::asio::awaitable<void> Row::commit(TurnChanges changes) {
-    ++version_;
+boost::asio::awaitable<CommitVerdict> Row::commit(CheckedTurnChanges changes) {
+    const std::uint64_t version = ++version_;
+    changes.base_version = acknowledged_version_;
+    changes.shape = entity_.context().state_shape_tag;
+    if (changes.erased_reply && !has_queue_calls()) {
+        using Rows = std::vector<StoredReminder>;
+        auto reading = call<Rows>([this](EntityStore& store, EntityStore::Done<Rows> done) {
+            store.reminders_of(claim(), end_of_time, std::move(done));
+        });
+        const Rows rows = co_await std::move(reading);
+        spell_out_erasure(changes, rows);
+    }
     for (;;) {
-        auto write = storage().call<void>([&](EntityStore& store, EntityStore::Done<void> done) {
-            store.commit_turns(claim(), version_, changes, std::move(done));
+        auto write = storage().call<CommitVerdict>([&](EntityStore& store, EntityStore::Done<CommitVerdict> done) {
+            storage().queue_calls(store).commit(claim(), version, changes, std::move(done));
         });
         auto outcome = co_await std::move(write);
-        if (outcome || outcome.error() != Errc::limit_reached) co_return check(std::move(outcome));
+        if (outcome || outcome.error() != Errc::limit_reached) co_return check_verdict(std::move(outcome), version);
         auto wait = pause();
         co_await std::move(wait);
     }
 }
 
+/// Several of these may be under way, so none has a base version.
 boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
     const std::uint64_t version = ++version_;
-    auto commit = storage().call<void>([&](EntityStore& store, EntityStore::Done<void> done) {
+    if (state && has_queue_calls()) {
+        auto commit = storage().call<CommitVerdict>([&](EntityStore& store, EntityStore::Done<CommitVerdict> done) {
+            store.commit_checked_turns(
+                claim(), version, {.changes = {std::move(state)}, .shape = entity_.context().state_shape_tag},
+                std::move(done));
+        });
+        auto outcome = co_await std::move(commit);
+        check_verdict(std::move(outcome), version);
+        co_return;
+    }
+    auto commit = call<void>([&](EntityStore& store, EntityStore::Done<void> done) {
         if (state)
             store.save(claim(), version, *std::move(state), std::move(done));
         else
             store.erase(claim(), version, std::move(done));
     });
-    auto outcome = co_await std::move(commit);
-    check(std::move(outcome));
+    co_await std::move(commit);
+    acknowledged_version_ = std::max(acknowledged_version_, version);
 }
 
 boost::asio::awaitable<void> Row::write_when_room(std::string state) {
@@ -133,13 +179,32 @@ boost::asio::awaitable<void> Row::write_reminder(ReminderChange change) {
     check(std::move(outcome));
 }
 
-boost::asio::awaitable<std::vector<StoredReminder>> Row::read_rows(WallTime due_by) {
-    using Rows = std::vector<StoredReminder>;
-    auto read = storage().call<Rows>([this, due_by](EntityStore& store, EntityStore::Done<Rows> done) {
-        store.reminders_of(claim(), due_by, std::move(done));
+// --- reads
+
+boost::asio::awaitable<WaitingRowPage> Row::read_waiting_rows(WaitingRowQuery query) {
+    return call<WaitingRowPage>(
+        [this, query = std::move(query)](EntityStore& store, EntityStore::Done<WaitingRowPage> done) mutable {
+            storage().queue_calls(store).read_waiting_rows(claim(), std::move(query), std::move(done));
+        });
+}
+
+boost::asio::awaitable<WaitingRowCounts> Row::count_waiting_rows() {
+    return call<WaitingRowCounts>([this](EntityStore& store, EntityStore::Done<WaitingRowCounts> done) {
+        storage().queue_calls(store).count_waiting_rows(claim(), std::move(done));
     });
-    auto outcome = co_await std::move(read);
-    co_return check(std::move(outcome));
+}
+
+boost::asio::awaitable<std::vector<StoredReminder>> Row::read_recent_replies() {
+    return call<QueueCalls::Rows>([this](EntityStore& store, EntityStore::Done<QueueCalls::Rows> done) {
+        storage().queue_calls(store).read_recent_replies(claim(), std::move(done));
+    });
+}
+
+boost::asio::awaitable<std::vector<StoredReminder>> Row::find_archived_replies(std::vector<std::string> names) {
+    return call<QueueCalls::Rows>(
+        [this, names = std::move(names)](EntityStore& store, EntityStore::Done<QueueCalls::Rows> done) mutable {
+            store.find_archived_replies(claim(), std::move(names), std::move(done));
+        });
 }
 
 } // namespace muster::sharding

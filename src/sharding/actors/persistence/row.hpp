@@ -12,9 +12,11 @@ public:
     explicit Row(EntityPort& entity) noexcept : entity_(entity) {}
 
     /// Claims the row. `known_version` is that of a handed-over state.
-    boost::asio::awaitable<StoredState> load(std::uint64_t known_version);
+    boost::asio::awaitable<StoredEntityRow> load(std::uint64_t known_version);
     /// Of the last write that was attempted.
     std::uint64_t version() const noexcept { return version_; }
+    const KeyFence& fence() const noexcept { return fence_; }
+    bool has_queue_calls() const noexcept { return storage().has_queue_calls(); }
     /// Removes the row of a passivated entity that was never written.
     void release_if_unused() const;
 
@@ -22,32 +24,41 @@ public:
     bool is_unavailable() const noexcept { return is_unavailable_; }
     void note_available() noexcept { is_unavailable_ = false; }
 
-    /// Whether a second cluster may have claimed the row since the last load() or verify().
+    /// Whether a second cluster may have claimed the row, or the database may have lost a write, since the last
+    /// load() or verify().
     bool is_in_doubt() const noexcept;
-    /// Repeats the claim. False if it is fenced.
+    /// Repeats the claim. False if it is fenced, or if the row is behind.
     boost::asio::awaitable<bool> verify();
 
     /// Without a state it erases.
     boost::asio::awaitable<void> write(std::optional<std::string> state);
     /// The same, but it waits while too many calls wait for the store, as when all entities stop at once.
     boost::asio::awaitable<void> write_when_room(std::string state);
-    /// Waits in the same way.
-    boost::asio::awaitable<void> commit(TurnChanges changes);
+    /// Waits in the same way. It adds the base version and the shape. A row that is behind is a failure.
+    boost::asio::awaitable<CommitVerdict> commit(CheckedTurnChanges changes);
     boost::asio::awaitable<void> write_reminder(ReminderChange change);
-    boost::asio::awaitable<std::vector<StoredReminder>> read_rows(WallTime due_by);
+
+    boost::asio::awaitable<WaitingRowPage> read_waiting_rows(WaitingRowQuery query);
+    boost::asio::awaitable<WaitingRowCounts> count_waiting_rows();
+    boost::asio::awaitable<std::vector<StoredReminder>> read_recent_replies();
+    boost::asio::awaitable<std::vector<StoredReminder>> find_archived_replies(std::vector<std::string> names);
 
 private:
-    boost::asio::awaitable<result<StoredState>> read_state();
+    template <class T, class Start>
+    boost::asio::awaitable<T> call(Start start);
+    boost::asio::awaitable<result<StoredEntityRow>> read_state();
     /// The turn's deadline ends a loop of these.
     boost::asio::awaitable<void> pause();
     Storage& storage() const noexcept { return *entity_.context().storage; }
     KeyClaim claim() const { return {storage().scope(), std::string{entity_.key()}, fence_}; }
     template <class T>
     T check(result<T> outcome);
+    CommitVerdict check_verdict(result<CommitVerdict> outcome, std::uint64_t version);
 
     EntityPort& entity_;
     KeyFence fence_;
     std::uint64_t version_ = 0;
+    std::uint64_t acknowledged_version_ = 0; ///< the row has at least this one
     std::uint64_t reminder_sequence_ = 0;
     std::uint32_t doubts_ = 0; ///< Generation::doubts() at the last claim
     bool is_unavailable_ = true;

@@ -2,6 +2,8 @@
 #pragma once
 /// Storage: the EntityStore of one type on one node. Any thread.
 #include "entity_store/store_meter.hpp"
+#include "queue_calls.hpp"
+#include "store_alarms.hpp"
 #include <atomic>
 #include <boost/asio/use_awaitable.hpp>
 #include <muster/node/services.hpp>
@@ -18,6 +20,12 @@ public:
     /// Null after stop().
     std::shared_ptr<EntityStore> store() const;
     void stop();
+
+    /// It is settled before the first shard begins.
+    bool has_queue_calls() const noexcept { return has_queue_calls_.load(std::memory_order_relaxed); }
+    void note_queue_calls() noexcept { has_queue_calls_ = true; }
+    QueueCalls queue_calls(EntityStore& store) const noexcept { return {store, has_queue_calls()}; }
+    StoreAlarms& alarms() const noexcept { return *alarms_; }
 
     /// For the calls of entities, which tell StoreHealth more than its probes do.
     void note_outcome(bool has_succeeded) noexcept {
@@ -57,6 +65,8 @@ public:
 private:
     const NodeServices node_;
     const std::shared_ptr<const StoreScope> scope_;
+    const std::shared_ptr<StoreAlarms> alarms_ = StoreAlarms::of(node_);
+    std::atomic<bool> has_queue_calls_{false};
     std::atomic<bool> has_success_{false};
     std::atomic<bool> has_failure_{false};
     mutable std::mutex mutex_;

@@ -10,6 +10,8 @@ namespace {
 constexpr std::chrono::milliseconds store_poll_interval{250};
 /// For a store that has no timeout of its own.
 constexpr std::chrono::seconds fetch_patience{10};
+/// Longer than a failover of a type's last host, and than the restart of a process.
+constexpr std::chrono::minutes stranded_after{1};
 
 } // namespace
 
@@ -62,6 +64,7 @@ void StorePoller::tick() {
         send(peers_, {});
     generation_->watch(now, has_lease, duty_.is_on_duty());
     check_health(now);
+    look_for_stranded_types(now);
     fetch(0);
 }
 
@@ -109,7 +112,7 @@ void StorePoller::fetch(std::size_t room_min) {
     // Whichever of the two clocks is right, no reminder is missed or put off for long.
     const AgreedTime time = duty_.time(now);
     using Keys = std::vector<std::string>;
-    store->take_due(storage_->scope(), time.upper, time.lower + reminder_back_off.first, count,
+    storage_->queue_calls(*store).take_due_keys(storage_->scope(), time.upper, time.lower + reminder_back_off.first, count,
                     storage_->metered<Keys>(then<Keys>([count, time](StorePoller& self, result<Keys> keys) {
                                                 self.on_fetched(std::move(keys), count, time);
                                             }),
@@ -134,6 +137,21 @@ void StorePoller::on_fetched(result<std::vector<std::string>> keys, std::size_t 
     has_more_ = keys->size() == count_max && !time.is_disputed();
     window_->wake(*std::move(keys), time.is_disputed() ? time.lower : time.upper, now);
     if (has_more_) fetch(WakeWindow::keys_max / 2);
+}
+
+void StorePoller::look_for_stranded_types(Instant now) {
+    storage_->alarms().note_polled(group_->options().name, now);
+    if (!looked_at_) looked_at_ = now; // the other types of a cluster that starts get their time
+    const auto store = storage_->store();
+    if (!store || !storage_->has_queue_calls() || !duty_.is_on_duty() || now < *looked_at_ + stranded_after) return;
+    looked_at_ = now;
+    using Types = std::vector<OverdueEntityType>;
+    const WallTime long_ago{clocks().wall.ms - std::chrono::milliseconds{stranded_after}.count()};
+    store->list_overdue_types(storage_->scope(), long_ago, then<Types>([](StorePoller& self, result<Types> types) {
+                                  if (!types) return; // the poll reports a failing store
+                                  for (const OverdueEntityType& type : *types)
+                                      self.storage_->alarms().note_overdue(type, self.clocks());
+                              }));
 }
 
 // --- this host's access to the database

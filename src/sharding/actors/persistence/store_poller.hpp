@@ -33,6 +33,7 @@ private:
     void send(std::span<const UniqueAddress> hosts, Pulse pulse) const;
     void fetch(std::size_t room_min);
     void on_fetched(result<std::vector<std::string>> keys, std::size_t count_max, AgreedTime time);
+    void look_for_stranded_types(Instant now);
     void check_health(Instant now);
     void note_failure(const Error& why);
 
@@ -45,6 +46,7 @@ private:
     PollDuty duty_;
     StoreHealth health_;
     Instant fetching_until_ = Instant::min();
+    std::optional<Instant> looked_at_; ///< for stranded types
     bool has_more_ = false; ///< the last page was full
     bool was_withdrawn_ = false;
     std::optional<Error> failure_; ///< since the last probe that succeeded

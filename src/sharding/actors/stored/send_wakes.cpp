@@ -1,69 +1,95 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "send_wakes.hpp"
 
+#include "entity_store/row_names.hpp"
 #include "sharding/actors/common/back_off.hpp"
 #include "sharding/actors/sending/actor_sender.hpp"
-#include "stored_row.hpp"
 
 namespace muster::sharding {
 namespace {
 
 /// Further recipients are left to the poller.
 constexpr std::size_t outboxes_max = 16'384;
+/// While that many Wakes are under way, the cluster falls behind as a whole.
+constexpr std::chrono::milliseconds full_outboxes_pause{160};
 constexpr std::chrono::seconds send_wake_timeout{5};
-/// A sender's pause begins at this many unhandled sends to a key, and doubles with each further such number.
-constexpr std::size_t sends_per_doubling = 4096;
-constexpr BackOff sender_back_off{std::chrono::milliseconds{10}, std::chrono::seconds{5}};
+/// A recipient that has moved or stopped is reached again at once. One that cannot start is left in peace.
+constexpr BackOff wake_back_off{std::chrono::milliseconds{10}, reminder_back_off.longest};
+/// Of one Wake, which stays an ordinary message. For more than this, a read costs little beside the turns.
+constexpr std::size_t wake_carried_bytes_max = std::size_t{128} << 10;
+constexpr std::size_t loop_carried_bytes_max = std::size_t{16} << 20;
+/// Of one Wake. The sends of further senders are announced as those of the last one.
+constexpr std::size_t wake_senders_max = 256;
+
+std::size_t bytes_of(const CarriedSend& row) noexcept { return row.name.size() + row.record.size(); }
+
+void announce(Wake& wake, std::string_view sender, SendLoad sends) {
+    auto known = std::ranges::find(wake.announced, sender, &AnnouncedSends::sender);
+    if (known == wake.announced.end()) {
+        if (wake.announced.size() < wake_senders_max) wake.announced.push_back({std::string{sender}});
+        known = std::prev(wake.announced.end());
+    }
+    known->count += sends.count;
+    known->bytes += sends.bytes;
+}
+
+/// The recipient will read its sends.
+void announce_carried(Wake& wake) {
+    for (const CarriedSend& row : std::exchange(wake.carried, {}))
+        announce(wake, store::sender_of(row.name), {1, row.record.size()});
+}
 
 } // namespace
 
 const std::string& SendWakes::Recipient::type() const noexcept { return way->group().options().name; }
 
 SendWakes::~SendWakes() {
-    for (const auto& [recipient, outbox] : outboxes_) waiting_sends_.remove(outbox.rows);
+    for (const auto& [recipient, outbox] : outboxes_) waiting_sends_.remove(outbox.unconfirmed.count);
 }
 
-void SendWakes::add(std::string_view sender, std::span<const Send> sends) {
+void SendWakes::add(std::vector<Send> sends) {
     if (context_.is_halted) return;
-    std::vector<Outboxes::iterator> fresh;
-    for (const auto& [recipient, record] : sends) {
+    std::vector<Outboxes::iterator> idle;
+    for (auto& [recipient, row] : sends) {
         if (outboxes_.size() >= outboxes_max && !outboxes_.contains(recipient)) {
             context_.node.count("sharding.sends.left_to_poll");
             continue;
         }
-        const auto [outbox, is_new] = outboxes_.try_emplace(recipient);
-        outbox->second.sends += weight_of(record);
-        ++outbox->second.rows;
-        waiting_sends_.add(1);
-        outbox->second.senders.emplace(sender);
+        const auto [outbox, is_new] = outboxes_.try_emplace(std::move(recipient));
+        add(outbox->second, std::move(row));
         std::optional<Alarm>& retry = outbox->second.retry;
-        if (is_new || (retry && retry->is_set())) fresh.push_back(outbox);
+        if (is_new || (retry && retry->is_set())) idle.push_back(outbox);
         retry.reset();
     }
-    for (const auto outbox : fresh) wake(outbox);
+    for (const auto outbox : idle) wake(outbox);
 }
 
-Duration SendWakes::pause_for(const Recipient& recipient) const {
-    const auto outbox = outboxes_.find(recipient);
-    if (outbox == outboxes_.end())
-        return outboxes_.size() >= outboxes_max ? sender_back_off.after(4) : Duration{};
-    const std::size_t doublings = outbox->second.sends / sends_per_doubling;
-    return doublings == 0 ? Duration{} : sender_back_off.after(doublings - 1);
+void SendWakes::add(Outbox& outbox, CarriedSend row) {
+    outbox.unconfirmed += {1, row.record.size()};
+    waiting_sends_.add(1);
+    const std::size_t bytes = bytes_of(row);
+    outbox.next.carried.push_back(std::move(row));
+    if (outbox.next.announced.empty() && outbox.carried_bytes + bytes <= wake_carried_bytes_max &&
+        carried_bytes_ + bytes <= loop_carried_bytes_max) {
+        outbox.carried_bytes += bytes;
+        carried_bytes_ += bytes;
+        return;
+    }
+    announce_carried(outbox.next);
+    carried_bytes_ -= std::exchange(outbox.carried_bytes, 0);
 }
 
 void SendWakes::wake(Outboxes::iterator outbox) {
-    auto done = [this, outbox, covered = outbox->second.sends, rows = outbox->second.rows,
-                 senders = std::exchange(outbox->second.senders, {})](const result<Answer>& answer) {
-        if (!answer) return wake_later(outbox);
-        pause_senders(senders, answer->payload.text());
-        outbox->second.failures = 0;
-        outbox->second.sends -= covered;
-        outbox->second.rows -= rows;
-        waiting_sends_.remove(rows);
-        if (outbox->second.sends > 0) return wake(outbox);
-        outboxes_.erase(outbox);
+    const Wake next = std::exchange(outbox->second.next, {});
+    carried_bytes_ -= std::exchange(outbox->second.carried_bytes, 0);
+    std::string sender{next.carried.empty() ? next.announced.front().sender
+                                            : store::sender_of(next.carried.front().name)};
+    auto done = [this, outbox, covered = outbox->second.unconfirmed,
+                 sender = std::move(sender)](const result<Answer>& answer) mutable {
+        if (!answer) return on_failed(outbox, std::move(sender));
+        on_confirmed(outbox, covered, answer->payload.text());
     };
-    static const std::string payload = encode_record(Wake{});
+    const std::string payload = encode_record(next);
     ShardGroup::Impl& group = outbox->first.way->group();
     const std::string& key = outbox->first.key;
     group.router().ask(shard_of_key(key, group.options().count), key,
@@ -71,26 +97,62 @@ void SendWakes::wake(Outboxes::iterator outbox) {
                        loop_.asker(std::move(done)));
 }
 
-/// The recipient has stopped or moved in mid-pass, is slow, or cannot start.
-void SendWakes::wake_later(Outboxes::iterator outbox) {
-    if (context_.is_halted || outbox->first.way->is_stopped()) {
-        waiting_sends_.remove(outbox->second.rows);
-        return static_cast<void>(outboxes_.erase(outbox));
+void SendWakes::on_confirmed(Outboxes::iterator outbox, SendLoad covered, std::string_view reply) {
+    std::int64_t pause_ms = 0;
+    if (const auto pauses = reply.empty() ? WakeReply{} : decode_record<WakeReply>(reply)) {
+        pause_ms = pauses->pause_ms;
+        for (const auto& [sender, ms] : pauses->pause_ms_by_sender) pause_ms = std::max(pause_ms, ms);
     }
-    Alarm& retry = outbox->second.retry.emplace([this, outbox] { wake(outbox); });
-    loop_.set(retry, loop_.now() + sender_back_off.after(outbox->second.failures++));
+    slow_down(outbox->first, std::min(std::chrono::milliseconds{pause_ms}, sender_back_off.longest));
+    outbox->second.failures = 0;
+    outbox->second.unconfirmed -= covered;
+    waiting_sends_.remove(covered.count);
+    if (outbox->second.next.is_from_sender()) return wake(outbox);
+    remove(outbox);
 }
 
-void SendWakes::pause_senders(const std::set<std::string, std::less<>>& senders,
-                              std::string_view reply) const {
-    if (reply.empty()) return;
-    const auto pauses = decode_record<WakeReply>(reply);
-    if (!pauses) return;
-    const ActorOptions& options = context_.options;
-    for (const std::string& key : senders) {
-        const auto pause = pauses->pause_ms.find(sender_name(options.name, key));
-        if (pause != pauses->pause_ms.end()) pause_sender_(key, std::chrono::milliseconds{pause->second});
+/// The recipient has stopped or moved, has no host, or cannot start.
+void SendWakes::on_failed(Outboxes::iterator outbox, std::string sender) {
+    // Recipients that fail must not crowd out the others.
+    if (context_.is_halted || outbox->first.way->is_stopped() || outboxes_.size() > outboxes_max / 2)
+        return remove(outbox);
+    slow_down(outbox->first, pause_behind_failure(outbox->second.unconfirmed));
+    // The next Wake makes it read. It does not announce these sends again, since they have waited behind a failure.
+    announce_carried(outbox->second.next);
+    announce(outbox->second.next, sender, {});
+    carried_bytes_ -= std::exchange(outbox->second.carried_bytes, 0);
+    Alarm& retry = outbox->second.retry.emplace([this, outbox] { wake(outbox); });
+    loop_.set(retry, loop_.now() + wake_back_off.after(outbox->second.failures++));
+}
+
+void SendWakes::remove(Outboxes::iterator outbox) {
+    waiting_sends_.remove(outbox->second.unconfirmed.count);
+    carried_bytes_ -= outbox->second.carried_bytes;
+    outboxes_.erase(outbox);
+}
+
+// --- slowing the senders
+
+void SendWakes::slow_down(const Recipient& recipient, std::chrono::milliseconds pause) {
+    if (pause.count() <= 0) return static_cast<void>(slowed_.erase(recipient));
+    const Instant now = loop_.now();
+    if (slowed_.size() >= outboxes_max)
+        std::erase_if(slowed_, [now](const auto& slowed) { return slowed.second.until <= now; });
+    if (slowed_.size() >= outboxes_max) return;
+    Slowed& slowed = slowed_[recipient];
+    if (slowed.until <= now) {
+        context_.node.count("sharding.sends.slowed");
+        context_.node.log(LogLevel::Warning, "sharding.sends.slowed",
+                          {{"name", context_.options.name}, {"recipient", recipient.type()}, {"key", recipient.key}});
     }
+    // It lasts until the reply to the Wake of the next send after the pause.
+    slowed = {pause, now + 2 * pause + send_wake_timeout};
+}
+
+Duration SendWakes::pause_for(const Recipient& recipient) const {
+    if (const auto slowed = slowed_.find(recipient); slowed != slowed_.end() && slowed->second.until > loop_.now())
+        return slowed->second.pause;
+    return outboxes_.size() >= outboxes_max && !outboxes_.contains(recipient) ? full_outboxes_pause : Duration{};
 }
 
 } // namespace muster::sharding

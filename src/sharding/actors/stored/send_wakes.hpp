@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// SendWakes: wakes the recipients of one loop's committed sends, and slows the senders whose sends pile up.
+/// SendWakes: brings one loop's committed sends to their recipients, and learns which of those fall behind.
+#include "send_pressure.hpp"
 #include "sharding/actors/common/actor_context.hpp"
 #include "sharding/actors/common/actor_loop.hpp"
-#include <set>
 
 namespace muster::sharding {
 
@@ -21,47 +21,48 @@ public:
     };
     struct Send {
         Recipient recipient;
-        std::string record; ///< the message of its row
+        CarriedSend row; ///< it gets its name when its commit begins
     };
 
-    /// Pauses the entity of this loop that has that key, if it is active.
-    using PauseSender = std::function<void(std::string_view key, Duration time)>;
-
-    SendWakes(const ActorContext& context, ActorLoop& loop, LoopCount& waiting_sends,
-              PauseSender pause_sender)
-        : context_(context), loop_(loop), waiting_sends_(waiting_sends),
-          pause_sender_(std::move(pause_sender)) {}
+    SendWakes(const ActorContext& context, ActorLoop& loop, LoopCount& waiting_sends) noexcept
+        : context_(context), loop_(loop), waiting_sends_(waiting_sends) {}
     ~SendWakes();
     SendWakes(const SendWakes&) = delete;
     SendWakes& operator=(const SendWakes&) = delete;
 
-    /// A large send counts as several, since its recipient reads all that wait at once.
-    static std::size_t weight_of(std::string_view message) noexcept { return 1 + message.size() / 4096; }
-
-    void add(std::string_view sender, std::span<const Send> sends);
+    /// The sends of one commit.
+    void add(std::vector<Send> sends);
     /// For an entity that has just sent to it.
     Duration pause_for(const Recipient& recipient) const;
 
 private:
     /// One Wake is under way for each, or waits to be repeated.
     struct Outbox {
-        std::size_t rows = 0;
-        std::size_t sends = 0;
-        std::set<std::string, std::less<>> senders; ///< since that Wake
+        Wake next;
+        std::size_t carried_bytes = 0; ///< of `next`
+        SendLoad unconfirmed;          ///< no Wake has told the recipient of these
         std::uint64_t failures = 0;
         std::optional<Alarm> retry;
     };
     using Outboxes = std::map<Recipient, Outbox>;
+    struct Slowed {
+        Duration pause{};
+        Instant until{};
+    };
 
+    void add(Outbox& outbox, CarriedSend row);
     void wake(Outboxes::iterator outbox);
-    void wake_later(Outboxes::iterator outbox);
-    void pause_senders(const std::set<std::string, std::less<>>& senders, std::string_view reply) const;
+    void on_confirmed(Outboxes::iterator outbox, SendLoad covered, std::string_view reply);
+    void on_failed(Outboxes::iterator outbox, std::string sender);
+    void remove(Outboxes::iterator outbox);
+    void slow_down(const Recipient& recipient, std::chrono::milliseconds pause);
 
     const ActorContext& context_;
     ActorLoop& loop_;
     LoopCount& waiting_sends_;
-    const PauseSender pause_sender_;
     Outboxes outboxes_;
+    std::size_t carried_bytes_ = 0;
+    std::map<Recipient, Slowed> slowed_;
 };
 
 } // namespace muster::sharding

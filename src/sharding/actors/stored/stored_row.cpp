@@ -16,6 +16,15 @@ std::string with_number(std::string name, std::uint64_t number) {
     return name;
 }
 
+ReminderRecord record_of(const StoredMessage& message) {
+    return {.manifest = message.manifest,
+            .payload = message.payload,
+            .attempts = message.attempts,
+            .last_error = message.last_error,
+            .postponements = message.postponements,
+            .postponed_to_ms = message.postponed_to.ms};
+}
+
 } // namespace
 
 std::string_view SentMessage::sender() const noexcept { return store::sender_of(name); }
@@ -33,34 +42,41 @@ StoredRow parse_row(StoredReminder row) {
                           .manifest = std::move(record.manifest),
                           .payload = std::move(record.payload),
                           .attempts = record.attempts,
-                          .next_attempt_at = is_send ? time : row.due};
+                          .next_attempt_at = is_send ? time : row.due,
+                          .last_error = std::move(record.last_error),
+                          .postponements = record.postponements,
+                          .postponed_to = {record.postponed_to_ms}};
     if (!decoded) message.unreadable = std::move(row.message);
-    if (is_send) return SentMessage{std::move(message)};
+    if (is_send) {
+        const WallTime sent_at{record.sent_ms == 0 && record.attempts == 0 ? time.ms : record.sent_ms};
+        return SentMessage{std::move(message), std::move(record.sender_type), std::move(record.sender_key),
+                           std::move(record.trace_context), sent_at};
+    }
     const std::chrono::milliseconds period{
         std::clamp<std::int64_t>(record.period_ms, 0, setting_duration_max.count())};
     return ReminderMessage{std::move(message), record.attempts == 0 ? row.due : time, period};
 }
 
 ReminderChange row_of(const ReminderMessage& reminder) {
-    const ReminderRecord record{.manifest = reminder.manifest,
-                                .payload = reminder.payload,
-                                .period_ms = reminder.period.count(),
-                                .attempts = reminder.attempts,
-                                .time_ms = reminder.attempts == 0 ? 0 : reminder.scheduled_at.ms};
+    ReminderRecord record = record_of(reminder);
+    record.period_ms = reminder.period.count();
+    record.time_ms = reminder.attempts == 0 ? 0 : reminder.scheduled_at.ms;
     return {.name = reminder.name,
             .due = reminder.next_attempt_at,
-            .wake_at = reminder.next_attempt_at,
+            .wake_at = std::max(reminder.next_attempt_at, reminder.postponed_to),
             .message = reminder.unreadable ? *reminder.unreadable : encode_record(record)};
 }
 
-/// A send is always due, so that each read finds a failing one before its sender's later ones.
+/// A send is always due, so that 0.5.0 reads a failing one together with its sender's later ones.
 ReminderChange row_of(const SentMessage& send) {
-    const ReminderRecord record{.manifest = send.manifest,
-                                .payload = send.payload,
-                                .attempts = send.attempts,
-                                .time_ms = send.next_attempt_at.ms};
+    ReminderRecord record = record_of(send);
+    record.time_ms = send.next_attempt_at.ms;
+    record.sender_type = send.sender_type;
+    record.sender_key = send.sender_key;
+    record.trace_context = send.trace_context;
+    record.sent_ms = send.sent_at.ms;
     return {.name = send.name,
-            .wake_at = send.next_attempt_at,
+            .wake_at = std::max(send.next_attempt_at, send.postponed_to),
             .message = send.unreadable ? *send.unreadable : encode_record(record)};
 }
 
@@ -73,6 +89,18 @@ ReminderChange row_of(const KeptReply& reply) {
             .message = encode_record(record)};
 }
 
+std::string erased_reply_record() {
+    return encode_record(ReminderRecord{.manifest = std::string{KeptReply::erased}, .payload = {}});
+}
+
+void note_error(StoredMessage& message, const Error& why) {
+    /// Enough to recognise an error by, and the log has all of it.
+    constexpr std::size_t error_bytes_max = 512;
+    // The text of an exception is the advice of such an error.
+    const bool is_exception = why == Errc::closed && why.subject.empty() && !why.advice.empty();
+    message.last_error = (is_exception ? why.advice : why.message()).substr(0, error_bytes_max);
+}
+
 std::string title_of(const ReminderMessage& reminder) { return "reminder " + reminder.name; }
 
 std::string title_of(const SentMessage& send) { return "send " + send.manifest; }
@@ -82,8 +110,10 @@ std::string sender_name(std::string_view type, std::string_view key) {
     return with_number(with_number(std::string{store::send_name_front}, hash.high), hash.low);
 }
 
-std::string send_name(std::string sender, std::uint64_t version, std::uint64_t index) {
-    return with_number(with_number(std::move(sender), version), index);
+std::string send_name(std::string sender, std::uint64_t version, std::uint64_t index, const KeyFence& fence) {
+    Hasher hasher{"muster.fence"};
+    hasher.add(fence.generation).add(fence.token.epoch).add(fence.token.counter).add(fence.activation);
+    return with_number(with_number(with_number(std::move(sender), version), index), hasher.finish().low);
 }
 
 std::string reply_name(std::string_view idempotency_key) {

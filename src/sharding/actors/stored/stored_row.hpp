@@ -15,6 +15,11 @@ struct StoredMessage {
     std::string payload{};
     std::uint64_t attempts = 0; ///< that have not succeeded
     WallTime next_attempt_at{};
+    /// Empty before the first attempt, and if the last one has not come to an end that was stored.
+    std::string last_error{};
+    /// How often its entity has failed to start for it. The store does not offer it before `postponed_to`.
+    std::uint64_t postponements = 0;
+    WallTime postponed_to{};
     /// The bytes of a row that this release cannot decode. It is kept as it is, and never runs.
     std::optional<std::string> unreadable{};
 };
@@ -27,9 +32,18 @@ struct ReminderMessage : StoredMessage {
 struct SentMessage : StoredMessage {
     /// The same for all sends of one sender.
     std::string_view sender() const noexcept;
+
+    // A send that 0.5.0 has stored lacks these, and has a `sent_at` only until its first attempt.
+    std::string sender_type{};
+    std::string sender_key{};
+    std::string trace_context{};
+    WallTime sent_at{};
 };
 
 struct KeptReply {
+    /// In place of the manifest, once erase_all() has removed the bytes.
+    static constexpr std::string_view erased = "muster.erased";
+
     std::string name{};     ///< of its row
     std::string manifest{}; ///< of the ask
     std::string bytes{};
@@ -44,7 +58,12 @@ ReminderChange row_of(const ReminderMessage& reminder);
 /// For a row of the committing key. A sender adds the recipient.
 ReminderChange row_of(const SentMessage& send);
 ReminderChange row_of(const KeptReply& reply);
+/// For CheckedTurnChanges::erased_reply.
+std::string erased_reply_record();
 inline ReminderChange removal_of(std::string name) { return {.name = std::move(name)}; }
+
+/// Sets StoredMessage::last_error.
+void note_error(StoredMessage& message, const Error& why);
 
 /// What logs and metrics call its turn.
 std::string title_of(const ReminderMessage& reminder);
@@ -52,8 +71,9 @@ std::string title_of(const SentMessage& send);
 
 /// The result of SentMessage::sender() for that entity.
 std::string sender_name(std::string_view type, std::string_view key);
-/// A row's version rises across its owners, so the names of a sender's sends sort in their order.
-std::string send_name(std::string sender, std::uint64_t version, std::uint64_t index);
+/// A row's version rises across its owners, so the names of a sender's sends sort in their order. If the database
+/// loses commits, a version comes again, and only the fence tells its sends from the lost ones.
+std::string send_name(std::string sender, std::uint64_t version, std::uint64_t index, const KeyFence& fence);
 std::string reply_name(std::string_view idempotency_key);
 
 } // namespace muster::sharding

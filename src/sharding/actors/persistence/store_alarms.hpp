@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// StoreAlarms: what the types of one node notice about their databases. It logs each finding once for all of
+/// them. Any thread.
+#include <atomic>
+#include <map>
+#include <muster/node/services.hpp>
+#include <muster/sharding/entity_store.hpp>
+#include <mutex>
+#include <set>
+
+namespace muster::sharding {
+
+class StoreAlarms {
+public:
+    explicit StoreAlarms(NodeServices node) : node_(std::move(node)) {}
+    static std::shared_ptr<StoreAlarms> of(const NodeServices& node);
+
+    /// The store lacks the queue calls.
+    void note_basic_store(const std::string& type, const Error& why);
+
+    /// The database has lost commits that were made under this generation.
+    void note_rewound(const std::string& type, std::uint64_t generation);
+    /// The highest such generation, or 0.
+    std::uint64_t rewound_generation() const noexcept { return rewound_generation_; }
+
+    /// This node fetches the type's due rows, or knows the host that does.
+    void note_polled(const std::string& type, Instant now);
+    void note_overdue(const OverdueEntityType& overdue, Now now);
+
+private:
+    const NodeServices node_;
+    std::atomic<std::uint64_t> rewound_generation_{0};
+    std::atomic<bool> has_basic_store_{false};
+    std::mutex mutex_;
+    std::map<std::string, Instant> silent_until_; ///< by type
+};
+
+} // namespace muster::sharding

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// SendQueue: the sends that wait for one key, oldest first, of which it holds a bounded part in memory. It does no
+/// I/O: it says what to read, and takes the pages (internals/actors.md, Stored messages).
+#include "stored_row.hpp"
+#include <list>
+#include <map>
+#include <set>
+#include <span>
+
+namespace muster::sharding {
+
+using SenderSet = std::set<std::string, std::less<>>;
+
+/// The store has each sender's sends in their order, and knows nothing of their age. So the queue first *surveys*
+/// the first sends of all senders, and then merges these *lanes* by the age of their heads.
+class SendQueue {
+public:
+    /// A survey ends after this many senders, whose lanes take about 12 MB.
+    static constexpr std::size_t senders_max = 32'768;
+    // Beyond either, the lanes with the youngest heads drop their rows, and read them again when it is their turn.
+    static constexpr std::size_t rows_max = 32'768;
+    static constexpr std::size_t bytes_max = std::size_t{16} << 20;
+
+    /// The survey begins above that sender. `reads_all`: the store ignores the limits of a query.
+    SendQueue(std::string after_sender, bool reads_all) : surveyed_to_(std::move(after_sender)), reads_all_(reads_all) {}
+
+    // Before the first read, for the writes that it may not reflect yet.
+    /// This send has run, and so have the earlier ones of its sender.
+    void skip_through(std::string_view name);
+    /// Also later: none of this sender's sends runs.
+    void block(std::string_view sender);
+
+    /// Whether next() has to wait for a read.
+    bool needs_read() const noexcept;
+    void add_to(WaitingRowQuery& query);
+    /// `rows` are the sends of the query's page. A head whose next attempt is after `now` blocks its sender.
+    void take(const WaitingRowQuery& query, std::span<StoredReminder> rows, bool is_cut, WallTime now);
+
+    /// Null if it needs a read, or is empty.
+    const SentMessage* next() const noexcept;
+    SentMessage pop();
+    bool is_empty() const noexcept { return is_surveyed_ && order_.empty(); }
+
+    /// Empty unless the survey has ended at senders_max. Then a further queue must begin above this sender.
+    const std::string& last_sender() const noexcept { return surveyed_to_; }
+    const SenderSet& blocked_senders() const noexcept { return blocked_; }
+    /// Of those senders. Absent unless it has read them all.
+    std::optional<std::size_t> blocked_sends() const noexcept;
+    std::size_t buffered_bytes() const noexcept { return bytes_; }
+
+private:
+    struct Lane {
+        std::list<SentMessage> rows;
+        std::string taken_to; ///< the name of the last send that has left it
+        WallTime age{};       ///< of its head, or else of that send
+        std::uint32_t share = 1; ///< the rows of its last read
+        std::uint32_t row_bytes = 0;
+        bool has_more = true;
+    };
+    using Lanes = std::map<std::string, Lane, std::less<>>;
+
+    Lanes::iterator lane_of(std::string_view sender);
+    std::uint32_t next_share(const Lane& lane) const noexcept;
+    void append(std::string_view sender, std::span<StoredReminder> rows, bool has_more, WallTime now);
+    void reorder(Lanes::iterator lane, WallTime age);
+    void remove(Lanes::iterator lane);
+    void drop_rows(Lane& lane) noexcept;
+    void shed();
+
+    std::string surveyed_to_;
+    bool reads_all_;
+    bool is_surveyed_ = false;
+    std::size_t surveyed_senders_ = 0;
+    std::map<std::string, std::string, std::less<>> skipped_to_; ///< by sender, until its lane exists
+    Lanes lanes_;
+    std::set<std::pair<WallTime, std::string_view>> order_; ///< the age and the sender of each lane
+    std::size_t rows_ = 0;
+    std::size_t bytes_ = 0;
+    SenderSet blocked_;
+    std::size_t blocked_sends_ = 0;
+    bool has_unread_blocked_sends_ = false;
+};
+
+} // namespace muster::sharding
