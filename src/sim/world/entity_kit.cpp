@@ -122,7 +122,7 @@ bool EntityKit::passivate(std::size_t part, std::string_view key) {
     const NodeServices node{*world_[host].node};
     const std::string path = sharding::control_path_of(parts_[part].group(part_on(host, part)).status().name);
     const auto outcome = std::make_shared<std::optional<result<Answer>>>();
-    node.ask({node.snapshot().state->self.address(), path},
+    node.ask(ActorAddress::of(node.snapshot().state->self.address(), path).value(),
              {.manifest = sharding::stop_manifest, .payload = payload_of(key)}, kit_settle_time_max,
              sharding::callback_asker([outcome](result<Answer> answer) { *outcome = std::move(answer); }));
     if (!run_until([&] { return outcome->has_value(); }, kit_settle_time_max))
