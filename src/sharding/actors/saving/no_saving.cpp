@@ -5,11 +5,9 @@
 namespace muster::sharding {
 namespace {
 
-/// It throws when it is awaited, as the call of a store would.
-boost::asio::awaitable<void> fail_without_store(const ActorContext& context) {
+[[noreturn]] void throw_lacks_store(const ActorContext& context) {
     throw ErrorException{{Errc::invalid_argument, "entities " + context.options.name,
                           "set ActorOptions::store to use save(), erase() and reminders"}};
-    co_return;
 }
 
 class NoSaving final : public Saving {
@@ -50,15 +48,17 @@ public:
                   bool /*is_from_sender*/) override {}
     void note_turn(bool /*is_use*/) override {}
 
+    // As with a store, save() and erase() throw when they are awaited, and a reminder is checked at the call.
     boost::asio::awaitable<void> save(EntityPort& entity) override {
-        return fail_without_store(entity.context());
+        throw_lacks_store(entity.context());
+        co_return;
     }
     boost::asio::awaitable<void> erase(EntityPort& entity) override { return save(entity); }
     boost::asio::awaitable<void> set_reminder(EntityPort& entity, ReminderMessage /*reminder*/) override {
-        return save(entity);
+        throw_lacks_store(entity.context());
     }
     boost::asio::awaitable<void> cancel_reminder(EntityPort& entity, std::string /*name*/) override {
-        return save(entity);
+        throw_lacks_store(entity.context());
     }
 
     std::uint64_t version() const noexcept override { return 0; }
