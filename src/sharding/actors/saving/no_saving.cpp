@@ -68,8 +68,13 @@ public:
 } // namespace
 
 Saving& no_saving() noexcept {
-    static NoSaving shared;
-    return shared;
+    // Never destroyed: a node with static storage may stop its entities after main() has returned.
+    static union Immortal {
+        Immortal() : saving() {}
+        ~Immortal() {}
+        NoSaving saving;
+    } shared;
+    return shared.saving;
 }
 
 } // namespace muster::sharding
