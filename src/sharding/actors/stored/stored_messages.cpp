@@ -24,6 +24,12 @@ constexpr std::int64_t blocked_sender_pause_ms = 5000;
 
 } // namespace
 
+StoredMessages::~StoredMessages() {
+    for (std::vector<Responder>* const wakers : {&wakers_, &next_wakers_})
+        for (Responder& waker : *wakers)
+            waker.fail({Errc::closed, {}, "the entity has stopped, or did not start"});
+}
+
 void StoredMessages::wake(const Wake& wake, Responder waker) {
     wants_pass_ = true;
     if (waker && next_wakers_.size() < wakers_max) next_wakers_.push_back(std::move(waker));

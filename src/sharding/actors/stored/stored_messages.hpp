@@ -41,6 +41,10 @@ public:
 
     StoredMessages(EntityPort& entity, Row& row, StoredRowWriter& writer) noexcept
         : entity_(entity), row_(row), writer_(writer) {}
+    /// Fails the asks of the wakers that still wait, who then wake the key again.
+    ~StoredMessages();
+    StoredMessages(const StoredMessages&) = delete;
+    StoredMessages& operator=(const StoredMessages&) = delete;
 
     /// `waker` gets a reply after a pass that begins later.
     void wake(const Wake& wake, Responder waker);
