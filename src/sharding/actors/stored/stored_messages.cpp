@@ -171,6 +171,8 @@ StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
     if (!is_in_pass_) {
         if (!wants_pass_) return Step::None;
         begin_pass();
+        // A waiting coroutine needs a moment without a commit, which one short pass after another would deny.
+        messages_ahead_ = waiting;
         is_reading_ = true;
         entity_.run_task({.name = "reminder", .is_exclusive = false}, read(),
                          [this](const TurnOutcome&) { is_reading_ = false; });
