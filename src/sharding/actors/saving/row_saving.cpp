@@ -122,7 +122,8 @@ void RowSaving::note_row_changed(const std::string& name) {
 /// one that is due runs before it is replaced.
 boost::asio::awaitable<std::vector<ReminderMessage>>
 RowSaving::reconcile_start_reminders(std::vector<ReminderMessage> reminders) {
-    const WallTime now = entity_.wall_now();
+    // A reminder that has woken the entity is due, also if this host's clock is a little behind.
+    const WallTime now = std::max(entity_.wall_now(), stored_ ? stored_->woken_for() : WallTime{});
     WallTime horizon = now;
     for (const ReminderMessage& reminder : reminders) horizon = std::max(horizon, now + reminder.period);
     auto reading = row_.read_rows(horizon + reminder_back_off.longest);

@@ -58,6 +58,9 @@ public:
         return !sends_.empty() || !reminders_.empty() || has_early_reminder_;
     }
 
+    /// The latest time that a waker's clock has shown, or for which an early reminder was read.
+    WallTime woken_for() const noexcept { return woken_for_; }
+
     /// The entity has set or removed this row, so what was read of it is outdated.
     void note_changed(const std::string& name);
     bool has_changed(const std::string& name) const { return changed_.contains(name); }
