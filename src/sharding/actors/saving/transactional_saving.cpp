@@ -163,9 +163,9 @@ boost::asio::awaitable<void> TransactionalSaving::set_reminder(EntityPort& entit
     Batch& turn = running_turn();
     const std::string name = reminder.name;
     const bool is_first_change = !turn.own_rows.contains(name);
+    charge(reminder.payload.size());
     turn.own_rows.erase(name);
     turn.start_reminders.erase(name);
-    charge(reminder.payload.size());
     if (entity.life().is_activating() && is_first_change)
         turn.start_reminders.emplace(name, std::move(reminder));
     else
