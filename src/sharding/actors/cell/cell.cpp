@@ -446,8 +446,9 @@ void Cell::on_activation_failed(Error why) {
     context().report(Trouble::StartFailed, key(), "on_start", why);
     if (why != Errc::application) why = {why.code, {}, "the entity did not start: " + why.message()};
     const bool is_fenced = life_.ending == LifeCycle::Ending::Fence;
+    const bool is_store_away = saving().is_unavailable() || (!actor() && why == Errc::timed_out);
     const bool may_pass = life_.shard != LifeCycle::ShardState::Closes && !is_fenced &&
-                          (saving().is_unavailable() || life_.ending == LifeCycle::Ending::Reload);
+                          (is_store_away || life_.ending == LifeCycle::Ending::Reload);
     std::optional<Inheritance> next = std::move(pending_->inheritance);
     if (next) next->starts_at_once = next->starts_at_once && (may_pass || next->has_state);
     if (next && next->is_unsaved && is_fenced) report_fenced_state(context(), key());
