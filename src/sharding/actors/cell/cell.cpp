@@ -280,7 +280,7 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
     if (saving_) saving_->end_turn(call, handler.access, thrown != nullptr, origin == Origin::Sender);
     if (is_timed) host_.expiry().note_turn(context().index_of(handler), loop().now() - began_at);
     host_.meter().end(timing, watched_turns, call);
-    note_handled(origin, thrown != nullptr);
+    note_handled(origin, thrown != nullptr, call.refusal() != nullptr);
     if (completion) [[unlikely]]
         completion({thrown ? std::optional{error_of_thrown(thrown)} : std::nullopt, refusal_of(call)});
 }
@@ -295,12 +295,12 @@ void Cell::run_coroutine(const detail::ActorHandler& handler, const Incoming& me
     if (context().options.asks_expire) turn.timed = {context().index_of(handler), loop().now()};
     if (completion)
         turn.completion = [this, origin, completion = std::move(completion)](const TurnOutcome& outcome) {
-            note_handled(origin, outcome.failure.has_value());
+            note_handled(origin, outcome.failure.has_value(), outcome.refusal.has_value());
             completion(outcome);
         };
     else // small enough to need no allocation
         turn.completion = [this, origin](const TurnOutcome& outcome) {
-            note_handled(origin, outcome.failure.has_value());
+            note_handled(origin, outcome.failure.has_value(), outcome.refusal.has_value());
         };
     if (saving_) saving_->begin_turn(turn);
     auto job = [&]() -> boost::asio::awaitable<void> {
@@ -353,12 +353,13 @@ void Cell::finish_turn(Turn& turn) {
     if (completion) completion(outcome);
 }
 
-void Cell::note_handled(Origin origin, bool has_thrown) {
+void Cell::note_handled(Origin origin, bool has_thrown, bool has_refused) {
     if (has_thrown && !life_.is_discarded() && context().options.on_failure == OnFailure::Restart)
         request(LifeEvent::Restart);
     if (origin == Origin::Sender && !has_thrown && !life_.is_discarded()) restarts_ = 0;
     has_handled_ = has_handled_ || origin == Origin::Sender || origin == Origin::Timer;
-    const bool is_use = origin != Origin::Background;
+    // A stored message that fails again and again must not keep its entity in memory.
+    const bool is_use = origin == Origin::Store ? !has_thrown && !has_refused : origin != Origin::Background;
     was_used_ = was_used_ || is_use;
     if (saving_) saving_->note_turn(is_use);
     if (context().passivates_eagerly && saving_ && !(timers_ && timers_->keep_alive())) [[unlikely]]

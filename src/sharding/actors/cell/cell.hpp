@@ -101,7 +101,7 @@ private:
                        TurnCompletion completion);
     void start_turn(Turn& turn, boost::asio::awaitable<void> job);
     void finish_turn(Turn& turn);
-    void note_handled(Origin origin, bool has_thrown);
+    void note_handled(Origin origin, bool has_thrown, bool has_refused);
 
     bool activate_if_due();
     bool wants_entity();
