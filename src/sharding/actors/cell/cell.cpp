@@ -98,12 +98,7 @@ void Cell::restore(KeyRecord record) {
 
 void Cell::on_shard_closing() {
     request(LifeEvent::ShardCloses);
-    if (!pending_) return;
-    pending_->not_before = {};
-    std::optional<Inheritance>& inheritance = pending_->inheritance;
-    if (!life_.is_inactive() || !inheritance) return;
-    inheritance->starts_at_once = inheritance->is_unsaved;
-    if (!has_letters() && !inheritance->is_unsaved) inheritance.reset();
+    if (pending_) pending_->on_shard_closing(life_);
 }
 
 // --- arrival
@@ -208,7 +203,8 @@ bool Cell::step() {
 bool Cell::run_next_message() {
     if (life_.takes_stored_messages() && pending_)
         for (const EntityLetter& wake : pending_->backlog.take_wakes()) take_wake(Incoming::of(wake));
-    if (life_.takes_stored_messages() && !exclusive_) {
+    is_letter_next_ = is_letter_next_ && has_letters();
+    if (life_.takes_stored_messages() && !exclusive_ && !is_letter_next_) {
         const Saving::Step stored = saving().run_stored_message(pending_ ? pending_->backlog.size() : 0);
         if (stored != Saving::Step::None) return stored == Saving::Step::Started;
         if (turns_ == 0 && must_end()) return true; // it has only waited for these
@@ -232,6 +228,7 @@ const EntityLetter* Cell::next_letter() {
 // --- turns
 
 void Cell::run_letter(EntityLetter letter) {
+    is_letter_next_ = false;
     Origin origin = Origin::Sender;
     if (letter.source == EntityLetter::Source::Timer) {
         auto timer = timers_->take(letter);
@@ -364,6 +361,7 @@ void Cell::note_handled(Origin origin, bool has_thrown, bool has_refused) {
     if (saving_) saving_->note_turn(is_use);
     if (context().passivates_eagerly && saving_ && !(timers_ && timers_->keep_alive())) [[unlikely]]
         request(LifeEvent::Passivate);
+    if (origin == Origin::Store) is_letter_next_ = life_.ending >= LifeCycle::Ending::Passivate;
 }
 
 // --- activation

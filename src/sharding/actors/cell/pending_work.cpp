@@ -104,6 +104,13 @@ void PendingWork::forget_entity() {
     not_before = {};
 }
 
+void PendingWork::on_shard_closing(LifeCycle life) {
+    not_before = {};
+    if (!life.is_inactive() || !inheritance) return;
+    inheritance->starts_at_once = inheritance->is_unsaved;
+    if (backlog.empty() && !inheritance->is_unsaved) inheritance.reset();
+}
+
 // --- letters that will not be handled
 
 void PendingWork::drop_all(const Error& why) {

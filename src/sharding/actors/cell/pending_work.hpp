@@ -26,6 +26,8 @@ public:
     const EntityLetter* next_before_end(LifeCycle life, bool has_exclusive_turn);
     /// Its entity has ended.
     void forget_entity();
+    /// An inactive key starts again only for its letters, or to save its state.
+    void on_shard_closing(LifeCycle life);
 
     // These fail the asks, and count the tells.
     void drop_all(const Error& why);
