@@ -64,24 +64,27 @@ private:
         had_state_ = stored.state.has_value();
         auto read = row.read_rows(end_of_time);
         auto rows = co_await std::move(read);
-        TurnChanges replies;
+        const bool has_commits = needs_commits(key.context().type);
+        TurnChanges changes;
         for (StoredReminder& one : rows) {
             ReminderChange removal = removal_of(one.name);
             const StoredRow parsed = parse_row(std::move(one));
             if (const auto* const reminder = std::get_if<ReminderMessage>(&parsed)) {
                 ++reminders_;
                 key.context().meter->note_attempt(key.key(), title_of(*reminder), std::nullopt);
-                auto write = row.write_reminder(std::move(removal));
-                co_await std::move(write);
             } else if (std::holds_alternative<SentMessage>(parsed)) {
                 ++sends_; // it stays, because its sender has committed it
-            } else if (replies.reminders.size() < erased_rows_per_commit) {
-                replies.reminders.push_back(std::move(removal));
+                continue;
             }
+            if (has_commits) changes.reminders.push_back(removal);
+            if (has_commits && changes.reminders.size() < erased_rows_per_commit) continue;
+            auto write =
+                has_commits ? row.commit(std::exchange(changes, {})) : row.write_reminder(std::move(removal));
+            co_await std::move(write);
         }
-        if (!had_state_ && replies.reminders.empty()) co_return row.release_if_unused();
-        replies.erases = true;
-        auto last = replies.reminders.empty() ? row.write(std::nullopt) : row.commit(std::move(replies));
+        if (!had_state_ && changes.reminders.empty()) co_return row.release_if_unused();
+        changes.erases = true;
+        auto last = changes.reminders.empty() ? row.write(std::nullopt) : row.commit(std::move(changes));
         co_await std::move(last);
     }
 
