@@ -14,6 +14,17 @@ inline constexpr std::size_t value_bytes_max = std::size_t{64} << 20; ///< of a 
 /// Per store. Further calls fail with limit_reached.
 inline constexpr std::size_t pending_calls_max = 65'536;
 
+// The bounds of the queue calls. muster_apply_3 has the same numbers.
+inline constexpr std::size_t counted_sends_max = 1024; ///< StoredEntityRow::waiting_sends
+/// What one take_due_keys() parks or deletes of the oldest rows. Four calls a second expire 32 000 replies.
+inline constexpr std::size_t swept_rows_max = 8192;
+/// After a sweep that has reached its bound, it also looks at this many of the rows that fell due last, so
+/// that they need not wait for the whole backlog.
+inline constexpr std::size_t newest_rows_max = 1024;
+inline constexpr std::size_t upcoming_rows_max = 1000; ///< that one list_upcoming_rows() looks at
+inline constexpr std::size_t upcoming_bytes_max = std::size_t{4} << 20;
+inline constexpr std::size_t overdue_replies_max = 1000; ///< that list_overdue_types() passes per type
+
 /// The procedure in PostgreSQL knows the kinds by their numbers.
 enum class Kind : std::uint8_t {
     Generation,
@@ -28,7 +39,19 @@ enum class Kind : std::uint8_t {
     Touch, ///< a Save that keeps the state
     Peek,  ///< a Load that claims nothing
     List,  ///< at most `number` keys, from its key on and below its `value`
+    // The queue calls. A checked commit is a Save, an Erase or a Touch with CommitChecks.
+    LoadRow,
+    ReadWaiting,
+    CountWaiting,
+    RecentReplies,
+    FindArchived,
+    TakeDueKeys,
+    ListUpcoming, ///< from the row with its `retry_at` as wake_at, its key and its name
+    ListOverdue,
 };
+
+constexpr bool claims_row(Kind kind) noexcept { return kind == Kind::Load || kind == Kind::LoadRow; }
+constexpr bool takes_due(Kind kind) noexcept { return kind == Kind::TakeDue || kind == Kind::TakeDueKeys; }
 
 constexpr bool raises_version(Kind kind) noexcept {
     return kind == Kind::Save || kind == Kind::Erase || kind == Kind::Touch;
@@ -36,8 +59,19 @@ constexpr bool raises_version(Kind kind) noexcept {
 
 /// What a call returns: the alternative of its EntityStore::Done, or std::monostate for void.
 using Reply = std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
-                           std::vector<std::string>, StoredKeyPage>;
+                           std::vector<std::string>, StoredKeyPage, StoredEntityRow, CommitVerdict,
+                           WaitingRowPage, WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>>;
 using Outcome = result<Reply>;
+
+/// What CheckedTurnChanges adds to TurnChanges.
+struct CommitChecks {
+    std::uint64_t base_version = 0;
+    std::uint64_t shape = 0;                   ///< 0 without a state
+    std::vector<std::string> consumed_sends{}; ///< sorted
+    WallTime next_send_wake_at{};
+    std::vector<std::string> archived_replies{}; ///< sorted, none twice
+    std::optional<std::string> erased_reply{};
+};
 
 /// The arguments of a call. A Generation has its cluster in the scope, and its identity as the key.
 struct Request {
@@ -50,10 +84,20 @@ struct Request {
     WallTime retry_at{};
     std::optional<std::uint64_t> shard{};    ///< of a Release, and of a Load that heeds releases
     std::vector<ReminderChange> reminders{}; ///< changed if, and only if, this call raises the version
+    /// Of a checked commit, a ReadWaiting, or a FindArchived, whose names are sorted.
+    std::variant<std::monostate, CommitChecks, WaitingRowQuery, std::vector<std::string>> details{};
+
+    const CommitChecks* checks() const noexcept { return std::get_if<CommitChecks>(&details); }
+    bool is_queue_call() const noexcept { return kind >= Kind::LoadRow || checks() != nullptr; }
 };
+
+/// Whether it deletes a send to the committing key.
+bool removes_send(const ReminderChange& change) noexcept;
 
 /// Of their keys, names and messages.
 std::size_t bytes_of(const std::vector<ReminderChange>& reminders) noexcept;
+/// Of the names and messages in its details.
+std::size_t detail_bytes(const Request& request) noexcept;
 
 struct Call {
     Request request;
@@ -76,8 +120,28 @@ Call list_stored_keys(std::shared_ptr<const StoreScope> scope, const StoredKeyQu
 Call load_unclaimed(KeyClaim claim, EntityStore::Done<StoredState> done);
 Call take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at, std::size_t count_max,
               EntityStore::Done<std::vector<std::string>> done);
+Call load_entity_row(KeyClaim claim, std::uint64_t shard, EntityStore::Done<StoredEntityRow> done);
+Call commit_checked_turns(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes,
+                          EntityStore::Done<CommitVerdict> done);
+Call read_waiting_rows(KeyClaim claim, WaitingRowQuery query, EntityStore::Done<WaitingRowPage> done);
+Call count_waiting_rows(KeyClaim claim, EntityStore::Done<WaitingRowCounts> done);
+Call read_recent_replies(KeyClaim claim, EntityStore::Done<std::vector<StoredReminder>> done);
+Call find_archived_replies(KeyClaim claim, std::vector<std::string> names,
+                           EntityStore::Done<std::vector<StoredReminder>> done);
+Call take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
+                   std::size_t count_max, EntityStore::Done<std::vector<std::string>> done);
+Call list_upcoming_rows(std::shared_ptr<const StoreScope> scope, const UpcomingRowQuery& query,
+                        EntityStore::Done<UpcomingRowPage> done);
+Call list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
+                        EntityStore::Done<std::vector<OverdueEntityType>> done);
 
-/// Errors: too_large beyond a limit above or for a number of 2^63 or more; invalid_argument without a scope.
+/// The UpcomingRowPage::next of a page that ends before this row.
+std::string upcoming_cursor(WallTime wake_at, std::string_view key, std::string_view name);
+/// When a send that take_due_keys() parks at `now` is looked at again.
+WallTime parked_until(WallTime now) noexcept;
+
+/// Errors: too_large beyond a limit above or for a number of 2^63 or more; invalid_argument without a scope,
+/// or for a name of the wrong kind.
 result<void> check_limits(const Request& request);
 
 Error fenced_error();

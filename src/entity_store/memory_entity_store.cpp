@@ -13,6 +13,10 @@ struct MemoryEntityStore::Database {
     std::atomic<std::uint64_t> identity{0};
 };
 
+struct MemoryEntityStore::Backup {
+    store::MemoryTables tables;
+};
+
 /// The scheduled steps share it, so it may outlive the store.
 class MemoryEntityStore::Client : public std::enable_shared_from_this<Client> {
 public:
@@ -120,6 +124,16 @@ std::uint64_t MemoryEntityStore::fenced_calls() const {
     return client_->database->tables.fenced_calls();
 }
 
+std::shared_ptr<const MemoryEntityStore::Backup> MemoryEntityStore::back_up_database() const {
+    const std::scoped_lock lock{client_->database->mutex};
+    return std::make_shared<const Backup>(Backup{client_->database->tables});
+}
+
+void MemoryEntityStore::restore_database(const Backup& backup) {
+    const std::scoped_lock lock{client_->database->mutex};
+    client_->database->tables.restore(backup.tables);
+}
+
 void MemoryEntityStore::identify_database(std::uint64_t proposal, Done<std::uint64_t> done) {
     std::uint64_t known = 0;
     done(client_->database->identity.compare_exchange_strong(known, proposal) ? proposal : known);
@@ -185,6 +199,52 @@ void MemoryEntityStore::take_due(std::shared_ptr<const StoreScope> scope, WallTi
                                  std::size_t count_max, Done<std::vector<std::string>> done) {
     client_->start(CallKind::TakeDue,
                    store::take_due(std::move(scope), now, retry_at, count_max, std::move(done)));
+}
+
+void MemoryEntityStore::load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) {
+    client_->start(CallKind::Load, store::load_entity_row(std::move(claim), shard, std::move(done)));
+}
+
+void MemoryEntityStore::commit_checked_turns(KeyClaim claim, std::uint64_t version,
+                                             CheckedTurnChanges changes, Done<CommitVerdict> done) {
+    client_->start(CallKind::Save, store::commit_checked_turns(std::move(claim), version, std::move(changes),
+                                                               std::move(done)));
+}
+
+void MemoryEntityStore::read_waiting_rows(KeyClaim claim, WaitingRowQuery query, Done<WaitingRowPage> done) {
+    client_->start(CallKind::RemindersOf,
+                   store::read_waiting_rows(std::move(claim), std::move(query), std::move(done)));
+}
+
+void MemoryEntityStore::count_waiting_rows(KeyClaim claim, Done<WaitingRowCounts> done) {
+    client_->start(CallKind::RemindersOf, store::count_waiting_rows(std::move(claim), std::move(done)));
+}
+
+void MemoryEntityStore::read_recent_replies(KeyClaim claim, Done<std::vector<StoredReminder>> done) {
+    client_->start(CallKind::RemindersOf, store::read_recent_replies(std::move(claim), std::move(done)));
+}
+
+void MemoryEntityStore::find_archived_replies(KeyClaim claim, std::vector<std::string> names,
+                                              Done<std::vector<StoredReminder>> done) {
+    client_->start(CallKind::RemindersOf,
+                   store::find_archived_replies(std::move(claim), std::move(names), std::move(done)));
+}
+
+void MemoryEntityStore::take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now,
+                                      WallTime retry_at, std::size_t count_max,
+                                      Done<std::vector<std::string>> done) {
+    client_->start(CallKind::TakeDue,
+                   store::take_due_keys(std::move(scope), now, retry_at, count_max, std::move(done)));
+}
+
+void MemoryEntityStore::list_upcoming_rows(std::shared_ptr<const StoreScope> scope, UpcomingRowQuery query,
+                                           Done<UpcomingRowPage> done) {
+    client_->start(std::nullopt, store::list_upcoming_rows(std::move(scope), query, std::move(done)));
+}
+
+void MemoryEntityStore::list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
+                                           Done<std::vector<OverdueEntityType>> done) {
+    client_->start(std::nullopt, store::list_overdue_types(std::move(scope), wake_by, std::move(done)));
 }
 
 } // namespace muster

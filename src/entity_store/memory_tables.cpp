@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "memory_tables.hpp"
 
+#include "row_names.hpp"
 #include <algorithm>
 
 namespace muster::store {
 namespace {
 
 KeyFence without_activation(const KeyFence& fence) { return {fence.generation, fence.token, 0}; }
+
+bool is_reminder_name(std::string_view name) { return !is_send_name(name) && !is_reply_name(name); }
+
+std::uint64_t& count_of(WaitingRowCounts& counts, std::string_view name) {
+    if (is_send_name(name)) return counts.sends;
+    return is_reply_name(name) ? counts.kept_replies : counts.reminders;
+}
 
 } // namespace
 
@@ -18,14 +26,41 @@ Outcome MemoryTables::apply(Request request) {
         const std::uint64_t next = identities.size() + 1;
         return Reply{identities.try_emplace(claim.key, next).first->second};
     }
-    case Kind::Load: return load(request);
+    case Kind::Load:
+    case Kind::LoadRow: return load(request);
     case Kind::Release: release(request); return Reply{};
     case Kind::RemindersOf: return Reply{reminders_of(claim, request.time)};
     case Kind::TakeDue: return Reply{take_due(request)};
-    case Kind::Peek: return Reply{row(*claim.scope, claim.key).value_or(MemoryEntityStore::Row{}).stored};
+    case Kind::Peek: return Reply{entity_of(claim).stored};
     case Kind::List: return Reply{list(request)};
-    default: return write(std::move(request));
+    case Kind::ReadWaiting:
+        return Reply{read_waiting(entity_of(claim), std::get<WaitingRowQuery>(request.details))};
+    case Kind::CountWaiting: {
+        WaitingRowCounts counts = entity_of(claim).counts;
+        counts.kept_replies += entity_of(claim).archive.size();
+        return Reply{counts};
     }
+    case Kind::RecentReplies: return Reply{recent_replies(entity_of(claim))};
+    case Kind::FindArchived:
+        return Reply{find_archived(entity_of(claim), std::get<std::vector<std::string>>(request.details))};
+    case Kind::TakeDueKeys: return Reply{take_due_keys(request)};
+    case Kind::ListUpcoming: return Reply{list_upcoming(request)};
+    case Kind::ListOverdue: return Reply{list_overdue(request)};
+    default: return request.checks() ? commit_checked(std::move(request)) : write(std::move(request));
+    }
+}
+
+void MemoryTables::restore(const MemoryTables& backup) {
+    generations_ = backup.generations_;
+    scopes_ = backup.scopes_;
+}
+
+const MemoryTables::Entity& MemoryTables::entity_of(const KeyClaim& claim) const {
+    static const Entity none;
+    const auto rows = scopes_.find(*claim.scope);
+    if (rows == scopes_.end()) return none;
+    const auto entity = rows->second.entities.find(claim.key);
+    return entity == rows->second.entities.end() ? none : entity->second;
 }
 
 std::optional<MemoryEntityStore::Row> MemoryTables::row(const StoreScope& scope, std::string_view key) const {
@@ -35,6 +70,7 @@ std::optional<MemoryEntityStore::Row> MemoryTables::row(const StoreScope& scope,
     if (entity == rows->second.entities.end() || !entity->second.fence) return std::nullopt;
     MemoryEntityStore::Row found{*entity->second.fence, entity->second.stored, {}};
     for (const auto& named : entity->second.reminders) found.reminders.push_back(named.second.stored);
+    for (const auto& named : entity->second.archive) found.archived_replies.push_back(named.second);
     return found;
 }
 
@@ -47,7 +83,10 @@ Outcome MemoryTables::load(const Request& request) {
     if (entity.fence && *entity.fence != claim.fence)
         entity.follows_same_owner = without_activation(*entity.fence) == without_activation(claim.fence);
     entity.fence = claim.fence;
-    return Reply{entity.stored};
+    if (request.kind == Kind::Load) return Reply{entity.stored};
+    return Reply{StoredEntityRow{entity.stored, entity.shape,
+                                 std::min<std::uint64_t>(entity.counts.sends, counted_sends_max),
+                                 !entity.archive.empty()}};
 }
 
 void MemoryTables::release(const Request& request) {
@@ -69,22 +108,26 @@ Outcome MemoryTables::write(Request request) {
     const auto found = scope.entities.find(request.claim.key);
     if (found == scope.entities.end() || found->second.fence != request.claim.fence) return refuse();
     Entity& entity = found->second;
-    if (request.kind == Kind::SetReminder || request.kind == Kind::ClearReminder) {
+    if (request.kind == Kind::SetReminder || request.kind == Kind::ClearReminder)
         change_reminder(scope, entity, std::move(request));
-    } else if (request.number > entity.stored.version) {
-        entity.stored.version = request.number;
-        if (request.kind == Kind::Erase) entity.stored.state.reset();
-        if (request.kind == Kind::Save) entity.stored.state = std::move(request.value);
-        for (ReminderChange& change : request.reminders) {
-            if (!change.scope) remove_reminder(scope, entity, change.name);
-            if (!change.message) continue;
-            StoredReminder stored{change.key, change.name, request.number, change.due,
-                                  std::move(*change.message)};
-            add_reminder(change.scope ? scopes_[*change.scope] : scope,
-                         {std::move(stored), std::nullopt, change.wake_at});
-        }
-    }
+    else if (request.number > entity.stored.version)
+        commit(scope, entity, request);
     return Reply{};
+}
+
+void MemoryTables::commit(Scope& scope, Entity& entity, Request& request) {
+    if (request.kind != Kind::Touch) entity.shape = request.checks() ? request.checks()->shape : 0;
+    entity.stored.version = request.number;
+    if (request.kind == Kind::Erase) entity.stored.state.reset();
+    if (request.kind == Kind::Save) entity.stored.state = std::move(request.value);
+    for (ReminderChange& change : request.reminders) {
+        if (!change.scope) remove_reminder(scope, entity, change.name);
+        if (!change.message) continue;
+        StoredReminder stored{change.key, change.name, request.number, change.due,
+                              std::move(*change.message)};
+        add_reminder(change.scope ? scopes_[*change.scope] : scope,
+                     {std::move(stored), std::nullopt, change.wake_at});
+    }
 }
 
 void MemoryTables::change_reminder(Scope& scope, Entity& entity, Request request) {
@@ -103,7 +146,9 @@ void MemoryTables::remove_reminder(Scope& scope, Entity& entity, const std::stri
     const auto old = entity.reminders.find(name);
     if (old == entity.reminders.end()) return;
     scope.wakes.erase({old->second.wake_at, old->second.stored.key, name});
-    entity.dues.erase({old->second.stored.due, name});
+    (is_reminder_name(name) ? entity.reminder_dues : entity.other_dues).erase({old->second.stored.due, name});
+    --count_of(entity.counts, name);
+    if (is_send_name(name)) entity.counts.send_bytes -= old->second.stored.message.size();
     entity.reminders.erase(old);
 }
 
@@ -112,19 +157,21 @@ void MemoryTables::add_reminder(Scope& scope, Reminder reminder) {
     const std::string name = reminder.stored.name;
     if (entity.reminders.contains(name)) return;
     scope.wakes.emplace(reminder.wake_at, reminder.stored.key, name);
-    entity.dues.emplace(reminder.stored.due, name);
+    (is_reminder_name(name) ? entity.reminder_dues : entity.other_dues).emplace(reminder.stored.due, name);
+    ++count_of(entity.counts, name);
+    if (is_send_name(name)) entity.counts.send_bytes += reminder.stored.message.size();
     entity.reminders.emplace(name, std::move(reminder));
 }
 
 std::vector<StoredReminder> MemoryTables::reminders_of(const KeyClaim& claim, WallTime due_by) {
-    const Scope& scope = scopes_[*claim.scope];
-    const auto entity = scope.entities.find(claim.key);
-    if (entity == scope.entities.end()) return {};
+    const Entity& entity = entity_of(claim);
     std::vector<StoredReminder> reminders;
-    for (const auto& [due, name] : entity->second.dues) {
-        if (due > due_by) break;
-        reminders.push_back(entity->second.reminders.at(name).stored);
-    }
+    for (const Dues* dues : {&entity.reminder_dues, &entity.other_dues})
+        for (const auto& [due, name] : *dues) {
+            if (due > due_by) break;
+            reminders.push_back(entity.reminders.at(name).stored);
+        }
+    std::ranges::sort(reminders, {}, [](const StoredReminder& row) { return std::tie(row.due, row.name); });
     return reminders;
 }
 

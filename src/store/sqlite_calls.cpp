@@ -26,6 +26,7 @@ public:
         case Kind::Release: return release();
         case Kind::Peek: return peek();
         case Kind::List: return list();
+        default: break;
         }
         return {};
     }

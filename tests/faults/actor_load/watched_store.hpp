@@ -26,35 +26,39 @@ public:
         for (Save& call : held) {
             const auto finished = std::make_shared<std::promise<void>>();
             const auto future = finished->get_future();
-            call.done = [done = std::move(call.done), finished](muster::result<void> outcome) mutable {
-                done(std::move(outcome));
-                finished->set_value();
-            };
-            send(std::move(call));
+            call([finished] { finished->set_value(); });
             future.wait();
         }
     }
 
     void load(muster::KeyClaim claim, Done<muster::StoredState> done) override {
         if (!is_entity(claim)) return store_->load(std::move(claim), std::move(done));
-        journal_.add("claim", claim.key, owner_of(claim));
-        store_->load(filter(claim),
-                     [this, claim, done = std::move(done)](muster::result<muster::StoredState> row) mutable {
-                         if (row) journal_.add("claimed", claim.key, owner_of(claim));
-                         done(std::move(row));
-                     });
+        store_->load(filter(claim), record_claim(claim, std::move(done)));
+    }
+    void load_entity_row(muster::KeyClaim claim, std::uint64_t shard,
+                         Done<muster::StoredEntityRow> done) override {
+        if (!is_entity(claim)) return store_->load_entity_row(std::move(claim), shard, std::move(done));
+        store_->load_entity_row(filter(claim), shard, record_claim(claim, std::move(done)));
     }
     void save(muster::KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override {
         if (!is_entity(claim))
             return store_->save(std::move(claim), version, std::move(state), std::move(done));
-        Save call{std::move(claim), version, std::move(state), std::move(done)};
-        std::unique_lock lock{mutex_};
-        if (holds_) {
-            journal_.add("held", call.claim.key);
-            return held_.push_back(std::move(call));
-        }
-        lock.unlock();
-        send(std::move(call));
+        write(claim.key,
+              [this, claim, version, state = std::move(state), done = std::move(done)](Ended ended) mutable {
+                  store_->save(filter(claim), version, std::move(state),
+                               record_write(claim, version, std::move(done), std::move(ended)));
+              });
+    }
+    void commit_checked_turns(muster::KeyClaim claim, std::uint64_t version,
+                              muster::CheckedTurnChanges changes, Done<muster::CommitVerdict> done) override {
+        if (!is_entity(claim) || !changes.changes.state)
+            return store_->commit_checked_turns(is_entity(claim) ? filter(claim) : claim, version,
+                                                std::move(changes), std::move(done));
+        write(claim.key, [this, claim, version, changes = std::move(changes),
+                          done = std::move(done)](Ended ended) mutable {
+            store_->commit_checked_turns(filter(claim), version, std::move(changes),
+                                         record_write(claim, version, std::move(done), std::move(ended)));
+        });
     }
 
     void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
@@ -79,14 +83,38 @@ public:
                   Done<std::vector<std::string>> done) override {
         store_->take_due(std::move(scope), now, retry_at, count_max, std::move(done));
     }
+    void read_waiting_rows(muster::KeyClaim claim, muster::WaitingRowQuery query,
+                           Done<muster::WaitingRowPage> done) override {
+        store_->read_waiting_rows(std::move(claim), std::move(query), std::move(done));
+    }
+    void count_waiting_rows(muster::KeyClaim claim, Done<muster::WaitingRowCounts> done) override {
+        store_->count_waiting_rows(std::move(claim), std::move(done));
+    }
+    void read_recent_replies(muster::KeyClaim claim,
+                             Done<std::vector<muster::StoredReminder>> done) override {
+        store_->read_recent_replies(std::move(claim), std::move(done));
+    }
+    void find_archived_replies(muster::KeyClaim claim, std::vector<std::string> names,
+                               Done<std::vector<muster::StoredReminder>> done) override {
+        store_->find_archived_replies(std::move(claim), std::move(names), std::move(done));
+    }
+    void take_due_keys(std::shared_ptr<const muster::StoreScope> scope, muster::WallTime now,
+                       muster::WallTime retry_at, std::size_t count_max,
+                       Done<std::vector<std::string>> done) override {
+        store_->take_due_keys(std::move(scope), now, retry_at, count_max, std::move(done));
+    }
+    void list_upcoming_rows(std::shared_ptr<const muster::StoreScope> scope, muster::UpcomingRowQuery query,
+                            Done<muster::UpcomingRowPage> done) override {
+        store_->list_upcoming_rows(std::move(scope), std::move(query), std::move(done));
+    }
+    void list_overdue_types(std::shared_ptr<const muster::StoreScope> scope, muster::WallTime wake_by,
+                            Done<std::vector<muster::OverdueEntityType>> done) override {
+        store_->list_overdue_types(std::move(scope), wake_by, std::move(done));
+    }
 
 private:
-    struct Save {
-        muster::KeyClaim claim;
-        std::uint64_t version = 0;
-        std::string state;
-        Done<void> done;
-    };
+    using Ended = muster::UniqueFunction<void()>;
+    using Save = muster::UniqueFunction<void(Ended)>;
 
     static bool is_entity(const muster::KeyClaim& claim) { return !claim.scope->type.starts_with("muster."); }
 
@@ -102,18 +130,44 @@ private:
         return claim;
     }
 
-    void send(Save call) {
-        const std::string owner = owner_of(call.claim);
-        journal_.add("write", call.claim.key, owner, call.version);
-        auto record = [this, key = call.claim.key, owner, version = call.version,
-                       done = std::move(call.done)](muster::result<void> outcome) mutable {
-            if (outcome)
+    void write(const std::string& key, Save call) {
+        std::unique_lock lock{mutex_};
+        if (holds_) {
+            journal_.add("held", key);
+            return held_.push_back(std::move(call));
+        }
+        lock.unlock();
+        call([] {});
+    }
+
+    template <class T>
+    Done<T> record_claim(const muster::KeyClaim& claim, Done<T> done) const {
+        journal_.add("claim", claim.key, owner_of(claim));
+        return [this, claim, done = std::move(done)](muster::result<T> row) mutable {
+            if (row) journal_.add("claimed", claim.key, owner_of(claim));
+            done(std::move(row));
+        };
+    }
+
+    static bool is_written(const muster::result<void>& outcome) { return outcome.has_value(); }
+    static bool is_written(const muster::result<muster::CommitVerdict>& outcome) {
+        return outcome && *outcome == muster::CommitVerdict::Applied;
+    }
+
+    template <class T>
+    Done<T> record_write(const muster::KeyClaim& claim, std::uint64_t version, Done<T> done,
+                         Ended ended) const {
+        const std::string owner = owner_of(claim);
+        journal_.add("write", claim.key, owner, version);
+        return [this, key = claim.key, owner, version, done = std::move(done),
+                ended = std::move(ended)](muster::result<T> outcome) mutable {
+            if (is_written(outcome))
                 journal_.add("written", key, owner, version);
-            else if (outcome.error() == muster::Errc::fenced)
+            else if (!outcome && outcome.error() == muster::Errc::fenced)
                 journal_.add("fenced", key, owner, version);
             done(std::move(outcome));
+            ended();
         };
-        store_->save(filter(call.claim), call.version, std::move(call.state), std::move(record));
     }
 
     const std::shared_ptr<EntityStore> store_;
