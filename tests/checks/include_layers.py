@@ -46,6 +46,9 @@ NODE_PARTS = {
     'node/ownership': {'node/common'},
     'node/shutdown': {'node/common'},
 }
+# The folders of the entity runtime from the bottom up (actors.md, Folders). The files beside them are on top.
+ACTORS = pathlib.PurePath('src/sharding/actors')
+ACTOR_FOLDERS = ['common', 'life', 'turns', 'sending', 'persistence', 'stored', 'saving', 'cell', 'loans', 'operating']
 SHARDING = {'sharding', 'sharding/values', 'topics', 'entity_store'}
 # What each layer may include of muster, itself aside.
 ALLOWED = {
@@ -109,6 +112,7 @@ RULES = {
     'once': 'every header says #pragma once',
     'moved': 'nothing here includes a header by its old path',
     'room': 'every file of cluster is in a room',
+    'actors': 'a folder of sharding/actors includes only those below it',
 }
 
 
@@ -148,6 +152,14 @@ def layer_of(path):
     return rest[0] if rest[0] in ALLOWED else None
 
 
+def actor_level_of(path):
+    """The height of a file in the entity runtime. None: it is outside, or in a folder that is not listed."""
+    if path.parent == ACTORS:
+        return len(ACTOR_FOLDERS)
+    folder = path.relative_to(ACTORS).parts[0] if ACTORS in path.parents else None
+    return ACTOR_FOLDERS.index(folder) if folder in ACTOR_FOLDERS else None
+
+
 def resolve(root, file, kind, name):
     places = [root / 'src', root / 'include']
     if kind == '"':
@@ -169,12 +181,15 @@ def breaches_of(root, path):
     raw = (root / path).read_text(encoding='utf-8', errors='replace')
     text = without_comments(raw)
     layer = layer_of(path)
+    level = actor_level_of(path)
 
     def at(match):
         return f'{path}:{text.count(chr(10), 0, match.start()) + 1}'
 
     if layer is None and path.parts[:2] == ('src', 'cluster') or layer is None and path.parts[:3] == ('include', 'muster', 'cluster'):
         yield 'room', f'{path}: in none of {", ".join(sorted(ROOMS))}'
+    if level is None and ACTORS in path.parents:
+        yield 'actors', f'{path}: in none of {", ".join(ACTOR_FOLDERS)}'
     if path.suffix == '.hpp' and '#pragma once' not in raw:
         yield 'once', f'{path}: no #pragma once'
     if layer in PURE:
@@ -195,6 +210,8 @@ def breaches_of(root, path):
             continue
         if path.parts[0] == 'include' and target.parts[0] != 'include':
             yield 'private', f'{at(match)}: includes {target}'
+        if level is not None and (actor_level_of(target) or 0) > level:
+            yield 'actors', f'{at(match)}: includes {target}'
         other = layer_of(target)
         # The frozen programs of tests/compat use the paths of their release.
         if other == 'moved' and layer != 'moved' and not path.match('tests/compat/release_*.cpp'):
@@ -284,10 +301,18 @@ SELF_TEST = [
     ('src/cluster/new.cpp', 'int x();', 'room'),
     ('include/muster/cluster/member.hpp', '#include <muster/cluster/core/core.hpp>', None),
     ('src/cluster/core/join.cpp', '#include <muster/cluster/old.hpp>', 'moved'),
+    ('src/sharding/actors/loans/lender.cpp', '#include "sharding/actors/cell/cell.hpp"', None),
+    ('src/sharding/actors/cell/cell.cpp', '#include "cell.hpp"', None),
+    ('src/sharding/actors/actor_base.cpp', '#include "cell/cell.hpp"\n#include "actor_host.hpp"', None),
+    ('src/sharding/actors/saving/saving.cpp', '#include "sharding/actors/cell/cell.hpp"', 'actors'),
+    ('src/sharding/actors/common/records.cpp', '#include "../cell/cell.hpp"', 'actors'),
+    ('src/sharding/actors/operating/commands.cpp', '#include "sharding/actors/actor_host.hpp"', 'actors'),
+    ('src/sharding/actors/unlisted/new.cpp', 'int x();', 'actors'),
+    ('src/sharding/actors/cell/cell.cpp', '#include "node/messaging/asks.hpp"', 'layers'),
 ]
 SELF_TEST_TREE = ['include/muster/time.hpp', 'include/muster/management/server.hpp', 'include/muster/cluster/core/core.hpp', 'include/muster/cluster/old.hpp', 'include/muster/runtime.hpp', 'include/muster/wire/frame.hpp',
                   'include/muster/net/runtime.hpp', 'src/uring/ring.hpp', 'src/net/secret.hpp', 'src/node/messaging/asks.hpp',
-                  'include/muster/sharding/shard_group.hpp']
+                  'include/muster/sharding/shard_group.hpp', 'src/sharding/actors/cell/cell.hpp', 'src/sharding/actors/actor_host.hpp']
 
 
 def self_test():
