@@ -24,6 +24,12 @@ constexpr std::int64_t blocked_sender_pause_ms = 5000;
 
 } // namespace
 
+StoredMessages::~StoredMessages() {
+    for (std::vector<Responder>* const wakers : {&wakers_, &next_wakers_})
+        for (Responder& waker : *wakers)
+            waker.fail({Errc::closed, {}, "the entity has stopped, or did not start"});
+}
+
 void StoredMessages::wake(const Wake& wake, Responder waker) {
     wants_pass_ = true;
     if (waker && next_wakers_.size() < wakers_max) next_wakers_.push_back(std::move(waker));
@@ -165,6 +171,8 @@ StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
     if (!is_in_pass_) {
         if (!wants_pass_) return Step::None;
         begin_pass();
+        // A waiting coroutine needs a moment without a commit, which one short pass after another would deny.
+        messages_ahead_ = waiting;
         is_reading_ = true;
         entity_.run_task({.name = "reminder", .is_exclusive = false}, read(),
                          [this](const TurnOutcome&) { is_reading_ = false; });
