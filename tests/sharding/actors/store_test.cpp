@@ -530,7 +530,7 @@ TEST_F(Stored, AFailingReminderBacksOffAcrossRestartsAndKeepsNoEntity) {
     run_for(2min);
     restart_cluster();
     run_for(2min);
-    ASSERT_EQ(attempts.size(), 8U); // after 3, 3, 6, 12, 24, 48 and 96 s
+    ASSERT_EQ(attempts.size(), 7U); // after 3, 6, 12, 24, 48 and 96 s
     EXPECT_LT(attempts[1] - attempts[0], 3500ms);
     EXPECT_EQ(scripts.living["a"], 0);
     EXPECT_EQ(row("a").value().reminders.size(), 1U);
