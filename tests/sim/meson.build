@@ -35,6 +35,11 @@ sim_world_test_sources = files(
 )
 test('entity-kit', executable('muster-entity-kit-tests', files('entity_kit_test.cpp'),
   cpp_args: test_args, dependencies: [muster_sim_world, gtest, gmock, threads]), protocol: 'gtest', timeout: 300)
+test('activation', executable('muster-activation-tests',
+    files('activation/first_state_test.cpp', 'activation/generated_programs_test.cpp', 'activation/kit_passivation_test.cpp',
+          'activation/stored_messages_test.cpp'),
+    cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, threads]),
+  protocol: 'gtest', timeout: 600)
 is_optimised = get_option('optimization') != '0'
 # Sanitizers slow optimised code down by five, and other code by fifty: tests/run --full simulates worlds with them in an optimised build.
 if is_optimised or not is_sanitized
