@@ -2,6 +2,7 @@
 muster_sharding_lib = static_library('muster_sharding',
   files(
     'activity/activity.cpp',
+    'activity/operator_text.cpp',
     'activity/type_meter.cpp',
     'entities/ending_shards.cpp',
     'entities/entities.cpp',

@@ -2,6 +2,7 @@
 #include "activity.hpp"
 
 #include "base/utf8.hpp"
+#include "operator_text.hpp"
 #include "sharding/group/group_impl.hpp"
 #include "sharding/group/message_subject.hpp"
 #include <boost/json/serialize.hpp>
@@ -109,6 +110,11 @@ struct ActivityMetrics {
 struct ActivityTables {
     static constexpr double store_weight = 1e9; ///< above the milliseconds of any slow key
 
+    /// A sketch has only the front of a long key.
+    static std::string sketched_key(std::string_view key) {
+        return key.size() > key_bytes_shown ? key_as_arguments(utf8_front(key, key_bytes_shown)) + "..."
+                                            : key_as_arguments(key);
+    }
     static double ms(Duration time) { return std::round(static_cast<double>(time.count()) / 1e3) / 1e3; }
     static double rate(std::uint64_t count, Duration span) {
         return static_cast<double>(count) * 1e3 / ms(span);
@@ -119,7 +125,7 @@ struct ActivityTables {
     }
     /// Causes weigh more than their symptoms.
     void put_problem(double weight, std::string_view cause, const std::string& name, std::string_view text) {
-        constexpr std::size_t text_bytes_max = 600;
+        constexpr std::size_t text_bytes_max = 4096; // room for a key of 1024 bytes, percent-encoded
         put("problems", {{"cause", cause},
                          {"weight", weight},
                          {"name", name},
@@ -136,7 +142,7 @@ struct ActivityTables {
             if (++shown > keys_shown_max) break;
             const TurnTimes& times = key->times;
             put(table, {{"name", type},
-                        {"key", quoted_key(key->key)},
+                        {"key", sketched_key(key->key)},
                         {"message", to_utf8(key->message)},
                         {"turnRate", rate(times.turns, span)},
                         {"totalMs", ms(std::max(times.total, times.longest))},
@@ -145,19 +151,42 @@ struct ActivityTables {
             if (is_by_time && times.is_slow)
                 put_problem(-rank, "Slow key", type,
                             fmt::format("key {}, {}: turns take up to {:.0f} ms, and wait up to {:.0f} ms",
-                                        quoted_key(key->key), key->message, ms(times.longest),
+                                        sketched_key(key->key), key->message, ms(times.longest),
                                         ms(times.longest_wait)));
+        }
+    }
+    void put_notice(const std::string& type, const TypeMeter::Notice& notice, Instant now) {
+        const auto ago = (now - notice.noted_at) / std::chrono::seconds{1};
+        const auto size = static_cast<double>(notice.size);
+        switch (notice.finding) {
+        case TypeMeter::Finding::OversizedState: // the largest first, and all after a failing send
+            return put_problem(size / 1e9, "Oversized state", type,
+                               fmt::format("key {}: its state had {:.0f} KiB, {} s ago; split it",
+                                           key_as_arguments(notice.subject), size / 1024, ago));
+        case TypeMeter::Finding::StrandedRows:
+            if (!stranded_types.insert(notice.subject).second) return; // any type may have found them
+            return put_problem(1, "Stranded messages", to_utf8(notice.subject),
+                               fmt::format("{} s ago no member hosted this type, and its reminders or sends "
+                                           "were {} s overdue",
+                                           ago, notice.size));
+        case TypeMeter::Finding::RewoundStore:
+            return put_problem(
+                2 * store_weight, "Rewound store", type,
+                fmt::format("key {}: the database has lost acknowledged commits; noticed {} s ago",
+                            key_as_arguments(notice.subject), ago));
         }
     }
     void add(TypeActivity& type, Instant now) {
         const Duration span = recent_span(now);
+        for (const TypeMeter::Notice& notice : type.notices) put_notice(type.name, notice, now);
         put_keys("busiest", type.name, type.by_turns, span);
         put_keys("slowest", type.name, type.by_time, span);
         for (std::size_t shown = 0; const auto& [subject, retry] : type.retries)
             if (++shown <= keys_shown_max)
-                put_problem(
-                    1, subject.second.starts_with("send ") ? "Failing send" : "Failing reminder", type.name,
-                    fmt::format("key {}, {}: {}", quoted_key(subject.first), subject.second, retry.error));
+                put_problem(1, subject.second.starts_with("send ") ? "Failing send" : "Failing reminder",
+                            type.name,
+                            fmt::format("key {}, {}: {}", key_as_arguments(subject.first), subject.second,
+                                        retry.error));
         const auto mishaps = [&](TypeMeter::Mishap mishap, std::string_view cause) {
             const auto [last, before] = type.mishaps[mishap].recent.at(now);
             if (last + before > 0) put_problem(0, cause, type.name, type.mishaps[mishap].example);
@@ -193,6 +222,7 @@ struct ActivityTables {
     }
 
     boost::json::object all;
+    std::set<std::string> stranded_types;
 };
 
 } // namespace

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "type_meter.hpp"
 
-#include "sharding/group/message_subject.hpp"
+#include "base/utf8.hpp"
+#include "operator_text.hpp"
+#include <fmt/format.h>
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
@@ -10,6 +12,8 @@ namespace {
 /// Further ones count only as failed turns.
 constexpr std::size_t noted_retries_max = 256;
 constexpr std::size_t noted_error_bytes_max = 400;
+/// Of one finding. Beyond them the smallest goes; the log and the counters have all.
+constexpr std::size_t notices_max = 16;
 
 } // namespace
 
@@ -36,7 +40,7 @@ void TypeMeter::set_store(std::shared_ptr<store::StoreMeter> store) {
 
 void TypeMeter::note(Mishap mishap, const Error& why, std::string_view key, std::string_view during) {
     const Instant now = time_of(node_);
-    const auto error = [&why] { return why.message().substr(0, noted_error_bytes_max); };
+    const auto error = [&why] { return std::string{utf8_front(failure_text(why), noted_error_bytes_max)}; };
     const std::scoped_lock lock{mutex_};
     Mishaps& noted = state_.mishaps[mishap];
     ++noted.total;
@@ -46,7 +50,7 @@ void TypeMeter::note(Mishap mishap, const Error& why, std::string_view key, std:
     if (now < noted.example_until) return;
     noted.example_until = now + std::chrono::seconds{1};
     noted.example =
-        during.empty() ? error() : fmt::format("key {}, {}: {}", quoted_key(key), during, error());
+        during.empty() ? error() : fmt::format("key {}, {}: {}", key_as_arguments(key), during, error());
 }
 
 void TypeMeter::note_failed_ask(const Error& why) {
@@ -83,8 +87,39 @@ void TypeMeter::note_blocked_sends(std::string_view key, std::size_t sends) {
     for (auto at = first; at != last; ++at) at->second.sends = std::exchange(sends, 0);
 }
 
+void TypeMeter::note_oversized_state(std::string_view key, std::size_t bytes) {
+    add_notice(Finding::OversizedState, key, bytes);
+}
+
+void TypeMeter::note_stranded_rows(std::string_view type, std::chrono::seconds overdue) {
+    add_notice(Finding::StrandedRows, type, std::max<std::int64_t>(overdue.count(), 0));
+}
+
+void TypeMeter::note_rewound_store(std::string_view key) { add_notice(Finding::RewoundStore, key, 0); }
+
+void TypeMeter::add_notice(Finding finding, std::string_view subject, std::uint64_t size) {
+    const Instant now = time_of(node_);
+    const std::scoped_lock lock{mutex_};
+    expire_notices(now);
+    std::vector<Notice>& notices = state_.notices;
+    std::erase_if(notices, [&](const Notice& old) {
+        // Every key of a rewound store tells of the same event.
+        return old.finding == finding && (old.subject == subject || finding == Finding::RewoundStore);
+    });
+    notices.push_back({finding, std::string{subject}, size, now});
+    if (std::cmp_less_equal(std::ranges::count(notices, finding, &Notice::finding), notices_max)) return;
+    notices.erase(std::ranges::min_element(notices, {}, [finding](const Notice& one) {
+        return std::pair{one.finding != finding, one.size};
+    }));
+}
+
+void TypeMeter::expire_notices(Instant now) {
+    std::erase_if(state_.notices, [now](const Notice& one) { return one.noted_at + notice_lifetime < now; });
+}
+
 TypeMeter::Reading TypeMeter::read(Instant now) {
     const std::scoped_lock lock{mutex_};
+    expire_notices(now);
     std::erase_if(state_.retries, [now](const auto& one) { return one.second.until < now; });
     has_retries_ = !state_.retries.empty();
     return state_;

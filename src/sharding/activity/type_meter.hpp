@@ -56,9 +56,21 @@ public:
     };
     /// By key, and "reminder NAME" or "send MANIFEST".
     using Retries = std::map<std::pair<std::string, std::string>, Retry>;
+    /// Ordered by how much they matter.
+    enum class Finding : std::uint8_t { OversizedState, StrandedRows, RewoundStore };
+    /// A problem that is noted seldom, and so stays listed for a while.
+    struct Notice {
+        Finding finding{};
+        std::string subject;  ///< a key, or for StrandedRows a type
+        std::uint64_t size{}; ///< the bytes of a state, or the seconds by which rows are overdue
+        Instant noted_at{};
+    };
+    static constexpr std::chrono::minutes notice_lifetime{10};
+
     struct Reading {
         std::array<Mishaps, 4> mishaps;
         Retries retries;
+        std::vector<Notice> notices;
         std::shared_ptr<store::StoreMeter> store;
         std::vector<LoopActivity*> loops; ///< none for a type without turns
     };
@@ -75,10 +87,18 @@ public:
     void note_attempt(std::string_view key, std::string_view during, std::optional<Duration> pause);
     /// Only 0 ends the key's failing sends, since one that succeeds may be another sender's.
     void note_blocked_sends(std::string_view key, std::size_t sends);
+    /// `key` has a state of that size, which is too large to be written quickly.
+    void note_oversized_state(std::string_view key, std::size_t bytes);
+    /// This type's database has due reminders or sends of `type`, which no member hosts.
+    void note_stranded_rows(std::string_view type, std::chrono::seconds overdue);
+    /// The database has lost acknowledged commits, as the row of `key` shows.
+    void note_rewound_store(std::string_view key);
     Reading read(Instant now);
 
 private:
     Retry* retry(std::string_view key, std::string_view during, Instant until);
+    void add_notice(Finding finding, std::string_view subject, std::uint64_t size);
+    void expire_notices(Instant now);
 
     const NodeServices node_;
     std::mutex mutex_;

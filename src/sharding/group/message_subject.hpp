@@ -10,6 +10,10 @@ namespace muster::sharding {
 
 inline constexpr std::size_t key_bytes_shown = 64;
 
+/// The bytes of the UTF-8 character that `text` begins with. 0 if there is none, or if a reader cannot see
+/// it.
+std::size_t visible_character(std::string_view text) noexcept;
+
 /// Keys are any bytes, and errors end up in terminals and logs.
 std::string quoted_key(std::string_view key);
 void append_quoted_key(fmt::memory_buffer& text, std::string_view key);

@@ -2,6 +2,7 @@
 #include "actor_context.hpp"
 
 #include "base/what_of.hpp"
+#include "sharding/activity/operator_text.hpp"
 #include "sharding/group/message_subject.hpp"
 #include "wire/service_path.hpp"
 #include <muster/net/runtime.hpp>
@@ -83,7 +84,7 @@ void ActorContext::report(Trouble trouble, std::string_view key, std::string_vie
              {{"name", options.name},
               {"key", std::string{key}},
               {"during", std::string{during}},
-              {"error", cause.message()}});
+              {"error", failure_text(cause)}});
 }
 
 Responder ActorContext::responder(const ReturnAddress& asker) const {
