@@ -33,7 +33,7 @@ void add_owner_route(Router& router, ClusterDaemonHandle& daemon);
 /// expired. It answers errors itself.
 void find_owner(ClusterDaemonHandle& daemon, std::weak_ptr<void> route, const std::vector<Field>& fields,
                 Responder answer, std::function<void(boost::json::object, Responder)> then);
-/// /cluster/entity and /cluster/entity-keys.
+/// /cluster/entity, /cluster/entity-keys and /cluster/entity-failures.
 void add_key_routes(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/metadata.
 void add_metadata_route(Router& router, ClusterDaemonHandle& daemon);

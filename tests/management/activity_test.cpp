@@ -2,6 +2,7 @@
 #include "http_client.hpp"
 
 #include "sharding/activity/activity.hpp"
+#include "sharding/activity/type_meter.hpp"
 #include <boost/json/parse.hpp>
 #include <gmock/gmock.h>
 #include <muster/sharding/actors.hpp>
@@ -76,6 +77,10 @@ struct Activity : testing::Test {
         store->set_hooks({.fault = [](const auto&) { return MemoryEntityStore::Fault::Unreachable; }});
     }
 
+    std::shared_ptr<sharding::TypeMeter> meter() {
+        return sharding::TypeMeter::of(NodeServices{world[0].daemon()}, "mills");
+    }
+
     ManagedWorld world{2, ManagedWorld::with_writes(), 2};
     std::shared_ptr<MemoryEntityStore> store = std::make_shared<MemoryEntityStore>();
     Actors<Mill> mills = start(0);
@@ -110,7 +115,7 @@ TEST_F(Activity, NamesTheSlowAndTheBusyKeyOfAllHostsAndThenForgetsThem) {
     EXPECT_EQ(all.at("busiest").at(0).at("key"), "\"busy\"");
     EXPECT_EQ(all.at("slowest").as_array().size(), 3U);
     EXPECT_THAT(problems(),
-                testing::StartsWith(R"(Slow key: key "slow\x1b", toil: turns take up to 200 ms)"));
+                testing::StartsWith(R"(Slow key: key --encoded "slow%1B", toil: turns take up to 200 ms)"));
     EXPECT_THAT(problems(),
                 testing::AllOf(testing::HasSubstr("Overload"), testing::HasSubstr("Failing asks")));
     EXPECT_THAT(world[0].log->count("sharding.key.slow") + world[1].log->count("sharding.key.slow"),
@@ -187,6 +192,42 @@ TEST_F(Activity, BlamesAStoreThatHangsAndNotItsKeys) {
     EXPECT_THAT(problems(), testing::AllOf(testing::StartsWith("Slow store"),
                                            testing::Not(testing::HasSubstr("Slow key"))));
     EXPECT_GE(metric("store_waiting_calls"), 1);
+}
+
+TEST_F(Activity, NamesTheWholeKeyOfAFailureAsTextAndItsExceptionInItsOwnWords) {
+    Mill::is_cracked = true;
+    const std::string key = "Zoë/" + std::string(900, 'k');
+    mills.tell(key, ArrangeChimes{}).value();
+    mills.async_ask("Zoë", Chime{}, 1s,
+                    [](const result<void>& outcome) { EXPECT_EQ(outcome.error(), Errc::closed); });
+    pass(3s);
+    EXPECT_THAT(problems(),
+                testing::HasSubstr("Failing reminder: key \"" + key + "\", reminder noon: cracked\n"));
+    EXPECT_THAT(problems(), testing::ContainsRegex("Failing asks: key \"Zoë\" in [^:]*: cracked\n"));
+    EXPECT_THAT(problems(), testing::Not(testing::HasSubstr("closed")));
+}
+
+TEST_F(Activity, NamesTheLargestOversizedStatesForTenMinutes) {
+    meter()->note_stranded_rows("old", 70s);
+    for (std::size_t kib = 2000; kib > 1000; --kib)
+        meter()->note_oversized_state(std::to_string(kib), kib << 10U);
+    meter()->note_oversized_state("1999", std::size_t{3000} << 10U);
+    EXPECT_EQ(meter()->read(sharding::time_of(NodeServices{world[0].daemon()})).notices.size(), 17U);
+    pass(590s);
+    EXPECT_THAT(problems(),
+                testing::MatchesRegex("Stranded messages: [^\n]* 70 s overdue\n"
+                                      "Oversized state: key \"1999\": its state had 3000 KiB[^\n]*\n"
+                                      "Oversized state: key \"2000\"[^\n]*\n"
+                                      "Oversized state: key \"1998\"[^\n]*\n"));
+    pass(20s);
+    EXPECT_EQ(problems(), "");
+}
+
+TEST_F(Activity, PutsARewoundStoreFirstAndOnce) {
+    for (const char* key : {"a", "b"}) meter()->note_rewound_store(key);
+    cut_off_store();
+    pass(10s);
+    EXPECT_THAT(problems(), testing::ContainsRegex("^Rewound store: key \"b\": [^\n]*\nStore unavailable"));
 }
 
 TEST_F(Activity, SurvivesMalformedReports) {

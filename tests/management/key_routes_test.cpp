@@ -55,6 +55,20 @@ struct Purse : DurableActor<Purse, Coins> {
     Savings state;
 };
 
+/// A later release of Purse.
+struct TaxedPurse : DurableActor<TaxedPurse, Coins> {
+    struct State {
+        int coins = 0;
+        int tax = 0;
+    };
+    explicit TaxedPurse(int tax, int& constructed) : state{.tax = tax} { ++constructed; }
+    int on(Coins coins) { return state.coins += coins.count; }
+    static std::string show_state_as_json(const State& of) {
+        return "{\n \"tax\": " + std::to_string(of.tax) + ", \"rate\": 99.94999999999999 }";
+    }
+    State state;
+};
+
 class KeyRoute : public testing::TestWithParam<std::string> {
 protected:
     KeyRoute() { world.network.run_for(2s); }
@@ -87,10 +101,11 @@ protected:
     StoreScope scope() {
         return {world[1].address().system, world[1].snapshot().state->self_data_center, type};
     }
-    void store_garbage(const std::string& key) {
+    void store_garbage(const std::string& key) { store_state(key, "\xff\xff\xff"); }
+    void store_state(const std::string& key, std::string bytes) {
         const KeyClaim claim{std::make_shared<const StoreScope>(scope()), key, {}};
         store->load(claim, [](const auto&) {});
-        store->save(claim, 1, "\xff\xff\xff", [](const result<void>& saved) { saved.value(); });
+        store->save(claim, 1, std::move(bytes), [](const result<void>& saved) { saved.value(); });
     }
     std::int64_t starts() { return world[1].runtime->metrics().value("sharding.entities.started"); }
 
@@ -209,6 +224,25 @@ TEST_F(KeyRoute, AHookConvertsAnUnreadableState) {
     EXPECT_EQ(show("old")["state"].at("coins"), 4);
 }
 
+TEST_F(KeyRoute, ShowGivesTheEntitysOwnNumbersAndForAnAppendedFieldItsConstructorsValue) {
+    add("a", 5).value();
+    std::string old = store->row(scope(), "a").value().stored.state.value();
+    type = "taxed";
+    store_state("old", std::move(old));
+    int constructed = 0;
+    const auto taxed = Actors<TaxedPurse>::start(world[1].daemon(), {.name = type, .store = store}, 19,
+                                                 std::ref(constructed))
+                           .value();
+    await(taxed.ask("new", Coins{1})).value();
+    order("stop", "new");
+    for (const std::string key : {"new", "old"}) {
+        EXPECT_THAT(world.ask(get("/cluster/entity?type=taxed&key=" + key, ManagedWorld::write_token)).second,
+                    testing::EndsWith(R"("state":{"tax":19,"rate":99.94999999999999}})"));
+        EXPECT_EQ(constructed, key == "new" ? 1 : 2) << "only a missing field needs an entity";
+    }
+    EXPECT_EQ(show("old")["status"], "stopped");
+}
+
 TEST_F(KeyRoute, OperatorsAndProxiesPageThroughAnyKeysWithoutStartingThem) {
     for (const char* key : {"a", "b&", "b\xff"}) store_garbage(key);
     auto page = read("/cluster/entity-keys?keyPrefix=b&limit=1");
@@ -228,7 +262,8 @@ TEST_F(KeyRoute, TheLargestPageFitsAReply) {
 }
 
 TEST_F(KeyRoute, NeedsATokenEvenIfOnlyAWriteTokenIsSet) {
-    for (const char* path : {"/cluster/entity?type=purses", "/cluster/entity-keys?type=purses"})
+    for (const char* path : {"/cluster/entity?type=purses", "/cluster/entity-keys?type=purses",
+                             "/cluster/entity-failures?type=purses"})
         EXPECT_EQ(world.ask(get(path)).first, 401);
     EXPECT_EQ(put("erase", "a", "").first, 401);
     ManagedWorld open{1, {}};

@@ -162,3 +162,32 @@ tests:
       - eval_time: 9m
         alertname: MusterRemindersLate
         exp_alerts: [{exp_labels: {severity: warning, instance: a, type: t}, exp_annotations: {summary: reminders of t are late on a}}]
+  - name: one rewind raises an alert at once, also before the first scrape, and it lasts an hour
+    interval: 1m
+    input_series:
+      - {series: 'muster_sharding_store_rewound_total{job="old", instance="a"}', values: '0x70 1x70'}
+      - {series: 'muster_sharding_store_rewound_total{job="new", instance="a"}', values: '_x71 1x70'}
+    alert_rule_test:
+      - {eval_time: 70m, alertname: MusterStoreRewound}
+      - eval_time: 72m
+        alertname: MusterStoreRewound
+        exp_alerts:
+          - {exp_labels: {severity: critical, job: old}, exp_annotations: {summary: the database has lost commits that it had acknowledged}}
+          - {exp_labels: {severity: critical, job: new}, exp_annotations: {summary: the database has lost commits that it had acknowledged}}
+      - {eval_time: 135m, alertname: MusterStoreRewound}
+  - name: stranded messages raise an alert only if they stay, and an incompatible state at once
+    interval: 1m
+    input_series:
+      - {series: 'muster_sharding_stored_stranded_total{job="renamed", instance="a"}', values: '0+1x30'}
+      - {series: 'muster_sharding_stored_stranded_total{job="restarted", instance="a"}', values: '0 1x30'}
+      - {series: 'muster_sharding_state_incompatible_total{job="m", instance="a"}', values: '0 0 2x30'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: MusterMessagesStranded}
+      - eval_time: 20m
+        alertname: MusterMessagesStranded
+        exp_alerts: [{exp_labels: {severity: warning, job: renamed}, exp_annotations: {summary: reminders or sends are due for a type that no member hosts}}]
+      - {eval_time: 1m, alertname: MusterStateIncompatible}
+      - eval_time: 3m
+        alertname: MusterStateIncompatible
+        exp_alerts: [{exp_labels: {severity: critical, job: m}, exp_annotations: {summary: stored states do not fit the program on 1 nodes}}]
+      - {eval_time: 20m, alertname: MusterStateIncompatible}

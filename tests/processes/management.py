@@ -196,6 +196,9 @@ def metrics_are_read_by_strict_parsers(c):
     # Of a node with a lease and discovery; tests/compat/run checks that it still has them.
     samples |= set(re.findall(r"muster_node_(?:lease|discovery)\w+", (ROOT / "tests/compat/fafd130/replies.txt").read_text()))
     samples.add("muster_sharding_shards_lost_total")  # appears with the first loss; the status page's test sees it
+    # These appear on a node with shards.
+    samples |= {f"muster_{name.replace('.', '_')}_total"
+                for name in re.findall(r"`(sharding\.[\w.]+)`", (ROOT / "src/doc/reference/metrics.md").read_text())}
     dashboard = json.loads((ROOT / "src/doc/operations/dashboard.json").read_text())
     expressions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
     # The status page's test checks those of types and stores.
@@ -362,6 +365,9 @@ def the_command_line_shows_and_changes_a_cluster(c):
         if command != "metrics":
             code, out, err = muster(c, "--json", command, urls=urls[:1])
             assert code == 0 and isinstance(json.loads(out), dict) and out.count("\n") == 1, (command, out)
+    assert "problems     none" in muster(c, "status", urls=urls[:1])[1]
+    code, out, err = muster(c, "status", urls=urls[:1], token="not-the-right-one")
+    assert code == 0 and "Incomplete report" in out, out + err
     code, out, err = muster(c, "store-sql", 'a"b', urls=urls[:1])
     assert code == 0 and 'muster_apply_2 TO "a""b";' in out, (out, err)
     code, out, err = muster(c, "owner", "accounts", "alice", urls=urls[:1])
@@ -414,6 +420,12 @@ def top_draws_the_cluster_and_leaves_the_terminal_as_it_was(c):
         while not all(a.encode() in drawn for a in addresses) or b"converged" not in drawn:
             assert time.monotonic() < deadline, drawn
             if select.select([ours], [], [], 1)[0]:
+                drawn += os.read(ours, 65536)
+        os.write(ours, b"\x1b[B")  # an arrow key
+        frames = drawn.count(b"q quits")
+        while drawn.count(b"q quits") < frames + 2:
+            assert time.monotonic() < deadline and top.poll() is None, "it goes on after an arrow key"
+            if select.select([ours], [], [], 0.1)[0]:
                 drawn += os.read(ours, 65536)
         os.write(ours, b"q")
         while top.poll() is None:

@@ -199,6 +199,12 @@ ActorType host_type(MessageList<Messages...> /*messages*/, Arguments... argument
             State state{};
             if (auto ok = wire::detail::decode_with_serializer(state, bytes, state_limits); !ok)
                 return std::move(ok).error();
+            // Fields that the bytes lack get their values from an entity, which the caller then constructs.
+            if constexpr (requires { typename Serializer<State>::IsEvolvingFormat; })
+                if (wire::PayloadSink own; wire::detail::encode_with_serializer(state, own, state_limits) &&
+                                           own.size() != bytes.size())
+                    return Error{Errc::mismatch, "the state",
+                                 "it changes each time that it is decoded and encoded"};
             return Self::show_state_as_json(state);
         };
     type.create = [... kept = std::move(arguments)] { return std::make_shared<Self>(kept...); };

@@ -118,3 +118,23 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "reminders of {{ $labels.type }} are late on {{ $labels.instance }}"}
+      - alert: MusterStoreRewound
+        # These three counters may appear with their first event, which increase() alone would miss.
+        expr: >-
+          count by (job) (increase(muster_sharding_store_rewound_total[1h]) > 0
+            or (muster_sharding_store_rewound_total > 0 unless muster_sharding_store_rewound_total offset 1h))
+        labels: {severity: critical}
+        annotations: {summary: "the database has lost commits that it had acknowledged"}
+      - alert: MusterMessagesStranded
+        expr: >-
+          count by (job) (increase(muster_sharding_stored_stranded_total[10m]) > 0
+            or (muster_sharding_stored_stranded_total > 0 unless muster_sharding_stored_stranded_total offset 10m))
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "reminders or sends are due for a type that no member hosts"}
+      - alert: MusterStateIncompatible
+        expr: >-
+          count by (job) (increase(muster_sharding_state_incompatible_total[10m]) > 0
+            or (muster_sharding_state_incompatible_total > 0 unless muster_sharding_state_incompatible_total offset 10m))
+        labels: {severity: critical}
+        annotations: {summary: "stored states do not fit the program on {{ $value }} nodes"}

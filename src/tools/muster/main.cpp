@@ -3,13 +3,16 @@
 #include "answers.hpp"
 #include "base/problem_text.hpp"
 #include "entity_command.hpp"
+#include "entity_view.hpp"
 #include "options.hpp"
 #include "shards_view.hpp"
+#include "status_problems.hpp"
 #include "store/postgres_schema.hpp"
 #include "table.hpp"
 #include "top.hpp"
 #include "views.hpp"
 #include "waiting.hpp"
+#include <boost/json/serialize.hpp>
 #include <csignal>
 #include <cstdio>
 #include <exception>
@@ -80,13 +83,33 @@ MusterExit show_owner(Client& client, const MusterOptions& options) {
     return show(client.get("/cluster/owner" + query), options, owner_view);
 }
 
+MusterExit show_entity(Client& client, const MusterOptions& options) {
+    const auto answer = ask_about_entity(client, options);
+    if (!answer) return fail(answer.error());
+    if (answer->status != 200) return refused(*answer);
+    print(options.json ? answer->body + '\n' : entity_view(answer->body, options.coloured));
+    return MusterExit::Done;
+}
+
 MusterExit show_status(Client& client, const MusterOptions& options) {
     const auto members = client.get("/cluster/members");
     if (!members || members->status != 200) return show(members, options, members_view);
     const auto why = client.get("/cluster/why");
     if (!why || why->status != 200) return show(why, options, why_view);
-    print(options.json ? fmt::format("{{\"members\":{},\"why\":{}}}\n", members->body, why->body)
-                       : status_view(parsed(members->body), parsed(why->body), options.coloured));
+    const auto activity = client.get("/cluster/activity");
+    // Only this route checks the token of a node without a read token. Repeating a wrong one locks us out.
+    if (options.watch && activity && activity->status == 401) return refused(*activity);
+    std::string trouble;
+    const auto report = look(activity, trouble);
+    const auto shards = look(client, "/cluster/shards", trouble);
+    const auto workers = look(client, "/cluster/workers", trouble);
+    boost::json::array problems = status_problems(report, shards, workers);
+    if (!trouble.empty())
+        problems.push_back({{"cause", "Incomplete report"}, {"name", members->url}, {"text", trouble}});
+    print(options.json ? fmt::format("{{\"members\":{},\"why\":{},\"problems\":{}}}\n", members->body,
+                                     why->body, boost::json::serialize(problems))
+                       : status_view(parsed(members->body), parsed(why->body), options.coloured) +
+                             status_problems_view(problems, options.coloured));
     return MusterExit::Done;
 }
 
@@ -160,7 +183,7 @@ MusterExit run_once(Client& client, const MusterOptions& options) {
         if (one.command == options.command) return show(client.get(one.path), options, one.view);
     if (options.command == "members") return show_members(client, options);
     if (options.command == "owner") return show_owner(client, options);
-    if (options.command == "entity") return show(ask_about_entity(client, options), options, entity_view);
+    if (options.command == "entity") return show_entity(client, options);
     if (options.command == "status") return show_status(client, options);
     if (options.command == "metrics") return show_metrics(client, options);
     if (options.command == "events") return show_events(client, options);

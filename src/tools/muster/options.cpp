@@ -27,14 +27,15 @@ struct Command {
 };
 constexpr Command commands[] = {
     {"members", "list all members with their status, versions and reachability"},
-    {"status", "show a short summary of the cluster"},
+    {"status", "show a short summary of the cluster, and its problems"},
     {"why", "explain why the cluster has not converged"},
     {"reachability", "show which nodes cannot reach which"},
     {"peers", "list the peers that this node monitors"},
     {"shards", "show the distribution of shards and entities over the members"},
     {"owner", "show the shard of a key and the member that runs it", "TYPE",
      "the name of an entity type or singleton", true},
-    {"entity", "list the stored keys of a type, or show, stop or erase one entity"},
+    {"entity", "list a type's stored keys or failing messages, show, stop or erase an entity, or retry or "
+               "discard a message"},
     {"decisions", "show the split-brain resolver's latest decisions"},
     {"events", "stream the current state and every change until interrupted"},
     {"metrics", "print the metrics in Prometheus text format", "FILTER",
@@ -115,16 +116,33 @@ std::vector<std::string> reversed_arguments(int argc, const char* const* argv) {
 }
 
 void add_entity_arguments(CLI::App& app, MusterOptions& options) {
-    app.add_option("ACTION", options.entity.action, "erase removes the state and the reminders")
+    app.add_option("ACTION", options.entity.action,
+                   "erase removes the state and the reminders, discard one message")
         ->required()
-        ->check(CLI::IsMember({"list", "show", "stop", "erase"}));
+        ->check(CLI::IsMember({"list", "show", "stop", "erase", "failing", "retry", "discard"}));
     app.add_option("TYPE", options.argument, "the name of an entity type or singleton")->required();
     app.add_option("KEY", options.key, "the entity's key, or a prefix for list; none for a singleton");
+    app.add_option("ID", options.entity.id,
+                   "retry, discard: a send or reminder, as failing and show list it");
     app.add_flag("--encoded", options.entity.is_encoded, "KEY is percent-encoded");
     app.add_option("--from", options.entity.from, "list: begin at this percent-encoded key");
-    app.add_option("--limit", options.entity.limit, "list: at most this many keys")
+    app.add_option("--limit", options.entity.limit, "list, failing: at most this many")
         ->check(CLI::Range(1, 1'000'000))
         ->capture_default_str();
+}
+
+void check_entity_arguments(MusterOptions& options) {
+    const std::string& action = options.entity.action;
+    std::string& id = options.entity.id;
+    if (action == "retry" || action == "discard") {
+        if (id.empty()) id = std::exchange(options.key, {}); // a singleton has no key
+        if (id.empty() || id.find_first_not_of("0123456789abcdefABCDEF") != std::string::npos)
+            throw CLI::ValidationError("ID", "give the id that `muster entity failing` or `show` lists");
+    } else if (!id.empty()) {
+        throw CLI::ValidationError("ID", "only retry and discard take one");
+    }
+    if (action == "failing" && !(options.key.empty() && options.entity.from.empty()))
+        throw CLI::ValidationError("failing", "it lists a whole type; use show for one key");
 }
 
 void add_commands(CLI::App& app, MusterOptions& options) {
@@ -178,6 +196,7 @@ void add_common(CLI::App& app, MusterOptions& options, Raw& raw) {
 }
 
 void apply(const CLI::App& app, const Raw& raw, MusterOptions& options) {
+    if (options.command == "entity") check_entity_arguments(options);
     if (options.client.urls.empty()) options.client.urls = urls_of_environment();
     bool wants_tls = false;
     for (const std::string& url : options.client.urls) {

@@ -37,6 +37,7 @@ struct MusterOptions {
         std::string from; ///< percent-encoded
         std::size_t limit = 100;
         bool is_encoded = false; ///< `key`
+        std::string id;          ///< of a send or reminder
     } entity;
     std::vector<std::string> types;
     bool json = false;

@@ -92,11 +92,17 @@ private:
     std::map<std::string_view, double> last_;
 };
 
+/// Other keys neither end the wait nor the program: an arrow key or the mouse wheel sends Escape first.
 bool wants_end(std::chrono::milliseconds within) {
-    pollfd input{STDIN_FILENO, POLLIN, 0};
-    if (::poll(&input, 1, static_cast<int>(within.count())) <= 0) return false;
-    char key = 0;
-    return ::read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == '\x03' || key == '\x1b';
+    const auto until = std::chrono::steady_clock::now() + within;
+    for (auto left = within; left.count() > 0;
+         left = std::chrono::ceil<std::chrono::milliseconds>(until - std::chrono::steady_clock::now())) {
+        pollfd input{STDIN_FILENO, POLLIN, 0};
+        if (::poll(&input, 1, static_cast<int>(left.count())) <= 0) return false;
+        char key = 0;
+        if (::read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == '\x03') return true;
+    }
+    return false;
 }
 
 } // namespace

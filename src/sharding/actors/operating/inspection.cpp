@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "inspection.hpp"
 
+#include "base/json_text.hpp"
 #include "base/utf8.hpp"
 #include "base/what_of.hpp"
 #include "entity_store/row_names.hpp"
 #include "sharding/actors/persistence/storage.hpp"
-#include <boost/json/parse.hpp>
+#include "state_printer.hpp"
 #include <boost/json/serialize.hpp>
 
 namespace muster::sharding {
@@ -14,7 +15,6 @@ namespace {
 /// Adds what the store has to what the host knows, and replies. On the node's loop.
 struct Inspection : std::enable_shared_from_this<Inspection> {
     static constexpr std::size_t rows_max = 100;
-    static constexpr std::size_t state_bytes_max = std::size_t{256} << 10;
 
     void start(const NodeServices& node, const Storage* storage, const std::string& key) {
         const auto store = storage ? storage->store() : nullptr;
@@ -70,31 +70,21 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         reply();
     }
 
-    void add_json(std::string_view bytes) try {
-        const std::string text = bytes.size() > state_bytes_max ? "" : as_json(payload_of(bytes)).value();
-        if (std::max(bytes.size(), text.size()) > state_bytes_max)
-            throw std::length_error{"it exceeds 256 KiB"};
-        boost::json::parse_options options;
-        --options.max_depth; // `facts` adds a level
-        boost::system::error_code failed;
-        auto value = boost::json::parse(to_utf8(text), failed, {}, options);
-        if (failed) throw std::runtime_error{"show_state_as_json has returned bad JSON: " + failed.message()};
-        facts["state"] = std::move(value);
-    } catch (...) {
-        facts["stateError"] = to_utf8(what_of(std::current_exception()));
-    }
-
     void reply() {
         if (!asker) return;
-        if (state && as_json) add_json(*state);
-        const std::string text = boost::json::serialize(facts);
-        asker.reply({.manifest = reply_manifest, .payload = payload_of(text)});
+        auto send = [to = std::exchange(asker, {}), known = std::move(facts)](StateJson json) mutable {
+            if (!json.error.empty()) known["stateError"] = to_utf8(json.error);
+            const std::string text =
+                json_text::with_member(boost::json::serialize(known), "state", json.text);
+            to.reply({.manifest = reply_manifest, .payload = payload_of(text)});
+        };
+        state_printer->print(std::move(state), std::move(send));
     }
 
     Responder asker;
     boost::json::object facts;
     std::optional<std::string> state;
-    decltype(detail::ActorType::state_as_json) as_json = nullptr;
+    std::optional<StatePrinter> state_printer;
     Registration timeout;
     int reads = 0;
 };
@@ -109,7 +99,7 @@ void show_entity(Cell& cell, Responder asker) {
     const PendingWork* const pending = cell.pending_if_any();
     const auto look = std::make_shared<Inspection>();
     look->asker = std::move(asker);
-    look->as_json = context.type.state_as_json;
+    look->state_printer.emplace(context, cell.loop());
     look->facts["status"] =
         cell.is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(cell.life().phase));
     look->facts["waitingMessages"] =

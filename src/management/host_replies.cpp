@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "host_replies.hpp"
+
+#include "base/json_text.hpp"
+#include "base/utf8.hpp"
+#include "sharding/actors/common/records.hpp"
+#include <boost/json/parse.hpp>
+#include <charconv>
+#include <fmt/format.h>
+#include <muster/sharding/actor/base.hpp>
+#include <muster/wire/serializer.hpp>
+
+namespace muster::management {
+namespace {
+
+result<StoredKeyPage> decode_page(std::string_view bytes) {
+    StoredKeyPage page;
+    if (auto ok = Serializer<StoredKeyPage>::decode(page, payload_of(bytes)); !ok)
+        return std::move(ok).error();
+    return page;
+}
+
+std::string key_for_url(std::string_view key) {
+    std::string text;
+    for (const char byte : key) {
+        const bool is_plain =
+            (byte >= '-' && byte <= ':') || byte == '_' || ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'z');
+        // A command line would take a first dash for a flag.
+        text += is_plain && !(text.empty() && byte == '-')
+                    ? std::string{byte}
+                    : fmt::format("%{:02X}", static_cast<unsigned char>(byte));
+    }
+    return text;
+}
+
+/// Replaces the member `from` with the key as text and percent-encoded.
+void decode_hex_key(boost::json::object& row, std::string_view from, std::string_view text,
+                    std::string_view encoded) {
+    const boost::json::value* const value = row.if_contains(from);
+    if (!value || !value->is_string() || !is_hex(value->get_string())) return;
+    const std::string_view hex = value->get_string();
+    std::string key;
+    for (std::size_t at = 0; at < hex.size(); at += 2) {
+        unsigned char byte = 0;
+        std::from_chars(hex.data() + at, hex.data() + at + 2, byte, 16);
+        key += static_cast<char>(byte);
+    }
+    row.erase(from);
+    row[text] = to_utf8(key);
+    row[encoded] = key_for_url(key);
+}
+
+void decode_hex_keys(boost::json::array& rows) {
+    for (boost::json::value& row : rows) {
+        if (!row.is_object()) continue;
+        decode_hex_key(row.get_object(), "keyHex", "key", "encodedKey");
+        decode_hex_key(row.get_object(), "senderKeyHex", "senderKey", "encodedSenderKey");
+    }
+}
+
+} // namespace
+
+Response key_page_response(std::string_view bytes) {
+    const auto page = decode_page(bytes);
+    if (!page) return message(503, "the reply of the host is malformed");
+    boost::json::object body;
+    boost::json::array& keys = body["keys"].emplace_array();
+    for (const auto& [key, version, size] : page->keys)
+        keys.push_back({{"key", to_utf8(key)},
+                        {"encodedKey", key_for_url(key)},
+                        {"version", version},
+                        {"storedBytes", size}});
+    if (page->next) body["next"] = key_for_url(*page->next);
+    return json_response(body);
+}
+
+Response facts_response(boost::json::object body, std::string_view reply) {
+    boost::system::error_code failed;
+    boost::json::value facts = boost::json::parse(reply, failed);
+    if (!facts.is_object()) return message(503, "the reply of the host is malformed");
+    for (auto& fact : facts.get_object()) {
+        if (fact.key() == "state") continue;
+        if (boost::json::array* const rows = fact.value().if_array()) decode_hex_keys(*rows);
+        body[fact.key()] = std::move(fact.value());
+    }
+    Response response = json_response(body);
+    const std::string text = json_text::compact(reply);
+    response.body =
+        json_text::with_member(std::move(response.body), "state", json_text::member(text, "state"));
+    return response;
+}
+
+Response refusal_response(const Error& why, std::string_view operation) {
+    const bool is_of_message =
+        operation == sharding::retry_manifest || operation == sharding::discard_manifest;
+    const bool is_write =
+        is_of_message || operation == sharding::stop_manifest || operation == sharding::erase_manifest;
+    // The first is the transport's text for a path that nobody receives at.
+    if (why == Errc::not_found && (why.advice.starts_with("no handler is registered") || !is_of_message))
+        return message(404, "this type is no Actor or DurableActor");
+    if (why == Errc::not_found)
+        return message(404, "this key has no send or reminder with this id; it may have succeeded meanwhile");
+    if (why == Errc::closed && why.advice.ends_with("this is no message of Actors"))
+        return message(
+            400, "the host runs an older muster, which lacks this command; upgrade the hosts of this type");
+    const std::string text =
+        to_utf8(why.advice.empty() || why == Errc::timed_out ? why.message() : why.advice);
+    if (why == Errc::invalid_argument || why == Errc::too_large || why == Errc::not_supported)
+        return message(400, text);
+    return message(503, is_write && why == Errc::timed_out ? text + "; it may still take effect" : text);
+}
+
+bool is_hex(std::string_view text) noexcept {
+    return text.size() % 2 == 0 && text.find_first_not_of("0123456789abcdefABCDEF") == std::string_view::npos;
+}
+
+std::string hex_of_bytes(std::string_view bytes) {
+    std::string text;
+    for (const char byte : bytes) text += fmt::format("{:02x}", static_cast<unsigned char>(byte));
+    return text;
+}
+
+} // namespace muster::management

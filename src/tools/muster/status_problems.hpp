@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The problems that `muster status` names: those that the status page shows in red.
+#include <boost/json/array.hpp>
+#include <string>
+
+namespace muster::tools {
+
+/// Objects with `cause`, `name` and `text`, from /cluster/activity, /cluster/shards and /cluster/workers.
+boost::json::array status_problems(const boost::json::value& activity, const boost::json::value& shards,
+                                   const boost::json::value& workers);
+/// Lines that continue status_view().
+std::string status_problems_view(const boost::json::array& problems, bool coloured);
+
+} // namespace muster::tools
