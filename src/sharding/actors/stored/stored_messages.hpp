@@ -41,6 +41,10 @@ public:
 
     StoredMessages(EntityPort& entity, Row& row, StoredRowWriter& writer) noexcept
         : entity_(entity), row_(row), writer_(writer) {}
+    /// Fails the asks of the wakers that still wait, who then wake the key again.
+    ~StoredMessages();
+    StoredMessages(const StoredMessages&) = delete;
+    StoredMessages& operator=(const StoredMessages&) = delete;
 
     /// `waker` gets a reply after a pass that begins later.
     void wake(const Wake& wake, Responder waker);
@@ -53,6 +57,9 @@ public:
     bool has_messages() const noexcept {
         return !sends_.empty() || !reminders_.empty() || has_early_reminder_;
     }
+
+    /// The latest time that a waker's clock has shown, or for which an early reminder was read.
+    WallTime woken_for() const noexcept { return woken_for_; }
 
     /// The entity has set or removed this row, so what was read of it is outdated.
     void note_changed(const std::string& name);
