@@ -15,7 +15,8 @@ test('frames', executable('muster-frame-tests',
 # Never in units: each file shows what the archive needs to be included.
 test('wire', executable('muster-wire-tests',
   files('archive_bytes_test.cpp', 'archive_classes_test.cpp', 'archive_safety_test.cpp', 'codec_test.cpp', 'payload_sink_test.cpp',
-        'serializer_test.cpp', 'codec_serializer_test.cpp', 'aggregate_test.cpp'),
+        'serializer_test.cpp', 'codec_serializer_test.cpp', 'aggregate_test.cpp', 'shape_test.cpp',
+        'unknown_fields_test.cpp'),
   cpp_args: test_args + ['-DMUSTER_GOLDEN_DIR="@0@"'.format(meson.current_source_dir() / 'golden')],
   dependencies: [golden, gtest]), timeout: 120)
 

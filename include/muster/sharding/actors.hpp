@@ -5,6 +5,7 @@
 #include <muster/sharding/actor.hpp>
 #include <muster/sharding/actor_ref.hpp>
 #include <muster/sharding/durable_actor.hpp>
+#include <muster/wire/detail/shape_of.ipp>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -180,6 +181,7 @@ ActorType host_type(MessageList<Messages...> /*messages*/, Arguments... argument
         type.state_of = [](const ActorBase& base) {
             return encodable<State, state_limits>(static_cast<const Self&>(base).state);
         };
+        type.state_shape = &wire::detail::shape_of<State>;
         type.decode_state = [](ActorBase& base, std::span<const std::byte> bytes) -> result<void> {
             State& state = static_cast<Self&>(base).state;
             // Fields that the bytes lack keep the constructor's values. A specialisation expects a new value.

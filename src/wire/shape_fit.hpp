@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Whether a state of one shape may be decoded as another (guide/evolution.md, What is checked).
+#include "shape.hpp"
+
+namespace muster::wire {
+
+/// Succeeds if the reader decodes each value of `written` to the same meaning, or fails to decode it. Either
+/// side may have appended fields, enumerators and alternatives. Error: mismatch, with the field as its
+/// subject, such as "state.lines[].count", and the change and its remedy as its advice.
+result<void> check_fit(const Shape& written, const Shape& reader);
+
+} // namespace muster::wire

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "evolving_types.hpp"
+#include "wire/unknown_fields.hpp"
+#include <muster/wire/detail/shape_of.ipp>
+
+#include <gtest/gtest.h>
+#include <random>
+
+namespace muster::evolving {
+namespace {
+
+using wire::Shape;
+using wire::UnknownFields;
+
+enum class Mood { Calm, Far = 1000 };
+/// A field of each kind, which the merge must pass over.
+using Everything =
+    std::tuple<bool, char, std::int8_t, wire::Int128, double, char32_t, Mood, std::optional<int>,
+               std::map<int, std::string>, std::array<short, 2>, std::variant<int, std::string>,
+               std::vector<std::monostate>, std::chrono::seconds>;
+
+struct OldLine {
+    long count = 0;
+};
+struct NewLine {
+    long count = 0;
+    std::string note;
+    bool operator==(const NewLine&) const = default;
+};
+struct OldOrder {
+    Everything everything;
+    std::string owner;
+    std::pair<int, OldLine> best;
+    std::vector<OldLine> lines;
+    std::optional<OldLine> last;
+};
+struct NewOrder {
+    Everything everything;
+    std::string owner;
+    std::pair<int, NewLine> best;
+    std::vector<NewLine> lines;
+    std::optional<NewLine> last;
+    long limit = 0;
+    bool operator==(const NewOrder&) const = default;
+};
+
+NewOrder new_order() {
+    return {{true,
+             'a',
+             -1,
+             -70'000,
+             1.5,
+             U'€',
+             Mood::Far,
+             3,
+             {{1, "one"}},
+             {300, 4},
+             "two",
+             {{}, {}},
+             std::chrono::seconds{9}},
+            "ada",
+            {1, {2, "best"}},
+            {{3, "first"}, {4, "second"}},
+            NewLine{5, "last"},
+            9000};
+}
+
+template <class T>
+std::string bytes_of(const T& value) {
+    const Bytes bytes = encoded(value);
+    return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+template <class T>
+T value_of(std::string_view bytes) {
+    return decoded<T>(std::as_bytes(std::span{bytes})).value();
+}
+template <class T>
+Shape shape() {
+    return Shape::parse(wire::detail::shape_of<T>()).value();
+}
+template <class Old, class New>
+std::optional<UnknownFields> unknown_in(const New& value) {
+    const std::string stored = bytes_of(value);
+    return UnknownFields::find(shape<Old>(), stored, bytes_of(value_of<Old>(stored)));
+}
+/// What a program with the state Old writes after its change.
+template <class Old, class New>
+UnknownFields::Merged changed_by(const New& value, const auto& change) {
+    Old old = value_of<Old>(bytes_of(value));
+    change(old);
+    return unknown_in<Old>(value).value().merge(shape<Old>(), bytes_of(old));
+}
+
+TEST(UnknownFields, ThereAreNoneInTheSameOrAnOlderState) {
+    EXPECT_FALSE(unknown_in<NewOrder>(new_order()));
+    EXPECT_FALSE(unknown_in<NewOrder>(value_of<OldOrder>(bytes_of(new_order()))));
+    EXPECT_FALSE(unknown_in<Item<2>>(Item<1>{}));
+}
+
+TEST(UnknownFields, AnUnchangedStateKeepsItsBytes) {
+    EXPECT_EQ(changed_by<OldOrder>(new_order(), [](OldOrder&) {}).bytes, bytes_of(new_order()));
+}
+
+TEST(UnknownFields, AChangeKeepsThoseOfStructsAndOfUnchangedContainers) {
+    // The lengths cross each size of a frame's header.
+    for (const std::size_t length : {0U, 200U, 40'000U}) {
+        const auto change = [length](auto& order) {
+            order.owner.assign(length, 'x');
+            order.best.second.count = 1'000'000;
+            std::get<7>(order.everything).reset();
+        };
+        NewOrder expected = new_order();
+        change(expected);
+        const auto merged = changed_by<OldOrder>(new_order(), change);
+        EXPECT_EQ(merged.bytes, bytes_of(expected));
+        EXPECT_EQ(merged.lost_in, "");
+        EXPECT_TRUE(merged.has_kept);
+    }
+}
+
+TEST(UnknownFields, AChangedContainerOrOptionalLosesItsOwnAndIsNamed) {
+    NewOrder expected = new_order();
+    expected.lines = {{4, ""}};
+    auto merged =
+        changed_by<OldOrder>(new_order(), [](OldOrder& old) { old.lines.erase(old.lines.begin()); });
+    EXPECT_EQ(value_of<NewOrder>(merged.bytes), expected);
+    EXPECT_EQ(merged.lost_in, "state.lines");
+
+    merged = changed_by<OldOrder>(new_order(), [](OldOrder& old) { old.last = OldLine{6}; });
+    EXPECT_EQ(value_of<NewOrder>(merged.bytes).last, (NewLine{6, ""}));
+    EXPECT_EQ(merged.lost_in, "state.last");
+}
+
+TEST(UnknownFields, AClassWithASerializeKeepsThemWithTheirVersion) {
+    const Item<2> item{.id = 1, .name = "kept", .prices = {8, 9}};
+    const auto merged = changed_by<Item<0>>(item, [](Item<0>& old) { old.id = 70'000; });
+    EXPECT_EQ(merged.bytes, bytes_of(Item<2>{.id = 70'000, .name = "kept", .prices = {8, 9}}));
+}
+
+TEST(UnknownFields, ThoseInsideASerializeLastUntilItsObjectChanges) {
+    const Bag<2> bag;
+    EXPECT_EQ(changed_by<Bag<0>>(bag, [](Bag<0>&) {}).bytes, bytes_of(bag));
+    const auto merged = changed_by<Bag<0>>(bag, [](Bag<0>& old) { old.last = 5; });
+    EXPECT_EQ(value_of<Bag<2>>(merged.bytes).last, 5U);
+    EXPECT_EQ(merged.lost_in, "state");
+    EXPECT_FALSE(merged.has_kept);
+}
+
+TEST(UnknownFields, AnUnknownShapeKeepsLongerBytesUntilTheyChange) {
+    const auto unknown = UnknownFields::find(Shape{}, "abcd", "ab").value();
+    EXPECT_EQ(unknown.merge(Shape{}, "ab").bytes, "abcd");
+    EXPECT_EQ(unknown.merge(Shape{}, "xy").bytes, "xy");
+}
+
+TEST(UnknownFields, WhateverDecodesIsMergedToBytesThatDecodeAlike) {
+    const Shape reader = shape<OldOrder>();
+    const std::string original = bytes_of(new_order());
+    std::mt19937 random{1};
+    int merged = 0;
+    for (int round = 0; round < 3000; ++round) {
+        std::string stored = original;
+        const std::size_t at = random() % stored.size();
+        stored[at] = static_cast<char>(random());
+        auto old = decoded<OldOrder>(std::as_bytes(std::span{stored}));
+        const auto unknown = UnknownFields::find(reader, stored, bytes_of(old ? *old : OldOrder{}));
+        if (!old || !unknown) continue;
+        ++merged;
+        old->owner = "changed";
+        const std::string own = bytes_of(*old);
+        ASSERT_EQ(bytes_of(value_of<OldOrder>(unknown->merge(reader, own).bytes)), own) << round;
+    }
+    EXPECT_GT(merged, 100);
+}
+
+} // namespace
+} // namespace muster::evolving
