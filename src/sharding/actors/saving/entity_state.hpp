@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// EntityState: the application's entity, and the bytes of its `state`.
-#include <muster/sharding/actor_base.hpp>
+#include "sharding/actors/persistence/entity_port.hpp"
+#include "sharding/actors/persistence/shape_registry.hpp"
+#include "wire/unknown_fields.hpp"
 
 namespace muster::sharding {
 
@@ -15,22 +17,36 @@ public:
     /// Returns the previous one.
     std::shared_ptr<ActorBase> replace(std::shared_ptr<ActorBase> actor) noexcept;
 
-    /// Decodes or converts the bytes into the entity. Throws ErrorException.
-    void adopt(const detail::ActorType& type, std::string_view bytes, bool is_inherited);
-    /// An unchanged state keeps the bytes that it came in, if they have fields which this program lacks.
-    /// Throws ErrorException if the Serializer refuses it.
+    /// Decodes the bytes into the entity if their shape fits, or else converts them. Throws ErrorException.
+    void adopt(const ActorContext& context, std::string_view bytes, const ShapeMark& written_by,
+               bool is_inherited);
+    /// With the fields of the adopted bytes that this program lacks, where they can be kept. Throws
+    /// ErrorException if the Serializer refuses it.
     std::string encode(const detail::ActorType& type) const;
-    bool has_unknown_fields() const noexcept { return original_ != nullptr; }
-    void forget_unknown_fields() noexcept { original_.reset(); }
+
+    // What encode() has last returned leaves this entity. Both report lost fields, once per entity.
+    /// Returns the tag for the store.
+    std::uint64_t note_write(const EntityPort& entity, std::size_t bytes);
+    /// Describes it in `next`.
+    void note_hand_over(const EntityPort& entity, Inheritance& next);
 
 private:
-    struct Original {
-        std::string bytes;
-        std::uint64_t digest = 0; ///< of this program's encoding of them
+    struct Unknown {
+        wire::UnknownFields fields;
+        const wire::Shape& reader;
+        ShapeMark written_by;
+        // Of the last encode().
+        bool is_kept = true;
+        std::string lost_in{};
+        bool is_loss_reported = false;
     };
 
+    /// Null unless the last encode() has kept fields that only the adopted state's shape describes.
+    const ShapeMark* foreign_mark() const noexcept;
+    void report_loss(const EntityPort& entity);
+
     std::shared_ptr<ActorBase> actor_;
-    std::unique_ptr<Original> original_;
+    std::unique_ptr<Unknown> unknown_;
 };
 
 } // namespace muster::sharding
