@@ -98,12 +98,7 @@ void Cell::restore(KeyRecord record) {
 
 void Cell::on_shard_closing() {
     request(LifeEvent::ShardCloses);
-    if (!pending_) return;
-    pending_->not_before = {};
-    std::optional<Inheritance>& inheritance = pending_->inheritance;
-    if (!life_.is_inactive() || !inheritance) return;
-    inheritance->starts_at_once = inheritance->is_unsaved;
-    if (!has_letters() && !inheritance->is_unsaved) inheritance.reset();
+    if (pending_) pending_->on_shard_closing(life_);
 }
 
 // --- arrival
@@ -208,7 +203,8 @@ bool Cell::step() {
 bool Cell::run_next_message() {
     if (life_.takes_stored_messages() && pending_)
         for (const EntityLetter& wake : pending_->backlog.take_wakes()) take_wake(Incoming::of(wake));
-    if (life_.takes_stored_messages() && !exclusive_) {
+    is_letter_next_ = is_letter_next_ && has_letters();
+    if (life_.takes_stored_messages() && !exclusive_ && !is_letter_next_) {
         const Saving::Step stored = saving().run_stored_message(pending_ ? pending_->backlog.size() : 0);
         if (stored != Saving::Step::None) return stored == Saving::Step::Started;
         if (turns_ == 0 && must_end()) return true; // it has only waited for these
@@ -232,6 +228,7 @@ const EntityLetter* Cell::next_letter() {
 // --- turns
 
 void Cell::run_letter(EntityLetter letter) {
+    is_letter_next_ = false;
     Origin origin = Origin::Sender;
     if (letter.source == EntityLetter::Source::Timer) {
         auto timer = timers_->take(letter);
@@ -280,7 +277,7 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
     if (saving_) saving_->end_turn(call, handler.access, thrown != nullptr, origin == Origin::Sender);
     if (is_timed) host_.expiry().note_turn(context().index_of(handler), loop().now() - began_at);
     host_.meter().end(timing, watched_turns, call);
-    note_handled(origin, thrown != nullptr);
+    note_handled(origin, thrown != nullptr, call.refusal() != nullptr);
     if (completion) [[unlikely]]
         completion({thrown ? std::optional{error_of_thrown(thrown)} : std::nullopt, refusal_of(call)});
 }
@@ -295,12 +292,12 @@ void Cell::run_coroutine(const detail::ActorHandler& handler, const Incoming& me
     if (context().options.asks_expire) turn.timed = {context().index_of(handler), loop().now()};
     if (completion)
         turn.completion = [this, origin, completion = std::move(completion)](const TurnOutcome& outcome) {
-            note_handled(origin, outcome.failure.has_value());
+            note_handled(origin, outcome.failure.has_value(), outcome.refusal.has_value());
             completion(outcome);
         };
     else // small enough to need no allocation
         turn.completion = [this, origin](const TurnOutcome& outcome) {
-            note_handled(origin, outcome.failure.has_value());
+            note_handled(origin, outcome.failure.has_value(), outcome.refusal.has_value());
         };
     if (saving_) saving_->begin_turn(turn);
     auto job = [&]() -> boost::asio::awaitable<void> {
@@ -353,16 +350,18 @@ void Cell::finish_turn(Turn& turn) {
     if (completion) completion(outcome);
 }
 
-void Cell::note_handled(Origin origin, bool has_thrown) {
+void Cell::note_handled(Origin origin, bool has_thrown, bool has_refused) {
     if (has_thrown && !life_.is_discarded() && context().options.on_failure == OnFailure::Restart)
         request(LifeEvent::Restart);
     if (origin == Origin::Sender && !has_thrown && !life_.is_discarded()) restarts_ = 0;
     has_handled_ = has_handled_ || origin == Origin::Sender || origin == Origin::Timer;
-    const bool is_use = origin != Origin::Background;
+    // A stored message that fails again and again must not keep its entity in memory.
+    const bool is_use = origin == Origin::Store ? !has_thrown && !has_refused : origin != Origin::Background;
     was_used_ = was_used_ || is_use;
     if (saving_) saving_->note_turn(is_use);
     if (context().passivates_eagerly && saving_ && !(timers_ && timers_->keep_alive())) [[unlikely]]
         request(LifeEvent::Passivate);
+    if (origin == Origin::Store) is_letter_next_ = life_.ending >= LifeCycle::Ending::Passivate;
 }
 
 // --- activation
@@ -446,8 +445,9 @@ void Cell::on_activation_failed(Error why) {
     context().report(Trouble::StartFailed, key(), "on_start", why);
     if (why != Errc::application) why = {why.code, {}, "the entity did not start: " + why.message()};
     const bool is_fenced = life_.ending == LifeCycle::Ending::Fence;
+    const bool is_store_away = saving().is_unavailable() || (!actor() && why == Errc::timed_out);
     const bool may_pass = life_.shard != LifeCycle::ShardState::Closes && !is_fenced &&
-                          (saving().is_unavailable() || life_.ending == LifeCycle::Ending::Reload);
+                          (is_store_away || life_.ending == LifeCycle::Ending::Reload);
     std::optional<Inheritance> next = std::move(pending_->inheritance);
     if (next) next->starts_at_once = next->starts_at_once && (may_pass || next->has_state);
     if (next && next->is_unsaved && is_fenced) report_fenced_state(context(), key());
