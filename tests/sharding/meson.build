@@ -22,6 +22,9 @@ test('actors', executable('muster-actor-tests',
           'actors/records_test.cpp', 'actors/hosts_test.cpp', 'actors/states_test.cpp', 'actors/state_types_test.cpp'),
     cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
+test('state-shapes', executable('muster-state-shape-tests', files('actors/state_shapes_test.cpp'), cpp_args: test_args,
+    dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'sharding', timeout: 300)
 refused = find_program('../wire/refused/run')
 refused_args = ['-std=c++20', '-I' + meson.project_source_root() / 'include']
 test('actors-refused', refused, args: [files('actors/refused.cpp'), cpp.cmd_array(), refused_args], timeout: 300)

@@ -79,6 +79,7 @@ public:
         }
         if (context_.storage) context_.storage->stop();
         if (context_.generation) context_.generation->stop();
+        if (context_.shapes) context_.shapes->stop();
     }
 
     detail::ActorLink link() const { return {context_.sender, context_.type.tag}; }
@@ -113,7 +114,10 @@ private:
         context_.takeovers = std::make_shared<Takeovers>(node);
         census_ = std::make_shared<Census>(context_.group, context_.control_path, context_.takeovers);
         if (store) context_.storage = std::make_shared<Storage>(context_.node, context_.options.name, store);
-        preparation_ = std::make_shared<Preparation>(context_.group, context_.storage, context_.type);
+        context_.shapes = std::make_shared<ShapeRegistry>(context_.node, context_.options.name, context_.type,
+                                                          context_.storage);
+        preparation_ =
+            std::make_shared<Preparation>(context_.group, context_.storage, context_.shapes, context_.type);
         preparation_->start();
         if (!store) return;
         if (context_.options.save_interval && !context_.type.state_of)

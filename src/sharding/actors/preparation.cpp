@@ -32,9 +32,9 @@ StopRank stop_rank_of(const detail::ActorType& type) {
 }
 
 Preparation::Preparation(std::shared_ptr<ShardGroup::Impl> group, std::shared_ptr<Storage> storage,
-                         const detail::ActorType& type)
-    : group_(std::move(group)), storage_(std::move(storage)), callees_(*type.callees),
-      needs_commits_(needs_commits(type)) {}
+                         std::shared_ptr<ShapeRegistry> shapes, const detail::ActorType& type)
+    : group_(std::move(group)), storage_(std::move(storage)), shapes_(std::move(shapes)),
+      callees_(*type.callees), needs_commits_(needs_commits(type)) {}
 
 void Preparation::start() {
     if (storage_)
@@ -73,6 +73,19 @@ void Preparation::identify() {
 void Preparation::on_identified(const result<std::uint64_t>& database) {
     if (!database) return fail(database.error());
     traits_.database = *database;
+    record_shape();
+}
+
+/// No state is tagged with a shape that other hosts cannot look up.
+void Preparation::record_shape() {
+    if (shapes_->own_tag() == 0) return on_recorded({});
+    shapes_->refresh(0, [weak = weak_from_this()](const result<void>& recorded) {
+        if (const auto self = weak.lock()) self->on_recorded(recorded);
+    });
+}
+
+void Preparation::on_recorded(const result<void>& recorded) {
+    if (!recorded) return fail(recorded.error());
     if (needs_commits_) return try_commit();
     await_callees();
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Preparation: what a host waits for before it takes shards (internals/actors.md, Start and stop of a type).
-#include "persistence/storage.hpp"
+#include "persistence/shape_registry.hpp"
 #include "sending/actor_sender.hpp"
 
 namespace muster::sharding {
@@ -9,19 +9,21 @@ namespace muster::sharding {
 /// The same on all nodes that run one program.
 StopRank stop_rank_of(const detail::ActorType& type);
 
-/// Learns the identity of the database, and waits for the types that the entities call. Runs on the node's
-/// loop until it is done or destroyed, which any thread may do.
+/// Learns the identity of the database, records the shape of the state, and waits for the types that the
+/// entities call. Runs on the node's loop until it is done or destroyed, which any thread may do.
 class Preparation : public std::enable_shared_from_this<Preparation> {
 public:
     /// `storage` is null without a store.
     Preparation(std::shared_ptr<ShardGroup::Impl> group, std::shared_ptr<Storage> storage,
-                const detail::ActorType& type);
+                std::shared_ptr<ShapeRegistry> shapes, const detail::ActorType& type);
     /// Any thread; once.
     void start();
 
 private:
     void identify();
     void on_identified(const result<std::uint64_t>& database);
+    void record_shape();
+    void on_recorded(const result<void>& recorded);
     void try_commit();
     void fail(const Error& why);
     void await_callees();
@@ -30,6 +32,7 @@ private:
 
     const std::shared_ptr<ShardGroup::Impl> group_;
     const std::shared_ptr<Storage> storage_;
+    const std::shared_ptr<ShapeRegistry> shapes_;
     const detail::ActorCallees& callees_;
     const bool needs_commits_;
     HostTraits traits_{HostKind::Actors};

@@ -14,7 +14,7 @@ protected:
     Stored() {
         options.store = store;
         store->set_hooks({.fault = [this](const MemoryEntityStore::Call& call) {
-            if (call.claim.scope->type == "muster.lives") return Fault::None;
+            if (call.claim.scope->type.starts_with("muster.")) return Fault::None;
             ++calls[call.kind];
             return faults[call.kind];
         }});

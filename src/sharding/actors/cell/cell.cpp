@@ -529,7 +529,7 @@ boost::asio::awaitable<void> Cell::deactivate() {
     std::string state = state_.encode(context().type);
     Inheritance& next = pending().inheritance.emplace();
     next.has_state = true;
-    next.is_stateless = !context().type.state_of && !state_.has_unknown_fields();
+    state_.note_hand_over(*this, next);
     next.is_unsaved = saves && saving().is_unsaved(state);
     next.state = std::move(state);
     if (!next.is_unsaved) co_return;

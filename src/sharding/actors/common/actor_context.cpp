@@ -9,6 +9,9 @@
 namespace muster::sharding {
 namespace {
 
+/// Each write of an oversized state would log. This is the window of the Logger's own limit.
+constexpr std::chrono::seconds oversized_log_interval{10};
+
 std::pair<LogLevel, std::string_view> log_entry_of(Trouble trouble) noexcept {
     using enum Trouble;
     switch (trouble) {
@@ -110,6 +113,16 @@ void ActorContext::refuse(Responder asker, const char* why) const {
 void ActorContext::note_unsaved(const Error& cause) const {
     node.fail_leave(
         {cause.code, "entities " + options.name, "a changed state was not saved: " + cause.message()});
+}
+
+void ActorContext::note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const {
+    node.count("sharding.state.oversized");
+    Instant quiet_until = oversized_quiet_until_;
+    if (now < quiet_until ||
+        !oversized_quiet_until_.compare_exchange_strong(quiet_until, now + oversized_log_interval))
+        return;
+    node.log(LogLevel::Warning, "sharding.state.oversized",
+             {{"name", options.name}, {"key", std::string{key}}, {"bytes", std::to_string(bytes)}});
 }
 
 void ActorContext::add_entities(std::int64_t keys) noexcept {

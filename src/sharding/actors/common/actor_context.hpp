@@ -11,6 +11,7 @@
 namespace muster::sharding {
 
 class Generation;
+class ShapeRegistry;
 class Storage;
 class Takeovers;
 class ActorRegistry;
@@ -75,6 +76,8 @@ struct ActorContext {
     void refuse(Responder asker, const char* why) const;
     /// Fails the node's leave.
     void note_unsaved(const Error& cause) const;
+    /// Counts each write of such a state, and logs some.
+    void note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const;
     void add_entities(std::int64_t keys) noexcept;
     void count_start() const;
 
@@ -92,6 +95,7 @@ struct ActorContext {
     std::shared_ptr<ActorRegistry> registry;
     std::shared_ptr<Storage> storage;       ///< null without a store
     std::shared_ptr<Generation> generation; ///< as `storage`
+    std::shared_ptr<ShapeRegistry> shapes;
     std::shared_ptr<Takeovers> takeovers;
     std::size_t loops = 1;
 
@@ -105,6 +109,8 @@ private:
     // Valid inside NodeServices::with_runtime.
     Counter* started_ = nullptr;
     Gauge* held_ = nullptr;
+
+    mutable std::atomic<Instant> oversized_quiet_until_{Instant::min()};
 };
 
 /// Where a node receives the messages about a type that are not for one of its keys.

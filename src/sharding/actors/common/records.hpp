@@ -95,14 +95,17 @@ struct Inheritance {
     bool is_lost = false;
     bool starts_at_once = false;
     std::vector<TimerRecord> timers{};
-    bool is_passivated = false; ///< the state is only kept because its save has failed
-    bool is_stateless = false;  ///< the program that left it has no `state`
+    bool is_passivated = false;  ///< the state is only kept because its save has failed
+    bool is_stateless = false;   ///< the program that left it has no `state`
+    std::uint64_t shape_tag = 0; ///< of `state`; 0 from a host of 0.5.0
+    std::string shape{};         ///< its text, for a type without a store
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, has_state, state, version, is_unsaved, is_lost, starts_at_once, timers,
                          is_passivated);
         if (format >= 1) serialize_fields(archive, is_stateless);
+        if (format >= 2) serialize_fields(archive, shape_tag, shape);
     }
 };
 
@@ -234,6 +237,15 @@ struct LifeRecord {
     MUSTER_RECORD_FIELDS(generation, identity)
 };
 
+/// The state in a type's row of "muster.shapes".
+struct ShapeRecord {
+    std::vector<std::string> shapes{}; ///< in the order of their first appearance
+    /// A host that cannot tag has written states that do not fit the first shape.
+    bool has_mixed_untagged_rows = false;
+    bool operator==(const ShapeRecord&) const = default;
+    MUSTER_RECORD_FIELDS(shapes, has_mixed_untagged_rows)
+};
+
 #undef MUSTER_RECORD_FIELDS
 
 /// For the types above that are not only a field of another.
@@ -245,5 +257,5 @@ result<Record> decode_record(std::string_view bytes);
 
 } // namespace muster::sharding
 
-BOOST_CLASS_VERSION(muster::sharding::Inheritance, 1)
+BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 1)

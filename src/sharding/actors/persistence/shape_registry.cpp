@@ -158,7 +158,8 @@ void ShapeRegistry::on_read(const StoredState& row, int writes) {
                 });
 }
 
-/// Adds this program's shape, and what the database has lost since the last read. False if nothing is missing.
+/// Adds this program's shape, and what the database has lost since the last read. False if nothing is
+/// missing.
 bool ShapeRegistry::complete(ShapeRecord& record) const {
     std::vector<std::string>& shapes = record.shapes;
     const auto lacks = [&shapes](const std::string& text) { return std::ranges::count(shapes, text) == 0; };
@@ -173,7 +174,8 @@ bool ShapeRegistry::complete(ShapeRecord& record) const {
 
     record.has_mixed_untagged_rows = record.has_mixed_untagged_rows || has_mixed_untagged_rows_;
     if (const auto first = wire::Shape::parse(shapes.front()); first && !storage_->has_queue_calls())
-        record.has_mixed_untagged_rows = record.has_mixed_untagged_rows || !wire::check_fit(*first, own_shape_);
+        record.has_mixed_untagged_rows =
+            record.has_mixed_untagged_rows || !wire::check_fit(*first, own_shape_);
     return record != before;
 }
 

@@ -34,7 +34,8 @@ public:
     /// Whether check() needs a refresh() first. `doubts` is Generation::doubts(), which rises when the
     /// database may have lost its last commits.
     bool is_outdated(std::uint64_t tag, std::uint32_t doubts) const;
-    /// Reads the recorded shapes, and records those that the store lacks. `done` may be empty.
+    /// Reads the recorded shapes, and records those that the store lacks. `done` may be empty, and runs on
+    /// the node's loop.
     void refresh(std::uint32_t doubts, EntityStore::Done<void> done);
     /// Fails the waiting calls.
     void stop();

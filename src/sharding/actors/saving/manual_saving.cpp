@@ -54,7 +54,6 @@ boost::asio::awaitable<void> ManualSaving::write_or_reload(bool erases, ReloadOn
         throw ErrorException{
             {Errc::invalid_argument, {}, "on_start cannot erase; reset the state and save it"}};
     if (erases) entity().request(LifeEvent::Erase);
-    entity().state().forget_unknown_fields();
     const ReloadOnFailure until_written{entity()};
     std::optional<std::string> state;
     if (!erases) state = encode_state();

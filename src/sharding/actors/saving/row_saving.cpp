@@ -3,8 +3,21 @@
 
 #include "entity_state.hpp"
 #include "sharding/actors/common/back_off.hpp"
+#include "sharding/actors/persistence/generation.hpp"
 
 namespace muster::sharding {
+namespace {
+
+/// No coroutine if the registry can check that tag already.
+boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context, std::uint64_t tag) {
+    const std::uint32_t doubts = context.generation->doubts();
+    if (!context.shapes->is_outdated(tag, doubts)) return {};
+    return context.storage->call<void>([&context, doubts](EntityStore&, EntityStore::Done<void> done) {
+        context.shapes->refresh(doubts, std::move(done));
+    });
+}
+
+} // namespace
 
 std::string RowSaving::encode_state() const { return entity_.state().encode(entity_.context().type); }
 
@@ -13,7 +26,8 @@ std::string RowSaving::encode_state() const { return entity_.state().encode(enti
 boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation activation) {
     const Inheritance& inheritance = activation.inheritance;
     auto loading = row_.load(inheritance.version);
-    StoredState stored = co_await std::move(loading);
+    StoredEntityRow loaded = co_await std::move(loading);
+    StoredState& stored = loaded.stored;
 
     const StartReason without_state = reason_without_state(inheritance);
     StartingState start = starting_state_of(inheritance, without_state);
@@ -23,6 +37,14 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
         start.source = stored.state ? StartingState::Source::Store : StartingState::Source::Constructor;
     }
     start.stored = std::move(stored.state);
+    start.stored_shape = loaded.shape;
+
+    const bool is_inherited = start.source == StartingState::Source::Inheritance;
+    auto lookup = look_up_shape(entity_.context(), is_inherited ? inheritance.shape_tag : loaded.shape);
+    if (lookup.valid()) {
+        const result<void> found = co_await std::move(lookup);
+        found.value();
+    }
 
     if (activation.has_wakes) {
         auto check =

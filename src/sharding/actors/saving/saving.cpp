@@ -35,10 +35,11 @@ StartingState starting_state_of(const Inheritance& inheritance, StartReason with
 }
 
 void adopt_starting_state(EntityPort& entity, const StartingState& start, const Inheritance& inheritance) {
-    const detail::ActorType& type = entity.context().type;
-    if (start.source == StartingState::Source::Store) entity.state().adopt(type, start.stored.value(), false);
+    if (start.source == StartingState::Source::Store)
+        entity.state().adopt(entity.context(), start.stored.value(), {start.stored_shape}, false);
     if (start.source == StartingState::Source::Inheritance && !inheritance.is_stateless)
-        entity.state().adopt(type, inheritance.state, true);
+        entity.state().adopt(entity.context(), inheritance.state, {inheritance.shape_tag, inheritance.shape},
+                             true);
 }
 
 } // namespace muster::sharding

@@ -25,6 +25,7 @@ struct StartingState {
     StartReason reason = StartReason::New;
     Source source = Source::Constructor;
     std::optional<std::string> stored{};
+    std::uint64_t stored_shape = 0; ///< its tag
 };
 
 class Saving {
