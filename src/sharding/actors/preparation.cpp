@@ -73,7 +73,23 @@ void Preparation::identify() {
 void Preparation::on_identified(const result<std::uint64_t>& database) {
     if (!database) return fail(database.error());
     traits_.database = *database;
-    record_shape();
+    try_queue_calls();
+}
+
+void Preparation::try_queue_calls() {
+    const auto store = storage_->store();
+    if (!store) return;
+    using Types = result<std::vector<OverdueEntityType>>;
+    const auto on_loop = [weak = weak_from_this()](const Types& tried) {
+        const auto self = weak.lock();
+        if (!self) return;
+        if (!tried && tried.error() != Errc::not_supported) return self->fail(tried.error());
+        if (tried) self->storage_->note_queue_calls();
+        self->record_shape();
+    };
+    store->list_overdue_types(storage_->scope(), WallTime{}, [node = group_->node(), on_loop](Types tried) {
+        node.post([on_loop, tried = std::move(tried)] { on_loop(tried); });
+    });
 }
 
 /// No state is tagged with a shape that other hosts cannot look up.

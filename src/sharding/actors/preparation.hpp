@@ -22,6 +22,7 @@ public:
 private:
     void identify();
     void on_identified(const result<std::uint64_t>& database);
+    void try_queue_calls();
     void record_shape();
     void on_recorded(const result<void>& recorded);
     void try_commit();

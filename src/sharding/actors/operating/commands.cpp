@@ -60,7 +60,8 @@ private:
     boost::asio::awaitable<void> erase_row(EntityPort& key, std::uint64_t known_version) {
         Row row{key};
         auto load = row.load(known_version);
-        const StoredState stored = co_await std::move(load);
+        const StoredEntityRow loaded = co_await std::move(load);
+        const StoredState& stored = loaded.stored;
         had_state_ = stored.state.has_value();
         auto read = row.read_rows(end_of_time);
         auto rows = co_await std::move(read);

@@ -34,7 +34,7 @@ boost::asio::awaitable<void> Row::pause() {
 
 // --- the claim
 
-boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
+boost::asio::awaitable<StoredEntityRow> Row::load(std::uint64_t known_version) {
     fence_ = entity_.next_fence();
     Generation& generations = *entity_.context().generation;
     fence_.generation = generations.known();
@@ -48,16 +48,36 @@ boost::asio::awaitable<StoredState> Row::load(std::uint64_t known_version) {
     }
     auto claiming = read_state();
     auto outcome = co_await std::move(claiming);
-    StoredState stored = check(std::move(outcome));
-    version_ = std::max(known_version, stored.version);
+    StoredEntityRow row = check(std::move(outcome));
+    version_ = std::max(known_version, row.stored.version);
     doubts_ = generations.doubts();
-    co_return stored;
+    co_return row;
 }
 
-boost::asio::awaitable<result<StoredState>> Row::read_state() {
-    return storage().call<StoredState>([this](EntityStore& store, EntityStore::Done<StoredState> done) {
-        store.load_in_shard(claim(), entity_.shard(), std::move(done));
-    });
+boost::asio::awaitable<result<StoredEntityRow>> Row::read_state() {
+    return storage().call<StoredEntityRow>(
+        [this](EntityStore& store, EntityStore::Done<StoredEntityRow> done) {
+            if (storage().has_queue_calls())
+                return store.load_entity_row(claim(), entity_.shard(), std::move(done));
+            store.load_in_shard(claim(), entity_.shard(),
+                                [done = std::move(done)](result<StoredState> stored) mutable {
+                                    if (!stored) return done(std::move(stored).error());
+                                    done(StoredEntityRow{*std::move(stored)});
+                                });
+        });
+}
+
+void Row::commit_state(EntityStore& store, std::uint64_t version, TurnChanges changes,
+                       EntityStore::Done<void> done) {
+    const std::uint64_t shape = changes.state ? entity_.note_state_write(changes.state->size()) : 0;
+    if (!storage().has_queue_calls() && entity_.context().type.is_durable)
+        return store.commit_turns(claim(), version, std::move(changes), std::move(done));
+    if (!storage().has_queue_calls())
+        return store.save(claim(), version, *std::move(changes.state), std::move(done));
+    store.commit_checked_turns(claim(), version, {.changes = std::move(changes), .shape = shape},
+                               [done = std::move(done)](const result<CommitVerdict>& verdict) mutable {
+                                   done(verdict ? result<void>{} : result<void>{verdict.error()});
+                               });
 }
 
 void Row::release_if_unused() const {
@@ -85,7 +105,7 @@ boost::asio::awaitable<void> Row::commit(TurnChanges changes) {
     ++version_;
     for (;;) {
         auto write = storage().call<void>([&](EntityStore& store, EntityStore::Done<void> done) {
-            store.commit_turns(claim(), version_, changes, std::move(done));
+            commit_state(store, version_, changes, std::move(done));
         });
         auto outcome = co_await std::move(write);
         if (outcome || outcome.error() != Errc::limit_reached) co_return check(std::move(outcome));
@@ -98,7 +118,7 @@ boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
     const std::uint64_t version = ++version_;
     auto commit = storage().call<void>([&](EntityStore& store, EntityStore::Done<void> done) {
         if (state)
-            store.save(claim(), version, *std::move(state), std::move(done));
+            commit_state(store, version, {std::move(state)}, std::move(done));
         else
             store.erase(claim(), version, std::move(done));
     });

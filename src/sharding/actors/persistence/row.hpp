@@ -12,7 +12,7 @@ public:
     explicit Row(EntityPort& entity) noexcept : entity_(entity) {}
 
     /// Claims the row. `known_version` is that of a handed-over state.
-    boost::asio::awaitable<StoredState> load(std::uint64_t known_version);
+    boost::asio::awaitable<StoredEntityRow> load(std::uint64_t known_version);
     /// Of the last write that was attempted.
     std::uint64_t version() const noexcept { return version_; }
     /// Removes the row of a passivated entity that was never written.
@@ -37,7 +37,9 @@ public:
     boost::asio::awaitable<std::vector<StoredReminder>> read_rows(WallTime due_by);
 
 private:
-    boost::asio::awaitable<result<StoredState>> read_state();
+    boost::asio::awaitable<result<StoredEntityRow>> read_state();
+    void commit_state(EntityStore& store, std::uint64_t version, TurnChanges changes,
+                      EntityStore::Done<void> done);
     /// The turn's deadline ends a loop of these.
     boost::asio::awaitable<void> pause();
     Storage& storage() const noexcept { return *entity_.context().storage; }

@@ -19,6 +19,10 @@ public:
     std::shared_ptr<EntityStore> store() const;
     void stop();
 
+    /// It is settled before the first shard begins.
+    bool has_queue_calls() const noexcept { return has_queue_calls_.load(std::memory_order_relaxed); }
+    void note_queue_calls() noexcept { has_queue_calls_ = true; }
+
     /// For the calls of entities, which tell StoreHealth more than its probes do.
     void note_outcome(bool has_succeeded) noexcept {
         std::atomic<bool>& flag = has_succeeded ? has_success_ : has_failure_;
@@ -57,6 +61,7 @@ public:
 private:
     const NodeServices node_;
     const std::shared_ptr<const StoreScope> scope_;
+    std::atomic<bool> has_queue_calls_{false};
     std::atomic<bool> has_success_{false};
     std::atomic<bool> has_failure_{false};
     mutable std::mutex mutex_;
