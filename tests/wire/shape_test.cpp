@@ -40,8 +40,13 @@ struct Marked {
 enum class Status { Open, Paid, Refunded, Lost = 200, Far = 1000 };
 enum class Letter : char { A = 'a' };
 enum class Switch : bool { Off, On };
-enum Color { Red, Green, Blue = 5 };
+enum Color { Red, Green, Blue = 5, Black = 255 };
 enum class Ordered { Low = -1, High = 1000 };
+enum class Aliased { First, Second, Default = First };
+template <class T>
+struct Generic {
+    enum class Phase { Idle, Busy };
+};
 struct Proto {};
 
 /// Nothing but OArchive and IArchive can call it, and nothing may construct it.
@@ -129,9 +134,16 @@ TEST(ShapeOf, NamesTheAlternativesThatAreNoTemplates) {
 
 TEST(ShapeOf, NamesTheEnumeratorsThatTheCompilerFinds) {
     EXPECT_EQ(text_of<Status>(), "enum<Open:0@0,Paid:1@1,Refunded:2@2,Lost:200>");
-    EXPECT_EQ(text_of<Color>(), "enum<Red:0,Green:1,Blue:5>");
+    EXPECT_EQ(text_of<Color>(), "enum<Red:0,Green:1,Blue:5,Black:255>");
     EXPECT_EQ(text_of<Ordered>(), "enum<High:1000@0,Low:-1@1>");
+    EXPECT_EQ(text_of<Aliased>(), "enum<First:0@0,Second:1@1>");
     EXPECT_EQ(text_of<Switch>(), "enum<>");
+}
+
+TEST(ShapeOf, NamesEnumeratorsThatNothingHasInstantiatedYet) {
+    using Phase = Generic<int>::Phase;
+    static_cast<void>(wire::detail::enum_scan<Phase>.all); // as the Serializer does
+    EXPECT_EQ(text_of<Phase>(), "enum<Idle:0@0,Busy:1@1>");
 }
 
 TEST(ShapeOf, HoldsTheUnitOfATime) {

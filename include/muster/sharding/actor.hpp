@@ -53,7 +53,7 @@ void EntityContext::remind_every(std::string_view name, const Message& message,
 /// - Optionally `state`, a value that Serializer takes. It moves with the entity, and save() stores it.
 /// - Optionally `on_start(StartReason)` and `on_stop(StopReason)`, which return void or awaitable<void>.
 /// - Optionally `result<State> on_unreadable_state(std::span<const std::byte>)`, which converts a state that
-///   does not decode, and `static std::string show_state_as_json(const State&)` for `muster entity show`.
+///   is incompatible, and `static std::string show_state_as_json(const State&)` for `muster entity show`.
 ///
 /// A message has a default constructor, `static constexpr auto manifest = "name"`, and optionally
 /// `using Reply = ..` and `static constexpr bool interleaves = true`.

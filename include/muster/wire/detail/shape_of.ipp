@@ -68,22 +68,42 @@ constexpr auto unborn_fields() noexcept {
                                             boost::pfr::detail::size_t_<count_fields<T>()>{});
 }
 
+/// The compiler prints any other value as a cast, "[value = (Color)7]". is_enumerator() may have been
+/// instantiated before the enumerators were.
+template <auto value>
+consteval bool has_name() {
+    std::size_t begin = sizeof(__PRETTY_FUNCTION__) - 2;
+    while (is_identifier_byte(__PRETTY_FUNCTION__[begin - 1])) --begin;
+    const char first = __PRETTY_FUNCTION__[begin];
+    return first != ']' && (first < '0' || first > '9');
+}
+
+/// For an enum without a fixed underlying type, a static_cast beyond the range is no constant.
+template <class Enum, int number>
+concept IsNamedNumber =
+    static_cast<int>(static_cast<EnumNumber<Enum>>(number)) == number &&
+    has_name<__builtin_bit_cast(Enum, static_cast<std::underlying_type_t<Enum>>(number))>();
+
+struct NamedNumbers {
+    /// As far as enum_scan looks. Each value costs an instantiation.
+    static constexpr int end = 256;
+    int numbers[end]{};
+    std::size_t count = 0;
+};
+
 template <class Enum, int... number>
-consteval auto find_named_numbers(std::integer_sequence<int, number...> /*all*/) {
-    constexpr std::array<bool, sizeof...(number)> is_named{is_enumerator_at<Enum, number>()...};
-    std::array<int, enum_scan<Enum>.all> named{};
-    for (std::size_t i = 0, count = 0; count < named.size(); ++i)
-        if (is_named[i]) named[count++] = static_cast<int>(i);
+consteval NamedNumbers find_named_numbers(std::integer_sequence<int, number...> /*all*/) {
+    // clang instantiates the enumerators of a scoped enum in a template at the first lookup of any name.
+    static_cast<void>(requires { Enum::any_name; });
+    constexpr bool is_named[]{IsNamedNumber<Enum, number>...};
+    NamedNumbers named;
+    for (int i = 0; i < NamedNumbers::end; ++i)
+        if (is_named[i]) named.numbers[named.count++] = i;
     return named;
 }
-/// The values that enum_scan has found a name for.
 template <class Enum>
-inline constexpr auto named_numbers = find_named_numbers<Enum>(std::make_integer_sequence<int, 256>{});
-
-/// For an enum without a fixed underlying type, where a static_cast beyond the range is no constant.
-template <class Enum, int number>
-concept IsPlainEnumerator =
-    is_enumerator<__builtin_bit_cast(Enum, static_cast<std::underlying_type_t<Enum>>(number))>();
+inline constexpr NamedNumbers named_numbers =
+    find_named_numbers<Enum>(std::make_integer_sequence<int, NamedNumbers::end>{});
 
 // --- the text
 
@@ -94,9 +114,6 @@ public:
     std::string take() && { return std::move(text_); }
 
 private:
-    /// enum_scan covers an enum with a fixed underlying type. Each value of another costs an instantiation.
-    static constexpr int plain_enum_values = 64;
-
     void open(std::string_view word) { text_.append(word).push_back('<'); }
     void close() { text_.push_back('>'); }
     void item(const ShapeName& name = {}) {
@@ -145,33 +162,27 @@ private:
     template <auto value>
     void enumerator(std::optional<std::size_t> index) {
         using Number = EnumNumber<decltype(value)>;
-        if constexpr (!std::same_as<Number, bool> && sizeof(Number) <= 8 && is_enumerator<value>()) {
+        if constexpr (!std::same_as<Number, bool> && sizeof(Number) <= 8 && has_name<value>()) {
             item(name_of_value<value>());
             text_ += std::to_string(+static_cast<Number>(value));
             if (index) text_.append("@").append(std::to_string(*index));
         }
     }
-    template <class Enum, int number>
-    void enumerator_of() {
-        using Underlying = std::underlying_type_t<Enum>;
-        if constexpr (is_enumerator_at<Enum, number>()) {
-            constexpr auto value = static_cast<Enum>(static_cast<Underlying>(number));
-            enumerator<value>(index_of_enumerator(value));
-        } else if constexpr (!HasFixedUnderlyingType<Enum>) {
-            if constexpr (IsPlainEnumerator<Enum, number>)
-                enumerator<static_cast<Enum>(static_cast<Underlying>(number))>(std::nullopt);
+    template <class Enum, std::size_t place>
+    void enumerator_in() {
+        if constexpr (HasEnumOrder<Enum>) {
+            enumerator<EnumOrder<Enum>::values[place]>(place);
+        } else {
+            constexpr int number = named_numbers<Enum>.numbers[place];
+            constexpr bool has_index = HasFixedUnderlyingType<Enum> && number == int{place};
+            enumerator<static_cast<Enum>(static_cast<std::underlying_type_t<Enum>>(number))>(
+                has_index ? std::optional{place} : std::nullopt);
         }
     }
     template <class Enum, std::size_t... place>
     void enumerators(std::index_sequence<place...> /*places*/) {
         open("enum");
-        if constexpr (HasEnumOrder<Enum>) {
-            (enumerator<EnumOrder<Enum>::values[place]>(place), ...);
-        } else if constexpr (HasFixedUnderlyingType<Enum>) {
-            (enumerator_of<Enum, named_numbers<Enum>[place]>(), ...);
-        } else {
-            (enumerator_of<Enum, int{place}>(), ...);
-        }
+        (enumerator_in<Enum, place>(), ...);
         close();
     }
     template <class Enum>
@@ -180,7 +191,7 @@ private:
         if constexpr (HasEnumOrder<Enum>)
             return std::min<std::size_t>(EnumOrder<Enum>::values.size(), 256);
         else
-            return HasFixedUnderlyingType<Enum> ? enum_scan<Enum>.all : plain_enum_values;
+            return named_numbers<Enum>.count;
     }
 
     // --- classes
