@@ -32,9 +32,9 @@ StopRank stop_rank_of(const detail::ActorType& type) {
 }
 
 Preparation::Preparation(std::shared_ptr<ShardGroup::Impl> group, std::shared_ptr<Storage> storage,
-                         const detail::ActorType& type)
-    : group_(std::move(group)), storage_(std::move(storage)), callees_(*type.callees),
-      needs_commits_(needs_commits(type)) {}
+                         std::shared_ptr<ShapeRegistry> shapes, const detail::ActorType& type)
+    : group_(std::move(group)), storage_(std::move(storage)), shapes_(std::move(shapes)),
+      callees_(*type.callees), needs_commits_(needs_commits(type)) {}
 
 void Preparation::start() {
     if (storage_)
@@ -88,12 +88,25 @@ void Preparation::try_queue_calls() {
             self->storage_->note_queue_calls();
         else
             self->storage_->alarms().note_basic_store(self->group_->options().name, tried.error());
-        if (self->needs_commits_) return self->try_commit();
-        self->await_callees();
+        self->record_shape();
     };
     store->list_overdue_types(storage_->scope(), WallTime{}, [node = group_->node(), on_loop](Types tried) {
         node.post([on_loop, tried = std::move(tried)] { on_loop(tried); });
     });
+}
+
+/// No state is tagged with a shape that other hosts cannot look up.
+void Preparation::record_shape() {
+    if (shapes_->own_tag() == 0) return on_recorded({});
+    shapes_->refresh(0, [weak = weak_from_this()](const result<void>& recorded) {
+        if (const auto self = weak.lock()) self->on_recorded(recorded);
+    });
+}
+
+void Preparation::on_recorded(const result<void>& recorded) {
+    if (!recorded) return fail(recorded.error());
+    if (needs_commits_) return try_commit();
+    await_callees();
 }
 
 /// The database's user may lack the procedure for commits. Nobody claims this key, so the commit is fenced.
