@@ -38,6 +38,11 @@ void SendQueue::skip_through(std::string_view name) {
 }
 
 void SendQueue::block(std::string_view sender) {
+    ++blocked_sends_; // the failing one, which is in no lane
+    block_lane(sender);
+}
+
+void SendQueue::block_lane(std::string_view sender) {
     blocked_.emplace(sender);
     const auto lane = lanes_.find(sender);
     if (lane == lanes_.end()) return;
@@ -48,7 +53,7 @@ void SendQueue::block(std::string_view sender) {
 
 std::optional<std::size_t> SendQueue::blocked_sends() const noexcept {
     if (has_unread_blocked_sends_) return std::nullopt;
-    return std::max(blocked_sends_, blocked_.size());
+    return blocked_sends_;
 }
 
 // --- reading
@@ -127,7 +132,7 @@ void SendQueue::append(std::string_view sender, std::span<StoredReminder> rows, 
         ++rows_;
         bytes_ += bytes_of(send);
     }
-    if (must_wait) return block(at->first);
+    if (must_wait) return block_lane(at->first);
     if (!lane.rows.empty()) return reorder(at, lane.rows.front().sent_at);
     if (!has_more) remove(at);
 }

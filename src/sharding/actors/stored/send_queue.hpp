@@ -60,6 +60,7 @@ private:
     };
     using Lanes = std::map<std::string, Lane, std::less<>>;
 
+    void block_lane(std::string_view sender);
     Lanes::iterator lane_of(std::string_view sender);
     std::uint32_t next_share(const Lane& lane) const noexcept;
     void append(std::string_view sender, std::span<StoredReminder> rows, bool has_more, WallTime now);

@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "stored_messages.hpp"
 
-#include "entity_store/row_names.hpp"
-#include "send_wakes.hpp"
-#include "sharding/actors/common/back_off.hpp"
-
 namespace muster::sharding {
 namespace {
 
@@ -12,34 +8,128 @@ namespace {
 constexpr std::int64_t clock_lead_ms_max = 1000;
 /// Far above the loops of a cluster. The asks of further wakers fail, and they wake the key again.
 constexpr std::size_t wakers_max = 16'384;
-/// A message that is this late may have ended its process: the store offers it again only after 3 s.
-constexpr std::int64_t suspect_after_ms = 2000;
-/// Above the 3 s after which the store repeats an offer, so that one lost Wake is no cause for concern.
-constexpr std::int64_t late_reminder_ms = 5000;
+/// Far above the operators of a cluster.
+constexpr std::size_t resolutions_max = 256;
 /// One batch of a commit. After that many stored messages, the messages that wait in memory have their go.
 constexpr std::size_t turns_in_a_row_max = 1024;
-/// A sender with this many sends behind a failing one is slowed down.
-constexpr std::size_t blocked_sends_max = 1024;
-constexpr std::int64_t blocked_sender_pause_ms = 5000;
+/// Sends and reminders take turns in runs of this many, so that a backlog of one kind does not hold up the other.
+constexpr std::size_t run_of_one_kind = 16;
+/// A long pass starts anew for new senders and reminders, but spends at most a tenth of its time on surveys.
+constexpr std::chrono::seconds pass_time_min{1};
+constexpr int pass_time_per_survey_time = 10;
+/// A pass starts anew before the names of changed reminders take more than some megabytes.
+constexpr std::size_t pass_changes_max = 65'536;
+/// A count of a million rows takes a database about a second.
+constexpr std::chrono::seconds count_interval_min{30};
+
+std::optional<Error> failure_of(const TurnOutcome& outcome, LifeCycle life) {
+    if (outcome.failure) return outcome.failure;
+    if (outcome.refusal || !life.is_discarded()) return outcome.refusal;
+    return Error{Errc::closed, {}, "its entity was discarded after a failure"};
+}
 
 } // namespace
 
 StoredMessages::~StoredMessages() {
-    for (std::vector<Responder>* const wakers : {&wakers_, &next_wakers_})
-        for (Responder& waker : *wakers)
-            waker.fail({Errc::closed, {}, "the entity has stopped, or did not start"});
+    const Error why{Errc::closed, {}, "the entity has stopped, or did not start"};
+    for (std::vector<Responder>* const wakers : {pass_ ? &pass_->wakers : nullptr, &next_wakers_, &held_senders_})
+        if (wakers)
+            for (Responder& waker : *wakers) waker.fail(why);
+    for (const Resolution& resolution : resolutions_)
+        resolution.done(Error{Errc::unreachable, {}, "the entity has stopped; try again"});
 }
 
-void StoredMessages::wake(const Wake& wake, Responder waker) {
-    wants_pass_ = true;
-    if (waker && next_wakers_.size() < wakers_max) next_wakers_.push_back(std::move(waker));
-    if (wake.now_ms <= entity_.wall_now().ms + clock_lead_ms_max)
-        woken_for_ = std::max(woken_for_, WallTime{wake.now_ms});
+// --- Wakes
+
+void StoredMessages::wake(Wake wake, Responder waker) {
+    if (!wake.is_from_sender()) {
+        wants_pass_ = true;
+        was_polled_ = was_polled_ || wake.now_ms != 0;
+        if (waker && next_wakers_.size() < wakers_max) next_wakers_.push_back(std::move(waker));
+        if (wake.now_ms <= entity_.wall_now().ms + clock_lead_ms_max)
+            woken_for_ = std::max(woken_for_, WallTime{wake.now_ms});
+        return;
+    }
+    was_woken_by_sender_ = true;
+    const SendIntake::Verdict verdict = intake_.take(std::move(wake));
+    // Only the queue calls check a carried send.
+    const bool runs_carried = row_.has_queue_calls() && writer_.row_writes() == RowWrites::InOneCommit;
+    wants_pass_ = wants_pass_ || verdict.needs_pass || (!verdict.is_blocked && !runs_carried);
+    if (verdict.is_blocked) entity_.context().meter->note_blocked_sends(entity_.key(), intake_.blocked_sends().count);
+    if (!entity_.life().is_activating()) return reply_to_sender(waker, verdict.is_blocked);
+    if (held_senders_.size() < wakers_max) held_senders_.push_back(std::move(waker));
 }
+
+/// A paused entity still handles sends, so it passes its pause on. Half of it, so that a cycle comes to rest.
+void StoredMessages::reply_to_sender(Responder& waker, bool is_blocked) const {
+    std::int64_t pause_ms = intake_.pause(is_blocked).count();
+    if (const auto until = writer_.paused_until(); until && !is_blocked)
+        pause_ms = std::max(pause_ms, (*until - entity_.loop().now()) / std::chrono::milliseconds{2});
+    const std::string reply = pause_ms == 0 ? "" : encode_record(WakeReply{.pause_ms = pause_ms});
+    waker.reply({.manifest = reply_manifest, .payload = payload_of(reply)});
+}
+
+void StoredMessages::reply_to_held_senders() {
+    for (Responder& waker : std::exchange(held_senders_, {})) reply_to_sender(waker, false);
+}
+
+void StoredMessages::submit(Resolution resolution) {
+    if (resolutions_.size() >= resolutions_max)
+        return resolution.done(Error{Errc::limit_reached, {}, "earlier commands for this key are under way"});
+    resolutions_.push_back(std::move(resolution));
+}
+
+// --- activation
+
+boost::asio::awaitable<void> StoredMessages::read_at_activation(std::uint64_t waiting_sends) {
+    if (row_.has_queue_calls() && waiting_sends != intake_.carried()) wants_pass_ = true;
+    if (!wants_pass_) co_return;
+    // The read does not wait for a waker's clock, and finds its reminders early.
+    begin_pass();
+    try {
+        while (auto query = pass_->rows.next_query()) {
+            auto reading = read(*std::move(query));
+            co_await std::move(reading);
+        }
+    } catch (const ErrorException&) {
+        fail_pass();
+        throw;
+    }
+}
+
+bool StoredMessages::needs_entity() const noexcept {
+    if (intake_.carried() > 0) return true;
+    if (!pass_) return false;
+    const Pass& rows = pass_->rows;
+    return !rows.is_over() || rows.early_reminder() || !rows.sends().last_sender().empty() ||
+           (was_woken_by_sender_ && !rows.sends().blocked_senders().empty());
+}
+
+boost::asio::awaitable<void> StoredMessages::end_without_entity() {
+    if (pass_) end_pass();
+    reply_to_held_senders();
+    if (!std::exchange(wants_sweep_, false)) return {};
+    return remove_expired_replies(row_, writer_.row_writes(), entity_.wall_now());
+}
+
+// --- the entity's own changes
 
 void StoredMessages::note_changed(const std::string& name) {
-    changed_.insert(name);
+    if (pass_) pass_->rows.note_changed(name);
+    if (entity_.life().is_activating()) changed_in_start_.insert(name);
+    is_attempted_changed_ = is_attempted_changed_ || name == attempted_name_;
     set_after_run_.erase(name);
+}
+
+void StoredMessages::note_all_changed() {
+    if (pass_) pass_->rows.note_all_changed();
+    is_attempted_changed_ = is_attempted_changed_ || (attempt_ && !attempt_->send());
+    set_after_run_.clear();
+}
+
+bool StoredMessages::has_changed(const std::string& name) const {
+    if (entity_.life().is_activating()) return changed_in_start_.contains(name);
+    return is_attempted_changed_ && name == attempted_name_;
 }
 
 void StoredMessages::set_after_run(ReminderMessage reminder) {
@@ -51,267 +141,270 @@ void StoredMessages::set_after_run(ReminderMessage reminder) {
 // --- a pass
 
 void StoredMessages::begin_pass() {
-    wants_pass_ = false;
-    is_in_pass_ = true;
-    wakers_ = std::exchange(next_wakers_, {});
+    const bool is_partial = !next_pass_after_.empty();
+    const WallTime due_by = std::max(entity_.wall_now(), woken_for_);
+    pass_ = std::make_unique<RunningPass>(
+        RunningPass{.rows = Pass{due_by, std::exchange(next_pass_after_, {}), !row_.has_queue_calls()},
+                    .began_at = entity_.loop().now(),
+                    .wakers = std::exchange(next_wakers_, {}),
+                    .is_partial = is_partial,
+                    .was_polled = std::exchange(was_polled_, false)});
+    // What has woken the key may be among the senders that this pass leaves out.
+    wants_pass_ = wants_pass_ && is_partial && was_woken_by_sender_;
+    if (!entity_.life().is_activating()) was_woken_by_sender_ = false;
+    intake_.begin_pass();
+    writer_.note_unsettled(pass_->rows);
 }
 
-boost::asio::awaitable<void> StoredMessages::read_at_activation() {
-    begin_pass();
-    auto reading = row_.read_rows(WallTime{entity_.wall_now().ms + clock_lead_ms_max});
-    auto rows = co_await std::move(reading);
-    take_rows(std::move(rows));
-}
-
-boost::asio::awaitable<void> StoredMessages::read() {
-    if (const std::int64_t lead = woken_for_.ms - entity_.wall_now().ms; lead > 0) {
-        const std::chrono::milliseconds time{std::min(lead, clock_lead_ms_max) + 1};
-        auto pause = entity_.loop().runtime().sleep_for(time);
+boost::asio::awaitable<void> StoredMessages::read(WaitingRowQuery query) {
+    const std::int64_t lead = entity_.life().is_activating() ? 0 : woken_for_.ms - entity_.wall_now().ms;
+    if (lead > 0 && !pass_->survey_time) {
+        auto pause = entity_.loop().runtime().sleep_for(std::chrono::milliseconds{std::min(lead, clock_lead_ms_max) + 1});
         static_cast<void>(co_await std::move(pause));
     }
-    changed_.clear();
-    for (const ReminderChange* const change : writer_.unsettled()) {
-        changed_.insert(change->name);
-        if (change->message && store::is_send_name(change->name))
-            block(SentMessage{{.name = change->name, .payload = *change->message}});
-    }
-    auto reading = row_.read_rows(entity_.wall_now());
-    auto rows = co_await std::move(reading);
-    take_rows(std::move(rows));
+    auto reading = row_.read_waiting_rows(query);
+    WaitingRowPage page = co_await std::move(reading);
+    pass_->rows.take(query, std::move(page), entity_.wall_now());
+    if (query.senders.senders_max > 0) pass_->survey_time = entity_.loop().now() - pass_->began_at;
 }
 
-void StoredMessages::take_rows(std::vector<StoredReminder> rows) {
-    has_read_rows_ = !rows.empty();
-    std::ranges::sort(rows, {}, [](const StoredReminder& row) { return std::tie(row.due, row.name); });
-    const WallTime now = entity_.wall_now();
-    for (StoredReminder& stored : rows) {
-        StoredRow row = parse_row(std::move(stored));
-        if (auto* const send = std::get_if<SentMessage>(&row)) {
-            senders_.emplace(send->sender());
-            sends_.push_back(std::move(*send));
-        } else if (auto* const reply = std::get_if<KeptReply>(&row)) {
-            if (reply->expires_at <= now) expired_.push_back(std::move(reply->name));
-        } else if (auto& reminder = std::get<ReminderMessage>(row); reminder.next_attempt_at <= now) {
-            reminders_.push_back(std::move(reminder));
-        } else {
-            has_early_reminder_ = wants_pass_ = true;
-            woken_for_ = std::max(woken_for_, reminder.next_attempt_at);
-        }
-    }
-}
-
-void StoredMessages::block(const SentMessage& send) {
-    blocked_[std::string{send.sender()}] += SendWakes::weight_of(send.payload);
-    ++blocked_rows_;
-}
-
-void StoredMessages::skip_outdated_rows() {
-    for (; !sends_.empty(); sends_.pop_front()) {
-        const SentMessage& send = sends_.front();
-        if (changed_.contains(send.name)) continue;
-        const bool waits = send.attempts > 0 && send.next_attempt_at > entity_.wall_now();
-        if (!waits && !blocked_.contains(send.sender())) break;
-        block(send);
-    }
-    while (!reminders_.empty() && changed_.contains(reminders_.front().name)) reminders_.pop_front();
-    while (!expired_.empty() && changed_.contains(expired_.back())) expired_.pop_back();
-    if (is_in_pass_ && !has_rows()) end_pass();
-}
-
-/// A paused entity still handles sends, so it passes its pause on. Half of it, so that a cycle comes to rest.
-WakeReply StoredMessages::pauses_of_senders() const {
-    WakeReply reply;
-    if (const auto until = writer_.paused_until())
-        for (const std::string& sender : senders_)
-            reply.pause_ms[sender] = (*until - entity_.loop().now()) / std::chrono::milliseconds{2};
-    for (const auto& [sender, sends] : blocked_)
-        if (sends >= blocked_sends_max) reply.pause_ms[sender] = blocked_sender_pause_ms;
-    return reply;
+bool StoredMessages::is_pass_outdated() const {
+    if (!pass_->has_attempts) return false;
+    if (pass_->rows.changes() > pass_changes_max) return true;
+    // Without the queue calls a new pass would read all rows again.
+    if (!row_.has_queue_calls() || (!wants_pass_ && intake_.carried() == 0)) return false;
+    const Duration survey_time = pass_->survey_time.value_or(Duration{});
+    return entity_.loop().now() - pass_->began_at >=
+           std::max<Duration>(pass_time_min, survey_time * pass_time_per_survey_time);
 }
 
 void StoredMessages::end_pass() {
-    // Without rows the read may have failed.
-    if (has_read_rows_) entity_.context().meter->note_blocked_sends(entity_.key(), blocked_rows_);
-    const WakeReply pauses = pauses_of_senders();
-    const std::string reply = pauses.pause_ms.empty() ? "" : encode_record(pauses);
-    for (Responder& waker : std::exchange(wakers_, {}))
-        waker.reply({.manifest = reply_manifest, .payload = payload_of(reply)});
-    senders_.clear();
-    blocked_.clear();
-    blocked_rows_ = 0;
-    is_in_pass_ = has_read_rows_ = has_early_reminder_ = suspects_all_sends_ = false;
-    suspects_one_send_ = true;
+    const std::unique_ptr<RunningPass> ended = std::move(pass_);
+    const Pass& rows = ended->rows;
+    next_pass_after_ = rows.sends().last_sender();
+    const bool has_seen_all = !ended->is_partial && next_pass_after_.empty();
+    const bool needs_pass = intake_.end_pass(rows.sends(), has_seen_all);
+    wants_pass_ = wants_pass_ || needs_pass || !rows.is_over() || rows.early_reminder() || !next_pass_after_.empty() ||
+                  (ended->is_partial && ended->has_attempts);
+    woken_for_ = std::max(woken_for_, rows.early_reminder().value_or(WallTime{}));
+    // A poll that finds nothing to run may mean expired replies, which only the queue calls delete by themselves.
+    wants_sweep_ = wants_sweep_ || (ended->was_polled && !ended->has_attempts && !rows.early_reminder() &&
+                                    writer_.row_writes() == RowWrites::InOneCommit);
+    carried_failure_.reset();
+
+    const std::optional<std::size_t> blocked = has_seen_all ? rows.sends().blocked_sends() : std::nullopt;
+    if (blocked) intake_.set_blocked_sends({*blocked, 0});
+    wants_count_ = !blocked && !rows.sends().blocked_senders().empty() && entity_.loop().now() >= next_count_at_;
+    const std::size_t known = std::max<std::size_t>(intake_.blocked_sends().count, rows.sends().blocked_senders().size());
+    if (known > 0 || rows.is_over()) entity_.context().meter->note_blocked_sends(entity_.key(), known);
+    for (Responder& waker : ended->wakers) waker.reply({.manifest = reply_manifest});
 }
 
-std::vector<ReminderChange> StoredMessages::end_empty_pass() {
-    std::vector<ReminderChange> removals;
-    for (std::string& name : std::exchange(expired_, {})) removals.push_back(removal_of(std::move(name)));
-    end_pass();
-    return removals;
+/// The store offers the rows again after a pause.
+void StoredMessages::fail_pass() {
+    intake_.fail_pass();
+    for (Responder& waker : std::exchange(pass_, nullptr)->wakers) waker.reply({.manifest = reply_manifest});
 }
 
 // --- choosing the next step
 
-const StoredMessage& StoredMessages::next_message() const {
-    if (!sends_.empty()) return sends_.front();
-    return reminders_.front();
+bool StoredMessages::has_ready_message() const noexcept {
+    if (!pass_) return intake_.carried() > 0;
+    return pass_->rows.next_reminder() != nullptr || pass_->rows.sends().next() != nullptr;
 }
 
-/// Sends are often late in thousands. So only the first is suspect, unless that has been tried again and
-/// again.
-bool StoredMessages::is_suspect(const StoredMessage& message, bool is_send) const {
-    if (message.attempts > 0) return true;
-    const bool is_late = entity_.wall_now().ms - message.next_attempt_at.ms >= suspect_after_ms;
-    return is_late && (!is_send || suspects_one_send_ || suspects_all_sends_);
+bool StoredMessages::has_work() const noexcept {
+    return has_messages_left() || wants_sweep_ || wants_count_ || !held_senders_.empty() || !resolutions_.empty();
+}
+
+bool StoredMessages::is_empty() const noexcept {
+    return !has_work() && !is_counting_ && set_after_run_.empty() && intake_.is_empty();
 }
 
 StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
+    changed_in_start_.clear();
+    reply_to_held_senders();
     if (is_reading_ || attempt_) return Step::None;
-    skip_outdated_rows();
-    if (!is_in_pass_) {
-        if (!wants_pass_) return Step::None;
+    if (pass_ && (pass_->rows.is_over() || is_pass_outdated())) end_pass();
+    if (const Step chore = run_chore(); chore != Step::None) return chore;
+    if (!pass_ && wants_pass_) {
         begin_pass();
         // A waiting coroutine needs a moment without a commit, which one short pass after another would deny.
         messages_ahead_ = waiting;
-        is_reading_ = true;
-        entity_.run_task({.name = "reminder", .is_exclusive = false}, read(),
-                         [this](const TurnOutcome&) { is_reading_ = false; });
-        return Step::Started;
     }
+    return pass_ ? advance_pass(waiting) : run_carried(waiting);
+}
 
+bool StoredMessages::yields_to_messages(std::size_t waiting) {
     if (turns_in_a_row_ >= turns_in_a_row_max) {
         turns_in_a_row_ = 0;
         messages_ahead_ = waiting;
     }
     messages_ahead_ = std::min(messages_ahead_, waiting);
-    if (messages_ahead_ > 0) return Step::None;
+    return messages_ahead_ > 0;
+}
 
-    if (sends_.empty() && reminders_.empty()) {
-        if (!writer_.lets_turn_start(false)) return Step::Waits;
-        ++turns_in_a_row_;
-        ReminderChange removal = removal_of(std::move(expired_.back()));
-        expired_.pop_back();
-        writer_.write_after_turn(std::move(removal), false);
+// --- work that runs no handler
+
+StoredMessages::Step StoredMessages::run_chore() {
+    if (wants_count_ && !is_counting_) {
+        wants_count_ = false;
+        is_counting_ = true;
+        next_count_at_ = entity_.loop().now() + count_interval_min;
+        entity_.run_task({.name = "reminder", .is_exclusive = false}, count_blocked_sends(),
+                         [this](const TurnOutcome&) { is_counting_ = false; });
         return Step::Started;
     }
-    const StoredMessage& message = next_message();
-    const detail::ActorHandler* const handler = entity_.context().find(message.manifest);
-    const bool is_counted_first = is_suspect(message, !sends_.empty());
-    const bool may_await = handler && handler->is_coroutine;
-    if (!writer_.lets_turn_start(may_await)) return Step::Waits;
-    const bool is_quick = writer_.writes_in_batches() && !may_await && !is_counted_first;
-    turns_in_a_row_ += is_quick ? 1 : turns_in_a_row_max;
-    begin_attempt(is_counted_first);
+    wants_count_ = false;
+    if (resolutions_.empty() && !wants_sweep_) return Step::None;
+    if (!writer_.lets_turn_start(TurnKind::MayAwait)) return Step::Waits;
+    if (resolutions_.empty()) {
+        wants_sweep_ = false;
+        run_exclusive_task(remove_expired_replies(row_, writer_.row_writes(), entity_.wall_now()), {});
+        return Step::Started;
+    }
+    if (pass_) end_pass(); // it may hold the row
+    wants_pass_ = true;
+    const Resolution resolution = std::move(resolutions_.front());
+    resolutions_.pop_front();
+    run_exclusive_task(resolve(entity_, row_, writer_.row_writes(), resolution),
+                       [done = resolution.done](const TurnOutcome& outcome) {
+                           if (outcome.failure) done(*outcome.failure);
+                       });
     return Step::Started;
 }
 
-// --- one attempt
-
-StoredMessage& StoredMessages::attempted() {
-    return std::visit([](StoredMessage& message) -> StoredMessage& { return message; },
-                      attempt_.value().message);
+void StoredMessages::run_exclusive_task(boost::asio::awaitable<void> task, TurnCompletion completion) {
+    entity_.run_task({.name = "reminder", .logs_exception = !completion}, std::move(task),
+                     [this, version = row_.version(), completion](const TurnOutcome& outcome) {
+                         // After a commit with an unknown outcome, the next one needs a new claim.
+                         if (outcome.failure && row_.version() != version) entity_.request(LifeEvent::Reload);
+                         if (completion) completion(outcome);
+                     });
 }
 
-void StoredMessages::begin_attempt(bool is_counted_first) {
-    const auto take_first = [this](auto& queue) {
-        std::string title = title_of(queue.front());
-        attempt_.emplace(Attempt{std::move(queue.front()), std::move(title)});
-        queue.pop_front();
-    };
-    if (sends_.empty()) {
-        take_first(reminders_);
-    } else {
-        suspects_one_send_ = suspects_one_send_ && !is_counted_first;
-        suspects_all_sends_ = suspects_all_sends_ || sends_.front().attempts > 1;
-        take_first(sends_);
-    }
-    if (!is_counted_first) return run_attempt();
+boost::asio::awaitable<void> StoredMessages::count_blocked_sends() {
+    auto counting = row_.count_waiting_rows();
+    const WaitingRowCounts counts = co_await std::move(counting);
+    if (!intake_.has_blocked_senders()) co_return;
+    intake_.set_blocked_sends({counts.sends, counts.send_bytes});
+    entity_.context().meter->note_blocked_sends(entity_.key(), counts.sends);
+}
 
-    // The attempt is stored before its turn, so that one which ends the process counts too.
-    if (const std::uint64_t attempts = attempted().attempts; attempts > 0)
-        entity_.context().report(
-            Trouble::ReminderFailing, entity_.key(), attempt_.value().title,
-            {Errc::closed, {}, fmt::format("it has failed at least {} times, and is tried again", attempts)});
-    writer_.write_before_turn(count_attempt(), [this](const TurnOutcome& written) {
+// --- the messages of a pass
+
+StoredMessages::Step StoredMessages::advance_pass(std::size_t waiting) {
+    Pass& rows = pass_->rows;
+    if (auto query = rows.next_query()) {
+        is_reading_ = true;
+        entity_.run_task({.name = "reminder", .is_exclusive = false}, read(*std::move(query)),
+                         [this](const TurnOutcome& outcome) {
+                             is_reading_ = false;
+                             if (outcome.failure) fail_pass();
+                         });
+        return Step::Started;
+    }
+    if (yields_to_messages(waiting)) return Step::None;
+
+    const SentMessage* const send = rows.sends().next();
+    const bool is_send = send && (!rows.next_reminder() || pass_->picks / run_of_one_kind % 2 == 0);
+    const StoredMessage& message = is_send ? static_cast<const StoredMessage&>(*send) : *rows.next_reminder();
+    const detail::ActorHandler* const handler = entity_.context().find(message.manifest);
+    const bool may_await = handler && handler->is_coroutine;
+    if (!writer_.lets_turn_start(may_await ? TurnKind::MayAwait : TurnKind::Plain)) return Step::Waits;
+
+    const bool is_suspect = pass_->suspects.includes(message, entity_.wall_now());
+    pass_->suspects.note_attempt(message, is_suspect);
+    pass_->has_attempts = true;
+    pass_->picks += send && rows.next_reminder() ? 1 : 0;
+    const bool is_quick = writer_.row_writes() == RowWrites::InOneCommit && !may_await && !is_suspect;
+    turns_in_a_row_ += is_quick ? 1 : turns_in_a_row_max;
+    begin_attempt(is_send, is_suspect);
+    return Step::Started;
+}
+
+void StoredMessages::begin_attempt(bool is_send, bool is_suspect) {
+    Pass& rows = pass_->rows;
+    attempt_ = is_send ? std::make_unique<Attempt>(entity_, rows.sends().pop())
+                       : std::make_unique<Attempt>(entity_, rows.pop_reminder());
+    attempted_name_ = attempt_->message().name;
+    is_attempted_changed_ = false;
+    if (const SentMessage* const send = attempt_->send()) intake_.note_read(*send, entity_.loop().now());
+    if (carried_failure_ && carried_failure_->name == attempted_name_) return end_attempt(carried_failure_->why);
+    attempt_->report_earlier_failures();
+    if (!is_suspect) return run_attempt(TurnKind::Plain);
+    writer_.write_before_turn(attempt_->count_first(), [this](const TurnOutcome& written) {
         const bool may_run = entity_.life().handles_messages() && entity_.claim() == TurnOwner::Claim::Valid;
-        if (!written.failure && may_run && !changed_.contains(attempted().name)) return run_attempt();
-        if (const auto* const send = std::get_if<SentMessage>(&attempt_.value().message)) block(*send);
-        end_attempt();
+        if (!written.failure && may_run && !is_attempted_changed_) return run_attempt(TurnKind::Plain);
+        if (const SentMessage* const send = attempt_->send()) pass_->rows.sends().block(send->sender());
+        forget_attempt();
     });
 }
 
-ReminderChange StoredMessages::count_attempt() {
-    StoredMessage& message = attempted();
-    const auto pause =
-        message.unreadable ? reminder_back_off.longest : reminder_back_off.after(message.attempts);
-    message.next_attempt_at = entity_.wall_now() + pause;
-    ++message.attempts;
-    attempt_.value().is_counted = true;
-    return std::visit([](const auto& counted) { return row_of(counted); }, attempt_.value().message);
+void StoredMessages::run_attempt(TurnKind kind) {
+    writer_.expect_stored_turn(kind);
+    attempt_->run([this, kind](const TurnOutcome& outcome) {
+        const std::optional<Error> failure = failure_of(outcome, entity_.life());
+        if (kind == TurnKind::Speculative) return end_carried_attempt(failure);
+        end_attempt(failure);
+    });
 }
 
-void StoredMessages::run_attempt() {
-    const ActorContext& context = entity_.context();
-    const Attempt& attempt = attempt_.value();
-    const StoredMessage& message = attempted();
-    const auto* const reminder = std::get_if<ReminderMessage>(&attempt.message);
-    if (const std::int64_t late_ms = reminder ? entity_.wall_now().ms - reminder->scheduled_at.ms : 0;
-        late_ms > late_reminder_ms && message.attempts <= 1)
-        context.meter->note(TypeMeter::LateReminder,
-                            {Errc::timed_out, {}, fmt::format("it runs {} s late", late_ms / 1000)},
-                            entity_.key(), attempt.title);
-
-    const Incoming incoming{.manifest = attempt.title, .payload = message.payload};
-    if (const detail::ActorHandler* const handler =
-            message.unreadable ? nullptr : context.find(message.manifest))
-        return entity_.run_stored_message(*handler, incoming,
-                                          [this](const TurnOutcome& outcome) { on_turn_ended(outcome); });
-    Call call{context, entity_.key(), incoming};
-    call.reject(message.unreadable ? decode_record<ReminderRecord>(*message.unreadable).error()
-                                   : ActorContext::unknown(message.manifest));
-    on_turn_ended({.refusal = *call.refusal()});
-}
-
-void StoredMessages::on_turn_ended(const TurnOutcome& outcome) {
-    const ActorContext& context = entity_.context();
-    const Attempt& attempt = attempt_.value();
-    const auto* const send = std::get_if<SentMessage>(&attempt.message);
-    const bool has_succeeded = !outcome.failure && !outcome.refusal && !entity_.life().is_discarded();
-    std::optional<ReminderChange> change;
-    if (has_succeeded) {
-        if (!send) context.meter->note_attempt(entity_.key(), attempt.title, std::nullopt);
-        change = change_after_success();
-    } else {
-        if (!attempt.is_counted && !changed_.contains(attempted().name)) change = count_attempt();
-        const std::chrono::milliseconds pause{attempted().next_attempt_at.ms - entity_.wall_now().ms};
-        context.meter->note_attempt(entity_.key(), attempt.title, pause);
-        context.node.count(send ? "sharding.sends.failed" : "sharding.reminders.failed");
-        if (send) block(*send);
+void StoredMessages::end_attempt(const std::optional<Error>& failure) {
+    std::optional<ReminderChange> change = failure ? attempt_->note_failure(*failure) : attempt_->note_success();
+    if (const SentMessage* const send = attempt_->send()) {
+        intake_.note_handled(*send);
+        if (failure) pass_->rows.sends().block(send->sender());
+    } else if (!failure) {
+        const auto later = set_after_run_.extract(attempted_name_);
+        if (later && !entity_.life().is_erased()) change = row_of(later.mapped());
     }
-    end_attempt();
-    writer_.write_after_turn(std::move(change), has_succeeded);
-}
-
-std::optional<ReminderChange> StoredMessages::change_after_success() {
-    const std::string& name = attempted().name;
-    if (changed_.contains(name)) return std::nullopt;
-    if (const auto later = set_after_run_.extract(name); later && !entity_.life().is_erased())
-        return row_of(later.mapped());
-    auto* const reminder = std::get_if<ReminderMessage>(&attempt_.value().message);
-    if (!reminder || reminder->period.count() == 0) return removal_of(name);
-
-    // The next tick is on the reminder's grid. Those that it has missed are skipped.
-    const WallTime now = entity_.wall_now();
-    const std::chrono::milliseconds late{std::max<std::int64_t>(now.ms - reminder->scheduled_at.ms, 0)};
-    reminder->next_attempt_at = now + (reminder->period - late % reminder->period);
-    reminder->attempts = 0;
-    return row_of(*reminder);
+    if (is_attempted_changed_) change.reset();
+    forget_attempt();
+    writer_.write_after_turn(std::move(change), !failure);
 }
 
 /// The wakers get their reply also if this turn has ended the entity.
-void StoredMessages::end_attempt() {
+void StoredMessages::forget_attempt() {
     attempt_.reset();
-    skip_outdated_rows();
+    if (pass_->rows.is_over()) end_pass();
+}
+
+// --- carried sends
+
+/// They share a commit with no other turn, so all that are here run in one go, and then the waiting messages do.
+StoredMessages::Step StoredMessages::run_carried(std::size_t waiting) {
+    if (!intake_.next_carried()) {
+        intake_.note_drained(entity_.loop().now());
+        return Step::None;
+    }
+    if (yields_to_messages(waiting)) return Step::None;
+    if (!writer_.lets_turn_start(TurnKind::Speculative)) return Step::Waits;
+    turns_in_a_row_ = turns_in_a_row_max;
+    ActorLoop::Slice slice{entity_.loop()};
+    while (const SentMessage* const send = intake_.next_carried()) {
+        const detail::ActorHandler* const handler = send->unreadable ? nullptr : entity_.context().find(send->manifest);
+        // A coroutine may have effects outside, so it runs only for a send that is known to wait.
+        wants_pass_ = !handler || handler->is_coroutine;
+        if (wants_pass_) break;
+        attempt_ = std::make_unique<Attempt>(entity_, intake_.pop_carried());
+        run_attempt(TurnKind::Speculative);
+        if (wants_pass_ || !entity_.life().takes_stored_messages() || !writer_.lets_turn_start(TurnKind::Speculative) ||
+            slice.is_over())
+            break;
+    }
+    return Step::Started;
+}
+
+void StoredMessages::end_carried_attempt(const std::optional<Error>& failure) {
+    const std::unique_ptr<Attempt> ended = std::move(attempt_);
+    if (failure) {
+        carried_failure_ = {ended->message().name, *failure};
+        wants_pass_ = true;
+        return writer_.write_after_turn(std::nullopt, false);
+    }
+    intake_.note_handled(*ended->send());
+    writer_.write_after_turn(ended->note_success(), true);
 }
 
 } // namespace muster::sharding

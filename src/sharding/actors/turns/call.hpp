@@ -30,6 +30,7 @@ struct Incoming {
     const Delivery* ask = nullptr; ///< in place of `asker`
     AskTime time{};
     Instant queued_at = Instant::max();
+    std::uint64_t attempt = 1; ///< of a reminder or a send
 };
 
 class Call : public detail::TurnReply {
@@ -64,6 +65,7 @@ public:
     void report(Trouble trouble, const Error& why);
 
     std::span<const std::byte> trace_context() const noexcept { return payload_of(message_.trace_context); }
+    std::uint64_t attempt() const noexcept { return message_.attempt; }
     const ActorContext& context() const noexcept { return *context_; }
     const AskTime& time() const noexcept { return message_.time; }
     /// Instant::max() for a tell that has not waited at its key.

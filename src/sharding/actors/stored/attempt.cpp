@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "attempt.hpp"
+
+#include "sharding/actors/common/back_off.hpp"
+
+namespace muster::sharding {
+namespace {
+
+/// A message that is this late may have ended its process: the store offers it again only after 3 s.
+constexpr std::int64_t suspect_after_ms = 2000;
+/// The turns of the two commits that the end of a process can lose.
+constexpr std::size_t uncommitted_turns_max = 2048;
+/// Above the 3 s after which the store repeats an offer, so that one lost Wake is no cause for concern.
+constexpr std::int64_t late_reminder_ms = 5000;
+/// One failure is in the log already, as that of its turn.
+constexpr std::uint64_t failures_reported_from = 2;
+
+/// Its last attempt was counted, and no outcome followed.
+bool has_unexplained_failure(const StoredMessage& message) noexcept {
+    return message.attempts > 0 && message.last_error.empty();
+}
+
+} // namespace
+
+const StoredMessage& Attempt::message() const {
+    return std::visit([](const StoredMessage& message) -> const StoredMessage& { return message; }, message_);
+}
+
+StoredMessage& Attempt::mutable_message() {
+    return std::visit([](StoredMessage& message) -> StoredMessage& { return message; }, message_);
+}
+
+ReminderChange Attempt::row() const {
+    return std::visit([](const auto& message) { return row_of(message); }, message_);
+}
+
+void Attempt::report_earlier_failures() const {
+    if (const std::uint64_t attempts = message().attempts;
+        attempts >= failures_reported_from || has_unexplained_failure(message()))
+        entity_.context().report(
+            Trouble::ReminderFailing, entity_.key(), title_,
+            {Errc::closed, {}, fmt::format("it has failed at least {} times, and is tried again", attempts)});
+}
+
+void Attempt::count() {
+    if (std::exchange(is_counted_, true)) return;
+    StoredMessage& counted = mutable_message();
+    const auto pause = counted.unreadable ? reminder_back_off.longest : reminder_back_off.after(counted.attempts);
+    counted.next_attempt_at = entity_.wall_now() + pause;
+    ++counted.attempts;
+    counted.last_error.clear();
+    counted.postponements = 0;
+    counted.postponed_to = {};
+}
+
+ReminderChange Attempt::count_first() {
+    count();
+    return row();
+}
+
+void Attempt::run(TurnCompletion completion) {
+    const ActorContext& context = entity_.context();
+    const StoredMessage& stored = message();
+    const std::uint64_t number = stored.attempts + (is_counted_ ? 0 : 1);
+    const auto* const reminder = std::get_if<ReminderMessage>(&message_);
+    if (const std::int64_t late_ms = reminder ? entity_.wall_now().ms - reminder->scheduled_at.ms : 0;
+        late_ms > late_reminder_ms && number == 1)
+        context.meter->note(TypeMeter::LateReminder,
+                            {Errc::timed_out, {}, fmt::format("it runs {} s late", late_ms / 1000)}, entity_.key(),
+                            title_);
+
+    Incoming incoming{.manifest = title_, .payload = stored.payload, .attempt = number};
+    if (const SentMessage* const sent = send()) incoming.trace_context = sent->trace_context;
+    if (const detail::ActorHandler* const handler = stored.unreadable ? nullptr : context.find(stored.manifest))
+        return entity_.run_stored_message(*handler, incoming, std::move(completion));
+    const Error why = stored.unreadable ? decode_record<ReminderRecord>(*stored.unreadable).error()
+                                        : ActorContext::unknown(stored.manifest);
+    Call{context, entity_.key(), incoming}.reject(why);
+    completion({.refusal = why});
+}
+
+ReminderChange Attempt::note_success() {
+    auto* const reminder = std::get_if<ReminderMessage>(&message_);
+    if (!reminder) return removal_of(message().name);
+    entity_.context().meter->note_attempt(entity_.key(), title_, std::nullopt);
+    if (reminder->period.count() == 0) return removal_of(reminder->name);
+
+    // The next tick is on the reminder's grid. Those that it has missed are skipped.
+    const WallTime now = entity_.wall_now();
+    const std::chrono::milliseconds late{std::max<std::int64_t>(now.ms - reminder->scheduled_at.ms, 0)};
+    const WallTime next = now + (reminder->period - late % reminder->period);
+    return row_of(ReminderMessage{
+        {.name = reminder->name, .manifest = reminder->manifest, .payload = reminder->payload, .next_attempt_at = next},
+        next,
+        reminder->period});
+}
+
+ReminderChange Attempt::note_failure(const Error& why) {
+    count();
+    note_error(mutable_message(), why);
+    const ActorContext& context = entity_.context();
+    const std::chrono::milliseconds pause{message().next_attempt_at.ms - entity_.wall_now().ms};
+    context.meter->note_attempt(entity_.key(), title_, pause);
+    context.node.count(send() ? "sharding.sends.failed" : "sharding.reminders.failed");
+    return row();
+}
+
+/// After an outage thousands are late. So only the first of each kind is suspect, until one of those has failed twice
+/// without an explanation: then the cause may be any turn that was to share its commit.
+bool Suspects::includes(const StoredMessage& message, WallTime now) const {
+    if (has_unexplained_failure(message)) return true;
+    if (now.ms - message.next_attempt_at.ms < suspect_after_ms) return false;
+    return further_suspects_ > 0 || !tried_manifests_.contains(message.manifest);
+}
+
+void Suspects::note_attempt(const StoredMessage& message, bool is_suspect) {
+    further_suspects_ -= further_suspects_ > 0 ? 1 : 0;
+    if (has_unexplained_failure(message) && message.attempts > 1) further_suspects_ = uncommitted_turns_max;
+    if (is_suspect) tried_manifests_.insert(message.manifest);
+}
+
+} // namespace muster::sharding

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Attempt: one try of a reminder or a send, and what becomes of its row.
+#include "sharding/actors/persistence/entity_port.hpp"
+#include "stored_row.hpp"
+#include <set>
+
+namespace muster::sharding {
+
+class Attempt {
+public:
+    template <class Message>
+    Attempt(EntityPort& entity, Message message)
+        : entity_(entity), title_(title_of(message)), message_(std::move(message)) {}
+
+    const StoredMessage& message() const;
+    /// Null for a reminder.
+    const SentMessage* send() const noexcept { return std::get_if<SentMessage>(&message_); }
+
+    /// Logs a message that has failed again and again.
+    void report_earlier_failures() const;
+    /// The row that counts this attempt before its turn, so that a turn which ends the process counts too.
+    ReminderChange count_first();
+    /// Runs the turn. `completion` may be called before this returns, and may destroy this object.
+    void run(TurnCompletion completion);
+
+    // Each counts the outcome for the metrics, and returns the change of the row.
+    ReminderChange note_success();
+    ReminderChange note_failure(const Error& why);
+
+private:
+    StoredMessage& mutable_message();
+    void count();
+    ReminderChange row() const;
+
+    EntityPort& entity_;
+    std::string title_;
+    std::variant<ReminderMessage, SentMessage> message_;
+    bool is_counted_ = false;
+};
+
+/// Decides within one pass which messages may have ended a process, and so are counted before their turns. That
+/// costs a commit for each, so it suspects few. It does no I/O.
+class Suspects {
+public:
+    bool includes(const StoredMessage& message, WallTime now) const;
+    /// For each message that is attempted.
+    void note_attempt(const StoredMessage& message, bool is_suspect);
+
+private:
+    std::set<std::string, std::less<>> tried_manifests_;
+    std::size_t further_suspects_ = 0;
+};
+
+} // namespace muster::sharding

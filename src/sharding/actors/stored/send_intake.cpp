@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "send_intake.hpp"
+
+#include "entity_store/row_names.hpp"
+#include <algorithm>
+
+namespace muster::sharding {
+namespace {
+
+/// About 100 KB for one key. With more of them, every Wake leads to a pass.
+constexpr std::size_t blocked_senders_max = 1024;
+
+} // namespace
+
+/// True if the sender is blocked. Then its failing send's next attempt finds these too.
+bool SendIntake::note_announced(std::string_view sender, SendLoad sends) {
+    const bool is_blocked = blocked_.contains(sender);
+    pressure_.note_announced(sends, is_blocked);
+    has_blocked_news_ = has_blocked_news_ || (is_blocked && is_in_pass_);
+    return is_blocked;
+}
+
+SendIntake::Verdict SendIntake::take(Wake wake) {
+    std::erase_if(wake.announced, [this](const AnnouncedSends& sends) {
+        return note_announced(sends.sender, {sends.count, sends.bytes});
+    });
+    std::erase_if(wake.carried, [this](const CarriedSend& send) {
+        return note_announced(store::sender_of(send.name), {1, send.record.size()});
+    });
+    if (!wake.is_from_sender()) return {.is_blocked = true};
+    return {.needs_pass = !wake.announced.empty() || !knows_all_blocked_ || !carried_.add(std::move(wake.carried))};
+}
+
+void SendIntake::begin_pass() noexcept {
+    carried_.clear();
+    is_in_pass_ = true;
+    has_blocked_news_ = has_forgotten_reads_ = false;
+}
+
+void SendIntake::note_read(const SentMessage& send, Instant now) {
+    if (!carried_.note_read(send.name, now)) has_forgotten_reads_ = true;
+}
+
+bool SendIntake::end_pass(const SendQueue& queue, bool has_seen_all) {
+    is_in_pass_ = false;
+    const SenderSet& blocked = queue.blocked_senders();
+    // The pass may have come to the end of such a sender's lane before its last send was stored.
+    const bool has_missed_sends = has_blocked_news_ && !std::ranges::includes(blocked, blocked_);
+    knows_all_blocked_ = has_seen_all && blocked.size() <= blocked_senders_max;
+    blocked_ = {blocked.begin(), std::next(blocked.begin(), static_cast<std::ptrdiff_t>(
+                                                                std::min(blocked.size(), blocked_senders_max)))};
+    if (!has_blocked_senders()) pressure_.set_blocked({});
+    return has_missed_sends || (carried_.size() > 0 && (has_forgotten_reads_ || !knows_all_blocked_));
+}
+
+void SendIntake::fail_pass() noexcept {
+    is_in_pass_ = knows_all_blocked_ = false;
+    blocked_.clear();
+    carried_.clear();
+}
+
+const SentMessage* SendIntake::next_carried() {
+    const SentMessage* send = carried_.next();
+    for (; send && blocked_.contains(send->sender()); send = carried_.next()) carried_.pop();
+    return send;
+}
+
+void SendIntake::note_drained(Instant now) noexcept {
+    pressure_.note_drained();
+    carried_.expire(now);
+}
+
+} // namespace muster::sharding
