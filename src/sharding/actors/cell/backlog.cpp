@@ -24,6 +24,7 @@ void Backlog::push(EntityLetter letter, bool interleaves) {
     letters_.add(1);
     if (letter.manifest == wake_manifest) ++wakes_;
     if (letter.is_ask_of_application()) ++asks_;
+    if (letter.is_read) ++reads_;
     if (letter.handler && *letter.handler >= counts_.size()) counts_.resize(*letter.handler + 1U);
     if (letter.handler) ++counts_[*letter.handler];
     const std::size_t bytes =
@@ -36,6 +37,7 @@ void Backlog::forget(const EntityLetter& letter) noexcept {
     if (letter.manifest == wake_manifest) --wakes_;
     letters_.remove(1);
     if (letter.is_ask_of_application()) --asks_;
+    if (letter.is_read) --reads_;
     if (letter.handler) --counts_[*letter.handler];
     bytes_ -= bytes_of(letter);
     if (memory_) memory_->remove(bytes_of(letter));
@@ -48,11 +50,16 @@ const EntityLetter* Backlog::first() const noexcept {
                : &exclusive_.front();
 }
 
+const EntityLetter* Backlog::first_read() const noexcept {
+    return reads_ == 0 ? nullptr : &*std::ranges::find_if(exclusive_, &EntityLetter::is_read);
+}
+
 EntityLetter Backlog::take(const EntityLetter& letter) {
     std::list<EntityLetter>& list = &letter == first_interleaving() ? interleaving_ : exclusive_;
+    const auto at = std::ranges::find_if(list, [&letter](const EntityLetter& one) { return &one == &letter; });
     forget(letter);
-    EntityLetter taken = std::move(list.front());
-    list.pop_front();
+    EntityLetter taken = std::move(*at);
+    list.erase(at);
     return taken;
 }
 

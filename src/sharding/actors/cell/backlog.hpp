@@ -8,9 +8,14 @@
 #include <boost/container/small_vector.hpp>
 #include <functional>
 #include <list>
+#include <muster/sharding/actor_base.hpp>
 #include <span>
 
 namespace muster::sharding {
+
+inline bool is_read(const detail::ActorHandler& handler, bool is_ask) noexcept {
+    return is_ask && handler.access == detail::StateAccess::Reads && !handler.interleaves;
+}
 
 class Backlog {
 public:
@@ -30,7 +35,9 @@ public:
     const EntityLetter* first_interleaving() const noexcept {
         return interleaving_.empty() ? nullptr : &interleaving_.front();
     }
-    /// `letter` is a result of one of those two.
+    /// The oldest read, for an entity that takes nothing else for now.
+    const EntityLetter* first_read() const noexcept;
+    /// `letter` is a result of one of those three.
     EntityLetter take(const EntityLetter& letter);
     std::vector<EntityLetter> take_all();
     /// Keeps the order of the rest.
@@ -44,6 +51,7 @@ public:
     /// Removes the Wakes, and returns them in order.
     std::vector<EntityLetter> take_wakes();
     bool has_only_wakes() const noexcept { return has_wake() && wakes_ == size(); }
+    std::size_t reads() const noexcept { return reads_; }
     bool has_ask() const noexcept { return asks_ > 0; }
     /// By EntityLetter::handler.
     std::span<const std::uint32_t> counts() const noexcept { return {counts_.data(), counts_.size()}; }
@@ -64,6 +72,7 @@ private:
     std::size_t asks_ = 0; ///< of the application
     std::size_t bytes_ = 0;
     std::size_t wakes_ = 0;
+    std::size_t reads_ = 0;
     std::uint64_t pushed_ = 0;
     std::list<EntityLetter> exclusive_;
     std::list<EntityLetter> interleaving_;

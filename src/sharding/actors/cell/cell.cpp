@@ -32,6 +32,9 @@ std::optional<Error> refusal_of(const Call& call) {
     return call.refusal() ? std::optional{*call.refusal()} : std::nullopt;
 }
 
+/// Whatever it says, a pass finds.
+Wake decode_wake(std::string_view payload) { return decode_record<Wake>(payload).value_or(Wake{}); }
+
 } // namespace
 
 Cell::Cell(CellHost& host) noexcept : host_(host) {}
@@ -120,7 +123,8 @@ void Cell::receive(const Delivery& message) {
     }
     if (incoming.ask && !admission().unpack(incoming)) return;
     const bool runs_at_once = may_run_at_once(*handler, incoming);
-    if (incoming.ask && admission().refuses(incoming, *handler, !runs_at_once)) [[unlikely]]
+    const bool waits_in_line = !runs_at_once && !(is_read(*handler, true) && saving().is_slowed());
+    if (incoming.ask && admission().refuses(incoming, *handler, waits_in_line)) [[unlikely]]
         return;
     if (runs_at_once) [[likely]]
         return run_handler(*handler, incoming, Origin::Sender, {});
@@ -138,11 +142,11 @@ void Cell::take_relayed(EntityLetter letter) {
 void Cell::take_wake(const Incoming& wake) {
     Call call{context(), key(), wake};
     if (life_.takes_stored_messages()) {
-        const auto decoded = decode_record<Wake>(wake.payload);
-        return saving().wake(decoded ? *decoded : Wake{}, call.defer());
+        return saving().wake(decode_wake(wake.payload), call.defer());
     }
-    // One is enough to activate the key, so further ones need not add to a long queue.
-    if (pending().backlog.has_wake() && pending_->backlog.is_busy(0)) return call.reply({});
+    // Further ones need not add to a long queue. A sender repeats its Wake after a pause.
+    if (pending().backlog.has_wake() && pending_->backlog.is_busy(0))
+        return call.fail({Errc::overloaded, {}, "too many messages wait for the key"});
     pending_->enqueue(wake.keep());
 }
 
@@ -205,7 +209,7 @@ bool Cell::run_next_message() {
         for (const EntityLetter& wake : pending_->backlog.take_wakes()) take_wake(Incoming::of(wake));
     is_letter_next_ = is_letter_next_ && has_letters();
     if (life_.takes_stored_messages() && !exclusive_ && !is_letter_next_) {
-        const Saving::Step stored = saving().run_stored_message(pending_ ? pending_->backlog.size() : 0);
+        const Saving::Step stored = saving().run_stored_message(ready_letters());
         if (stored != Saving::Step::None) return stored == Saving::Step::Started;
         if (turns_ == 0 && must_end()) return true; // it has only waited for these
     }
@@ -213,16 +217,23 @@ bool Cell::run_next_message() {
     if (!next) return false;
     const detail::ActorHandler* const handler =
         next->handler ? &context().type.handlers[*next->handler] : nullptr;
-    const Saving::Step before = saving().admit(handler, next->chain);
+    const Saving::Step before = saving().admit(handler, next->chain, next->is_read);
     if (before == Saving::Step::None) run_letter(pending_->backlog.take(*next));
     return before != Saving::Step::Waits;
+}
+
+std::size_t Cell::ready_letters() const noexcept {
+    if (!pending_) return 0;
+    return saving().is_slowed() ? pending_->backlog.reads() : pending_->backlog.size();
 }
 
 const EntityLetter* Cell::next_letter() {
     if (life_.is_discarded()) pending_->drop_awaited_interleavers();
     if (!life_.handles_messages() || turns_ >= turns_per_key_max) return nullptr;
     if (must_end()) return pending_->next_before_end(life_, exclusive_ != nullptr);
-    return exclusive_ ? pending_->backlog.first_interleaving() : pending_->backlog.first();
+    const Backlog& backlog = pending_->backlog;
+    if (exclusive_) return backlog.first_interleaving();
+    return backlog.reads() > 0 && saving().is_slowed() ? backlog.first_read() : backlog.first();
 }
 
 // --- turns
@@ -404,10 +415,8 @@ boost::asio::awaitable<void> Cell::activate() {
     const Activation activation{inheritance, is_first && host_.has_lost_states(shard()),
                                 pending_->backlog.has_wake(),
                                 pending_->backlog.has_only_wakes() && !inheritance.starts_at_once};
-    for (const EntityLetter& letter : pending_->backlog.take_wakes()) {
-        const auto wake = decode_record<Wake>(letter.payload);
-        saving().wake(wake ? *wake : Wake{}, context().responder(letter.asker));
-    }
+    for (const EntityLetter& letter : pending_->backlog.take_wakes())
+        saving().wake(decode_wake(letter.payload), context().responder(letter.asker));
     auto loading = saving().load(activation);
     const std::optional<StartingState> start = co_await std::move(loading);
     if (!start || exclusive_->is_overdue) co_return;
@@ -453,6 +462,10 @@ void Cell::on_activation_failed(Error why) {
     if (next && next->is_unsaved && is_fenced) report_fenced_state(context(), key());
     if (is_fenced || (next && !next->has_state && !next->starts_at_once)) next.reset();
     if (next && next->is_unsaved && life_.shard == LifeCycle::ShardState::Closes) context().note_unsaved(why);
+    // A command would outrank a state that is only in memory.
+    if (!may_pass && !is_fenced && !(next && next->has_state) && !pending_->command &&
+        life_.shard == LifeCycle::ShardState::Stays)
+        pending_->command = saving().after_failed_start(why);
     remove_entity(std::move(next));
     pending_->drop_after_failed_start(why, may_pass);
     pending_->back_off(start_back_off);

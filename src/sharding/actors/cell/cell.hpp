@@ -93,6 +93,7 @@ private:
     bool step();
     bool must_end() const noexcept;
     bool run_next_message();
+    std::size_t ready_letters() const noexcept;
     const EntityLetter* next_letter();
 
     void run_letter(EntityLetter letter);

@@ -10,6 +10,9 @@ CellHost::CellHost(ActorContext& context, std::shared_ptr<ActorLoop> loop, std::
       saving_services_{starts_, send_wakes_, [this](const TurnOwner& owner) { turns_.on_verified(owner); },
                        [](EntityPort& entity, const Error& why) {
                            static_cast<Cell&>(entity).pending().drop_idempotent_asks(why);
+                       },
+                       [](EntityPort& entity, const std::function<bool(std::string_view)>& visit) {
+                           static_cast<Cell&>(entity).pending().visit_idempotency_keys(visit);
                        }} {}
 
 void CellHost::on_memory_changed(bool is_full) {
@@ -18,11 +21,6 @@ void CellHost::on_memory_changed(bool is_full) {
     if (!is_full) return;
     context_.node.count("sharding.host.full");
     context_.node.log(LogLevel::Warning, "sharding.host.full", {{"name", context_.options.name}});
-}
-
-void CellHost::pause_sender(std::string_view key, Duration time) {
-    if (const Cell* const cell = find(static_cast<Shard>(shard_of_key(key, context_.options.count)), key))
-        cell->saving().pause(time);
 }
 
 } // namespace muster::sharding

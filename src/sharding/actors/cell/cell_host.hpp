@@ -45,7 +45,6 @@ protected:
 
 private:
     void on_memory_changed(bool is_full);
-    void pause_sender(std::string_view key, Duration time);
 
     ActorContext& context_;
     const std::shared_ptr<ActorLoop> loop_;
@@ -54,8 +53,7 @@ private:
     LoopMemory memory_{[this](bool is_full) { on_memory_changed(is_full); }};
     AskExpiry expiry_{context_.type.handlers.size()};
     StartQueue starts_{context_, *loop_, *this};
-    SendWakes send_wakes_{context_, *loop_, meter_.activity.sends,
-                          [this](std::string_view key, Duration time) { pause_sender(key, time); }};
+    SendWakes send_wakes_{context_, *loop_, meter_.activity.sends};
     Turns turns_{context_, loop_, memory_, meter_};
     SavingServices saving_services_;
 };

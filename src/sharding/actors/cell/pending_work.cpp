@@ -30,6 +30,7 @@ void PendingWork::enqueue(EntityLetter letter) {
     const detail::ActorHandler* const handler = borrow ? nullptr : host_.context().find(letter.manifest);
     letter.handler =
         handler && !handler->interleaves ? std::optional{host_.context().index_of(*handler)} : std::nullopt;
+    letter.is_read = handler && is_read(*handler, !letter.asker.empty());
     if (!letter.time) letter.queued_at = host_.loop().now();
     std::string_view chain = letter.chain;
     if (const auto timeout = letter.time ? std::nullopt : take_timeout(chain)) {
@@ -61,6 +62,13 @@ void PendingWork::notify_if_busy(const UniqueAddress& sender, const detail::Acto
                                          .manifest = busy_manifest,
                                          .payload = payload_of(notice),
                                          .priority = true});
+}
+
+void PendingWork::visit_idempotency_keys(const std::function<bool(std::string_view)>& visit) const {
+    for (const EntityLetter& letter : backlog.exclusive()) {
+        std::string_view chain = letter.chain;
+        if (const std::string_view key = take_idempotency_key(chain); !key.empty() && !visit(key)) return;
+    }
 }
 
 // --- the end of an entity

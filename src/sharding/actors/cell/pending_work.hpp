@@ -3,8 +3,8 @@
 /// PendingWork: what waits for one key. An idle key has none, which keeps it small.
 #include "backlog.hpp"
 #include "cell_host.hpp"
-#include "key_command.hpp"
 #include "sharding/actors/common/back_off.hpp"
+#include "sharding/actors/persistence/key_command.hpp"
 
 namespace muster::sharding {
 
@@ -28,6 +28,9 @@ public:
     void forget_entity();
     /// An inactive key starts again only for its letters, or to save its state.
     void on_shard_closing(LifeCycle life);
+
+    /// Calls `visit` for the idempotency keys of the waiting asks, oldest first, until it returns false.
+    void visit_idempotency_keys(const std::function<bool(std::string_view)>& visit) const;
 
     // These fail the asks, and count the tells.
     void drop_all(const Error& why);

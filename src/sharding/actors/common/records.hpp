@@ -76,6 +76,7 @@ struct EntityLetter {
     Instant queued_at = Instant::max();
     AskTime time{};                         ///< between hosts it travels in `chain`
     std::optional<std::uint16_t> handler{}; ///< its index, unless it interleaves
+    bool is_read = false;                   ///< an ask that cannot change a durable entity
 
     MUSTER_RECORD_FIELDS(manifest, payload, chain, trace_context, asker)
 };

@@ -109,7 +109,7 @@ boost::asio::awaitable<bool> Row::verify() {
 boost::asio::awaitable<CommitVerdict> Row::commit(CheckedTurnChanges changes) {
     const std::uint64_t version = ++version_;
     changes.base_version = acknowledged_version_;
-    changes.shape = entity_.context().state_shape_tag;
+    if (const auto& state = changes.changes.state) changes.shape = entity_.note_state_write(state->size());
     if (changes.erased_reply && !has_queue_calls()) {
         using Rows = std::vector<StoredReminder>;
         auto reading = call<Rows>([this](EntityStore& store, EntityStore::Done<Rows> done) {
@@ -132,10 +132,11 @@ boost::asio::awaitable<CommitVerdict> Row::commit(CheckedTurnChanges changes) {
 /// Several of these may be under way, so none has a base version.
 boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
     const std::uint64_t version = ++version_;
+    const std::uint64_t shape = state ? entity_.note_state_write(state->size()) : 0;
     if (state && has_queue_calls()) {
         auto commit = storage().call<CommitVerdict>([&](EntityStore& store, EntityStore::Done<CommitVerdict> done) {
             store.commit_checked_turns(
-                claim(), version, {.changes = {std::move(state)}, .shape = entity_.context().state_shape_tag},
+                claim(), version, {.changes = {std::move(state)}, .shape = shape},
                 std::move(done));
         });
         auto outcome = co_await std::move(commit);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// KeptReplies: the recent replies of one entity, by the names of their rows.
+/// KeptReplies: what one entity knows of its kept replies. The *recent* ones are in memory, and older ones in the
+/// store's *archive* (internals/actors.md, Kept replies). It does no I/O.
 #include "sharding/actors/stored/stored_row.hpp"
 #include <list>
 #include <map>
@@ -9,38 +10,40 @@ namespace muster::sharding {
 
 class KeptReplies {
 public:
-    static constexpr std::chrono::hours kept_for{1};
-    /// A node of 0.5.0 reads them all at once, and keeps no more than this.
-    static constexpr std::size_t count_max = 4096;
-    static constexpr std::size_t bytes_max = std::size_t{4} << 20;
+    /// A node of 0.5.0 reads all recent ones at once, and keeps no more than this.
+    static constexpr std::size_t recent_count_max = 4096;
+    static constexpr std::size_t recent_bytes_max = std::size_t{4} << 20;
+    /// Of one EntityStore::find_archived_replies().
+    static constexpr std::size_t lookup_names_max = 256;
 
-    const KeptReply* find(std::string_view name) const {
-        const auto found = by_name_.find(name);
-        return found == by_name_.end() ? nullptr : &*found->second;
-    }
-    /// Its name is new.
-    void add(KeptReply reply) {
-        bytes_ += reply.bytes.size();
-        const auto at = replies_.insert(replies_.end(), std::move(reply));
-        by_name_.emplace(at->name, at);
-    }
-    void remove(std::string_view name) {
-        const auto entry = by_name_.extract(name);
-        if (!entry) return;
-        bytes_ -= entry.mapped()->bytes.size();
-        replies_.erase(entry.mapped());
-    }
-    /// The name of the oldest, while there are too many.
-    std::optional<std::string> surplus() const {
-        if (replies_.size() <= 1 || (replies_.size() <= count_max && bytes_ <= bytes_max))
-            return std::nullopt;
-        return replies_.front().name;
-    }
+    KeptReplies(std::vector<StoredReminder> recent_rows, bool has_archive);
+
+    /// False if find() needs a lookup in the archive first.
+    bool knows(std::string_view name) const;
+    /// Null also for one that has expired.
+    const KeptReply* find(std::string_view name, WallTime now) const;
+    /// It replaces the last lookup. No reply was added while it ran.
+    void take_lookup(const std::vector<std::string>& names, std::vector<StoredReminder> rows);
+
+    /// Returns the names of those that it pushes out, which the commit must move to the archive.
+    std::vector<std::string> add(KeptReply reply, WallTime now);
+    /// Such a commit has succeeded. Without an archive the store has dropped them.
+    void note_archived(const std::vector<std::string>& names, bool has_archive);
 
 private:
-    std::list<KeptReply> replies_; ///< the oldest first
-    std::map<std::string_view, std::list<KeptReply>::iterator> by_name_;
-    std::size_t bytes_ = 0;
+    using List = std::list<KeptReply>;
+    void append(KeptReply reply);
+    KeptReply take(List::iterator reply);
+
+    List recent_; ///< the oldest first
+    std::map<std::string_view, List::iterator> recent_by_name_;
+    std::size_t recent_bytes_ = 0;
+    std::map<std::string, KeptReply, std::less<>> leaving_; ///< until their commit has succeeded
+    std::map<std::string, std::optional<KeptReply>, std::less<>> looked_up_;
+    bool has_archive_;
 };
+
+/// When a reply that is kept now expires. Replies expire together, so that the store deletes them in bulk.
+WallTime expiry_of_reply(WallTime now, std::chrono::milliseconds kept_for) noexcept;
 
 } // namespace muster::sharding

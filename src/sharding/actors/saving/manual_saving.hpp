@@ -16,7 +16,7 @@ public:
     bool lets_run_at_once(const detail::ActorHandler& handler, std::string_view /*chain*/) const override {
         return handler.interleaves || !has_stored_rows();
     }
-    Step admit(const detail::ActorHandler* handler, std::string_view chain) override;
+    Step admit(const detail::ActorHandler* handler, std::string_view chain, bool is_read) override;
 
     bool answers_repetition(const Incoming& /*ask*/, std::string_view /*idempotency_key*/) override {
         return false;
@@ -42,14 +42,15 @@ private:
     StartReason reason_without_state(const Inheritance& inheritance) const noexcept override {
         return inheritance.is_lost ? StartReason::Lost : StartReason::New;
     }
+    bool may_be_ahead_of_store(const Inheritance& /*inheritance*/) const noexcept override { return true; }
     bool is_write_due() const noexcept override;
     void begin_write() override;
 
-    bool lets_turn_start(bool /*may_await*/) const noexcept override { return true; }
-    bool writes_in_batches() const noexcept override { return false; }
+    bool lets_turn_start(TurnKind /*kind*/) const noexcept override { return true; }
     void write_before_turn(ReminderChange change, TurnCompletion completion) override;
     void write_after_turn(std::optional<ReminderChange> change, bool has_succeeded) override;
-    std::vector<const ReminderChange*> unsettled() const override { return {}; }
+    void expect_stored_turn(TurnKind /*kind*/) noexcept override {}
+    void note_unsettled(Pass& /*pass*/) const override {}
     std::optional<Instant> paused_until() const noexcept override { return std::nullopt; }
 
     boost::asio::awaitable<void> write_or_reload(bool erases, ReloadOnFailure until_started);

@@ -30,11 +30,14 @@ public:
                           std::string_view /*chain*/) const override {
         return true;
     }
-    Step admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/) override {
+    Step admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/, bool /*is_read*/) override {
         return Step::None;
     }
-    void wake(const Wake& /*wake*/, Responder waker) override {
+    void wake(Wake /*wake*/, Responder waker) override {
         waker.fail({Errc::mismatch, {}, "this host has no store for the type"});
+    }
+    void resolve(Resolution resolution) override {
+        resolution.done(Error{Errc::not_supported, {}, "this type has no store"});
     }
     bool leaves_stored_messages() const noexcept override { return false; }
     TurnOwner::Claim claim() const noexcept override { return TurnOwner::Claim::Valid; }

@@ -17,6 +17,24 @@ boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context, 
     });
 }
 
+class PostponeCommand final : public KeyCommand {
+public:
+    explicit PostponeCommand(Error why) noexcept : why_(std::move(why)) {}
+
+    boost::asio::awaitable<void> run(EntityPort& key, std::optional<Inheritance>& /*inheritance*/) override {
+        Row row{key};
+        auto loading = row.load(0);
+        co_await std::move(loading);
+        auto postponing = postpone_stored_messages(key, row, why_);
+        co_await std::move(postponing);
+    }
+    /// After a failure the store offers the messages again with its first pause.
+    void finish(const std::optional<Error>& /*failure*/) override {}
+
+private:
+    Error why_;
+};
+
 } // namespace
 
 std::string RowSaving::encode_state() const { return entity_.state().encode(entity_.context().type); }
@@ -25,6 +43,7 @@ std::string RowSaving::encode_state() const { return entity_.state().encode(enti
 
 boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation activation) {
     const Inheritance& inheritance = activation.inheritance;
+    was_woken_ = activation.has_wakes;
     auto loading = row_.load(inheritance.version);
     StoredEntityRow loaded = co_await std::move(loading);
     StoredState& stored = loaded.stored;
@@ -32,7 +51,9 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     const StartReason without_state = reason_without_state(inheritance);
     StartingState start = starting_state_of(inheritance, without_state);
     // A write that the previous entity did not make is newer than what it has handed over.
-    if (!inheritance.has_state || stored.version > inheritance.version) {
+    // A lower version means that the database has lost commits, and their sends with them.
+    const bool has_lost_commits = stored.version < inheritance.version && !may_be_ahead_of_store(inheritance);
+    if (!inheritance.has_state || stored.version > inheritance.version || has_lost_commits) {
         start.reason = stored.state ? StartReason::Loaded : without_state;
         start.source = stored.state ? StartingState::Source::Store : StartingState::Source::Constructor;
     }
@@ -46,9 +67,10 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
         found.value();
     }
 
-    if (activation.has_wakes) {
-        auto check =
-            needs_entity(start.source != StartingState::Source::Constructor || !activation.has_only_wakes);
+    had_archived_replies_ = loaded.has_archived_replies;
+    if (activation.has_wakes || loaded.waiting_sends > 0) {
+        const bool has_other_cause = start.source != StartingState::Source::Constructor || !activation.has_only_wakes;
+        auto check = needs_entity(has_other_cause, loaded.waiting_sends);
         const bool is_needed = co_await std::move(check);
         if (!is_needed) co_return std::nullopt;
     }
@@ -59,19 +81,22 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
 
 /// The stored messages are read before the entity starts, so that one of them runs before any other message
 /// can passivate it. An outdated Wake must not run on_start, which could bring an erased entity back.
-boost::asio::awaitable<bool> RowSaving::needs_entity(bool has_other_cause) {
+boost::asio::awaitable<bool> RowSaving::needs_entity(bool has_other_cause, std::uint64_t waiting_sends) {
     try {
-        auto reading = stored_messages().read_at_activation();
+        auto reading = stored_messages().read_at_activation(waiting_sends);
         co_await std::move(reading);
     } catch (const ErrorException&) {
         if (!has_other_cause) throw;
     }
-    if (has_other_cause || stored_->has_messages()) co_return true;
-    TurnChanges changes{.reminders = stored_->end_empty_pass()};
-    if (changes.reminders.empty()) co_return false;
-    auto removal = row_.commit(std::move(changes));
-    co_await std::move(removal);
+    if (has_other_cause || stored_->needs_entity()) co_return true;
+    auto ending = stored_->end_without_entity();
+    if (ending.valid()) co_await std::move(ending);
     co_return false;
+}
+
+std::unique_ptr<KeyCommand> RowSaving::after_failed_start(const Error& why) const {
+    if (!was_woken_ || !row_.has_queue_calls()) return nullptr;
+    return std::make_unique<PostponeCommand>(why);
 }
 
 // --- the claim
@@ -124,7 +149,7 @@ StoredMessages& RowSaving::stored_messages() {
 
 Saving::Step RowSaving::run_stored_message(std::size_t waiting) {
     if (!stored_) return Step::None;
-    const StoredMessages::Step step = stored_->advance(paused_until() ? 0 : waiting);
+    const StoredMessages::Step step = stored_->advance(waiting);
     if (step == StoredMessages::Step::Started) return Step::Started;
     if (step == StoredMessages::Step::Waits) return Step::Waits;
     if (stored_->is_empty()) stored_.reset();
@@ -148,13 +173,14 @@ RowSaving::reconcile_start_reminders(std::vector<ReminderMessage> reminders) {
     const WallTime now = std::max(entity_.wall_now(), stored_ ? stored_->woken_for() : WallTime{});
     WallTime horizon = now;
     for (const ReminderMessage& reminder : reminders) horizon = std::max(horizon, now + reminder.period);
-    auto reading = row_.read_rows(horizon + reminder_back_off.longest);
-    auto rows = co_await std::move(reading);
+    std::set<std::string_view> names;
+    for (const ReminderMessage& reminder : reminders) names.insert(reminder.name);
     std::map<std::string, ReminderMessage> by_name;
-    for (StoredReminder& stored : rows) {
-        StoredRow row = parse_row(std::move(stored));
-        if (const auto* const old = std::get_if<ReminderMessage>(&row)) by_name.emplace(old->name, *old);
-    }
+    auto reading = visit_reminders(row_, horizon + reminder_back_off.longest, [&](const ReminderMessage& old) {
+        if (names.contains(old.name)) by_name.emplace(old.name, old);
+        return by_name.size() < names.size();
+    });
+    co_await std::move(reading);
 
     std::vector<ReminderMessage> to_write;
     for (ReminderMessage& reminder : reminders) {

@@ -13,12 +13,14 @@ public:
     bool may_activate(bool has_ask) final { return seat_.may_load(has_ask); }
     boost::asio::awaitable<std::optional<StartingState>> load(Activation activation) final;
     bool is_unavailable() const noexcept final { return row_.is_unavailable(); }
+    std::unique_ptr<KeyCommand> after_failed_start(const Error& why) const final;
 
     bool has_work() const noexcept final;
     Step write_or_verify(bool is_ending) final;
     Step run_stored_message(std::size_t waiting) final;
-    void wake(const Wake& wake, Responder waker) final { stored_messages().wake(wake, std::move(waker)); }
-    bool leaves_stored_messages() const noexcept final { return stored_ && stored_->has_work(); }
+    void wake(Wake wake, Responder waker) final { stored_messages().wake(std::move(wake), std::move(waker)); }
+    void resolve(Resolution resolution) final { stored_messages().submit(std::move(resolution)); }
+    bool leaves_stored_messages() const noexcept final { return stored_ && stored_->has_messages_left(); }
     TurnOwner::Claim claim() const noexcept final;
     void verify_claim() final;
 
@@ -31,17 +33,24 @@ protected:
 
     /// For a key that has neither a stored nor an inherited state.
     virtual StartReason reason_without_state(const Inheritance& inheritance) const noexcept = 0;
+    /// Whether a handed-over state counts although the store has a lower version.
+    virtual bool may_be_ahead_of_store(const Inheritance& inheritance) const noexcept = 0;
     virtual bool is_write_due() const noexcept = 0;
     virtual void begin_write() = 0;
 
     EntityPort& entity() const noexcept { return entity_; }
     SavingServices& services() const noexcept { return services_; }
     Row& row() noexcept { return row_; }
+    const Row& row() const noexcept { return row_; }
+    RowWrites row_writes() const noexcept final { return row_writes_of(entity_.context().type); }
+    /// At the load.
+    bool had_archived_replies() const noexcept { return had_archived_replies_; }
+    StoredMessages& stored_messages();
     std::string encode_state() const;
     void note_use() { seat_.note_use(); }
 
     /// A stored message is ready, and a new message must not pass it.
-    bool has_stored_rows() const noexcept { return stored_ && stored_->has_rows(); }
+    bool has_stored_rows() const noexcept { return stored_ && stored_->has_ready_message(); }
     void note_message_taken() noexcept;
     void note_row_changed(const std::string& name);
     bool has_row_changed(const std::string& name) const { return stored_ && stored_->has_changed(name); }
@@ -52,8 +61,7 @@ protected:
 private:
     enum class Verification : std::uint8_t { Passed, Running, Failed, Fenced };
 
-    StoredMessages& stored_messages();
-    boost::asio::awaitable<bool> needs_entity(bool has_other_cause);
+    boost::asio::awaitable<bool> needs_entity(bool has_other_cause, std::uint64_t waiting_sends);
     boost::asio::awaitable<void> verify();
 
     EntityPort& entity_;
@@ -62,6 +70,8 @@ private:
     Row row_;
     std::unique_ptr<StoredMessages> stored_; ///< null while there is nothing to remember
     Verification verification_ = Verification::Passed;
+    bool had_archived_replies_ = false;
+    bool was_woken_ = false; ///< a Wake is among the causes of this activation
 };
 
 } // namespace muster::sharding

@@ -6,10 +6,23 @@
 #include "transactional_saving.hpp"
 
 namespace muster::sharding {
+namespace {
+
+[[noreturn]] void throw_needs_transaction(const char* call) {
+    throw ErrorException{{Errc::not_supported, call, "only a DurableActor can do this"}};
+}
+
+} // namespace
+
+void Saving::set_reminder_in_turn(ReminderMessage /*reminder*/) { // NOLINT(performance-unnecessary-value-param)
+    throw_needs_transaction("remind_every with a first time");
+}
+
+void Saving::erase_all() { throw_needs_transaction("erase_all"); }
 
 void Saving::send(const detail::ActorLink& /*to*/, std::string_view /*key*/,
                   const detail::ActorMessage& /*message*/) {
-    throw ErrorException{{Errc::not_supported, "send", "only a DurableActor can do this"}};
+    throw_needs_transaction("send");
 }
 
 std::unique_ptr<Saving> make_saving(EntityPort& entity, SavingServices& services) {
@@ -24,6 +37,10 @@ result<void> check_store(const detail::ActorType& type, const std::string& name,
     return Error{Errc::not_supported, "entities " + name,
                  store ? "this EntityStore does not implement commit_turns(), which a DurableActor needs"
                        : "a DurableActor needs a store"};
+}
+
+RowWrites row_writes_of(const detail::ActorType& type) noexcept {
+    return type.is_durable ? RowWrites::InOneCommit : RowWrites::OneByOne;
 }
 
 bool needs_commits(const detail::ActorType& type) noexcept { return type.is_durable; }

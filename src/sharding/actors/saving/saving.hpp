@@ -2,8 +2,8 @@
 #pragma once
 /// Saving: how the state and the reminders of one activation reach the store (internals/actors.md, Saving).
 /// It is implemented as none, manual and transactional, and no other code knows which one a type has.
-#include "sharding/actors/persistence/entity_port.hpp"
-#include "sharding/actors/stored/stored_row.hpp"
+#include "sharding/actors/persistence/key_command.hpp"
+#include "sharding/actors/stored/row_tasks.hpp"
 
 namespace muster::sharding {
 
@@ -49,6 +49,8 @@ public:
     virtual boost::asio::awaitable<void> after_start_hook() = 0;
     /// After a failed activation: the store was out of reach, and may come back.
     virtual bool is_unavailable() const noexcept = 0;
+    /// After one that failed for another cause: what makes the key's stored messages wait. It may be null.
+    virtual std::unique_ptr<KeyCommand> after_failed_start(const Error& /*why*/) const { return nullptr; }
 
     // --- which turn runs next
 
@@ -61,9 +63,13 @@ public:
     /// For a message that has just arrived at an idle key. `chain` is its call chain.
     virtual bool lets_run_at_once(const detail::ActorHandler& handler, std::string_view chain) const = 0;
     /// For the first waiting message. None: it leaves the queue, and runs. Started: a read that it needs.
-    virtual Step admit(const detail::ActorHandler* handler, std::string_view chain) = 0;
+    virtual Step admit(const detail::ActorHandler* handler, std::string_view chain, bool is_read) = 0;
+    /// Its sends pile up, so of the waiting messages it admits only reads.
+    virtual bool is_slowed() const noexcept { return false; }
     /// The store may have a reminder or a send for this key.
-    virtual void wake(const Wake& wake, Responder waker) = 0;
+    virtual void wake(Wake wake, Responder waker) = 0;
+    /// For an entity that takes stored messages.
+    virtual void resolve(Resolution resolution) = 0;
     /// Whether the next entity of this key must be woken, because this one has left stored messages.
     virtual bool leaves_stored_messages() const noexcept = 0;
 
@@ -86,9 +92,10 @@ public:
     virtual boost::asio::awaitable<void> erase(EntityPort& entity) = 0;
     virtual boost::asio::awaitable<void> set_reminder(EntityPort& entity, ReminderMessage reminder) = 0;
     virtual boost::asio::awaitable<void> cancel_reminder(EntityPort& entity, std::string name) = 0;
-    /// These two exist only in a transaction.
+    /// These three exist only in a transaction.
+    virtual void set_reminder_in_turn(ReminderMessage reminder);
     virtual void send(const detail::ActorLink& to, std::string_view key, const detail::ActorMessage& message);
-    virtual void pause(Duration /*time*/) noexcept {}
+    virtual void erase_all();
     /// Without transactions it is called at once.
     virtual void after_commit(Transaction::Output output) { output(nullptr); }
 
@@ -114,6 +121,8 @@ struct SavingServices {
     std::function<void(const TurnOwner&)> on_verified;
     /// Fails the waiting asks of this key that have an idempotency key.
     std::function<void(EntityPort&, const Error&)> refuse_idempotent_asks;
+    /// Visits their keys, oldest first, until the visitor returns false.
+    std::function<void(EntityPort&, const std::function<bool(std::string_view)>&)> visit_idempotency_keys;
 };
 
 /// Null for a type without a store. Such an entity uses no_saving(), which has no state, and so costs it no
@@ -123,6 +132,8 @@ Saving& no_saving() noexcept;
 
 /// Error: not_supported, if the type cannot run on this store, which may be null.
 result<void> check_store(const detail::ActorType& type, const std::string& name, const EntityStore* store);
+/// How work that runs no handler writes the rows of such a type.
+RowWrites row_writes_of(const detail::ActorType& type) noexcept;
 /// Whether a host must be allowed EntityStore::commit_turns() before it takes a shard.
 bool needs_commits(const detail::ActorType& type) noexcept;
 

@@ -150,8 +150,7 @@ void StoredMessages::begin_pass() {
                     .is_partial = is_partial,
                     .was_polled = std::exchange(was_polled_, false)});
     // What has woken the key may be among the senders that this pass leaves out.
-    wants_pass_ = wants_pass_ && is_partial && was_woken_by_sender_;
-    if (!entity_.life().is_activating()) was_woken_by_sender_ = false;
+    wants_pass_ = is_partial && (wants_pass_ || intake_.carried() > 0);
     intake_.begin_pass();
     writer_.note_unsettled(pass_->rows);
 }
@@ -184,8 +183,7 @@ void StoredMessages::end_pass() {
     next_pass_after_ = rows.sends().last_sender();
     const bool has_seen_all = !ended->is_partial && next_pass_after_.empty();
     const bool needs_pass = intake_.end_pass(rows.sends(), has_seen_all);
-    wants_pass_ = wants_pass_ || needs_pass || !rows.is_over() || rows.early_reminder() || !next_pass_after_.empty() ||
-                  (ended->is_partial && ended->has_attempts);
+    wants_pass_ = wants_pass_ || needs_pass || !rows.is_over() || rows.early_reminder();
     woken_for_ = std::max(woken_for_, rows.early_reminder().value_or(WallTime{}));
     // A poll that finds nothing to run may mean expired replies, which only the queue calls delete by themselves.
     wants_sweep_ = wants_sweep_ || (ended->was_polled && !ended->has_attempts && !rows.early_reminder() &&
@@ -213,6 +211,10 @@ bool StoredMessages::has_ready_message() const noexcept {
     return pass_->rows.next_reminder() != nullptr || pass_->rows.sends().next() != nullptr;
 }
 
+bool StoredMessages::has_messages_left() const noexcept {
+    return wants_pass_ || pass_ || !next_pass_after_.empty() || intake_.carried() > 0 || attempt_;
+}
+
 bool StoredMessages::has_work() const noexcept {
     return has_messages_left() || wants_sweep_ || wants_count_ || !held_senders_.empty() || !resolutions_.empty();
 }
@@ -227,7 +229,7 @@ StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
     if (is_reading_ || attempt_) return Step::None;
     if (pass_ && (pass_->rows.is_over() || is_pass_outdated())) end_pass();
     if (const Step chore = run_chore(); chore != Step::None) return chore;
-    if (!pass_ && wants_pass_) {
+    if (!pass_ && (wants_pass_ || !next_pass_after_.empty())) {
         begin_pass();
         // A waiting coroutine needs a moment without a commit, which one short pass after another would deny.
         messages_ahead_ = waiting;

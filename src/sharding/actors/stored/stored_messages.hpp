@@ -60,7 +60,7 @@ public:
 
     bool has_ready_message() const noexcept;
     /// The store has messages that this entity has not come to.
-    bool has_messages_left() const noexcept { return wants_pass_ || pass_ || intake_.carried() > 0 || attempt_; }
+    bool has_messages_left() const noexcept;
     bool has_work() const noexcept;
     /// It knows nothing that a new one would not.
     bool is_empty() const noexcept;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-#include "sharding/actors/persistence/entity_port.hpp"
+#include "entity_port.hpp"
 
 namespace muster::sharding {
 
