@@ -3,13 +3,6 @@
 /// Turns a host's replies to an operator's asks into the responses of `muster entity`.
 #include "routes.hpp"
 
-// Until records.hpp has them.
-namespace muster::sharding {
-inline constexpr std::string_view failing_manifest = "failing";
-inline constexpr std::string_view retry_manifest = "retry";
-inline constexpr std::string_view discard_manifest = "discard";
-} // namespace muster::sharding
-
 namespace muster::management {
 
 /// For an encoded StoredKeyPage.

@@ -11,6 +11,13 @@
 namespace muster::sharding {
 namespace {
 
+/// As the command line sends an encoded key, and the route reads it.
+std::string decoded_key(std::string_view word) {
+    std::string query = "key=";
+    for (const char byte : word) query += byte == '+' ? "%2B" : std::string{byte};
+    return management::parse_query(query).value().at(0).value;
+}
+
 TEST(KeyAsArguments, IsEncodedOnlyWhereAReaderOrAShellWouldMisreadIt) {
     EXPECT_EQ(key_as_arguments("eu/Zoë 東京 5%"), "\"eu/Zoë 東京 5%\"");
     EXPECT_EQ(key_as_arguments("$(Zoë) 5%"), "--encoded \"%24(Zoë) 5%25\"");
@@ -30,8 +37,17 @@ TEST(KeyAsArguments, GivesAnyKeyBackAndStaysWithinItsQuotes) {
         word.pop_back();
         ASSERT_TRUE(is_utf8(word) && !word.starts_with('-')) << arguments;
         ASSERT_EQ(word.find_first_of("\"$`\\!\n"), std::string::npos) << arguments;
-        ASSERT_EQ(arguments.starts_with("--encoded") ? management::percent_decoded(word).value() : word, key);
+        const bool is_encoded = arguments.starts_with("--encoded");
+        ASSERT_EQ(is_encoded ? decoded_key(word) : word, key);
+        const std::string in_shard = key.empty() ? "" : "key " + arguments + " in ";
+        ASSERT_EQ(with_key_as_arguments(message_subject("mills", 3, key)), in_shard + "shard 3 of mills");
     }
+}
+
+TEST(KeyAsArguments, ReplacesOnlyAWholeQuotedKeyInAnError) {
+    EXPECT_EQ(with_key_as_arguments(R"(key "$\xff"... in "a")"), R"(key --encoded "%24%FF"... in "a")");
+    for (const char* other : {"", "key \"$", R"(key "$\x")", R"(key "$\xzz")", R"(no key "$")"})
+        EXPECT_EQ(with_key_as_arguments(other), other);
 }
 
 TEST(QuotedKey, KeepsVisibleCharactersWhole) {

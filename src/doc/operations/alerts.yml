@@ -119,7 +119,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "reminders of {{ $labels.type }} are late on {{ $labels.instance }}"}
       - alert: MusterStoreRewound
-        # These three counters may appear with their first event, which increase() alone would miss.
+        # The second term catches an event before a node's first scrape, which increase() would miss.
         expr: >-
           count by (job) (increase(muster_sharding_store_rewound_total[1h]) > 0
             or (muster_sharding_store_rewound_total > 0 unless muster_sharding_store_rewound_total offset 1h))
@@ -138,3 +138,22 @@ groups:
             or (muster_sharding_state_incompatible_total > 0 unless muster_sharding_state_incompatible_total offset 10m))
         labels: {severity: critical}
         annotations: {summary: "stored states do not fit the program on {{ $value }} nodes"}
+      - alert: MusterStateFieldsLost
+        expr: count by (job) (increase(muster_sharding_state_fields_lost_total[10m]) > 0)
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} nodes write states without fields of a newer program"}
+      - alert: MusterStateOversized
+        expr: count by (job) (increase(muster_sharding_state_oversized_total[10m]) > 0)
+        for: 30m
+        labels: {severity: info}
+        annotations: {summary: "{{ $value }} nodes keep writing states of over 100 kB"}
+      - alert: MusterSendsSlowed
+        # It counts when a slowdown begins, so one event may stand for a long one.
+        expr: count by (job) (increase(muster_sharding_sends_slowed_total[30m]) > 0)
+        labels: {severity: warning}
+        annotations: {summary: "a backlog of sends has slowed their senders on {{ $value }} nodes"}
+      - alert: MusterStoreBasic
+        expr: count by (job) (muster_sharding_store_basic_total > 0)
+        for: 15m
+        labels: {severity: info}
+        annotations: {summary: "the store of {{ $value }} nodes lacks the queue calls"}

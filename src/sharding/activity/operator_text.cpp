@@ -2,6 +2,7 @@
 #include "operator_text.hpp"
 
 #include "sharding/group/message_subject.hpp"
+#include <charconv>
 
 namespace muster::sharding {
 
@@ -23,6 +24,25 @@ std::string key_as_arguments(std::string_view key) {
         rest.remove_prefix(is_plain ? size : 1);
     }
     return needs_encoding ? fmt::format("--encoded \"{}\"", encoded) : fmt::format("\"{}\"", key);
+}
+
+std::string with_key_as_arguments(std::string error) {
+    constexpr std::string_view front = "key \"";
+    constexpr std::string_view escape = "\\xNN"; // also for a quote or a backslash
+    const std::size_t end = error.find('"', front.size());
+    if (!error.starts_with(front) || end == std::string::npos) return error;
+    std::string key;
+    for (std::size_t at = front.size(); at < end;) {
+        if (error[at] != escape.front()) {
+            key += error[at++];
+            continue;
+        }
+        at += escape.size();
+        unsigned char byte = 0;
+        if (at > end || std::from_chars(&error[at - 2], &error[at], byte, 16).ptr != &error[at]) return error;
+        key += static_cast<char>(byte);
+    }
+    return "key " + key_as_arguments(key) + error.substr(end + 1);
 }
 
 std::string failure_text(const Error& why) {

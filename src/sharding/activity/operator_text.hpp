@@ -11,6 +11,9 @@ namespace muster::sharding {
 /// `--encoded "a%24b"` if a byte is invisible or special to the shell.
 std::string key_as_arguments(std::string_view key);
 
+/// Rewrites the key of an error that begins with a message_subject(). Other text stays as it is.
+std::string with_key_as_arguments(std::string error);
+
 /// Error::message() without the word for Errc::closed. An exception of a turn has that code, although nothing
 /// has been closed.
 std::string failure_text(const Error& why);

@@ -49,8 +49,8 @@ void TypeMeter::note(Mishap mishap, const Error& why, std::string_view key, std:
         if (Retry* const failing = retry(key, during, now)) failing->error = error();
     if (now < noted.example_until) return;
     noted.example_until = now + std::chrono::seconds{1};
-    noted.example =
-        during.empty() ? error() : fmt::format("key {}, {}: {}", key_as_arguments(key), during, error());
+    noted.example = during.empty() ? with_key_as_arguments(error())
+                                   : fmt::format("key {}, {}: {}", key_as_arguments(key), during, error());
 }
 
 void TypeMeter::note_failed_ask(const Error& why) {

@@ -39,10 +39,14 @@ inline constexpr std::string_view busy_manifest = "busy";
 inline constexpr std::string_view relay_manifest = "relay";
 inline constexpr std::string_view census_manifest = "census";
 inline constexpr std::string_view pulse_manifest = "pulse";
-// An operator's asks, with a key as their payload and JSON as their reply.
+// An operator's asks, with JSON as their reply. The payload of these three is a key.
 inline constexpr std::string_view show_manifest = "show";
 inline constexpr std::string_view stop_manifest = "stop";
 inline constexpr std::string_view erase_manifest = "erase";
+// The payload of these is JSON.
+inline constexpr std::string_view failing_manifest = "failing";
+inline constexpr std::string_view retry_manifest = "retry";
+inline constexpr std::string_view discard_manifest = "discard";
 
 inline constexpr std::string_view reply_manifest = "reply";
 
