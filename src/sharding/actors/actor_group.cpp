@@ -3,7 +3,10 @@
 #include "actor_host.hpp"
 #include "base/setting_limits.hpp"
 #include "loans/census.hpp"
+#include "operating/commands.hpp"
+#include "operating/failing_list.hpp"
 #include "operating/inspection.hpp"
+#include "operating/row_json.hpp"
 #include "persistence/store_poller.hpp"
 #include "preparation.hpp"
 #include "sending/actor_sender.hpp"
@@ -28,6 +31,7 @@ result<void> check_actor_options(const ActorOptions& options, bool is_host) {
         return bad("use an idle_timeout of 4 ms to a year");
     if (options.save_interval && !is_within(*options.save_interval, 1))
         return bad("use a save_interval of 1 ms to a year");
+    if (!is_within(options.replies_kept_for, 1000)) return bad("use a replies_kept_for of 1 s to a year");
     if (is_host && options.save_interval && !options.store) return bad("set a store, or no save_interval");
     return {};
 }
@@ -243,21 +247,48 @@ private:
         for (Part& part : parts_) part.loop->call([&part, why] { part.host->lender().drop_all(why); });
     }
 
-    void operate(std::string_view manifest, std::string key, Responder asker) {
+    void operate(std::string key, ActorHost::Operation operation, Responder asker) {
         if (parts_.empty()) return asker.fail(key_is_moving());
         const auto shard = static_cast<Shard>(shard_of_key(key, context_.options.count));
         Part& part = part_of(shard);
-        part.loop->call([&part, shard, manifest, key = std::move(key), asker = std::move(asker)]() mutable {
-            part.host->operate(shard, key, manifest, std::move(asker));
+        part.loop->call([&part, shard, key = std::move(key), operation = std::move(operation), asker = std::move(asker)]() mutable {
+            part.host->operate(shard, key, operation, std::move(asker));
         });
     }
 
+    void resolve(Resolution::Action action, const Delivery& message) {
+        auto target = parse_row_address(message.text());
+        if (!target) return message.responder().fail(for_asker(target.error()));
+        const auto operation = [action, name = target->name](Cell& cell, Responder asker) {
+            resolve_stored_message(cell, action, name, std::move(asker));
+        };
+        operate(std::move(target->key), operation, message.responder());
+    }
+
+    /// False for any other message.
+    bool takes_operators_ask(const Delivery& message) {
+        const std::string_view manifest = message.manifest();
+        if (manifest == show_manifest)
+            operate(std::string{message.text()}, show_entity, message.responder());
+        else if (manifest == stop_manifest)
+            operate(std::string{message.text()}, stop_entity, message.responder());
+        else if (manifest == erase_manifest)
+            operate(std::string{message.text()}, erase_entity, message.responder());
+        else if (manifest == retry_manifest)
+            resolve(Resolution::Action::Retry, message);
+        else if (manifest == discard_manifest)
+            resolve(Resolution::Action::Discard, message);
+        else if (manifest == failing_manifest)
+            list_failing_messages(context_, message.text(), message.responder());
+        else if (manifest == detail::list_keys_manifest)
+            list_keys(context_, message.text(), message.responder());
+        else
+            return false;
+        return true;
+    }
+
     void on_control(const Delivery& message) {
-        for (const std::string_view manifest : {show_manifest, stop_manifest, erase_manifest})
-            if (message.manifest() == manifest)
-                return operate(manifest, std::string{message.text()}, message.responder());
-        if (message.manifest() == detail::list_keys_manifest)
-            return list_keys(context_, message.text(), message.responder());
+        if (takes_operators_ask(message)) return;
         if (message.manifest() == busy_manifest) {
             if (const auto notice = decode_record<BusyKey>(message.text()))
                 return context_.sender->paused_keys().pause(*notice);
@@ -313,7 +344,8 @@ ActorOptions actor_options_of(DurableActorOptions options) {
             .turn_timeout = options.turn_timeout,
             .entities_max = options.entities_max,
             .store = std::move(options.store),
-            .asks_expire = options.asks_expire};
+            .asks_expire = options.asks_expire,
+            .replies_kept_for = options.replies_kept_for};
 }
 
 StartedActors::StartedActors(std::shared_ptr<sharding::ActorGroup> group) noexcept

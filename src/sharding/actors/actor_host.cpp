@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "actor_host.hpp"
 
-#include "operating/commands.hpp"
 #include "operating/inspection.hpp"
 #include "persistence/generation.hpp"
 #include "sending/actor_sender.hpp"
@@ -112,7 +111,7 @@ void ActorHost::receive(Shard shard, std::string_view key, const Delivery& messa
     if (!cell->is_at_rest()) drive(*cell);
 }
 
-void ActorHost::operate(Shard shard, std::string_view key, std::string_view manifest, Responder asker) {
+void ActorHost::operate(Shard shard, std::string_view key, const Operation& operation, Responder asker) {
     Hosted& hosted = shards_[shard];
     if (!hosted.is_active || context().is_halted) return asker.fail(key_is_moving());
     if (context().type.is_singleton && !key.empty())
@@ -120,12 +119,7 @@ void ActorHost::operate(Shard shard, std::string_view key, std::string_view mani
     EntityTable::Slot* const slot = hosted.table->find(key);
     if (slot && !slot->entity) wake(hosted, *slot);
     Cell& cell = slot ? cell_in(*slot) : add_cell(hosted, key);
-    if (manifest == show_manifest)
-        show_entity(cell, std::move(asker));
-    else if (manifest == erase_manifest)
-        erase_entity(cell, std::move(asker));
-    else
-        stop_entity(cell, std::move(asker));
+    operation(cell, std::move(asker));
     drive(cell);
 }
 

@@ -26,8 +26,9 @@ public:
     /// Starts the keys that have work, once the group runs the shard.
     void activate(Shard shard);
     void receive(Shard shard, std::string_view key, const Delivery& message);
-    /// An operator's show, stop or erase.
-    void operate(Shard shard, std::string_view key, std::string_view manifest, Responder asker);
+    /// An operator's command for one key.
+    using Operation = std::function<void(Cell&, Responder)>;
+    void operate(Shard shard, std::string_view key, const Operation& operation, Responder asker);
     /// For a move. Keys that cannot stop at once are lent.
     std::string end(Shard shard);
     /// Ends the shard for good: its entities handle their letters and stop. Then it calls `done`.

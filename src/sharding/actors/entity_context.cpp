@@ -1,9 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "base/setting_limits.hpp"
 #include "cell/cell.hpp"
 #include "common/encoded.hpp"
 #include "entity_store/row_names.hpp"
 
 namespace muster {
+namespace {
+
+constexpr std::chrono::milliseconds no_period{};
+
+sharding::ReminderMessage checked_reminder(std::string_view name, const detail::ActorMessage& message, WallTime due,
+                                           std::chrono::milliseconds period) {
+    constexpr std::size_t name_bytes_max = 200;
+    if (name.size() > name_bytes_max)
+        throw ErrorException{{Errc::too_large, "reminder", "use a name of at most 200 bytes"}};
+    if (store::is_send_name(name) || store::is_reply_name(name))
+        throw ErrorException{{Errc::invalid_argument, "reminder", "this name is reserved"}};
+    due.ms = std::max<std::int64_t>(due.ms, 1); // 0 is the time of every send
+    return {{.name = std::string{name},
+             .manifest = std::string{message.manifest},
+             .payload = sharding::Encoded{message.body}.text(),
+             .next_attempt_at = due},
+            due,
+            period};
+}
+
+} // namespace
 
 std::optional<std::chrono::milliseconds> EntityContext::time_left() const {
     const sharding::Call* const call = sharding::Call::current();
@@ -42,22 +64,27 @@ void EntityContext::send(const std::type_info& tag, std::string_view key,
     entity_->cell().saving().send(entity_->link_to(tag), key, message);
 }
 
+std::uint64_t EntityContext::attempt() const { // NOLINT(readability-convert-member-functions-to-static)
+    const sharding::Call* const call = sharding::Call::current();
+    return call ? call->attempt() : 1;
+}
+
+void EntityContext::erase_all() const { entity_->cell().saving().erase_all(); }
+
 boost::asio::awaitable<void> EntityContext::remind_at(std::string_view name,
                                                       const detail::ActorMessage& message, WallTime due,
                                                       std::optional<std::chrono::milliseconds> period) const {
-    constexpr std::size_t name_bytes_max = 200;
-    if (name.size() > name_bytes_max)
-        throw ErrorException{{Errc::too_large, "reminder", "use a name of at most 200 bytes"}};
-    if (store::is_send_name(name) || store::is_reply_name(name))
-        throw ErrorException{{Errc::invalid_argument, "reminder", "this name is reserved"}};
     sharding::Cell& cell = entity_->cell();
-    sharding::ReminderMessage reminder{{.name = std::string{name},
-                                        .manifest = std::string{message.manifest},
-                                        .payload = sharding::Encoded{message.body}.text(),
-                                        .next_attempt_at = due},
-                                       due,
-                                       period.value_or(std::chrono::milliseconds{})};
-    return cell.saving().set_reminder(cell, std::move(reminder));
+    return cell.saving().set_reminder(cell, checked_reminder(name, message, due, period.value_or(no_period)));
+}
+
+void EntityContext::remind_every_from(std::string_view name, const detail::ActorMessage& message, WallTime first,
+                                      std::chrono::milliseconds period) const {
+    if (period.count() < 1 || period > setting_duration_max)
+        throw ErrorException{{Errc::invalid_argument, "reminder", "use a period of 1 ms to a year"}};
+    const sharding::Cell& cell = entity_->cell();
+    if (!cell.context().find(message.manifest)) throw ErrorException{sharding::ActorContext::unknown(message.manifest)};
+    cell.saving().set_reminder_in_turn(checked_reminder(name, message, first, period));
 }
 
 } // namespace muster

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "commands.hpp"
 
-#include "inspection.hpp"
+#include "base/utf8.hpp"
 #include "sharding/actors/persistence/row.hpp"
+#include <boost/json/serialize.hpp>
 
 namespace muster::sharding {
 namespace {
@@ -52,7 +53,7 @@ public:
         }
         inheritance.reset();
         add_facts(fmt::format(R"("erasedState":{},"erasedReminders":{},"sendCount":{})", had_state_,
-                              reminders_, sends_));
+                              counts_.reminders, counts_.sends));
     }
 
 private:
@@ -61,37 +62,66 @@ private:
         Row row{key};
         auto load = row.load(known_version);
         const StoredEntityRow loaded = co_await std::move(load);
-        const StoredState& stored = loaded.stored;
-        had_state_ = stored.state.has_value();
-        auto read = row.read_rows(end_of_time);
-        auto rows = co_await std::move(read);
-        const bool has_commits = needs_commits(key.context().type);
-        TurnChanges changes;
-        for (StoredReminder& one : rows) {
-            ReminderChange removal = removal_of(one.name);
-            const StoredRow parsed = parse_row(std::move(one));
-            if (const auto* const reminder = std::get_if<ReminderMessage>(&parsed)) {
-                ++reminders_;
-                key.context().meter->note_attempt(key.key(), title_of(*reminder), std::nullopt);
-            } else if (std::holds_alternative<SentMessage>(parsed)) {
-                ++sends_; // it stays, because its sender has committed it
-                continue;
-            }
-            if (has_commits) changes.reminders.push_back(removal);
-            if (has_commits && changes.reminders.size() < erased_rows_per_commit) continue;
-            auto write =
-                has_commits ? row.commit(std::exchange(changes, {})) : row.write_reminder(std::move(removal));
-            co_await std::move(write);
+        had_state_ = loaded.stored.state.has_value();
+        auto counting = row.count_waiting_rows();
+        counts_ = co_await std::move(counting);
+        auto removing = remove_reminders(key, row);
+        co_await std::move(removing);
+        if (!had_state_ && counts_.kept_replies == 0) co_return row.release_if_unused();
+
+        // Sends stay, because their senders have committed them. A reply stays without its contents, so that a
+        // repetition of its ask does not run again.
+        CheckedTurnChanges changes{.changes = {.erases = true}, .erased_reply = erased_reply_record()};
+        if (counts_.kept_replies > 0 && (row.has_queue_calls() || needs_commits(key.context().type))) {
+            auto committing = row.commit(std::move(changes));
+            co_await std::move(committing);
+        } else {
+            auto erasing = row.write(std::nullopt);
+            co_await std::move(erasing);
         }
-        if (!had_state_ && changes.reminders.empty()) co_return row.release_if_unused();
-        changes.erases = true;
-        auto last = changes.reminders.empty() ? row.write(std::nullopt) : row.commit(std::move(changes));
-        co_await std::move(last);
+    }
+
+    static boost::asio::awaitable<void> remove_reminders(EntityPort& key, Row& row) {
+        const RowWrites writes = row.has_queue_calls() ? RowWrites::InOneCommit : row_writes_of(key.context().type);
+        for (bool has_more = true; has_more;) {
+            std::vector<ReminderChange> removals;
+            auto visiting = visit_reminders(row, end_of_time, [&key, &removals](const ReminderMessage& reminder) {
+                key.context().meter->note_attempt(key.key(), title_of(reminder), std::nullopt);
+                removals.push_back(removal_of(reminder.name));
+                return removals.size() < erased_rows_per_commit;
+            });
+            co_await std::move(visiting);
+            has_more = removals.size() == erased_rows_per_commit;
+            auto writing = write_rows(row, writes, std::move(removals), key.wall_now());
+            co_await std::move(writing);
+        }
     }
 
     bool had_state_ = false;
-    std::size_t reminders_ = 0;
-    std::size_t sends_ = 0;
+    WaitingRowCounts counts_;
+};
+
+/// For a key whose entity takes no stored messages, as when it cannot start.
+class ResolveCommand final : public KeyCommand {
+public:
+    ResolveCommand(Cell& cell, Resolution resolution) noexcept : cell_(cell), resolution_(std::move(resolution)) {}
+
+    boost::asio::awaitable<void> run(EntityPort& key, std::optional<Inheritance>& inheritance) override {
+        Row row{key};
+        auto loading = row.load(inheritance ? inheritance->version : 0);
+        co_await std::move(loading);
+        auto resolving = resolve(key, row, row_writes_of(key.context().type), resolution_);
+        co_await std::move(resolving);
+    }
+
+    void finish(const std::optional<Error>& failure) override {
+        if (failure) return resolution_.done(*failure);
+        cell_.pending().enqueue({std::string{wake_manifest}, encode_record(Wake{})});
+    }
+
+private:
+    Cell& cell_;
+    Resolution resolution_;
 };
 
 } // namespace
@@ -102,6 +132,19 @@ void stop_entity(Cell& cell, Responder asker) {
 
 void erase_entity(Cell& cell, Responder asker) {
     cell.submit(std::make_unique<EraseCommand>(cell, std::move(asker)));
+}
+
+void resolve_stored_message(Cell& cell, Resolution::Action action, std::string name, Responder asker) {
+    const auto done = [action, to = std::make_shared<Responder>(std::move(asker))](const result<std::string>& manifest) {
+        if (!manifest) return to->fail(for_asker(manifest.error()));
+        const boost::json::object facts{{action == Resolution::Action::Retry ? "retried" : "discarded", true},
+                                        {"message", to_utf8(*manifest)}};
+        const std::string text = boost::json::serialize(facts);
+        to->reply({.manifest = reply_manifest, .payload = payload_of(text)});
+    };
+    Resolution resolution{action, std::move(name), done};
+    if (!cell.context().storage || cell.life().takes_stored_messages()) return cell.saving().resolve(std::move(resolution));
+    cell.submit(std::make_unique<ResolveCommand>(cell, std::move(resolution)));
 }
 
 } // namespace muster::sharding

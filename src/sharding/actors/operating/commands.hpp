@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// An operator's stop and erase (operations/inspecting-entities.md). Each replies with JSON.
+/// An operator's stop, erase, retry and discard (operations/inspecting-entities.md). Each replies with JSON.
 #include "sharding/actors/cell/cell.hpp"
 
 namespace muster::sharding {
 
 void stop_entity(Cell& cell, Responder asker);
 void erase_entity(Cell& cell, Responder asker);
+/// `name` is that of the message's row.
+void resolve_stored_message(Cell& cell, Resolution::Action action, std::string name, Responder asker);
 
 } // namespace muster::sharding

@@ -5,6 +5,7 @@
 #include "base/utf8.hpp"
 #include "base/what_of.hpp"
 #include "entity_store/row_names.hpp"
+#include "row_json.hpp"
 #include "sharding/actors/persistence/storage.hpp"
 #include "state_printer.hpp"
 #include <boost/json/serialize.hpp>
@@ -14,7 +15,8 @@ namespace {
 
 /// Adds what the store has to what the host knows, and replies. On the node's loop.
 struct Inspection : std::enable_shared_from_this<Inspection> {
-    static constexpr std::size_t rows_max = 100;
+    static constexpr std::uint32_t rows_max = 100;
+    static constexpr int reads_needed = 4;
 
     void start(const NodeServices& node, const Storage* storage, const std::string& key) {
         const auto store = storage ? storage->store() : nullptr;
@@ -24,13 +26,21 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         });
         const auto done = [node, self = shared_from_this()](auto read) {
             node.post([self, read = std::move(read)]() mutable {
+                if (!self->asker) return;
                 if (!read) return self->give_up(read.error().message());
                 self->add(*std::move(read));
-                if (++self->reads == 2) self->reply();
+                if (++self->reads == reads_needed) self->reply();
             });
         };
         store->load_unclaimed({storage->scope(), key, {}}, done);
-        store->reminders_of({storage->scope(), key, {}}, end_of_time, done);
+        const KeyClaim unclaimed{storage->scope(), key, {}};
+        const QueueCalls calls = storage->queue_calls(*store);
+        // Apart, so that large reminders hide no send.
+        calls.read_waiting_rows(unclaimed, {.reminders = {.due_by = end_of_time, .rows_max = rows_max}}, done);
+        calls.read_waiting_rows(unclaimed, {.senders = {.senders_max = rows_max, .rows_per_sender = rows_max}}, done);
+        calls.count_waiting_rows(unclaimed, done);
+        facts["reminders"].emplace_array();
+        facts["sends"].emplace_array();
     }
 
     void add(StoredState stored) {
@@ -39,29 +49,16 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         if (!state) state = std::move(stored.state);
     }
 
-    void add(std::vector<StoredReminder> rows) {
-        facts["keptReplies"] =
-            std::erase_if(rows, [](const auto& row) { return store::is_reply_name(row.name); });
-        const auto sends =
-            std::ranges::partition(rows, [](const auto& row) { return !store::is_send_name(row.name); });
-        add_rows("reminder", {rows.begin(), sends.begin()});
-        add_rows("send", sends);
+    void add(WaitingRowCounts counts) {
+        facts["reminderCount"] = counts.reminders;
+        facts["sendCount"] = counts.sends;
+        facts["keptReplies"] = counts.kept_replies;
     }
 
-    void add_rows(const std::string& kind, std::span<StoredReminder> rows) {
-        facts[kind + "Count"] = rows.size();
-        const auto shown = rows.first(std::min(rows.size(), rows_max));
-        std::ranges::partial_sort(rows, shown.end(), {},
-                                  [](const auto& row) { return std::tie(row.due.ms, row.name); });
-        boost::json::array& list = facts[kind + 's'].emplace_array();
-        for (const StoredReminder& row : shown) {
-            const auto decoded = decode_record<ReminderRecord>(row.message);
-            const ReminderRecord record = decoded ? *decoded : ReminderRecord{};
-            boost::json::object one{{"message", to_utf8(record.manifest)}, {"attempts", record.attempts}};
-            if (kind == "reminder")
-                one.insert(
-                    {{"name", to_utf8(row.name)}, {"dueMs", row.due.ms}, {"periodMs", record.period_ms}});
-            list.push_back(std::move(one));
+    void add(WaitingRowPage page) {
+        for (StoredReminder& stored : page.rows) {
+            boost::json::array& list = facts[store::is_send_name(stored.name) ? "sends" : "reminders"].as_array();
+            if (list.size() < rows_max) list.push_back(describe_row(parse_row(std::move(stored)), now));
         }
     }
 
@@ -86,6 +83,7 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
     std::optional<std::string> state;
     std::optional<StatePrinter> state_printer;
     Registration timeout;
+    WallTime now{};
     int reads = 0;
 };
 
@@ -99,6 +97,7 @@ void show_entity(Cell& cell, Responder asker) {
     const PendingWork* const pending = cell.pending_if_any();
     const auto look = std::make_shared<Inspection>();
     look->asker = std::move(asker);
+    look->now = cell.wall_now();
     look->state_printer.emplace(context, cell.loop());
     look->facts["status"] =
         cell.is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(cell.life().phase));

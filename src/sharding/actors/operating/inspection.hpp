@@ -2,12 +2,8 @@
 #pragma once
 /// Looks at keys without starting or claiming them (operations/inspecting-entities.md).
 #include "sharding/actors/cell/cell.hpp"
-#include <limits>
 
 namespace muster::sharding {
-
-/// Every reminder is due by then.
-inline constexpr WallTime end_of_time{std::numeric_limits<std::int64_t>::max()};
 
 /// Replies with JSON.
 void show_entity(Cell& cell, Responder asker);

@@ -19,19 +19,20 @@ struct Batch {
     /// For a pass that begins before the commit has ended.
     void note_in(Pass& pass) const;
 
-    std::map<std::string, ReminderChange> own_rows; ///< by name
+    std::map<std::string, ReminderChange> own_rows{}; ///< by name
     /// The reminders that on_start has set, until they are compared with the stored ones.
-    std::map<std::string, ReminderMessage> start_reminders;
-    std::vector<std::string> consumed_sends;
-    std::vector<std::string> archived_replies;
-    std::vector<SendWakes::Send> sends;
-    std::vector<Transaction::Output> outputs;
+    std::map<std::string, ReminderMessage> start_reminders{};
+    std::vector<std::string> consumed_sends{};
+    std::vector<std::string> archived_replies{};
+    std::vector<SendWakes::Send> sends{};
+    std::vector<Transaction::Output> outputs{};
     std::size_t bytes = 0;
     std::size_t tells = 0; ///< that it has handled
     bool has_state = false;
     bool erases = false;
     bool erases_all = false;
     bool is_speculative = false; ///< it has only the turns of carried sends
+    bool is_refused = false;     ///< with CommitVerdict::SendsChanged
 };
 
 } // namespace muster::sharding

@@ -29,7 +29,6 @@ const KeptReply* KeptReplies::find(std::string_view name, WallTime now) const {
 }
 
 void KeptReplies::take_lookup(const std::vector<std::string>& names, std::vector<StoredReminder> rows) {
-    looked_up_.clear();
     for (const std::string& name : names) looked_up_[name];
     for (StoredReminder& row : rows) {
         std::optional<KeptReply>& reply = looked_up_[row.name];

@@ -22,7 +22,8 @@ public:
     bool knows(std::string_view name) const;
     /// Null also for one that has expired.
     const KeptReply* find(std::string_view name, WallTime now) const;
-    /// It replaces the last lookup. No reply was added while it ran.
+    void forget_lookup() noexcept { looked_up_.clear(); }
+    /// No reply was added while the lookup ran.
     void take_lookup(const std::vector<std::string>& names, std::vector<StoredReminder> rows);
 
     /// Returns the names of those that it pushes out, which the commit must move to the archive.

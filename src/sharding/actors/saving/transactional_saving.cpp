@@ -21,10 +21,6 @@ constexpr std::size_t open_bytes_max = std::size_t{1} << 20;
 constexpr std::size_t turn_rows_max = 4096;
 constexpr std::size_t turn_bytes_max = std::size_t{16} << 20;
 constexpr std::size_t send_bytes_max = std::size_t{1} << 20;
-/// Only after a fault is a send still stored then, and the poller wakes its recipient.
-constexpr std::chrono::seconds send_polled_after{3};
-/// Replies expire together, so that their entity is woken seldom.
-constexpr std::chrono::milliseconds reply_expiry_step{60'000};
 
 void check_recipient(const ActorContext& context, const detail::ActorLink& to, std::string_view key,
                      std::size_t bytes) {
@@ -41,6 +37,10 @@ void check_recipient(const ActorContext& context, const detail::ActorLink& to, s
     if (to.sender->is_singleton() && !key.empty())
         throw refuse(Errc::invalid_argument, "it is a singleton, so use an empty key");
     if (bytes > send_bytes_max) throw refuse(Errc::too_large, "send at most 1 MiB");
+}
+
+TurnKind kind_of(const detail::ActorHandler* handler) noexcept {
+    return handler && handler->is_coroutine ? TurnKind::MayAwait : TurnKind::Plain;
 }
 
 } // namespace
@@ -63,7 +63,7 @@ void TransactionalSaving::adopt(EntityPort& entity, const StartingState& start,
     adopt_starting_state(entity, start, inheritance);
     if (!is_inherited) state_ = encode_state();
     has_stored_state_ = start.stored.has_value();
-    if (version() == 0) replies_ = std::make_unique<KeptReplies>();
+    if (version() == 0) replies_ = std::make_unique<KeptReplies>(std::vector<StoredReminder>{}, false);
 }
 
 boost::asio::awaitable<void> TransactionalSaving::after_start_hook() {
@@ -83,36 +83,42 @@ boost::asio::awaitable<void> TransactionalSaving::set_start_reminders() {
 
 // --- which turn runs next
 
-bool TransactionalSaving::lets_turn_start(bool may_await) const noexcept {
+bool TransactionalSaving::lets_turn_start(TurnKind kind) const noexcept {
     const Batch* const newest = newest_batch();
-    if (!newest || may_await || next_turn_) return !newest;
+    if (!newest || kind == TurnKind::MayAwait || next_turn_) return !newest;
+    // No other turn may fail because the store refuses a carried send.
+    if (kind == TurnKind::Speculative && !newest->is_speculative) return !open_;
+    if (kind == TurnKind::Plain && newest->is_speculative) return false;
     return std::max(newest->outputs.size() + newest->tells, newest->rows()) < open_items_max &&
            newest->bytes < open_bytes_max;
 }
 
 bool TransactionalSaving::lets_run_at_once(const detail::ActorHandler& handler,
                                            std::string_view chain) const {
-    return lets_turn_start(handler.is_coroutine) && !has_stored_rows() && !paused_until() &&
-           !lacks_replies(chain);
+    return lets_turn_start(kind_of(&handler)) && !has_stored_rows() && !paused_until() && !lacks_reply(chain);
 }
 
-Saving::Step TransactionalSaving::admit(const detail::ActorHandler* handler, std::string_view chain) {
+bool TransactionalSaving::is_slowed() const noexcept {
+    return entity().life().shard == LifeCycle::ShardState::Stays && paused_until();
+}
+
+Saving::Step TransactionalSaving::admit(const detail::ActorHandler* handler, std::string_view chain, bool is_read) {
     // It ends when its commits have, so it begins no further one.
     if (entity().life().must_end(true)) return Step::Waits;
-    if (const auto until =
-            entity().life().shard == LifeCycle::ShardState::Stays ? paused_until() : std::nullopt) {
-        entity().drive_at(*until);
+    if (!is_read && is_slowed()) {
+        entity().drive_at(paused_until_);
         return Step::Waits;
     }
-    if (!lets_turn_start(handler && handler->is_coroutine)) return Step::Waits;
-    if (!lacks_replies(chain)) {
+    if (!lets_turn_start(kind_of(handler))) return Step::Waits;
+    if (!lacks_reply(chain)) {
         note_message_taken();
         return Step::None;
     }
-    entity().run_task({.name = "load"}, load_replies(), [this](const TurnOutcome& outcome) {
-        // Without the kept replies these cannot run, and would hold up the messages behind them.
-        if (outcome.failure) services().refuse_idempotent_asks(entity(), *outcome.failure);
-    });
+    entity().run_task({.name = "load"}, read_replies(reply_name(take_idempotency_key(chain))),
+                      [this](const TurnOutcome& outcome) {
+                          // Without the kept replies these cannot run, and would hold up the messages behind them.
+                          if (outcome.failure) services().refuse_idempotent_asks(entity(), *outcome.failure);
+                      });
     return Step::Started;
 }
 
@@ -159,18 +165,27 @@ boost::asio::awaitable<void> TransactionalSaving::erase(EntityPort& entity) {
     return {};
 }
 
-boost::asio::awaitable<void> TransactionalSaving::set_reminder(EntityPort& entity, ReminderMessage reminder) {
+void TransactionalSaving::erase_all() {
+    static_cast<void>(erase(entity()));
+    running_turn().erase_all();
+}
+
+boost::asio::awaitable<void> TransactionalSaving::set_reminder(EntityPort& /*entity*/, ReminderMessage reminder) {
+    set_reminder_in_turn(std::move(reminder));
+    return {};
+}
+
+void TransactionalSaving::set_reminder_in_turn(ReminderMessage reminder) {
     Batch& turn = running_turn();
     const std::string name = reminder.name;
     const bool is_first_change = !turn.own_rows.contains(name);
     charge(reminder.payload.size());
     turn.own_rows.erase(name);
     turn.start_reminders.erase(name);
-    if (entity.life().is_activating() && is_first_change)
+    if (entity().life().is_activating() && is_first_change)
         turn.start_reminders.emplace(name, std::move(reminder));
     else
         turn.own_rows.emplace(name, row_of(reminder));
-    return {};
 }
 
 boost::asio::awaitable<void> TransactionalSaving::cancel_reminder(EntityPort& /*entity*/, std::string name) {
@@ -183,36 +198,50 @@ boost::asio::awaitable<void> TransactionalSaving::cancel_reminder(EntityPort& /*
 void TransactionalSaving::send(const detail::ActorLink& to, std::string_view key,
                                const detail::ActorMessage& message) {
     Batch& turn = running_turn();
+    const WallTime now = entity().wall_now();
     SentMessage send{{.manifest = std::string{message.manifest},
                       .payload = Encoded{message.body}.text(),
-                      .next_attempt_at = entity().wall_now()}};
+                      .next_attempt_at = now},
+                     entity().context().options.name,
+                     std::string{entity().key()},
+                     std::string{Slice{Call::current()->trace_context()}.text()},
+                     now};
     check_recipient(entity().context(), to, key, send.payload.size());
     charge(send.payload.size());
-    turn.sends.push_back({{to.sender, std::string{key}}, row_of(send).message.value()});
+    turn.sends.push_back({{to.sender, std::string{key}}, {.name = {}, .record = row_of(send).message.value()}});
 }
 
 // --- idempotency keys
 
-bool TransactionalSaving::lacks_replies(std::string_view chain) const noexcept {
-    return !replies_ && !take_idempotency_key(chain).empty();
+bool TransactionalSaving::lacks_reply(std::string_view chain) const {
+    const std::string_view key = take_idempotency_key(chain);
+    return !key.empty() && (!replies_ || !replies_->knows(reply_name(key)));
 }
 
-boost::asio::awaitable<void> TransactionalSaving::load_replies() {
-    auto read = row().read_rows(entity().wall_now() + 2 * KeptReplies::kept_for);
-    auto rows = co_await std::move(read);
-    std::multimap<WallTime, KeptReply> by_age;
-    for (StoredReminder& stored : rows) {
-        StoredRow row = parse_row(std::move(stored));
-        if (auto* const reply = std::get_if<KeptReply>(&row)) by_age.emplace(reply->kept_at, *reply);
+/// One lookup in the archive serves many waiting asks.
+boost::asio::awaitable<void> TransactionalSaving::read_replies(std::string first_name) {
+    if (!replies_) {
+        auto reading = row().read_recent_replies();
+        std::vector<StoredReminder> recent = co_await std::move(reading);
+        replies_ = std::make_unique<KeptReplies>(std::move(recent), had_archived_replies());
     }
-    replies_ = std::make_unique<KeptReplies>();
-    for (auto& [time, reply] : by_age) replies_->add(std::move(reply));
+    if (replies_->knows(first_name)) co_return;
+    std::set<std::string> unknown{std::move(first_name)};
+    replies_->forget_lookup();
+    services().visit_idempotency_keys(entity(), [this, &unknown](std::string_view key) {
+        if (std::string name = reply_name(key); !replies_->knows(name)) unknown.insert(std::move(name));
+        return unknown.size() < KeptReplies::lookup_names_max;
+    });
+    const std::vector<std::string> names(unknown.begin(), unknown.end());
+    auto finding = row().find_archived_replies(names);
+    std::vector<StoredReminder> archived = co_await std::move(finding);
+    replies_->take_lookup(names, std::move(archived));
 }
 
 bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_view idempotency_key) {
-    MUSTER_ENSURE(replies_ != nullptr, "an ask with an idempotency key waits for the kept replies");
     std::string name = reply_name(idempotency_key);
-    const KeptReply* const kept = replies_->find(name);
+    MUSTER_ENSURE(replies_ && replies_->knows(name), "an ask with an idempotency key waits for its kept reply");
+    const KeptReply* const kept = replies_->find(name, entity().wall_now());
     if (!kept) {
         reply_name_ = std::move(name);
         return false;
@@ -222,6 +251,8 @@ bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_vi
     Call call{context, entity().key(), ask};
     if (kept->manifest == ask.manifest)
         reply(call, kept->bytes);
+    else if (kept->manifest == KeptReply::erased)
+        reply(call, Error{Errc::not_found, {}, "this ask has run already, and its reply was erased with its entity"});
     else
         reply(call,
               Error{Errc::invalid_argument, {}, "its idempotency key was used for another kind of message"});
@@ -230,13 +261,10 @@ bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_vi
 
 void TransactionalSaving::keep_reply(std::string name, std::string_view manifest, std::string bytes) {
     const WallTime now = entity().wall_now();
-    WallTime expiry = now + KeptReplies::kept_for + reply_expiry_step;
-    expiry.ms -= expiry.ms % reply_expiry_step.count();
-    KeptReply reply{std::move(name), std::string{manifest}, std::move(bytes), now, expiry};
-    note_row_changed(reply.name);
-    add(row_of(reply));
-    replies_->add(std::move(reply));
-    while (auto oldest = replies_->surplus()) add(removal_of(*std::move(oldest)));
+    KeptReply reply{std::move(name), std::string{manifest}, std::move(bytes), now,
+                    expiry_of_reply(now, entity().context().options.replies_kept_for)};
+    open_batch().add(row_of(reply));
+    for (std::string& oldest : replies_->add(std::move(reply), now)) open_->archived_replies.push_back(std::move(oldest));
 }
 
 // --- the end of a turn
@@ -253,9 +281,11 @@ void TransactionalSaving::end_turn(Call& call, detail::StateAccess access, bool 
     std::string name = std::exchange(reply_name_, {});
     const bool is_kept = outcome && !has_thrown;
     if (!is_kept) undo_turn(access);
-    if (is_kept && access != detail::StateAccess::Reads && !name.empty())
-        keep_reply(std::move(name), call.manifest(), *outcome);
+    const bool keeps_reply = is_kept && access != detail::StateAccess::Reads && !name.empty();
+    // The turn's outputs wait for the rows that are still to be added.
+    if (keeps_reply || (is_kept && stored_turn_)) open_batch();
     if (turn_) merge_turn();
+    if (keeps_reply) keep_reply(std::move(name), call.manifest(), *outcome);
     if (call.has_asker())
         reply(call, std::move(outcome));
     else if (is_kept && is_from_sender && newest_batch())
@@ -305,14 +335,18 @@ void TransactionalSaving::undo_turn(detail::StateAccess access) {
 
 void TransactionalSaving::merge_turn() {
     const std::unique_ptr<Batch> ended = std::move(turn_);
+    if (ended->erases_all) {
+        open_batch().erase_all();
+        stored_messages().note_all_changed();
+    }
     for (auto& [name, change] : ended->own_rows) {
         entity().context().meter->note_attempt(entity().key(), "reminder " + name, std::nullopt);
         note_row_changed(name);
-        add(std::move(change));
+        open_batch().add(std::move(change));
     }
     for (SendWakes::Send& send : ended->sends) {
         pause(services().send_wakes.pause_for(send.recipient));
-        open_batch().bytes += send.record.size();
+        open_batch().bytes += send.row.record.size();
         open_->sends.push_back(std::move(send));
     }
     if (ended->erases) {
@@ -325,35 +359,26 @@ void TransactionalSaving::merge_turn() {
 // --- the rows of stored messages
 
 void TransactionalSaving::write_before_turn(ReminderChange change, TurnCompletion completion) {
-    add(std::move(change));
+    open_batch().add(std::move(change));
     next_turn_ = std::make_unique<TurnCompletion>(std::move(completion));
 }
 
 void TransactionalSaving::write_after_turn(std::optional<ReminderChange> change, bool /*has_succeeded*/) {
-    if (change) add(*std::move(change));
+    if (change) open_batch().add(*std::move(change));
+    stored_turn_.reset();
 }
 
-std::vector<const ReminderChange*> TransactionalSaving::unsettled() const {
-    std::vector<const ReminderChange*> all;
-    for (const Batch* const batch : {writing_.get(), open_.get()})
-        if (batch)
-            for (const auto& [name, change] : batch->own_rows) all.push_back(&change);
-    return all;
+void TransactionalSaving::note_unsettled(Pass& pass) const {
+    if (writing_) writing_->note_in(pass);
+    if (open_) open_->note_in(pass);
 }
 
 // --- batches
 
 Batch& TransactionalSaving::open_batch() {
     MUSTER_ENSURE(!has_failed_, "no turn runs after a failed commit");
-    if (!open_) open_ = std::make_unique<Batch>();
+    if (!open_) open_ = std::make_unique<Batch>(Batch{.is_speculative = stored_turn_ == TurnKind::Speculative});
     return *open_;
-}
-
-void TransactionalSaving::add(ReminderChange change) {
-    const std::string name = change.name;
-    if (replies_ && !change.message) replies_->remove(name);
-    open_batch().bytes += change.message ? change.message->size() : 0;
-    open_->own_rows.insert_or_assign(name, std::move(change));
 }
 
 void TransactionalSaving::reply(Call& call, result<std::string> outcome) {
@@ -372,41 +397,40 @@ void TransactionalSaving::when_committed(Output output) {
 void TransactionalSaving::begin_write() {
     MUSTER_ENSURE(!writing_, "one batch at a time is being written, so versions rise in order");
     writing_ = std::move(open_);
-    const ActorContext& context = entity().context();
-    TurnChanges changes{.erases = writing_->erases};
-    if (writing_->has_state && !writing_->erases) changes.state = state_;
-    for (const auto& [name, change] : writing_->own_rows) changes.reminders.push_back(change);
-
-    const std::string sender =
-        writing_->sends.empty() ? "" : sender_name(context.options.name, entity().key());
-    auto scope = context.storage->scope();
-    for (const auto& [recipient, record] : writing_->sends) {
-        if (scope->type != recipient.type())
-            scope = std::make_shared<const StoreScope>(
-                StoreScope{scope->cluster, scope->data_center, recipient.type()});
-        changes.reminders.push_back({.scope = scope,
-                                     .key = recipient.key,
-                                     .name = send_name(sender, version(), changes.reminders.size()),
-                                     .wake_at = entity().wall_now() + send_polled_after,
-                                     .message = record});
-    }
+    CheckedTurnChanges changes = writing_->prepare_commit(entity(), row());
+    if (writing_->has_state && !writing_->erases) changes.changes.state = state_;
     entity().run_task(
         {.name = "commit", .is_exclusive = false, .needs_claim = false, .logs_exception = false},
-        row().commit(std::move(changes)),
+        commit(std::move(changes)),
         [this](const TurnOutcome& outcome) { on_commit_ended(outcome.failure); });
 }
 
+boost::asio::awaitable<void> TransactionalSaving::commit(CheckedTurnChanges changes) {
+    auto committing = row().commit(std::move(changes));
+    const CommitVerdict verdict = co_await std::move(committing);
+    if (verdict == CommitVerdict::Applied) co_return;
+    writing_->is_refused = true;
+    throw ErrorException{{Errc::io, {}, "a send that this commit has handled no longer waits in the store"}};
+}
+
 void TransactionalSaving::on_commit_ended(const std::optional<Error>& failure) {
+    const ActorContext& context = entity().context();
     if (failure) {
         has_failed_ = true;
         entity().request(LifeEvent::Reload);
-        const ActorContext& context = entity().context();
-        context.report(Trouble::SaveFailed, entity().key(), "commit", *failure);
-        if (context.is_halted) context.note_unsaved(*failure);
+        if (writing_->is_refused) context.node.count("sharding.sends.refused");
+        // The next entity reads the sends that were carried, so nothing has failed.
+        if (!writing_->is_refused || !writing_->is_speculative) {
+            context.report(Trouble::SaveFailed, entity().key(), "commit", *failure);
+            if (context.is_halted) context.note_unsaved(*failure);
+        }
+        if (!writing_->consumed_sends.empty() || (open_ && !open_->consumed_sends.empty())) stored_messages().want_pass();
         release(std::move(writing_), &*failure);
         release(std::move(open_), &*failure);
     } else {
-        services().send_wakes.add(entity().key(), writing_->sends);
+        if (writing_->is_speculative) context.node.count("sharding.sends.carried", writing_->consumed_sends.size());
+        if (replies_) replies_->note_archived(writing_->archived_replies, row().has_queue_calls());
+        if (!writing_->sends.empty()) services().send_wakes.add(std::move(writing_->sends));
         release(std::move(writing_), nullptr);
     }
     if (!next_turn_ || open_) return;

@@ -22,7 +22,8 @@ public:
     boost::asio::awaitable<void> after_start_hook() override;
 
     bool lets_run_at_once(const detail::ActorHandler& handler, std::string_view chain) const override;
-    Step admit(const detail::ActorHandler* handler, std::string_view chain) override;
+    Step admit(const detail::ActorHandler* handler, std::string_view chain, bool is_read) override;
+    bool is_slowed() const noexcept override;
 
     bool answers_repetition(const Incoming& ask, std::string_view idempotency_key) override;
     void begin_turn(Call& call) override { call.transaction = this; }
@@ -35,7 +36,8 @@ public:
     boost::asio::awaitable<void> cancel_reminder(EntityPort& entity, std::string name) override;
     void send(const detail::ActorLink& to, std::string_view key,
               const detail::ActorMessage& message) override;
-    void pause(Duration time) noexcept override;
+    void set_reminder_in_turn(ReminderMessage reminder) override;
+    void erase_all() override;
     void after_commit(Output output) override { running_turn().outputs.push_back(std::move(output)); }
 
 private:
@@ -43,14 +45,16 @@ private:
     StartReason reason_without_state(const Inheritance& /*inheritance*/) const noexcept override {
         return StartReason::New;
     }
+    /// Only an Actor that this type has replaced hands over what it has not saved.
+    bool may_be_ahead_of_store(const Inheritance& inheritance) const noexcept override { return inheritance.is_unsaved; }
     bool is_write_due() const noexcept override { return open_ && !writing_; }
     void begin_write() override;
 
-    bool lets_turn_start(bool may_await) const noexcept override;
-    bool writes_in_batches() const noexcept override { return true; }
+    bool lets_turn_start(TurnKind kind) const noexcept override;
     void write_before_turn(ReminderChange change, TurnCompletion completion) override;
     void write_after_turn(std::optional<ReminderChange> change, bool has_succeeded) override;
-    std::vector<const ReminderChange*> unsettled() const override;
+    void expect_stored_turn(TurnKind kind) noexcept override { stored_turn_ = kind; }
+    void note_unsettled(Pass& pass) const override;
     std::optional<Instant> paused_until() const noexcept override;
 
     void hold(Output output) override { after_commit(std::move(output)); }
@@ -61,8 +65,8 @@ private:
     void charge(std::size_t bytes);
     boost::asio::awaitable<void> set_start_reminders();
 
-    bool lacks_replies(std::string_view chain) const noexcept;
-    boost::asio::awaitable<void> load_replies();
+    bool lacks_reply(std::string_view chain) const;
+    boost::asio::awaitable<void> read_replies(std::string first_name);
     void keep_reply(std::string name, std::string_view manifest, std::string bytes);
 
     result<void> take_state(detail::StateAccess access);
@@ -70,12 +74,13 @@ private:
     bool restore_state() const;
     void undo_turn(detail::StateAccess access);
     void merge_turn();
+    void pause(Duration time) noexcept;
 
     Batch& open_batch();
     Batch* newest_batch() const noexcept { return (open_ ? open_ : writing_).get(); }
-    void add(ReminderChange change);
     void reply(Call& call, result<std::string> outcome);
     void when_committed(Output output);
+    boost::asio::awaitable<void> commit(CheckedTurnChanges changes);
     void on_commit_ended(const std::optional<Error>& failure);
     void release(std::unique_ptr<Batch> batch, const Error* failure) const noexcept;
 
@@ -89,6 +94,7 @@ private:
     std::string reply_name_; ///< of the running turn's idempotency key
     std::unique_ptr<KeptReplies> replies_;
     Instant paused_until_{};
+    std::optional<TurnKind> stored_turn_; ///< the running turn is that of a stored message
     bool has_stored_state_ = false; ///< once the batches have committed
     bool has_failed_ = false;       ///< a commit, so the next one needs a new claim
 };

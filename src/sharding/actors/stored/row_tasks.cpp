@@ -12,20 +12,6 @@ constexpr std::uint32_t task_page_rows = 1024;
 /// Askers wait for the postponement. Rows beyond these pages are offered again after the first pause.
 constexpr std::size_t postponed_pages_max = 32;
 
-boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<ReminderChange> changes, WallTime now) {
-    if (changes.empty()) co_return;
-    if (writes == RowWrites::InOneCommit) {
-        CheckedTurnChanges commit{.changes = {.reminders = std::move(changes)}, .next_send_wake_at = now};
-        auto committing = row.commit(std::move(commit));
-        co_await std::move(committing);
-        co_return;
-    }
-    for (ReminderChange& change : changes) {
-        auto writing = row.write_reminder(std::move(change));
-        co_await std::move(writing);
-    }
-}
-
 /// A name of the same sender, with no other send between it and `name`.
 std::string name_just_before(std::string name) {
     if (name.back() == '\0') return name.substr(0, name.size() - 1);
@@ -75,6 +61,20 @@ boost::asio::awaitable<void> visit_reminders(Row& row, WallTime due_by, std::fun
         if (has_more) query.reminders.after = {page.rows.back().due, page.rows.back().name};
         for (StoredReminder& stored : page.rows)
             if (!visit(std::get<ReminderMessage>(parse_row(std::move(stored))))) co_return;
+    }
+}
+
+boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<ReminderChange> changes, WallTime now) {
+    if (changes.empty()) co_return;
+    if (writes == RowWrites::InOneCommit) {
+        CheckedTurnChanges commit{.changes = {.reminders = std::move(changes)}, .next_send_wake_at = now};
+        auto committing = row.commit(std::move(commit));
+        co_await std::move(committing);
+        co_return;
+    }
+    for (ReminderChange& change : changes) {
+        auto writing = row.write_reminder(std::move(change));
+        co_await std::move(writing);
     }
 }
 

@@ -25,6 +25,8 @@ struct Resolution {
 /// turns may run meanwhile.
 boost::asio::awaitable<void> visit_reminders(Row& row, WallTime due_by, std::function<bool(ReminderMessage)> visit);
 
+boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<ReminderChange> changes, WallTime now);
+
 /// Calls `resolution.done` only on success.
 boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites writes, Resolution resolution);
 

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// How an operator sees a reminder or a send, and names one (operations/inspecting-entities.md).
+#include "sharding/actors/stored/stored_row.hpp"
+#include <boost/json/object.hpp>
+
+namespace muster::sharding {
+
+/// `row` is no kept reply.
+boost::json::object describe_row(const StoredRow& row, WallTime now);
+/// Its last attempt has failed, or its entity did not start for it.
+bool is_failing(const StoredRow& row) noexcept;
+
+struct RowAddress {
+    std::string key;
+    std::string name;
+};
+/// From `{"keyHex": …, "id": …}`. Errors: malformed, and invalid_argument for a kept reply.
+result<RowAddress> parse_row_address(std::string_view json);
+/// The bytes that a member of that JSON object has in hexadecimal. Error: malformed.
+result<std::string> parse_hex_member(std::string_view json, std::string_view member);
+std::string to_hex(std::string_view bytes);
+
+} // namespace muster::sharding
