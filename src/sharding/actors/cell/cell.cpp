@@ -33,7 +33,10 @@ std::optional<Error> refusal_of(const Call& call) {
 }
 
 /// Whatever it says, a pass finds.
-Wake decode_wake(std::string_view payload) { return decode_record<Wake>(payload).value_or(Wake{}); }
+Wake decode_wake(std::string_view payload) {
+    auto wake = decode_record<Wake>(payload);
+    return wake ? *std::move(wake) : Wake{};
+}
 
 } // namespace
 
