@@ -122,8 +122,8 @@ void add_key_schemas(Router& router) {
       "sendCount": {"type": "integer"}, "sends": {"$ref": "#/components/schemas/StoredMessages"},
       "state": {}, "stateError": {"type": "string"},
       "storeError": {"type": "string"}, "stopped": {"type": "boolean"}, "erasedState": {"type": "boolean"},
-      "erasedReminders": {"type": "integer"}, "retried": {"type": "boolean"}, "discarded": {"type": "boolean"},
-      "message": {"type": "string"}}})");
+      "erasedReminders": {"type": "integer"}, "retried": {"type": "boolean"},
+      "discarded": {"type": "boolean"}, "message": {"type": "string"}}})");
     router.add_schema("EntityFailures", R"({"type": "object", "required": ["failing"], "properties": {
       "next": {"type": "string"}, "failing": {"$ref": "#/components/schemas/StoredMessages"}}})");
     router.add_schema("StoredMessages", R"({"type": "array", "items": {"type": "object", "properties": {
