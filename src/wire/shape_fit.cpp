@@ -34,6 +34,15 @@ bool is_same_type(const Shape::Node& one, const Shape::Node& other) noexcept {
     return one.word == other.word && one.unit == other.unit && one.size == other.size;
 }
 
+/// Where `node` has that name and `other` does not. Alternatives of two namespaces may share a name.
+std::optional<std::size_t> own_place_of(const std::string& name, const Shape::Node& node,
+                                        const Shape::Node& other) noexcept {
+    if (name.empty()) return std::nullopt;
+    for (std::size_t i = 0; i < node.parts.size(); ++i)
+        if (node.parts[i].name == name && (i >= other.parts.size() || other.parts[i].name != name)) return i;
+    return std::nullopt;
+}
+
 /// Walks both shapes breadth first, since either may be recursive.
 class FitCheck {
 public:
@@ -106,12 +115,6 @@ private:
 
     /// A place may get a new name, but not one that the other side has at another place.
     result<void> check_names(std::size_t at, const Shape::Node& written, const Shape::Node& reader) const {
-        const auto place_in = [](const Shape::Node& node, const std::string& name) {
-            const auto found = std::ranges::find(node.parts, name, &Shape::Part::name);
-            return name.empty() || found == node.parts.end()
-                       ? std::nullopt
-                       : std::optional{static_cast<std::size_t>(found - node.parts.begin())};
-        };
         const auto moved = [&](const std::string& name, std::size_t from, std::size_t to) {
             return Error{Errc::mismatch, path_of(at) + '.' + name,
                          fmt::format("it was written as {0} {1} and is now {0} {2}; restore the old {0}s and "
@@ -123,8 +126,8 @@ private:
             const std::string& was = written.parts[i].name;
             const std::string& is = reader.parts[i].name;
             if (was == is) continue;
-            if (const auto to = place_in(reader, was)) return moved(was, i, *to);
-            if (const auto from = place_in(written, is)) return moved(is, *from, i);
+            if (const auto to = own_place_of(was, reader, written)) return moved(was, i, *to);
+            if (const auto from = own_place_of(is, written, reader)) return moved(is, *from, i);
         }
         return {};
     }

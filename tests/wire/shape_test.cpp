@@ -175,6 +175,7 @@ TEST(ShapeFit, ANameMayChange) {
     EXPECT_TRUE(fit_each_other("struct<a:i64,b:i64>", "struct<x:i64,b:i64>"));
     EXPECT_TRUE(fit_each_other("enum<A:0@0,B:1@1>", "enum<X:0@0,B:1@1>"));
     EXPECT_TRUE(fit_each_other("variant<A:class,A:class>", "variant<A:class,A:class,B:class>"));
+    EXPECT_TRUE(fit_each_other("variant<A:class,A:class>", "variant<Old:class,A:class>"));
 }
 
 TEST(ShapeFit, ANameMayNotMove) {

@@ -199,6 +199,7 @@ TEST_F(StateShapes, TheHookConvertsEachRowUntilItIsWrittenAndThenNeverAgain) {
     const auto second = deploy<Converting>();
     EXPECT_EQ(get(second, "read").value(), "500");
     ASSERT_TRUE(set(second, "600", "written"));
+    EXPECT_EQ(total("sharding.state.incompatible"), 0);
     crash(1);
     const auto third = start<Converting>();
     EXPECT_EQ(get(third, "read").value(), "500");

@@ -118,6 +118,7 @@ void ActorContext::note_unsaved(const Error& cause) const {
 
 void ActorContext::note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const {
     node.count("sharding.state.oversized");
+    meter->note_oversized_state(key, bytes);
     Instant quiet_until = oversized_quiet_until_;
     if (now < quiet_until ||
         !oversized_quiet_until_.compare_exchange_strong(quiet_until, now + oversized_log_interval))

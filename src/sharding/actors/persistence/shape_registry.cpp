@@ -31,7 +31,8 @@ bool has_room_for(const ShapeRecord& record, std::string_view shape) noexcept {
 
 ShapeRegistry::ShapeRegistry(NodeServices node, std::string name, const detail::ActorType& type,
                              std::shared_ptr<Storage> storage)
-    : node_(std::move(node)), name_(std::move(name)), storage_(std::move(storage)) {
+    : node_(std::move(node)), name_(std::move(name)), storage_(std::move(storage)),
+      has_hook_(type.convert_state != nullptr) {
     if (!type.state_shape) return;
     own_text_ = type.state_shape();
     if (auto parsed = wire::Shape::parse(own_text_)) {
@@ -57,7 +58,7 @@ ShapeRegistry::Entry ShapeRegistry::compare(std::string text) const {
     const auto fit = shape ? wire::check_fit(*shape, own_shape_) : result<void>{shape.error()};
     if (fit) return entry;
     entry.fit = Error{Errc::mismatch, fit.error().subject, fit.error().advice};
-    node_.log(LogLevel::Error, "sharding.state.incompatible",
+    node_.log(has_hook_ ? LogLevel::Warning : LogLevel::Error, "sharding.state.incompatible",
               {{"name", name_},
                {"field", fit.error().subject},
                {"error", fit.error().advice + ", or convert such states in on_unreadable_state"}});

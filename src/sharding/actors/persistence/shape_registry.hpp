@@ -62,6 +62,7 @@ private:
     const NodeServices node_;
     const std::string name_;
     const std::shared_ptr<Storage> storage_;
+    const bool has_hook_; ///< on_unreadable_state
     std::string own_text_;
     wire::Shape own_shape_;
     std::uint64_t own_tag_ = 0;

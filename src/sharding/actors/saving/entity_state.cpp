@@ -11,7 +11,10 @@ namespace {
 /// From here on the bytes of a state cost more than the rest of its commit (operations/sizing.md).
 constexpr std::size_t oversized_state_bytes = 100'000;
 
-[[noreturn]] void refuse_state(const std::string& why) { throw ErrorException{{Errc::malformed, {}, why}}; }
+[[noreturn]] void refuse_state(const ActorContext& context, const std::string& why) {
+    context.node.count("sharding.state.incompatible");
+    throw ErrorException{{Errc::malformed, {}, why}};
+}
 
 std::string misfit_text(const ActorContext& context, const Error& misfit) {
     return "its state does not fit this program's " + context.options.name + ": " + misfit.subject + ": " +
@@ -35,10 +38,9 @@ void EntityState::adopt(const ActorContext& context, std::string_view bytes, con
     // A key that has not started since it left a host of 0.4.0 lacks `is_stateless`, however often it moves.
     const bool may_be_stateless = bytes.empty() && is_inherited;
     const auto fit = may_be_stateless ? result<void>{} : context.shapes->check(written_by);
-    if (!fit) context.node.count("sharding.state.incompatible");
     // The hook could misread bytes of an unknown shape too.
     if (!fit && fit.error() == Errc::not_found)
-        refuse_state("its state cannot be checked: " + fit.error().message());
+        refuse_state(context, "its state cannot be checked: " + fit.error().message());
 
     const auto decoded = fit && type.decode_state ? type.decode_state(*actor_, payload_of(bytes)) : fit;
     if (!decoded && !may_be_stateless) {
@@ -48,7 +50,7 @@ void EntityState::adopt(const ActorContext& context, std::string_view bytes, con
                               : misfit_text(context, fit.error()) + ", or convert it";
         why += " in on_unreadable_state, or use `muster entity erase`";
         if (!fit && type.convert_state) why += "; on_unreadable_state failed: " + converted.error().message();
-        refuse_state(why);
+        refuse_state(context, why);
     }
 
     const Encoded own{type.state_of ? type.state_of(*actor_) : detail::Encodable{}};
