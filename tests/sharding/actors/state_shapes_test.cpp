@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// States that one release of a program writes and another reads.
 #include "probe_nodes.hpp"
+#include "sharding/actors/common/actor_context.hpp"
 #include "sharding/actors/common/records.hpp"
 #include <muster/sharding/memory_entity_store.hpp>
 
@@ -68,6 +69,7 @@ struct Converting : DurableActor<Converting, Add, Later> {
         if (auto ok = Serializer<First>::decode(old, bytes); !ok) return ok.error();
         return Swapped{old.cents, old.limit};
     }
+    static std::string show_state_as_json(const Swapped& shown) { return shown.text(); }
     Swapped state;
 };
 /// It saves if its type has a store.
@@ -204,6 +206,27 @@ TEST_F(StateShapes, TheHookConvertsEachRowUntilItIsWrittenAndThenNeverAgain) {
     const auto third = start<Converting>();
     EXPECT_EQ(get(third, "read").value(), "500");
     EXPECT_EQ(get(third, "written").value(), "600");
+}
+
+TEST_F(StateShapes, ShowPrintsNoStateThatMayBeIncompatible) {
+    const auto show = [this] {
+        const std::string path = sharding::control_path_of("probes");
+        const Tell tell{.target_path = path, .manifest = sharding::show_manifest, .payload = payload_of("a")};
+        std::optional<std::string> facts;
+        world[1].daemon().async_ask(world[1].address(), tell, 5s, [&facts](const result<Answer>& reply) {
+            facts = reply.value().payload.text();
+        });
+        world.run_until([&] { return facts.has_value(); });
+        return facts.value();
+    };
+    const auto first = deploy<Account<First>>();
+    ASSERT_TRUE(set(first, "500"));
+    crash(0);
+    const auto second = start<Converting>();
+    ASSERT_TRUE(get(second, "other"));
+    EXPECT_THAT(show(), AllOf(HasSubstr("incompatible shape"), testing::Not(HasSubstr(R"("state":)"))));
+    ASSERT_TRUE(get(second));
+    EXPECT_THAT(show(), HasSubstr(R"("state":500)"));
 }
 
 TEST_F(StateShapes, AnUntaggedRowCountsAsTheFirstShapeOrItsPredecessor) {
@@ -360,6 +383,9 @@ TEST_F(StateShapes, EachWriteOfAnOversizedStateIsCountedAndFewAreLogged) {
     ASSERT_TRUE(set(type, std::string(52'000, 'x')));
     EXPECT_EQ(total("sharding.state.oversized"), 2);
     EXPECT_EQ(logged("sharding.state.oversized"), "name=probes key=a bytes=" + to_string(bytes) + ' ');
+    const NodeServices node{world[0].daemon()};
+    const auto notices = sharding::TypeMeter::of(node, "probes")->read(sharding::time_of(node)).notices;
+    EXPECT_THAT(notices, ElementsAre(testing::Field(&sharding::TypeMeter::Notice::subject, "a")));
 }
 
 TEST(ShapeRecord, KeepsItsBytes) {

@@ -5,6 +5,7 @@
 #include "base/utf8.hpp"
 #include "base/what_of.hpp"
 #include "entity_store/row_names.hpp"
+#include "sharding/actors/persistence/shape_registry.hpp"
 #include "sharding/actors/persistence/storage.hpp"
 #include "state_printer.hpp"
 #include <boost/json/serialize.hpp>
@@ -99,7 +100,8 @@ void show_entity(Cell& cell, Responder asker) {
     const PendingWork* const pending = cell.pending_if_any();
     const auto look = std::make_shared<Inspection>();
     look->asker = std::move(asker);
-    look->state_printer.emplace(context, cell.loop());
+    look->state_printer.emplace(context, cell.loop(),
+                                cell.actor() || !context.shapes->has_incompatible_shape());
     look->facts["status"] =
         cell.is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(cell.life().phase));
     look->facts["waitingMessages"] =

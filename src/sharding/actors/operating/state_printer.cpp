@@ -54,6 +54,8 @@ StateJson outcome_of(result<std::string> json) {
 
 void StatePrinter::print(std::optional<std::string> state, UniqueFunction<void(StateJson)> done) const {
     if (!state || !as_json_) return done({});
+    if (!is_checked_)
+        return done({.error = "it may have an incompatible shape; send the key a message first"});
     auto json = checked_json(as_json_, *state);
     if (json || json.error() != Errc::mismatch) return done(outcome_of(std::move(json)));
 

@@ -15,10 +15,10 @@ struct StateJson {
 /// It may outlive the type.
 class StatePrinter {
 public:
-    /// `loop` is that of the key.
-    StatePrinter(const ActorContext& context, ActorLoop& loop)
+    /// `loop` is that of the key. Without `is_checked` the state may have an incompatible shape.
+    StatePrinter(const ActorContext& context, ActorLoop& loop, bool is_checked)
         : node_(context.node), loop_(loop.shared_from_this()), type_(&context.type),
-          as_json_(context.type.state_as_json) {}
+          as_json_(context.type.state_as_json), is_checked_(is_checked) {}
 
     /// On the node's loop, as is `done`. If the type stops meanwhile, `done` is destroyed instead.
     void print(std::optional<std::string> state, UniqueFunction<void(StateJson)> done) const;
@@ -28,6 +28,7 @@ private:
     std::shared_ptr<ActorLoop> loop_;
     const detail::ActorType* type_; ///< valid inside ActorLoop::call()
     decltype(detail::ActorType::state_as_json) as_json_;
+    bool is_checked_;
 };
 
 } // namespace muster::sharding

@@ -83,9 +83,14 @@ result<void> ShapeRegistry::check(const ShapeMark& mark) {
         return handed_over_.fit;
     }
     // It has been dropped or lost. If no recorded edit is incompatible, there is no sign that this one is.
-    if (std::ranges::all_of(recorded_, [](const Entry& entry) { return entry.fit.has_value(); })) return {};
+    if (std::ranges::all_of(recorded_, &Entry::fits)) return {};
     return Error{Errc::not_found, "shape " + std::to_string(mark.tag),
                  "the store has no record of it; start the release that wrote this state once more"};
+}
+
+bool ShapeRegistry::has_incompatible_shape() const {
+    const std::scoped_lock lock{mutex_};
+    return !std::ranges::all_of(recorded_, &Entry::fits);
 }
 
 // --- the row in the store

@@ -30,6 +30,8 @@ public:
 
     /// Errors: mismatch if such a state does not fit this program, not_found if nobody can tell.
     result<void> check(const ShapeMark& mark);
+    /// Whether a stored state whose tag is not known may be incompatible.
+    bool has_incompatible_shape() const;
 
     /// Whether check() needs a refresh() first. `doubts` is Generation::doubts(), which rises when the
     /// database may have lost its last commits.
@@ -42,6 +44,8 @@ public:
 
 private:
     struct Entry {
+        bool fits() const noexcept { return fit.has_value(); }
+
         std::uint64_t tag = 0;
         std::string text{};
         result<void> fit{};
