@@ -43,7 +43,7 @@ template <class Message, class Unit>
 void EntityContext::remind_every(std::string_view name, const Message& message,
                                  std::chrono::milliseconds period, std::chrono::sys_time<Unit> first) const {
     const WallTime due{std::chrono::ceil<std::chrono::milliseconds>(first.time_since_epoch()).count()};
-    remind_every_from(name, {manifest_of<Message>(), false, detail::encodable(message)}, due, period);
+    remind_every_from(name, {detail::manifest_of<Message>(), false, detail::encodable(message)}, due, period);
 }
 
 /// The base class of an entity. `Self` has these public members:
