@@ -321,7 +321,8 @@ private:
 
 template <class T>
 void ShapeWriter::node() {
-    if constexpr (std::same_as<T, bool> || std::same_as<T, char32_t> || RawByte<T> || WideInteger<T> || Float<T>)
+    if constexpr (std::same_as<T, bool> || std::same_as<T, char32_t> || RawByte<T> || WideInteger<T> ||
+                  Float<T>)
         scalar<T>();
     else if constexpr (std::is_enum_v<T>)
         enumerators<T>(std::make_index_sequence<enumerator_places<T>()>{});
