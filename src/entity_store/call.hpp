@@ -15,13 +15,18 @@ inline constexpr std::size_t value_bytes_max = std::size_t{64} << 20; ///< of a 
 inline constexpr std::size_t pending_calls_max = 65'536;
 
 // The bounds of the queue calls. muster_apply_3 has the same numbers.
-inline constexpr std::size_t counted_sends_max = 1024; ///< StoredEntityRow::waiting_sends
-/// What one take_due_keys() parks or deletes of the oldest rows. Four calls a second expire 32 000 replies.
+inline constexpr std::size_t counted_sends_max = 1024;        ///< StoredEntityRow::waiting_sends
+inline constexpr std::size_t counted_archive_max = 1'000'000; ///< of WaitingRowCounts::kept_replies
+/// The replies that one take_due_keys() deletes, per table. Four calls a second expire 32 000.
 inline constexpr std::size_t swept_rows_max = 8192;
-/// After a sweep that has reached its bound, it also looks at this many of the rows that fell due last, so
-/// that they need not wait for the whole backlog.
-inline constexpr std::size_t newest_rows_max = 1024;
-inline constexpr std::size_t upcoming_rows_max = 1000; ///< that one list_upcoming_rows() looks at
+/// A send that it parks counts as this many of them.
+inline constexpr std::size_t parking_cost = 2;
+/// After a sweep that has reached its bound, it also looks for keys among this many of the rows that fell due
+/// last, so that those need not wait for the whole backlog.
+inline constexpr std::size_t newest_rows_max = 4096;
+// One list_upcoming_rows() looks at so many reminders and sends, among so many rows.
+inline constexpr std::size_t upcoming_rows_max = 1000;
+inline constexpr std::size_t upcoming_scan_max = 10'000;
 inline constexpr std::size_t upcoming_bytes_max = std::size_t{4} << 20;
 inline constexpr std::size_t overdue_replies_max = 1000; ///< that list_overdue_types() passes per type
 
@@ -52,6 +57,10 @@ enum class Kind : std::uint8_t {
 
 constexpr bool claims_row(Kind kind) noexcept { return kind == Kind::Load || kind == Kind::LoadRow; }
 constexpr bool takes_due(Kind kind) noexcept { return kind == Kind::TakeDue || kind == Kind::TakeDueKeys; }
+/// Whether it only reads reminders, sends or replies.
+constexpr bool reads_rows(Kind kind) noexcept {
+    return kind == Kind::RemindersOf || (kind > Kind::LoadRow && kind != Kind::TakeDueKeys);
+}
 
 constexpr bool raises_version(Kind kind) noexcept {
     return kind == Kind::Save || kind == Kind::Erase || kind == Kind::Touch;

@@ -146,24 +146,25 @@ std::vector<std::string> MemoryTables::take_due_keys(const Request& request) {
     expire_archive(scope, request.time);
     std::vector<Wake> taken;
     std::size_t swept = 0;
-    const auto look_at = [&](Wake wake) { // a copy, since a sweep removes the entry
+    auto next = scope.wakes.begin();
+    while (next != scope.wakes.end() && std::get<WallTime>(*next) <= request.time &&
+           taken.size() < request.number && swept < swept_rows_max) {
+        Wake wake = *next++; // a copy, since a sweep removes the entry
         if (sweep(scope, wake, request.time))
-            ++swept;
+            swept += is_send_name(std::get<2>(wake)) ? parking_cost : 1;
         else
             taken.push_back(std::move(wake));
-    };
-    const auto is_due = [&](auto wake) {
-        return wake != scope.wakes.end() && std::get<WallTime>(*wake) <= request.time;
-    };
-    auto next = scope.wakes.begin();
-    while (is_due(next) && taken.size() < request.number && swept < swept_rows_max) look_at(*next++);
+    }
 
-    if (is_due(next) && taken.size() < request.number) {
-        auto first = scope.wakes.lower_bound({request.time, std::string(key_bytes_max + 1, '\xff'), {}});
-        for (std::size_t count = 0; count < newest_rows_max && first != next; ++count) --first;
-        for (std::size_t count = 0; count < newest_rows_max && is_due(first) && taken.size() < request.number;
-             ++count)
-            look_at(*first++);
+    if (swept >= swept_rows_max) {
+        const auto seen = taken.empty() ? scope.wakes.begin() : scope.wakes.upper_bound(taken.back());
+        auto newest = scope.wakes.lower_bound({request.time, std::string(key_bytes_max + 1, '\xff'), {}});
+        for (std::size_t count = 0;
+             count < newest_rows_max && newest != seen && taken.size() < request.number; ++count) {
+            const auto& [wake_at, key, name] = *--newest;
+            if (!is_reply_name(name) && !is_behind_earlier_send(scope.entities.at(key), name))
+                taken.push_back(*newest);
+        }
     }
 
     std::vector<std::string> keys;
@@ -211,15 +212,18 @@ UpcomingRowPage MemoryTables::list_upcoming(const Request& request) {
     const Scope& scope = scopes_[*request.claim.scope];
     UpcomingRowPage page;
     std::size_t count = 0;
+    std::size_t scanned = 0;
     std::size_t bytes = 0;
     for (auto wake = scope.wakes.lower_bound({request.retry_at, request.claim.key, request.name});
-         wake != scope.wakes.end(); ++wake, ++count) {
+         wake != scope.wakes.end(); ++wake) {
         const auto& [wake_at, key, name] = *wake;
         if (wake_at > request.time) break;
-        if (count == request.number || bytes >= upcoming_bytes_max)
+        if (count == request.number || scanned++ == upcoming_scan_max || bytes >= upcoming_bytes_max)
             return {std::move(page.rows), upcoming_cursor(wake_at, key, name)};
         const Entity& entity = scope.entities.at(key);
-        if (is_reply_name(name) || is_behind_earlier_send(entity, name)) continue;
+        if (is_reply_name(name)) continue;
+        ++count;
+        if (is_behind_earlier_send(entity, name)) continue;
         page.rows.push_back(entity.reminders.at(name).stored);
         bytes += page.rows.back().message.size();
     }

@@ -7,9 +7,7 @@
 namespace muster::store {
 
 std::strong_ordering lock_order(const Request& a, const Request& b) {
-    const auto stage = [](Kind kind) {
-        return kind == Kind::Generation ? 0 : (kind == Kind::TakeDue ? 2 : 1);
-    };
+    const auto stage = [](Kind kind) { return kind == Kind::Generation ? 0 : (takes_due(kind) ? 2 : 1); };
     if (stage(a.kind) != stage(b.kind)) return stage(a.kind) <=> stage(b.kind);
     if (a.claim.scope != b.claim.scope && *a.claim.scope != *b.claim.scope)
         return *a.claim.scope <=> *b.claim.scope;
@@ -28,7 +26,7 @@ Jobs BatchRunner::run(Jobs jobs) {
         const auto has_key = [&](std::size_t other) {
             return std::is_eq(lock_order(request, jobs[other]->request));
         };
-        const bool is_lone_read = request.kind == Kind::RemindersOf && !(i > 0 && has_key(i - 1)) &&
+        const bool is_lone_read = reads_rows(request.kind) && !(i > 0 && has_key(i - 1)) &&
                                   !(i + 1 < jobs.size() && has_key(i + 1));
         (is_lone_read ? reads : jobs_).push_back(jobs[i]);
     }
@@ -49,6 +47,7 @@ void BatchRunner::run_round() {
             return;
         }
         if (queue_.database_identity == 0) queue_.database_identity = database_.identity();
+        if (const auto refusal = database_.queue_call_refusal()) refuse_queue_calls(*refusal);
         std::erase_if(jobs_, [](const auto& job) { return job->is_completed.load(); });
         std::vector<const Request*> batch;
         std::size_t bytes = 0;
@@ -63,7 +62,7 @@ void BatchRunner::run_round() {
         BatchResult attempt = database_.run(batch, stop_);
         auto* const committed = std::get_if<Committed>(&attempt);
         const auto writes = [](const Request* call) {
-            return call->kind != Kind::TakeDue && call->kind != Kind::RemindersOf;
+            return !takes_due(call->kind) && !reads_rows(call->kind);
         };
         queue_.meter->end(began_at, committed ? committed->calls : 0, std::ranges::any_of(batch, writes));
         if (committed)
@@ -71,6 +70,13 @@ void BatchRunner::run_round() {
         else if (!recover(std::get<Failure>(attempt), batch.size()))
             return;
     }
+}
+
+void BatchRunner::refuse_queue_calls(const Error& error) {
+    std::vector<std::pair<std::uint64_t, Outcome>> outcomes;
+    for (const auto& job : jobs_)
+        if (job->request.is_queue_call()) outcomes.emplace_back(job->id, error);
+    queue_.complete(std::move(outcomes));
 }
 
 void BatchRunner::finish(Committed committed) {
@@ -91,8 +97,7 @@ void BatchRunner::finish(Committed committed) {
 
 bool BatchRunner::recover(const Failure& failure, std::size_t calls_sent) {
     queue_.set_problem(failure.error);
-    queue_.meter->fail(failure.error,
-                       failure.cause != Failure::Cause::Locked && failure.cause != Failure::Cause::BadCall);
+    if (!failure.is_lock_wait()) queue_.meter->fail(failure.error, failure.cause != Failure::Cause::BadCall);
     switch (failure.cause) {
     case Failure::Cause::Locked:
         calls_max_ = std::max<std::size_t>(1, failure.call.value_or(0)); // the calls before it commit first

@@ -7,14 +7,21 @@ namespace muster::store {
 namespace {
 
 constexpr int ticks_per_timeout = 40;
+/// Small calls wait for the round that is under way, so it has only about 1 MiB of large ones.
+constexpr std::size_t large_call_weight = 8;
 
 std::size_t reply_bytes(const Outcome& outcome) {
     if (!outcome) return 0;
     if (const auto* stored = std::get_if<StoredState>(&*outcome))
         return stored->state ? stored->state->size() : 0;
+    if (const auto* row = std::get_if<StoredEntityRow>(&*outcome))
+        return row->stored.state ? row->stored.state->size() : 0;
+    const auto* rows = std::get_if<std::vector<StoredReminder>>(&*outcome);
+    if (const auto* page = std::get_if<WaitingRowPage>(&*outcome)) rows = &page->rows;
+    if (const auto* page = std::get_if<UpcomingRowPage>(&*outcome)) rows = &page->rows;
     std::size_t bytes = 0;
-    if (const auto* reminders = std::get_if<std::vector<StoredReminder>>(&*outcome))
-        for (const StoredReminder& reminder : *reminders) bytes += reminder.message.size();
+    if (rows != nullptr)
+        for (const StoredReminder& row : *rows) bytes += row.message.size();
     return bytes;
 }
 
@@ -29,7 +36,8 @@ std::shared_ptr<StoreMeter> meter_named(std::string_view name) {
 
 std::size_t Job::bytes() const noexcept {
     return request.claim.key.size() + request.name.size() + request.value.size() +
-           bytes_of(request.reminders) + request.reminders.size() * sizeof(ReminderChange);
+           bytes_of(request.reminders) + request.reminders.size() * sizeof(ReminderChange) +
+           detail_bytes(request);
 }
 
 CallQueue::CallQueue(std::string name, std::chrono::milliseconds timeout)
@@ -76,7 +84,8 @@ bool CallQueue::take(Jobs& jobs, std::size_t count_max, std::chrono::millisecond
     for (std::size_t count = 0, bytes = 0; order_.has_next() && count < count_max && bytes < batch_bytes_max;
          ++count) {
         jobs.push_back(waiting_.at(order_.next()).job);
-        bytes += jobs.back()->bytes();
+        const std::size_t size = jobs.back()->bytes();
+        bytes += size >= FairOrder::large_bytes_min ? large_call_weight * size : size;
     }
     return !stop_.stop_requested();
 }

@@ -38,6 +38,11 @@ struct Failure {
     Cause cause{};
     Error error;
     std::optional<std::size_t> call{}; ///< the index of the call that failed, if known
+
+    /// It has only waited for another session, which is no fault unless a call times out.
+    bool is_lock_wait() const noexcept {
+        return cause == Cause::Locked || (cause == Cause::Unavailable && error == Errc::timed_out);
+    }
 };
 
 using BatchResult = std::variant<Committed, Failure>;
@@ -56,6 +61,9 @@ public:
     virtual std::optional<Failure> connect(const std::stop_token& stop) = 0;
     /// muster_schema.id. connect() has succeeded.
     virtual std::uint64_t identity() const { return 0; }
+    /// The error of all queue calls, if the schema lacks their parts; run() then gets none. connect() has
+    /// succeeded, and the answer never changes.
+    virtual std::optional<Error> queue_call_refusal() const { return std::nullopt; }
     /// Runs the calls in order, in one transaction. connect() has succeeded.
     virtual BatchResult run(std::span<const Request* const> batch, const std::stop_token& stop) = 0;
     /// One for another thread, not yet connected, which accepts only the same tables. Null if it would not

@@ -102,6 +102,39 @@ public:
                   std::size_t count_max, Done<std::vector<std::string>> done) override {
         queue_->push(store::take_due(std::move(scope), now, retry_at, count_max, std::move(done)));
     }
+    void load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) override {
+        queue_->push(store::load_entity_row(std::move(claim), shard, std::move(done)));
+    }
+    void commit_checked_turns(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes,
+                              Done<CommitVerdict> done) override {
+        queue_->push(
+            store::commit_checked_turns(std::move(claim), version, std::move(changes), std::move(done)));
+    }
+    void read_waiting_rows(KeyClaim claim, WaitingRowQuery query, Done<WaitingRowPage> done) override {
+        queue_->push(store::read_waiting_rows(std::move(claim), std::move(query), std::move(done)));
+    }
+    void count_waiting_rows(KeyClaim claim, Done<WaitingRowCounts> done) override {
+        queue_->push(store::count_waiting_rows(std::move(claim), std::move(done)));
+    }
+    void read_recent_replies(KeyClaim claim, Done<std::vector<StoredReminder>> done) override {
+        queue_->push(store::read_recent_replies(std::move(claim), std::move(done)));
+    }
+    void find_archived_replies(KeyClaim claim, std::vector<std::string> names,
+                               Done<std::vector<StoredReminder>> done) override {
+        queue_->push(store::find_archived_replies(std::move(claim), std::move(names), std::move(done)));
+    }
+    void take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
+                       std::size_t count_max, Done<std::vector<std::string>> done) override {
+        queue_->push(store::take_due_keys(std::move(scope), now, retry_at, count_max, std::move(done)));
+    }
+    void list_upcoming_rows(std::shared_ptr<const StoreScope> scope, UpcomingRowQuery query,
+                            Done<UpcomingRowPage> done) override {
+        queue_->push(store::list_upcoming_rows(std::move(scope), query, std::move(done)));
+    }
+    void list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
+                            Done<std::vector<OverdueEntityType>> done) override {
+        queue_->push(store::list_overdue_types(std::move(scope), wake_by, std::move(done)));
+    }
 
 private:
     const std::shared_ptr<CallQueue> queue_;

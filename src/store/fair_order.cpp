@@ -19,9 +19,9 @@ void FairOrder::add(std::uint64_t id, const Request& request, std::size_t bytes)
     ++type.usage.calls;
     type.usage.bytes += bytes;
     const std::size_t hash = std::hash<std::string>{}(request.claim.key);
-    const bool can_wait = request.kind == Kind::Load || request.kind == Kind::Release;
-    QueuedKey& key =
-        type.keys.try_emplace(hash, QueuedKey{can_wait ? &type.loads : &type.others, 0}).first->second;
+    const bool can_wait = claims_row(request.kind) || request.kind == Kind::Release;
+    Line& line = can_wait ? type.loads : (bytes >= large_bytes_min ? type.large : type.others);
+    QueuedKey& key = type.keys.try_emplace(hash, QueuedKey{&line, 0}).first->second;
     key.line->push_back({id, hash, bytes});
     ++key.tickets;
     ++queued_;
@@ -33,8 +33,12 @@ std::uint64_t FairOrder::next() {
                  })->second;
     const bool is_load =
         !type.loads.empty() && (type.others.empty() || type.loads_passed == loads_passed_max);
-    type.loads_passed = is_load || type.loads.empty() ? 0 : type.loads_passed + 1;
-    const Ticket ticket = pop(type, is_load ? type.loads : type.others);
+    Line& small = is_load ? type.loads : type.others;
+    const bool is_large =
+        !type.large.empty() && (small.empty() || type.large_passed >= type.large.front().bytes);
+    if (!is_large) type.loads_passed = is_load || type.loads.empty() ? 0 : type.loads_passed + 1;
+    const Ticket ticket = pop(type, is_large ? type.large : small);
+    type.large_passed = is_large || type.large.empty() ? 0 : type.large_passed + call_cost + ticket.bytes;
     cost_now_ = type.cost;
     type.cost += call_cost + ticket.bytes;
     return ticket.id;
@@ -43,7 +47,7 @@ std::uint64_t FairOrder::next() {
 void FairOrder::remove(std::uint64_t id, const Request& request, std::size_t bytes, std::size_t reply_bytes) {
     const auto found = types_.find(request.claim.scope->type);
     Type& type = found->second;
-    for (Line* line : {&type.loads, &type.others})
+    for (Line* line : {&type.loads, &type.others, &type.large})
         if (!line->empty() && line->front().id == id) pop(type, *line);
     type.cost += reply_bytes;
     type.usage.bytes -= bytes;

@@ -13,6 +13,9 @@ namespace muster::store {
 /// size.
 class FairOrder {
 public:
+    /// From this size on, a call lets smaller ones of as many bytes pass.
+    static constexpr std::size_t large_bytes_min = std::size_t{32} << 10;
+
     struct Usage {
         std::size_t calls = 0;
         std::size_t bytes = 0;
@@ -42,10 +45,12 @@ private:
     struct Type {
         Line loads;
         Line others;
+        Line large;
         std::unordered_map<std::size_t, QueuedKey> keys; ///< by hash
         Usage usage;
         std::uint64_t cost = 0; ///< in bytes
         std::size_t loads_passed = 0;
+        std::size_t large_passed = 0; ///< the cost of the calls that have passed the first large one
     };
 
     Ticket pop(Type& type, Line& line);

@@ -4,72 +4,22 @@
 namespace muster::store {
 namespace {
 
-constexpr std::uint32_t bigint_oid = 20;
-constexpr std::uint32_t bytea_oid = 17;
 constexpr std::uint32_t null_length = 0xffffffff;
+/// Of the number of elements in an array's header.
+constexpr std::size_t count_offset = 12;
 
-/// Dimensions, whether an element may be null, their type, their count, and the first index.
-std::string array_header(std::uint32_t element_oid, std::size_t count) {
-    std::string bytes;
-    for (const std::uint64_t field : std::initializer_list<std::uint64_t>{1, 1, element_oid, count, 1})
-        append_big_endian(bytes, field, 4);
-    return bytes;
-}
-
-void append_element(std::string& array, std::string_view element) {
-    append_big_endian(array, element.size(), 4);
-    array += element;
-}
-
-void append_numbers(std::string& array, std::initializer_list<std::int64_t> numbers) {
-    for (const std::int64_t number : numbers) {
-        append_big_endian(array, 8, 4);
-        append_big_endian(array, static_cast<std::uint64_t>(number), 8);
-    }
-}
-
-void append_key(std::string& array, const StoreScope& scope, const std::string& key) {
-    for (const std::string* text : {&scope.cluster, &scope.data_center, &scope.type, &key})
-        append_element(array, *text);
-}
-
-void append_texts(BatchArrays& arrays, const Request& request) {
-    append_key(arrays.texts, *request.claim.scope, request.claim.key);
-    append_element(arrays.texts, fence_bytes(request.claim.fence));
-    append_element(arrays.texts, name_parameter(request));
-    if (request.kind == Kind::Erase)
-        append_big_endian(arrays.texts, null_length, 4);
-    else
-        append_element(arrays.texts, request.value);
-}
-
-void append_reminders(BatchArrays& arrays, const Request& request) {
+void add_reminders(BatchArrays& arrays, const Request& request) {
     for (const ReminderChange& change : request.reminders) {
-        append_numbers(arrays.reminder_numbers,
-                       {change.scope ? 0 : 1, static_cast<std::int64_t>(request.number), change.due.ms,
-                        change.wake_at.ms});
-        append_key(arrays.reminder_texts, change.scope ? *change.scope : *request.claim.scope, change.key);
-        append_element(arrays.reminder_texts, change.name);
-        if (change.message)
-            append_element(arrays.reminder_texts, *change.message);
-        else
-            append_big_endian(arrays.reminder_texts, null_length, 4);
+        arrays.reminder_numbers.add_numbers({change.scope ? 0 : 1, static_cast<std::int64_t>(request.number),
+                                             change.due.ms, change.wake_at.ms});
+        add_key(arrays.reminder_texts, change.scope ? *change.scope : *request.claim.scope, change.key);
+        arrays.reminder_texts.add(change.name);
+        arrays.reminder_texts.add(change.message);
     }
 }
 
 /// Shorter runs gain nothing from one statement.
 constexpr std::size_t run_calls_min = 4;
-
-/// The number of saves and erases at the front. A statement updates a row only once, so their keys differ.
-std::size_t run_length(std::span<const Request* const> calls) {
-    std::size_t length = 0;
-    for (const Request* request : calls) {
-        if (!raises_version(request->kind)) break;
-        if (length > 0 && request->claim.key == calls[length - 1]->claim.key) break;
-        ++length;
-    }
-    return length;
-}
 
 /// Reads nothing beyond the end, and remembers having been asked to.
 class ArrayReader {
@@ -98,9 +48,63 @@ private:
 
 } // namespace
 
+BinaryArray::BinaryArray(unsigned element_oid) : element_oid_(element_oid) {
+    // Dimensions, whether an element may be null, their type, their count, and the first index.
+    for (const unsigned field : {1U, 1U, element_oid, 0U, 1U}) append_big_endian(bytes_, field, 4);
+}
+
+void BinaryArray::add(std::optional<std::string_view> element) {
+    append_big_endian(bytes_, element ? element->size() : null_length, 4);
+    if (element) bytes_ += *element;
+    ++count_;
+}
+
+void BinaryArray::add_numbers(std::initializer_list<std::int64_t> numbers) {
+    const std::size_t size = element_oid_ == bigint_oid ? 8 : 4;
+    for (const std::int64_t number : numbers) {
+        append_big_endian(bytes_, size, 4);
+        append_big_endian(bytes_, static_cast<std::uint64_t>(number), size);
+        ++count_;
+    }
+}
+
+unsigned BinaryArray::oid() const noexcept {
+    constexpr unsigned bytea_array = 1001;
+    constexpr unsigned integer_array = 1007;
+    constexpr unsigned bigint_array = 1016;
+    if (element_oid_ == bytea_oid) return bytea_array;
+    return element_oid_ == bigint_oid ? bigint_array : integer_array;
+}
+
+std::string_view BinaryArray::finish() {
+    std::string count;
+    append_big_endian(count, count_, 4);
+    return bytes_.replace(count_offset, count.size(), count);
+}
+
+void add_key(BinaryArray& texts, const StoreScope& scope, const std::string& key) {
+    for (const std::string* text : {&scope.cluster, &scope.data_center, &scope.type, &key}) texts.add(*text);
+}
+
+void add_call_texts(BinaryArray& texts, const Request& request) {
+    add_key(texts, *request.claim.scope, request.claim.key);
+    texts.add(fence_bytes(request.claim.fence));
+    texts.add(name_parameter(request));
+    texts.add(request.kind == Kind::Erase ? std::nullopt : std::optional<std::string_view>{request.value});
+}
+
+std::size_t run_length(std::span<const Request* const> calls) {
+    std::size_t length = 0;
+    for (const Request* request : calls) {
+        if (!raises_version(request->kind)) break;
+        if (length > 0 && request->claim.key == calls[length - 1]->claim.key) break;
+        ++length;
+    }
+    return length;
+}
+
 BatchArrays encode_batch(std::span<const Request* const> batch, Dialect dialect) {
-    BatchArrays arrays{
-        array_header(bigint_oid, 4 * batch.size()), array_header(bytea_oid, 7 * batch.size()), {}, {}};
+    BatchArrays arrays;
     std::size_t changes = 0;
     for (std::size_t call = 0, run_end = 0; call < batch.size(); ++call) {
         const Request* const request = batch[call];
@@ -119,14 +123,12 @@ BatchArrays encode_batch(std::span<const Request* const> batch, Dialect dialect)
         else if (kind == Kind::Release)
             kind = Kind::RemindersOf; // changes nothing
         changes += request->reminders.size();
-        append_numbers(arrays.numbers,
-                       {static_cast<std::int64_t>(kind), static_cast<std::int64_t>(request->number), time,
-                        raises_version(kind) ? static_cast<std::int64_t>(changes) : request->retry_at.ms});
-        append_texts(arrays, *request);
-        append_reminders(arrays, *request);
+        arrays.numbers.add_numbers(
+            {static_cast<std::int64_t>(kind), static_cast<std::int64_t>(request->number), time,
+             raises_version(kind) ? static_cast<std::int64_t>(changes) : request->retry_at.ms});
+        add_call_texts(arrays.texts, *request);
+        add_reminders(arrays, *request);
     }
-    arrays.reminder_numbers.insert(0, array_header(bigint_oid, 4 * changes));
-    arrays.reminder_texts.insert(0, array_header(bytea_oid, 6 * changes));
     return arrays;
 }
 

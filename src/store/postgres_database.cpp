@@ -2,10 +2,10 @@
 /// Batches on PostgreSQL: one call of the stored procedure each.
 #include "database.hpp"
 #include "entity_store/location.hpp"
-#include "postgres_arrays.hpp"
 #include "postgres_connection.hpp"
 #include "postgres_queries.hpp"
-#include "postgres_schema.hpp"
+#include "postgres_setup.hpp"
+#include "postgres_steps.hpp"
 #include "warning.hpp"
 #include <algorithm>
 #include <array>
@@ -17,9 +17,11 @@ namespace {
 // SQLSTATEs and their classes, from the appendix "PostgreSQL Error Codes".
 constexpr std::string_view insufficient_privilege = "42501";
 constexpr std::string_view undefined_table = "42P01";
+constexpr std::string_view undefined_column = "42703";
 constexpr std::string_view undefined_procedure = "42883";
 constexpr std::string_view read_only_transaction = "25006";
 constexpr std::string_view lock_not_available = "55P03";
+constexpr std::string_view class_no_schema = "3F";
 constexpr std::string_view class_rollback = "40";
 constexpr std::string_view class_access_rule = "42";
 constexpr std::string_view class_program_limit = "54";
@@ -56,35 +58,24 @@ public:
             return disconnect(Cause::Unavailable, Errc::limit_reached,
                               "other clients may need the connection");
         auto problem = check_schema(stop);
+        if (!problem && !queue_call_refusal_) problem = check_queue_parts(stop);
         if (!problem) problem = check_procedure_2(stop);
         if (problem) connection_.close();
         return problem;
     }
 
+    std::optional<Error> queue_call_refusal() const override { return queue_call_refusal_; }
+
     BatchResult run(std::span<const Request* const> batch, const std::stop_token& stop) override {
-        const auto read = std::ranges::find_if(
-            batch, [](const Request* one) { return one->kind == Kind::Peek || one->kind == Kind::List; });
-        if (read == batch.begin()) return run_read(**read, stop);
-        batch = {batch.begin(), read};
-        if (auto problem = check_dialect(batch, stop)) return *problem;
-        const BatchArrays arrays =
-            encode_batch(batch, may_call_2_ ? Dialect::Procedure2WithRuns : Dialect::Procedure1);
+        if (queue_call_refusal_) return run_with_older_procedures(batch, stop);
+        StepArrays arrays = encode_steps(batch, true);
         QueryResult reply = apply(arrays, stop);
-        if (arrays.needs_procedure_2 && reply.sqlstate == insufficient_privilege) // reconnects without it
-            return disconnect(Cause::Unavailable, Errc::permission_denied, reply.error);
-        // It was rolled back. A run does not tell which call is fenced, repeated, locked or bad.
-        if (arrays.has_runs && !reply.has_failed() && reply.column(2))
-            reply = apply(encode_batch(batch, Dialect::Procedure2), stop);
-        if (reply.has_failed()) return statement_failure(reply);
-        const std::size_t calls = read_big_endian(reply.column(0).value_or(""));
-        if (const auto problem = reply.column(2);
-            problem && problem->size() >= sqlstate_size && calls < batch.size())
-            return call_failure(problem->substr(0, sqlstate_size),
-                                std::string{problem->substr(sqlstate_size)}, calls);
-        auto rows = decode_rows(reply.column(1).value_or(""));
-        if (!rows || calls == 0 || calls > batch.size())
-            return disconnect(Cause::Unknown, Errc::io, "the reply of the procedure is malformed");
-        return Committed{calls, std::move(*rows)};
+        // It was rolled back. A run does not tell which call is locked or bad.
+        if (arrays.has_runs && !reply.has_failed() && reply.column(2)) {
+            arrays = encode_steps(batch, false);
+            reply = apply(arrays, stop);
+        }
+        return result_of(reply, batch.size());
     }
 
     std::unique_ptr<Database> extra_connection() const override {
@@ -92,11 +83,33 @@ public:
         auto extra = std::make_unique<PostgresDatabase>(url_, timeouts_);
         extra->schema_id_ = schema_id_;
         extra->is_extra_ = true;
+        extra->has_queue_calls_ = has_queue_calls_;
+        extra->queue_call_refusal_ = queue_call_refusal_;
         return extra;
     }
 
 private:
     using Cause = Failure::Cause;
+
+    BatchResult run_with_older_procedures(std::span<const Request* const> batch,
+                                          const std::stop_token& stop) {
+        const auto read = std::ranges::find_if(
+            batch, [](const Request* one) { return one->kind == Kind::Peek || one->kind == Kind::List; });
+        if (read == batch.begin()) return run_read(**read, stop);
+        batch = {batch.begin(), read};
+        if (auto problem = check_dialect(batch, stop)) return *problem;
+        BatchArrays arrays =
+            encode_batch(batch, may_call_2_ ? Dialect::Procedure2WithRuns : Dialect::Procedure1);
+        QueryResult reply = apply(arrays, stop);
+        if (arrays.needs_procedure_2 && reply.sqlstate == insufficient_privilege) // reconnects without it
+            return disconnect(Cause::Unavailable, Errc::permission_denied, reply.error);
+        // It was rolled back. A run does not tell which call is fenced, repeated, locked or bad.
+        if (arrays.has_runs && !reply.has_failed() && reply.column(2)) {
+            arrays = encode_batch(batch, Dialect::Procedure2);
+            reply = apply(arrays, stop);
+        }
+        return result_of(reply, batch.size());
+    }
 
     std::optional<Failure> check_dialect(std::span<const Request* const> batch, const std::stop_token& stop) {
         if (may_call_2_) return std::nullopt;
@@ -112,17 +125,15 @@ private:
     }
 
     BatchResult run_read(const Request& request, const std::stop_token& stop) {
-        constexpr Oid bytea = 17;
-        constexpr Oid bigint = 20;
         std::string count;
         append_big_endian(count, request.number, 8);
         const StoreScope& scope = *request.claim.scope;
-        const std::array<PostgresConnection::Parameter, 6> parameters{{{bytea, scope.cluster},
-                                                                       {bytea, scope.data_center},
-                                                                       {bytea, scope.type},
-                                                                       {bytea, request.claim.key},
-                                                                       {bytea, request.value},
-                                                                       {bigint, count}}};
+        const std::array<PostgresConnection::Parameter, 6> parameters{{{bytea_oid, scope.cluster},
+                                                                       {bytea_oid, scope.data_center},
+                                                                       {bytea_oid, scope.type},
+                                                                       {bytea_oid, request.claim.key},
+                                                                       {bytea_oid, request.value},
+                                                                       {bigint_oid, count}}};
         const QueryResult reply =
             connection_.query(request.kind == Kind::List ? postgres_list : postgres_peek, parameters, stop);
         if (!connection_.is_open()) return disconnect(Cause::Unavailable, Errc::unreachable, reply.error);
@@ -131,14 +142,36 @@ private:
         return call_failure(reply.sqlstate, reply.error, 0);
     }
 
-    QueryResult apply(const BatchArrays& arrays, const std::stop_token& stop) {
-        const std::array<PostgresConnection::Parameter, 4> parameters{
-            {{bigint_array_oid, arrays.numbers},
-             {bytea_array_oid, arrays.texts},
-             {bigint_array_oid, arrays.reminder_numbers},
-             {bytea_array_oid, arrays.reminder_texts}}};
+    static PostgresConnection::Parameter parameter_of(BinaryArray& array) {
+        return {array.oid(), array.finish()};
+    }
+
+    QueryResult apply(StepArrays& arrays, const std::stop_token& stop) {
+        const std::array parameters{parameter_of(arrays.steps), parameter_of(arrays.numbers),
+                                    parameter_of(arrays.texts), parameter_of(arrays.item_numbers),
+                                    parameter_of(arrays.item_texts)};
+        return connection_.query(postgres_apply_3, parameters, stop);
+    }
+
+    QueryResult apply(BatchArrays& arrays, const std::stop_token& stop) {
+        const std::array parameters{parameter_of(arrays.numbers), parameter_of(arrays.texts),
+                                    parameter_of(arrays.reminder_numbers),
+                                    parameter_of(arrays.reminder_texts)};
         if (arrays.needs_procedure_2) return connection_.query(postgres_apply_2, parameters, stop);
         return connection_.query(postgres_apply_1, std::span{parameters}.first(2), stop);
+    }
+
+    BatchResult result_of(const QueryResult& reply, std::size_t calls_sent) {
+        if (reply.has_failed()) return statement_failure(reply);
+        const std::size_t calls = read_big_endian(reply.column(0).value_or(""));
+        if (const auto problem = reply.column(2);
+            problem && problem->size() >= sqlstate_size && calls < calls_sent)
+            return call_failure(problem->substr(0, sqlstate_size),
+                                std::string{problem->substr(sqlstate_size)}, calls);
+        auto rows = decode_rows(reply.column(1).value_or(""));
+        if (!rows || calls == 0 || calls > calls_sent)
+            return disconnect(Cause::Unknown, Errc::io, "the reply of the procedure is malformed");
+        return Committed{calls, std::move(*rows)};
     }
 
     Failure disconnect(Cause cause, Errc code, std::string message) {
@@ -203,6 +236,35 @@ private:
         return std::nullopt;
     }
 
+    /// Adds them if they are missing. The first answer holds for the life of the store, because a node that
+    /// has chosen its calls keeps them.
+    std::optional<Failure> check_queue_parts(const std::stop_token& stop) {
+        const std::string find_parts = postgres_find_queue_parts();
+        QueryResult found = connection_.query(find_parts.c_str(), {}, stop);
+        std::string reason =
+            "this user lacks a permission on muster_apply_3, its functions or muster_replies";
+        if (!found.has_failed() && found.column(0) != "t") {
+            const QueryResult added = connection_.query(postgres_migration(1).c_str(), {}, stop);
+            if (added.sqlstate == lock_not_available)
+                return disconnect(Cause::Unavailable, Errc::timed_out,
+                                  "the upgrade of the schema waits for another session that uses its tables, "
+                                  "such as pg_dump");
+            if (added.has_failed() && !is_any_of(added.sqlstate, {insufficient_privilege, class_no_schema}))
+                return schema_failure(added);
+            if (added.has_failed()) reason = "cannot upgrade the schema: " + added.error;
+            found = connection_.query(find_parts.c_str(), {}, stop); // another user may have been faster
+        }
+        if (found.has_failed()) return schema_failure(found);
+        reason.append("; ").append(administrator_advice);
+        if (found.column(0) == "t" && found.column(1) == "t")
+            has_queue_calls_ = true;
+        else if (has_queue_calls_)
+            return disconnect(Cause::Refused, Errc::permission_denied, std::move(reason));
+        else
+            queue_call_refusal_ = Error{Errc::not_supported, name_, reason + ", and then restart this node"};
+        return std::nullopt;
+    }
+
     /// A user who may not create or call it goes on with muster_apply_1, so that an upgrade needs no new
     /// right.
     std::optional<Failure> check_procedure_2(const std::stop_token& stop) {
@@ -216,15 +278,15 @@ private:
         }
         if (found.has_failed()) return schema_failure(found);
         may_call_2_ = found.column(0) == "t";
-        if (!may_call_2_ && !is_extra_ && !std::exchange(has_warned_, true))
+        if (!may_call_2_ && !has_queue_calls_ && !is_extra_ && !std::exchange(has_warned_, true))
             log_warning("sharding.store.slow_schema",
                         {{"store", name_}, {"reason", reason}, {"advice", administrator_advice}});
         return std::nullopt;
     }
 
     Failure schema_failure(const QueryResult& reply) {
-        // 3F: no schema to create in. 53100: the disk is full.
-        if (is_any_of(reply.sqlstate, {class_access_rule, "3F", "53100"}))
+        // 53100: the disk is full.
+        if (is_any_of(reply.sqlstate, {class_access_rule, class_no_schema, "53100"}))
             return disconnect(Cause::Refused, code_of_sqlstate(reply.sqlstate), reply.error);
         return disconnect(Cause::Unavailable, Errc::unreachable, reply.error);
     }
@@ -245,7 +307,9 @@ private:
     Failure call_failure(std::string_view sqlstate, std::string message, std::size_t call) {
         if (sqlstate == read_only_transaction) // the next connection looks for the new primary
             return disconnect(Cause::Unavailable, Errc::unreachable, std::move(message));
-        if (sqlstate == undefined_table) connection_.close(); // the next connection notices new tables
+        // The next connection notices new tables, and adds the parts that are missing.
+        if (is_any_of(sqlstate, {undefined_table, undefined_column, undefined_procedure}))
+            connection_.close();
         if (is_any_of(sqlstate, {lock_not_available, class_rollback}))
             return {Cause::Locked, {Errc::timed_out, name_, "another session holds a lock on the row"}, call};
         return {Cause::BadCall, {code_of_sqlstate(sqlstate), name_, std::move(message)}, call};
@@ -256,6 +320,9 @@ private:
     const Timeouts timeouts_;
     PostgresConnection connection_;
     std::optional<std::string> schema_id_; ///< once it has seen the schema
+    // After the first connection, exactly one of these is set.
+    bool has_queue_calls_ = false;
+    std::optional<Error> queue_call_refusal_;
     bool is_extra_ = false;
     bool may_call_2_ = false;
     bool has_warned_ = false;

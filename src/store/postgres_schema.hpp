@@ -3,12 +3,12 @@
 /// Version 1 of the schema in PostgreSQL: a stored format (operations/entity-store.md, The schema).
 #include "postgres_procedure_1.hpp"
 #include "postgres_procedure_2.hpp"
-#include <string>
 
 namespace muster::store {
 
-/// Keys lead the primary keys, and the other indexes are partial. Each statement of the procedure can
-/// therefore use only the index that is meant for it, whatever the statistics say.
+/// Keys lead the primary keys, and the other indexes are partial. Each statement of muster_apply_1 and
+/// muster_apply_2 can therefore use only the index that is meant for it. muster_apply_3 does not rely on
+/// that.
 inline constexpr const char* postgres_tables = R"sql(
 CREATE TABLE muster_schema (version integer NOT NULL, id bigint NOT NULL);
 INSERT INTO muster_schema VALUES (1, (random() * 9e18)::bigint);
@@ -54,23 +54,5 @@ CREATE INDEX muster_reminders_due ON muster_reminders (cluster, data_center, typ
 CREATE INDEX muster_reminders_of_key ON muster_reminders (key, type, data_center, cluster, due)
     WHERE due IS NOT NULL;
 )sql";
-
-/// For an administrator: creates what is missing, keeps all rows, and lets `user` run the store.
-inline std::string postgres_setup_script(const std::string& user) {
-    const auto create_if_null = [](const std::string& lookup, const char* statements) {
-        return "DO $setup$ BEGIN IF " + lookup + " IS NULL THEN" + statements + "END IF; END $setup$;\n";
-    };
-    std::string role = "\"";
-    for (const char c : user) role.append(c == '"' ? 2 : 1, c);
-    role += '"';
-    std::string script = "BEGIN;\n";
-    script += create_if_null("to_regclass('muster_schema')", postgres_tables);
-    script += create_if_null("to_regproc('muster_apply_1')", postgres_procedure_1);
-    script += create_if_null("to_regproc('muster_apply_2')", postgres_procedure_2);
-    script += "GRANT SELECT, INSERT, UPDATE, DELETE\n";
-    script +=
-        "    ON muster_schema, muster_generations, muster_entities, muster_reminders TO " + role + ";\n";
-    return script + "GRANT EXECUTE ON PROCEDURE muster_apply_1, muster_apply_2 TO " + role + ";\nCOMMIT;\n";
-}
 
 } // namespace muster::store

@@ -1,15 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "rows.hpp"
 
+#include <array>
+
 namespace muster::store {
 namespace {
+
+Reply reply_to_write(const Request& request) {
+    return request.checks() ? Reply{CommitVerdict::Applied} : Reply{};
+}
 
 /// A claim records the fence that it displaces, and how far that owner had written. This tells whether the
 /// first attempt of a write came before the claim. It cannot come later, because the fence now refuses it.
 Outcome outcome_of_repeated_write(const Request& request, const Row& row) {
     const std::string fence = fence_bytes(request.claim.fence);
     const bool is_reached = row.number >= static_cast<std::int64_t>(request.number);
-    if (row.name == fence && is_reached) return Reply{};
+    if (row.name == fence && is_reached) return reply_to_write(request);
     // Versions rise across owners. Sequences begin anew with each.
     const bool has_version = raises_version(request.kind);
     if (row.name <= fence || (has_version && !is_reached)) return fenced_error();
@@ -17,10 +23,65 @@ Outcome outcome_of_repeated_write(const Request& request, const Row& row) {
                  "the outcome of the commit is unknown, and the key has changed its owner twice since"};
 }
 
+Outcome outcome_of_refusal(const Request& request, const Row& row, bool is_repeated) {
+    for (const CommitVerdict verdict : {CommitVerdict::SendsChanged, CommitVerdict::RowBehind})
+        if (request.checks() && row.time == static_cast<std::int64_t>(verdict)) return Reply{verdict};
+    if (is_repeated && !claims_row(request.kind)) return outcome_of_repeated_write(request, row);
+    return fenced_error();
+}
+
+std::uint64_t as_count(std::int64_t number) { return static_cast<std::uint64_t>(number); }
+
+StoredReminder stored_row(std::string key, Row& row) {
+    return {std::move(key), std::move(row.name), as_count(row.number), WallTime{row.time},
+            std::move(row.value).value_or("")};
+}
+
+std::vector<StoredReminder> stored_rows(const Request& request, std::span<Row> rows) {
+    std::vector<StoredReminder> stored;
+    stored.reserve(rows.size());
+    for (Row& row : rows) stored.push_back(stored_row(request.claim.key, row));
+    return stored;
+}
+
+WaitingRowPage waiting_page(const Request& request, std::span<Row> rows) {
+    WaitingRowPage page{stored_rows(request, rows)};
+    std::uint64_t bytes = 0;
+    for (const StoredReminder& row : page.rows) bytes += row.message.size();
+    page.is_cut = bytes >= std::get<WaitingRowQuery>(request.details).bytes_max;
+    return page;
+}
+
+UpcomingRowPage upcoming_page(std::span<Row> rows) {
+    UpcomingRowPage page;
+    for (; rows.size() >= 2; rows = rows.subspan(2))
+        page.rows.push_back(stored_row(std::move(rows[0].name), rows[1]));
+    if (!rows.empty())
+        page.next = upcoming_cursor(WallTime{rows[0].time}, rows[0].value.value_or(""), rows[0].name);
+    return page;
+}
+
+StoredKeyPage stored_key_page(const Request& request, std::span<Row> rows) {
+    StoredKeyPage page;
+    for (Row& row : rows) {
+        if (row.number < 0 || page.keys.size() == request.number)
+            return {std::move(page.keys), std::move(row.name)};
+        page.keys.push_back({std::move(row.name), as_count(row.number), as_count(row.time)});
+    }
+    return page;
+}
+
+std::size_t rows_min(Kind kind) {
+    if (kind == Kind::LoadRow || kind == Kind::CountWaiting) return 2;
+    return kind == Kind::Generation || kind == Kind::Load ? 1 : 0;
+}
+
 } // namespace
 
 void append_big_endian(std::string& bytes, std::uint64_t number, std::size_t size) {
-    for (std::size_t left = size; left > 0; --left) bytes += static_cast<char>(number >> (8 * (left - 1)));
+    std::array<char, 8> all{};
+    for (std::size_t at = 0; at < all.size(); ++at) all[at] = static_cast<char>(number >> (56 - 8 * at));
+    bytes.append(all.data() + all.size() - size, size);
 }
 
 std::uint64_t read_big_endian(std::string_view bytes) {
@@ -43,46 +104,41 @@ std::string name_parameter(const Request& request) {
 }
 
 Outcome outcome_of(const Request& request, std::span<Row> rows, bool is_repeated) {
-    if (!rows.empty() && rows.front().is_fenced) {
-        if (is_repeated && request.kind != Kind::Load)
-            return outcome_of_repeated_write(request, rows.front());
-        return fenced_error();
-    }
+    if (!rows.empty() && rows[0].is_fenced) return outcome_of_refusal(request, rows[0], is_repeated);
+    if (rows.size() < rows_min(request.kind))
+        return Error{Errc::io, "entity store", "the database has returned no row"};
     switch (request.kind) {
-    case Kind::List: {
-        StoredKeyPage page;
-        for (Row& row : rows) {
-            if (row.number < 0 || page.keys.size() == request.number)
-                return Reply{StoredKeyPage{std::move(page.keys), std::move(row.name)}};
-            page.keys.push_back({std::move(row.name), static_cast<std::uint64_t>(row.number),
-                                 static_cast<std::uint64_t>(row.time)});
-        }
-        return Reply{std::move(page)};
-    }
+    case Kind::Generation: return Reply{as_count(rows[0].number)};
     case Kind::Peek:
-        if (rows.empty()) return Reply{StoredState{}};
-        [[fallthrough]];
-    case Kind::Generation:
-    case Kind::Load: {
-        if (rows.empty()) return Error{Errc::io, "entity store", "the database has returned no row"};
-        const auto number = static_cast<std::uint64_t>(rows.front().number);
-        if (request.kind == Kind::Generation) return Reply{number};
-        return Reply{StoredState{number, std::move(rows.front().value)}};
+    case Kind::Load:
+        return Reply{rows.empty() ? StoredState{}
+                                  : StoredState{as_count(rows[0].number), std::move(rows[0].value)}};
+    case Kind::LoadRow:
+        return Reply{StoredEntityRow{{as_count(rows[0].number), std::move(rows[0].value)},
+                                     as_count(rows[0].time),
+                                     as_count(rows[1].number),
+                                     rows[1].time != 0}};
+    case Kind::CountWaiting:
+        return Reply{WaitingRowCounts{as_count(rows[1].number), as_count(rows[0].number),
+                                      as_count(rows[0].time), as_count(rows[1].time)}};
+    case Kind::RemindersOf:
+    case Kind::RecentReplies:
+    case Kind::FindArchived: return Reply{stored_rows(request, rows)};
+    case Kind::ReadWaiting: return Reply{waiting_page(request, rows)};
+    case Kind::List: return Reply{stored_key_page(request, rows)};
+    case Kind::ListUpcoming: return Reply{upcoming_page(rows)};
+    case Kind::ListOverdue: {
+        std::vector<OverdueEntityType> types;
+        for (Row& row : rows) types.push_back({std::move(row.name), WallTime{row.time}});
+        return Reply{std::move(types)};
     }
-    case Kind::RemindersOf: {
-        std::vector<StoredReminder> reminders;
-        for (Row& row : rows)
-            reminders.push_back({request.claim.key, std::move(row.name),
-                                 static_cast<std::uint64_t>(row.number), WallTime{row.time},
-                                 std::move(row.value).value_or("")});
-        return Reply{std::move(reminders)};
-    }
-    case Kind::TakeDue: {
+    case Kind::TakeDue:
+    case Kind::TakeDueKeys: {
         std::vector<std::string> keys;
         for (Row& row : rows) keys.push_back(std::move(row.name));
         return Reply{std::move(keys)};
     }
-    default: return Reply{};
+    default: return reply_to_write(request);
     }
 }
 

@@ -6,22 +6,30 @@
 
 namespace muster::store {
 
-/// | Call          | Rows         | number                          | time | name        | value   |
-/// |---------------|--------------|---------------------------------|------|-------------|---------|
-/// | Generation    | 1            | generation                      |      |             |         |
-/// | Load          | 1            | version                         |      |             | state   |
-/// | RemindersOf   | per reminder | sequence                        | due  | name        | message |
-/// | TakeDue       | per reminder |                                 |      | key         |         |
-/// | Peek          | 0 or 1       | version                         |      |             | state   |
-/// | List          | per key      | version                         | size | key         |         |
-/// | a write       | 0            |                                 |      |             |         |
-/// | a fenced call | 1            | prior_version or prior_sequence |      | prior_fence |         |
+/// | Call           | Rows         | number                          | time         | name        | value   |
+/// |----------------|--------------|---------------------------------|--------------|-------------|---------|
+/// | Generation     | 1            | generation                      |              |             |         |
+/// | Load           | 1            | version                         |              |             | state   |
+/// | LoadRow        | first        | version                         | shape        |             | state   |
+/// |                | second       | sends                           | has archive  |             |         |
+/// | a read of rows | per row      | sequence                        | due          | name        | message |
+/// | CountWaiting   | first        | sends                           | their bytes  |             |         |
+/// |                | second       | reminders                       | replies      |             |         |
+/// | TakeDue(Keys)  | per row      |                                 |              | key         |         |
+/// | Peek           | 0 or 1       | version                         |              |             | state   |
+/// | List           | per key      | version                         | size         | key         |         |
+/// | ListUpcoming   | two per row  |                                 |              | key         |         |
+/// |                |              | sequence                        | due          | name        | message |
+/// |                | next page    | -1                              | wake_at      | name        | key     |
+/// | ListOverdue    | per type     |                                 | wake_at      | type        |         |
+/// | a write        | 0            |                                 |              |             |         |
+/// | a refused call | 1            | prior_version or prior_sequence | verdict or 0 | prior_fence |         |
 ///
 /// The index mixes the keys of all types, so a List passes at most 50 000 of its entries. A last row with the
 /// number -1 has the key at which it stopped.
 struct Row {
-    std::size_t call = 0; ///< its index in the batch
-    bool is_fenced = false;
+    std::size_t call = 0;   ///< its index in the batch
+    bool is_fenced = false; ///< or refused with a CommitVerdict
     std::int64_t number = 0;
     std::int64_t time = 0;
     std::string name{};

@@ -1,24 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sqlite_calls.hpp"
 
+#include "sqlite_statements.hpp"
+
 namespace muster::store {
 namespace {
 
-/// All statements number their parameters alike: 1 cluster, 2 data center, 3 type, 4 key, 5 fence, 6 number,
-/// 7 value, 8 name, 9 time, 10 retry_at.
-class SqliteCall {
+class SqliteCall : SqliteStatements {
 public:
-    SqliteCall(SqliteConnection& connection, const Request& request, std::size_t call)
-        : connection_(connection), request_(request), call_(call), fence_(fence_bytes(request.claim.fence)),
-          name_(name_parameter(request)) {}
+    using SqliteStatements::SqliteStatements;
 
     std::vector<Row> run() {
-        switch (request_.kind) {
+        switch (request().kind) {
         case Kind::Generation: return generation();
-        case Kind::Load: return load();
-        case Kind::Save:
-        case Kind::Touch:
-        case Kind::Erase: return write_state();
+        case Kind::Load:
+        case Kind::LoadRow: return load();
         case Kind::SetReminder:
         case Kind::ClearReminder: return write_reminder();
         case Kind::RemindersOf: return reminders();
@@ -26,51 +22,11 @@ public:
         case Kind::Release: return release();
         case Kind::Peek: return peek();
         case Kind::List: return list();
-        default: break;
+        default: return run_sqlite_queue_call(*this);
         }
-        return {};
     }
 
 private:
-    static void bind_key(SqliteQuery& bound, const StoreScope& scope, const std::string& key) {
-        bound.bind(1, scope.cluster);
-        bound.bind(2, scope.data_center);
-        bound.bind(3, scope.type);
-        bound.bind(4, key);
-    }
-
-    SqliteQuery query(const char* sql) {
-        SqliteQuery bound = connection_.query(sql);
-        bind_key(bound, *request_.claim.scope, request_.claim.key);
-        bound.bind(5, fence_);
-        bound.bind(6, static_cast<std::int64_t>(request_.number));
-        if (request_.kind != Kind::Erase) bound.bind(7, request_.value);
-        bound.bind(8, name_);
-        bound.bind(9, request_.time.ms);
-        bound.bind(10, request_.retry_at.ms);
-        return bound;
-    }
-
-    /// `sql` selects number, time, name and value.
-    std::vector<Row> select(const char* sql) {
-        std::vector<Row> rows;
-        for (SqliteQuery found = query(sql); found.next();)
-            rows.push_back({call_, false, found.number(0), found.number(1), found.bytes(2).value_or(""),
-                            found.bytes(3)});
-        return rows;
-    }
-
-    /// No row if the key has the caller's fence.
-    std::vector<Row> refusal() {
-        SqliteQuery found = query(R"(
-            SELECT fence, prior_fence, prior_version, prior_sequence FROM muster_entities
-            WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4))");
-        if (!found.next()) return {Row{call_, true, -1}};
-        if (found.bytes(0) == fence_) return {};
-        const bool has_sequence = request_.kind == Kind::SetReminder || request_.kind == Kind::ClearReminder;
-        return {Row{call_, true, found.number(has_sequence ? 3 : 2), 0, found.bytes(1).value_or("")}};
-    }
-
     std::vector<Row> generation() {
         query(R"(
             INSERT INTO muster_generations
@@ -82,13 +38,13 @@ private:
     }
 
     bool is_fenced_by_shard() {
-        return request_.shard && query(R"(
+        return request().shard && query(R"(
             SELECT 1 FROM muster_entities
             WHERE (cluster, data_center, key) = (?1, ?2, ?8) AND type = CAST('muster.shards' AS BLOB)
                 AND fence > ?5 AND NOT EXISTS (
                     SELECT 1 FROM muster_entities WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4))
             )")
-                                     .next();
+                                      .next();
     }
 
     std::vector<Row> release() {
@@ -119,41 +75,11 @@ private:
             WHERE fence < ?5)")
             .next();
         std::vector<Row> rows = select(R"(
-            SELECT version, 0, NULL, state FROM muster_entities
+            SELECT version, CASE WHEN shape_version = version THEN shape END, NULL, state FROM muster_entities
             WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4) AND fence = ?5)");
         if (rows.empty()) return refusal();
+        if (request().kind == Kind::LoadRow) rows.push_back(sqlite_queue_summary(*this));
         return rows;
-    }
-
-    std::vector<Row> write_state() {
-        constexpr const char* save = R"(
-            UPDATE muster_entities SET version = ?6, state = ?7
-            WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4) AND fence = ?5 AND version < ?6)";
-        constexpr const char* touch = R"(
-            UPDATE muster_entities SET version = ?6
-            WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4) AND fence = ?5 AND version < ?6)";
-        if (!query(request_.kind == Kind::Touch ? touch : save).changes()) return refusal();
-        for (const ReminderChange& change : request_.reminders) {
-            if (!change.scope)
-                run_for(change, R"(
-                DELETE FROM muster_reminders
-                WHERE (cluster, data_center, type, key, name) = (?1, ?2, ?3, ?4, ?8))");
-            if (change.message)
-                run_for(change, R"(
-                INSERT INTO muster_reminders VALUES (?1, ?2, ?3, ?4, ?8, x'', ?6, ?9, ?10, ?7)
-                ON CONFLICT DO NOTHING)");
-        }
-        return {};
-    }
-
-    void run_for(const ReminderChange& change, const char* sql) {
-        SqliteQuery bound = query(sql);
-        if (change.scope) bind_key(bound, *change.scope, change.key);
-        if (change.message) bound.bind(7, *change.message);
-        bound.bind(8, change.name);
-        bound.bind(9, change.due.ms);
-        bound.bind(10, change.wake_at.ms);
-        bound.next();
     }
 
     std::vector<Row> write_reminder() {
@@ -167,7 +93,7 @@ private:
             WHERE (cluster, data_center, type, key, name) = (?1, ?2, ?3, ?4, ?8)
                 AND (fence <> ?5 OR sequence < ?6))")
             .next();
-        if (request_.kind == Kind::SetReminder)
+        if (request().kind == Kind::SetReminder)
             query("INSERT INTO muster_reminders VALUES (?1, ?2, ?3, ?4, ?8, ?5, ?6, ?9, ?9, ?7) ON CONFLICT "
                   "DO NOTHING")
                 .next();
@@ -210,17 +136,12 @@ private:
         }
         return rows;
     }
-
-    SqliteConnection& connection_;
-    const Request& request_;
-    const std::size_t call_;
-    const std::string fence_;
-    const std::string name_;
 };
 
 } // namespace
 
 std::vector<Row> run_sqlite_call(SqliteConnection& connection, const Request& request, std::size_t call) {
+    if (raises_version(request.kind)) return run_sqlite_write({connection, request, call});
     return SqliteCall{connection, request, call}.run();
 }
 

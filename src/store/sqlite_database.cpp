@@ -108,7 +108,13 @@ private:
         if (!connection_->query("SELECT 1 FROM sqlite_master WHERE name = 'muster_schema'").next()) {
             if (schema_id_) return schema_lost(name_);
             connection_->execute(sqlite_schema);
+        } else if (auto problem = check_version()) {
+            return problem;
         }
+        if (!connection_->query("SELECT 1 FROM pragma_table_info('muster_entities') WHERE name = 'shape'")
+                 .next())
+            connection_->execute(sqlite_shape_columns);
+        connection_->execute(sqlite_archive);
         connection_->execute("COMMIT");
         return check_version();
     }

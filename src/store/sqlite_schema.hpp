@@ -48,4 +48,24 @@ CREATE INDEX muster_reminders_due ON muster_reminders (cluster, data_center, typ
 CREATE INDEX muster_reminders_of_key ON muster_reminders (key, type, data_center, cluster, due);
 )sql";
 
+// What the queue calls add. Nodes of 0.5.0 work beside it, so the schema keeps its version.
+inline constexpr const char* sqlite_shape_columns = R"sql(
+ALTER TABLE muster_entities ADD COLUMN shape INTEGER;
+ALTER TABLE muster_entities ADD COLUMN shape_version INTEGER;
+)sql";
+inline constexpr const char* sqlite_archive = R"sql(
+CREATE TABLE IF NOT EXISTS muster_replies (
+    cluster BLOB NOT NULL,
+    data_center BLOB NOT NULL,
+    type BLOB NOT NULL,
+    key BLOB NOT NULL,
+    name BLOB NOT NULL,
+    sequence INTEGER NOT NULL,
+    due INTEGER NOT NULL,
+    message BLOB NOT NULL,
+    PRIMARY KEY (key, type, data_center, cluster, name)
+);
+CREATE INDEX IF NOT EXISTS muster_replies_due ON muster_replies (cluster, data_center, type, due);
+)sql";
+
 } // namespace muster::store

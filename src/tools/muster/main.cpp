@@ -5,7 +5,7 @@
 #include "entity_command.hpp"
 #include "options.hpp"
 #include "shards_view.hpp"
-#include "store/postgres_schema.hpp"
+#include "store/postgres_setup.hpp"
 #include "table.hpp"
 #include "top.hpp"
 #include "views.hpp"
