@@ -251,7 +251,9 @@ TEST_P(OnDatabase, RowsOfSchemaOneAreReadAndWrittenAsDocumented) {
                     site->bytes_literal("6163636f756e7473"), site->bytes_literal("616c696365"));
     const std::string x = site->bytes_literal("78");
     ASSERT_EQ(generation_of(*other, "bank", "life").value(), 1U);
-    site->sql(fmt::format("INSERT INTO muster_entities VALUES ({0}, {1}, 7, 5, {2}, 6, -1, {3});"
+    site->sql(fmt::format("INSERT INTO muster_entities (cluster, data_center, type, key, fence, version, "
+                          "sequence, prior_fence, prior_version, prior_sequence, state) "
+                          "VALUES ({0}, {1}, 7, 5, {2}, 6, -1, {3});"
                           "INSERT INTO muster_reminders VALUES ({0}, {3}, {1}, 5, 100, 200, {3});"
                           "INSERT INTO muster_generations VALUES ({3}, {3}, 41)",
                           alice, fence(3), fence(2), x));

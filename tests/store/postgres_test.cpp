@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The store on a real PostgreSQL server. postgres.py starts the server and this program, and obeys
-/// command().
-#include "support.hpp"
+/// The store on a real PostgreSQL server.
+#include "postgres_site.hpp"
 
-#include "store/postgres_connection.hpp"
-#include "store/postgres_schema.hpp"
+#include "entity_store/store_meter.hpp"
+#include "store/postgres_setup.hpp"
 #include <array>
 #include <fmt/format.h>
 #include <muster/log.hpp>
 #include <muster/store/open.hpp>
-#include <sys/socket.h>
 
 namespace muster::store::test {
 namespace {
@@ -17,55 +15,7 @@ namespace {
 using testing::HasSubstr;
 using testing::Not;
 
-/// Sends one of the commands of postgres.py, and returns its reply.
-std::string command(const std::string& name) {
-    const char* const descriptor = std::getenv("MUSTER_TEST_CONTROL");
-    if (descriptor == nullptr) throw std::runtime_error("run this program through tests/store/postgres.py");
-    const int control = std::stoi(descriptor);
-    std::array<char, 4096> reply{};
-    send(control, name.data(), name.size(), MSG_NOSIGNAL);
-    const ssize_t size = recv(control, reply.data(), reply.size(), 0);
-    if (size < 1) throw std::runtime_error("postgres.py has failed at: " + name);
-    return {reply.data() + 1, reply.data() + size};
-}
-
-/// A session of the superuser, on the server's Unix socket.
-class Administrator {
-public:
-    Administrator() {
-        if (const auto problem = connection_.open(command("admin-url"))) throw std::runtime_error(*problem);
-    }
-    std::string sql(const std::string& statements) {
-        const QueryResult reply = connection_.query(statements.c_str(), {}, {});
-        if (reply.has_failed()) throw std::runtime_error(statements + ": " + reply.error);
-        return std::string{reply.column(0).value_or("")};
-    }
-
-private:
-    PostgresConnection connection_{patient.silence};
-};
-
-class PostgresSite final : public DatabaseSite {
-public:
-    explicit PostgresSite(const std::string& url_command = "url") : url_(command(url_command)) {
-        Administrator{}.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public AUTHORIZATION muster;"
-                            "ALTER ROLE muster RESET ALL; ALTER ROLE muster CONNECTION LIMIT -1");
-    }
-
-    std::string location() override { return url_; }
-    std::string sql(const std::string& statements) override { return Administrator{}.sql(statements); }
-    std::string bytes_literal(const std::string& hex) override { return "'\\x" + hex + "'::bytea"; }
-    void reject_bad_key() override { add_trigger("TRIGGER luck BEFORE UPDATE ON muster_entities"); }
-    void add_trigger(const std::string& kind) {
-        sql("CREATE FUNCTION luck() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no such luck'; END "
-            "$$;"
-            "CREATE " +
-            kind + " FOR EACH ROW WHEN (new.key = 'bad') EXECUTE FUNCTION luck()");
-    }
-
-private:
-    std::string url_;
-};
+std::uint64_t failures_of(EntityStore& store) { return dynamic_cast<Metered&>(store).meter->read().failures; }
 
 class Postgres : public testing::Test {
 protected:
@@ -116,11 +66,11 @@ TEST_F(Postgres, AMissingPermissionIsNamedAndMayBeGrantedLater) {
     site.sql("REVOKE UPDATE ON muster_entities FROM muster");
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"),
                 FailsWith(Errc::permission_denied, "table muster_entities"));
-    site.sql("GRANT UPDATE ON muster_entities TO muster; REVOKE EXECUTE ON PROCEDURE muster_apply_1 FROM "
-             "PUBLIC, muster");
-    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::permission_denied, "muster_apply_1"));
+    site.sql("GRANT UPDATE ON muster_entities TO muster");
+    site.deny_queue_calls();
+    EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::permission_denied, "muster_apply_3"));
     EXPECT_EQ(stored_state(), "kept");
-    site.sql("GRANT EXECUTE ON PROCEDURE muster_apply_1 TO PUBLIC");
+    site.sql("GRANT EXECUTE ON PROCEDURE muster_apply_3 TO PUBLIC");
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"), Succeeds());
 }
 
@@ -133,7 +83,7 @@ TEST_F(Postgres, NeedsThePermissionToCreateOnlyOnFirstUse) {
 }
 
 TEST_F(Postgres, ARunningStoreNoticesANewerSchemaOrALostOne) {
-    site.sql("UPDATE muster_schema SET version = 2; DROP PROCEDURE muster_apply_1");
+    site.sql("UPDATE muster_schema SET version = 2; DROP PROCEDURE muster_apply_3");
     EXPECT_THAT(save_now(*store, owner(1), 2, "x"), FailsWith(Errc::mismatch, "version 2"));
     site.sql("DROP TABLE muster_schema, muster_generations, muster_entities, muster_reminders");
     EXPECT_THAT(load_now(*store, owner(1)), FailsWith(Errc::io, "tables have disappeared"));
@@ -149,11 +99,11 @@ TEST_F(Postgres, AServerWithoutFsyncIsRefusedUnlessTheUrlAllowsIt) {
 }
 
 TEST_F(Postgres, AMissingProcedureIsCreatedAgain) {
-    site.sql("DROP PROCEDURE muster_apply_1");
+    site.sql("DROP PROCEDURE muster_apply_1, muster_apply_3");
     EXPECT_EQ(state_of(*site.open(), owner(1)), "1:kept");
-    site.sql("DROP PROCEDURE muster_apply_1");
+    site.sql("DROP PROCEDURE muster_apply_1, muster_apply_3");
     EXPECT_EQ(state_of(*store, owner(1)), "1:kept");
-    site.sql("DROP PROCEDURE muster_apply_1; REVOKE CREATE ON SCHEMA public FROM muster");
+    site.sql("DROP PROCEDURE muster_apply_1, muster_apply_3; REVOKE CREATE ON SCHEMA public FROM muster");
     EXPECT_THAT(load_now(*store, owner(1)),
                 FailsWith(Errc::permission_denied, "cannot create the procedure"));
 }
@@ -247,6 +197,7 @@ TEST_F(Postgres, ACallOnALockedRowTimesOutWhileOthersComplete) {
     const auto save = start_save(*hasty, owner(1), 2, "x");
     eventually([&] { return load_now(*hasty, owner(1, "bob")) && save.is_ready(); });
     EXPECT_THAT(save.get(), FailsWith(Errc::timed_out, "holds a lock"));
+    EXPECT_EQ(failures_of(*hasty), 1U);
 }
 
 TEST_F(Postgres, ASendWaitsForNoLockOfItsRecipient) {
@@ -268,6 +219,7 @@ TEST_F(Postgres, ALockedRowDelaysOnlyItsOwnCallsWhichKeepTheirOrder) {
     locker.sql("COMMIT");
     EXPECT_THAT(save.get(), Succeeds());
     EXPECT_EQ(claim.get().value().version, 2U);
+    EXPECT_EQ(failures_of(*store), 0U) << "a lock wait that is retried is no failure";
 }
 
 TEST_F(Postgres, ReadsOnlyTheRowsItNeedsAlsoWithPlansFromEmptyTables) {
@@ -398,7 +350,7 @@ TEST_F(PostgresBatches, ARunLocksInTheOrderOfItsCallsAndReadsNoOtherRowWhateverT
 
 TEST_F(PostgresBatches, AUserWithoutSchemaRightsIsWarnedAtTheFirstCallAndGoesOn) {
     claim_keys(*store, 1, 10);
-    site.sql("DROP PROCEDURE muster_apply_2; REVOKE CREATE ON SCHEMA public FROM muster");
+    site.sql("DROP PROCEDURE muster_apply_2, muster_apply_3; REVOKE CREATE ON SCHEMA public FROM muster");
     testing::internal::CaptureStderr();
     HeldStore before{url};
     EXPECT_THAT(generation_of(*before.store, "shop", "life"), Succeeds());
@@ -415,8 +367,10 @@ TEST_F(PostgresBatches, AUserWithoutSchemaRightsIsWarnedAtTheFirstCallAndGoesOn)
     HeldStore after{url};
     save_keys(after, 10);
     EXPECT_EQ(distinct("cmin"), "1");
+    save_keys(before, 10);
+    EXPECT_EQ(distinct("cmin"), "1");
     site.sql("REVOKE EXECUTE ON PROCEDURE muster_apply_2 FROM PUBLIC, muster");
-    save_keys(after, 10);
+    save_keys(before, 10);
     EXPECT_EQ(distinct("cmin"), "10");
 }
 
@@ -428,9 +382,9 @@ TEST_F(Postgres, TheAdministratorsScriptPreparesAnEmptyDatabase) {
     EXPECT_EQ(state_of(*restricted, owner(1)), "0");
 }
 
-TEST_F(PostgresBatches, AnUpgradeOnlyAddsAProcedure) {
+TEST_F(PostgresBatches, AnUpgradeKeepsTheVersionAndTheFirstProcedure) {
     claim_keys(*store, 1, 10);
-    site.sql("DROP PROCEDURE muster_apply_2");
+    site.sql("DROP PROCEDURE muster_apply_2, muster_apply_3");
     const char* const schema =
         "SELECT (s, p.xmin) FROM muster_schema s, pg_proc p WHERE proname = 'muster_apply_1'";
     const std::string released = site.sql(schema);
@@ -622,7 +576,18 @@ std::vector<EngineOf<Kind>> server_engines() {
 
 } // namespace
 
-std::vector<EngineOf<Site>> all_engines() { return server_engines<Site>(); }
+std::vector<EngineOf<Site>> queue_engines() { return server_engines<Site>(); }
+std::vector<EngineOf<Site>> all_engines() {
+    const auto as_an_older_node = [] {
+        auto site = std::make_unique<PostgresSite>();
+        site->sql("SET ROLE muster;" + postgres_setup_script("muster"));
+        site->deny_queue_calls();
+        return site;
+    };
+    std::vector<EngineOf<Site>> engines = queue_engines();
+    engines.push_back({"OlderProcedures", as_an_older_node});
+    return engines;
+}
 std::vector<EngineOf<DatabaseSite>> database_engines() { return server_engines<DatabaseSite>(); }
 
 } // namespace muster::store::test

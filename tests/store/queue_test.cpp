@@ -101,6 +101,18 @@ TEST_F(QueueOrder, TypesShareByCallsAndByBytesInBothDirections) {
     EXPECT_EQ(serve(5), "LLLLL");
 }
 
+TEST_F(QueueOrder, SmallCallsPassLargeOnesButNeitherStarveThemNorPassTheirOwnKey) {
+    for (const char* key : {"A", "B"}) push(Kind::Save, "t", key, FairOrder::large_bytes_min);
+    push(Kind::Save, "t", "B");
+    for (int i = 0; i < 40; ++i) push(Kind::Save, "t", "s");
+    EXPECT_EQ(serve(99), std::string(32, 's') + "A" + std::string(8, 's') + "BB");
+}
+
+TEST_F(QueueOrder, ARoundHasAboutAMebibyteOfLargeCalls) {
+    for (int i = 0; i < 8; ++i) push(Kind::Save, "t", "L", std::size_t{512} << 10);
+    EXPECT_EQ(serve(99), "LL");
+}
+
 TEST_F(QueueOrder, ATypeThatFillsTheQueueLeavesBoundedRoomForOthers) {
     for (std::size_t i = 0; i <= pending_calls_max; ++i) push(Kind::Save, "greedy", "g");
     EXPECT_EQ(failed, 1);

@@ -3,6 +3,7 @@
 #include "support.hpp"
 
 #include "checkpoint_spy.hpp"
+#include "queue_calls.hpp"
 #include "store/postgres_schema.hpp"
 #include "store/sqlite_connection.hpp"
 #include "store/sqlite_schema.hpp"
@@ -66,6 +67,20 @@ protected:
     SqliteSite site;
     std::shared_ptr<EntityStore> store = site.open();
 };
+
+TEST(SqliteUpgrade, AFileOfAnOlderReleaseGainsTheQueueCallsAndKeepsItsVersion) {
+    SqliteSite site;
+    SqliteConnection old_node{site.path(), true};
+    old_node.execute(sqlite_schema);
+    old_node.execute("INSERT INTO muster_entities (cluster, data_center, type, key, fence, version, state) "
+                     "VALUES (x'73686f70', x'6575', x'6163636f756e7473', x'616c696365', x'', 1, x'78')");
+    const auto store = site.open();
+    EXPECT_EQ(entity_row(*store, owner(1)), "v1:x shape 0, 0 sends");
+    EXPECT_EQ(commit_checked(*store, owner(1), 2, {.changes = {"y"}, .shape = 5}), "applied");
+    old_node.execute("UPDATE muster_entities SET version = 3, state = x'7a'");
+    EXPECT_EQ(entity_row(*site.open(), owner(1)), "v3:z shape 0, 0 sends");
+    EXPECT_EQ(site.sql("SELECT version FROM muster_schema"), "1");
+}
 
 TEST_F(SqliteFile, AFrozenWriterIsReportedAndOutlasted) {
     SqliteConnection frozen{site.path(), false};
@@ -205,6 +220,8 @@ std::vector<EngineOf<Site>> all_engines() {
     return {{"Memory", [] { return std::make_unique<MemorySite>(); }},
             {"Sqlite", [] { return std::make_unique<SqliteSite>(); }}};
 }
+
+std::vector<EngineOf<Site>> queue_engines() { return all_engines(); }
 
 std::vector<EngineOf<DatabaseSite>> database_engines() {
     return {{"Sqlite", [] { return std::make_unique<SqliteSite>(); }}};

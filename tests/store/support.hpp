@@ -52,6 +52,7 @@ struct EngineOf {
 };
 // Each test program defines these.
 std::vector<EngineOf<Site>> all_engines();
+std::vector<EngineOf<Site>> queue_engines(); ///< those with the queue calls
 std::vector<EngineOf<DatabaseSite>> database_engines();
 
 std::shared_ptr<EntityStore> open_at(const std::string& location, Timeouts timeouts = patient);
@@ -129,6 +130,7 @@ public:
 
     const std::string& name() const noexcept override { return real_->name(); }
     std::optional<Failure> connect(const std::stop_token& stop) override { return real_->connect(stop); }
+    std::optional<Error> queue_call_refusal() const override { return real_->queue_call_refusal(); }
     BatchResult run(Batch batch, const std::stop_token& stop) override {
         return hook_(batch, [&] { return real_->run(batch, stop); });
     }
