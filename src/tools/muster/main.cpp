@@ -7,7 +7,7 @@
 #include "options.hpp"
 #include "shards_view.hpp"
 #include "status_problems.hpp"
-#include "store/postgres_schema.hpp"
+#include "store/postgres_setup.hpp"
 #include "table.hpp"
 #include "top.hpp"
 #include "views.hpp"
