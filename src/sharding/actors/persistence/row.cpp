@@ -43,7 +43,10 @@ CommitVerdict Row::check_verdict(result<CommitVerdict> outcome, std::uint64_t ve
     if (acknowledged_version_ == 0)
         throw ErrorException{{Errc::fenced, {}, "the store no longer has this entity's claim on its key"}};
     // A row in doubt has been overtaken by the news.
-    if (!is_in_doubt()) entity_.context().generation->note_rewound(fence_.generation);
+    if (!is_in_doubt()) {
+        entity_.context().meter->note_rewound_store(entity_.key());
+        entity_.context().generation->note_rewound(fence_.generation);
+    }
     throw ErrorException{{Errc::io, {}, "the database has lost earlier commits of this key, so it is loaded again"}};
 }
 

@@ -31,7 +31,8 @@ bool has_room_for(const ShapeRecord& record, std::string_view shape) noexcept {
 
 ShapeRegistry::ShapeRegistry(NodeServices node, std::string name, const detail::ActorType& type,
                              std::shared_ptr<Storage> storage)
-    : node_(std::move(node)), name_(std::move(name)), storage_(std::move(storage)) {
+    : node_(std::move(node)), name_(std::move(name)), storage_(std::move(storage)),
+      has_hook_(type.convert_state != nullptr) {
     if (!type.state_shape) return;
     own_text_ = type.state_shape();
     if (auto parsed = wire::Shape::parse(own_text_)) {
@@ -57,7 +58,7 @@ ShapeRegistry::Entry ShapeRegistry::compare(std::string text) const {
     const auto fit = shape ? wire::check_fit(*shape, own_shape_) : result<void>{shape.error()};
     if (fit) return entry;
     entry.fit = Error{Errc::mismatch, fit.error().subject, fit.error().advice};
-    node_.log(LogLevel::Error, "sharding.state.incompatible",
+    node_.log(has_hook_ ? LogLevel::Warning : LogLevel::Error, "sharding.state.incompatible",
               {{"name", name_},
                {"field", fit.error().subject},
                {"error", fit.error().advice + ", or convert such states in on_unreadable_state"}});
@@ -82,9 +83,14 @@ result<void> ShapeRegistry::check(const ShapeMark& mark) {
         return handed_over_.fit;
     }
     // It has been dropped or lost. If no recorded edit is incompatible, there is no sign that this one is.
-    if (std::ranges::all_of(recorded_, [](const Entry& entry) { return entry.fit.has_value(); })) return {};
+    if (std::ranges::all_of(recorded_, &Entry::fits)) return {};
     return Error{Errc::not_found, "shape " + std::to_string(mark.tag),
                  "the store has no record of it; start the release that wrote this state once more"};
+}
+
+bool ShapeRegistry::has_incompatible_shape() const {
+    const std::scoped_lock lock{mutex_};
+    return !std::ranges::all_of(recorded_, &Entry::fits);
 }
 
 // --- the row in the store

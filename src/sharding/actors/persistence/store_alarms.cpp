@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store_alarms.hpp"
 
+#include "sharding/activity/type_meter.hpp"
 #include <fmt/format.h>
 
 namespace muster::sharding {
@@ -19,6 +20,7 @@ std::shared_ptr<StoreAlarms> StoreAlarms::of(const NodeServices& node) {
 
 void StoreAlarms::note_basic_store(const std::string& type, const Error& why) {
     if (has_basic_store_.exchange(true)) return;
+    node_.count("sharding.store.basic");
     node_.log(LogLevel::Warning, "sharding.store.basic", {{"name", type}, {"error", why.message()}});
 }
 
@@ -41,13 +43,14 @@ void StoreAlarms::note_polled(const std::string& type, Instant now) {
     silent_until_[type] = now + polled_type_silent_for;
 }
 
-void StoreAlarms::note_overdue(const OverdueEntityType& overdue, Now now) {
+void StoreAlarms::note_overdue(const std::string& type, const OverdueEntityType& overdue, Now now) {
     {
         const std::scoped_lock lock{mutex_};
-        std::erase_if(silent_until_, [&now](const auto& type) { return type.second <= now.monotonic; });
+        std::erase_if(silent_until_, [&now](const auto& silent) { return silent.second <= now.monotonic; });
         if (!silent_until_.emplace(overdue.type, now.monotonic + stranded_type_silent_for).second) return;
     }
     const std::int64_t late_s = (now.wall.ms - std::max<std::int64_t>(overdue.wake_at.ms, 0)) / 1000;
+    TypeMeter::of(node_, type)->note_stranded_rows(overdue.type, std::chrono::seconds{late_s});
     node_.count("sharding.stored.stranded");
     node_.log(LogLevel::Warning, "sharding.stored.stranded",
               {{"name", overdue.type},

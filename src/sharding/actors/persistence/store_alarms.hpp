@@ -26,7 +26,8 @@ public:
 
     /// This node fetches the type's due rows, or knows the host that does.
     void note_polled(const std::string& type, Instant now);
-    void note_overdue(const OverdueEntityType& overdue, Now now);
+    /// The poller of `type` has found it.
+    void note_overdue(const std::string& type, const OverdueEntityType& overdue, Now now);
 
 private:
     const NodeServices node_;

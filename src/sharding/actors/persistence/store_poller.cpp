@@ -150,7 +150,7 @@ void StorePoller::look_for_stranded_types(Instant now) {
     store->list_overdue_types(storage_->scope(), long_ago, then<Types>([](StorePoller& self, result<Types> types) {
                                   if (!types) return; // the poll reports a failing store
                                   for (const OverdueEntityType& type : *types)
-                                      self.storage_->alarms().note_overdue(type, self.clocks());
+                                      self.storage_->alarms().note_overdue(self.group_->options().name, type, self.clocks());
                               }));
 }
 
