@@ -251,7 +251,8 @@ private:
         if (parts_.empty()) return asker.fail(key_is_moving());
         const auto shard = static_cast<Shard>(shard_of_key(key, context_.options.count));
         Part& part = part_of(shard);
-        part.loop->call([&part, shard, key = std::move(key), operation = std::move(operation), asker = std::move(asker)]() mutable {
+        part.loop->call([&part, shard, key = std::move(key), operation = std::move(operation),
+                         asker = std::move(asker)]() mutable {
             part.host->operate(shard, key, operation, std::move(asker));
         });
     }

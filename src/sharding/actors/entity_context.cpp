@@ -9,8 +9,8 @@ namespace {
 
 constexpr std::chrono::milliseconds no_period{};
 
-sharding::ReminderMessage checked_reminder(std::string_view name, const detail::ActorMessage& message, WallTime due,
-                                           std::chrono::milliseconds period) {
+sharding::ReminderMessage checked_reminder(std::string_view name, const detail::ActorMessage& message,
+                                           WallTime due, std::chrono::milliseconds period) {
     constexpr std::size_t name_bytes_max = 200;
     if (name.size() > name_bytes_max)
         throw ErrorException{{Errc::too_large, "reminder", "use a name of at most 200 bytes"}};
@@ -78,12 +78,13 @@ boost::asio::awaitable<void> EntityContext::remind_at(std::string_view name,
     return cell.saving().set_reminder(cell, checked_reminder(name, message, due, period.value_or(no_period)));
 }
 
-void EntityContext::remind_every_from(std::string_view name, const detail::ActorMessage& message, WallTime first,
-                                      std::chrono::milliseconds period) const {
+void EntityContext::remind_every_from(std::string_view name, const detail::ActorMessage& message,
+                                      WallTime first, std::chrono::milliseconds period) const {
     if (period.count() < 1 || period > setting_duration_max)
         throw ErrorException{{Errc::invalid_argument, "reminder", "use a period of 1 ms to a year"}};
     const sharding::Cell& cell = entity_->cell();
-    if (!cell.context().find(message.manifest)) throw ErrorException{sharding::ActorContext::unknown(message.manifest)};
+    if (!cell.context().find(message.manifest))
+        throw ErrorException{sharding::ActorContext::unknown(message.manifest)};
     cell.saving().set_reminder_in_turn(checked_reminder(name, message, first, period));
 }
 

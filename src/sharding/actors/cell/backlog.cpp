@@ -56,7 +56,8 @@ const EntityLetter* Backlog::first_read() const noexcept {
 
 EntityLetter Backlog::take(const EntityLetter& letter) {
     std::list<EntityLetter>& list = &letter == first_interleaving() ? interleaving_ : exclusive_;
-    const auto at = std::ranges::find_if(list, [&letter](const EntityLetter& one) { return &one == &letter; });
+    const auto at =
+        std::ranges::find_if(list, [&letter](const EntityLetter& one) { return &one == &letter; });
     forget(letter);
     EntityLetter taken = std::move(*at);
     list.erase(at);

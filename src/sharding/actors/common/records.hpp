@@ -272,8 +272,8 @@ struct ReminderRecord {
         serialize_fields(archive, manifest, payload, period_ms);
         if (format >= 1) serialize_fields(archive, attempts, time_ms);
         if (format >= 2)
-            serialize_fields(archive, sender_type, sender_key, trace_context, sent_ms, last_error, postponements,
-                             postponed_to_ms);
+            serialize_fields(archive, sender_type, sender_key, trace_context, sent_ms, last_error,
+                             postponements, postponed_to_ms);
     }
 };
 

@@ -69,8 +69,8 @@ private:
         co_await std::move(removing);
         if (!had_state_ && counts_.kept_replies == 0) co_return row.release_if_unused();
 
-        // Sends stay, because their senders have committed them. A reply stays without its contents, so that a
-        // repetition of its ask does not run again.
+        // Sends stay, because their senders have committed them. A reply stays without its contents, so that
+        // a repetition of its ask does not run again.
         CheckedTurnChanges changes{.changes = {.erases = true}, .erased_reply = erased_reply_record()};
         if (counts_.kept_replies > 0 && (row.has_queue_calls() || needs_commits(key.context().type))) {
             auto committing = row.commit(std::move(changes));
@@ -82,14 +82,16 @@ private:
     }
 
     static boost::asio::awaitable<void> remove_reminders(EntityPort& key, Row& row) {
-        const RowWrites writes = row.has_queue_calls() ? RowWrites::InOneCommit : row_writes_of(key.context().type);
+        const RowWrites writes =
+            row.has_queue_calls() ? RowWrites::InOneCommit : row_writes_of(key.context().type);
         for (bool has_more = true; has_more;) {
             std::vector<ReminderChange> removals;
-            auto visiting = visit_reminders(row, end_of_time, [&key, &removals](const ReminderMessage& reminder) {
-                key.context().meter->note_attempt(key.key(), title_of(reminder), std::nullopt);
-                removals.push_back(removal_of(reminder.name));
-                return removals.size() < erased_rows_per_commit;
-            });
+            auto visiting =
+                visit_reminders(row, end_of_time, [&key, &removals](const ReminderMessage& reminder) {
+                    key.context().meter->note_attempt(key.key(), title_of(reminder), std::nullopt);
+                    removals.push_back(removal_of(reminder.name));
+                    return removals.size() < erased_rows_per_commit;
+                });
             co_await std::move(visiting);
             has_more = removals.size() == erased_rows_per_commit;
             auto writing = write_rows(row, writes, std::move(removals), key.wall_now());
@@ -104,7 +106,8 @@ private:
 /// For a key whose entity takes no stored messages, as when it cannot start.
 class ResolveCommand final : public KeyCommand {
 public:
-    ResolveCommand(Cell& cell, Resolution resolution) noexcept : cell_(cell), resolution_(std::move(resolution)) {}
+    ResolveCommand(Cell& cell, Resolution resolution) noexcept
+        : cell_(cell), resolution_(std::move(resolution)) {}
 
     boost::asio::awaitable<void> run(EntityPort& key, std::optional<Inheritance>& inheritance) override {
         Row row{key};
@@ -135,7 +138,8 @@ void erase_entity(Cell& cell, Responder asker) {
 }
 
 void resolve_stored_message(Cell& cell, Resolution::Action action, std::string name, Responder asker) {
-    const auto done = [action, to = std::make_shared<Responder>(std::move(asker))](const result<std::string>& manifest) {
+    const auto done = [action, to = std::make_shared<Responder>(std::move(asker))](
+                          const result<std::string>& manifest) {
         if (!manifest) return to->fail(for_asker(manifest.error()));
         const boost::json::object facts{{action == Resolution::Action::Retry ? "retried" : "discarded", true},
                                         {"message", to_utf8(*manifest)}};
@@ -143,7 +147,8 @@ void resolve_stored_message(Cell& cell, Resolution::Action action, std::string n
         to->reply({.manifest = reply_manifest, .payload = payload_of(text)});
     };
     Resolution resolution{action, std::move(name), done};
-    if (!cell.context().storage || cell.life().takes_stored_messages()) return cell.saving().resolve(std::move(resolution));
+    if (!cell.context().storage || cell.life().takes_stored_messages())
+        return cell.saving().resolve(std::move(resolution));
     cell.submit(std::make_unique<ResolveCommand>(cell, std::move(resolution)));
 }
 

@@ -37,7 +37,8 @@ void list_failing_messages(const ActorContext& context, std::string_view request
 
     WallTime now{};
     context.node.with_runtime([&now](const net::Runtime& runtime) { now = runtime.wall_now(); });
-    // A failing message is due again within the longest pause. The second one allows for another host's clock.
+    // A failing message is due again within the longest pause. The second one allows for another host's
+    // clock.
     UpcomingRowQuery query{now + 2 * reminder_back_off.longest, *std::move(from)};
     auto done = [now, asker = std::move(asker)](result<UpcomingRowPage> page) mutable {
         if (!page) return asker.fail(for_asker(page.error()));

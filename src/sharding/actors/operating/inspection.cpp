@@ -37,8 +37,10 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         const KeyClaim unclaimed{storage->scope(), key, {}};
         const QueueCalls calls = storage->queue_calls(*store);
         // Apart, so that large reminders hide no send.
-        calls.read_waiting_rows(unclaimed, {.reminders = {.due_by = end_of_time, .rows_max = rows_max}}, done);
-        calls.read_waiting_rows(unclaimed, {.senders = {.senders_max = rows_max, .rows_per_sender = rows_max}}, done);
+        calls.read_waiting_rows(unclaimed, {.reminders = {.due_by = end_of_time, .rows_max = rows_max}},
+                                done);
+        calls.read_waiting_rows(unclaimed,
+                                {.senders = {.senders_max = rows_max, .rows_per_sender = rows_max}}, done);
         calls.count_waiting_rows(unclaimed, done);
         facts["reminders"].emplace_array();
         facts["sends"].emplace_array();
@@ -58,7 +60,8 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
 
     void add(WaitingRowPage page) {
         for (StoredReminder& stored : page.rows) {
-            boost::json::array& list = facts[store::is_send_name(stored.name) ? "sends" : "reminders"].as_array();
+            boost::json::array& list =
+                facts[store::is_send_name(stored.name) ? "sends" : "reminders"].as_array();
             if (list.size() < rows_max) list.push_back(describe_row(parse_row(std::move(stored)), now));
         }
     }

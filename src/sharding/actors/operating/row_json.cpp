@@ -29,7 +29,8 @@ bool is_failing(const StoredRow& row) noexcept {
 
 boost::json::object describe_row(const StoredRow& row, WallTime now) {
     const auto* const send = std::get_if<SentMessage>(&row);
-    const StoredMessage& message = send ? static_cast<const StoredMessage&>(*send) : std::get<ReminderMessage>(row);
+    const StoredMessage& message =
+        send ? static_cast<const StoredMessage&>(*send) : std::get<ReminderMessage>(row);
     boost::json::object facts{{"id", to_hex(message.name)},
                               {"kind", send ? "send" : "reminder"},
                               {"message", to_utf8(message.manifest)},
@@ -38,7 +39,8 @@ boost::json::object describe_row(const StoredRow& row, WallTime now) {
     if (send) {
         since = send->sent_at;
         if (!send->sender_type.empty())
-            facts.insert({{"senderType", to_utf8(send->sender_type)}, {"senderKeyHex", to_hex(send->sender_key)}});
+            facts.insert(
+                {{"senderType", to_utf8(send->sender_type)}, {"senderKeyHex", to_hex(send->sender_key)}});
     } else {
         const auto& reminder = std::get<ReminderMessage>(row);
         since = reminder.scheduled_at;
@@ -72,7 +74,8 @@ result<RowAddress> parse_row_address(std::string_view json) {
     auto name = parse_hex_member(json, "id");
     if (!name) return std::move(name).error();
     if (store::is_reply_name(*name))
-        return Error{Errc::invalid_argument, {}, "this is the id of a kept reply, not of a reminder or a send"};
+        return Error{
+            Errc::invalid_argument, {}, "this is the id of a kept reply, not of a reminder or a send"};
     return RowAddress{*std::move(key), *std::move(name)};
 }
 

@@ -57,7 +57,8 @@ void Generation::stop() {
 
 void Generation::watch(Instant now, bool has_lease, bool beats) {
     has_lease_ = has_lease;
-    if (!is_rewound() && now < watched_at_ + (is_outranked_ ? outranked_watch_interval : life_beat_interval)) return;
+    if (!is_rewound() && now < watched_at_ + (is_outranked_ ? outranked_watch_interval : life_beat_interval))
+        return;
     if (const std::scoped_lock lock{mutex_}; std::exchange(is_busy_, true)) return;
     // The other cluster cannot write either while the database is away.
     watched_for_ = std::min<Duration>(now - std::exchange(watched_at_, now), 2 * outranked_watch_interval);
@@ -105,7 +106,8 @@ bool Generation::is_rewound() const noexcept {
     return number_ != 0 && number_ <= storage_->alarms().rewound_generation();
 }
 
-/// The database may have lost generations too. Every host asks for the same identities, and so gets the same number.
+/// The database may have lost generations too. Every host asks for the same identities, and so gets the same
+/// number.
 void Generation::take_number_after_rewind(std::uint64_t attempt) {
     const auto store = storage_->store();
     if (!store) return;

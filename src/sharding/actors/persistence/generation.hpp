@@ -20,8 +20,8 @@ public:
     void get(EntityStore::Done<std::uint64_t> done);
     /// Asks the store again, since another host may have taken a new number.
     void refresh();
-    /// The database has lost a commit of a claim with this generation. It may have lost the generation too, so
-    /// all hosts take a higher one, and their entities verify their rows.
+    /// The database has lost a commit of a claim with this generation. It may have lost the generation too,
+    /// so all hosts take a higher one, and their entities verify their rows.
     void note_rewound(std::uint64_t generation);
     /// Fails the waiting calls.
     void stop();

@@ -47,7 +47,8 @@ WaitingRowCounts counts_of(const StoredRows& rows) {
 
 void QueueCalls::load(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) const {
     if (is_native_) return store_.load_entity_row(std::move(claim), shard, std::move(done));
-    store_.load_in_shard(std::move(claim), shard, converting<StoredState>(std::move(done), [](StoredState stored) {
+    store_.load_in_shard(std::move(claim), shard,
+                         converting<StoredState>(std::move(done), [](StoredState stored) {
                              return StoredEntityRow{std::move(stored)};
                          }));
 }
@@ -58,7 +59,8 @@ void QueueCalls::commit(KeyClaim claim, std::uint64_t version, CheckedTurnChange
         return store_.commit_checked_turns(std::move(claim), version, std::move(changes), std::move(done));
     std::vector<ReminderChange>& rows = changes.changes.reminders;
     // No name may occur twice, and one commit may both keep a reply and push it out.
-    const std::set<std::string_view> dropped{changes.archived_replies.begin(), changes.archived_replies.end()};
+    const std::set<std::string_view> dropped{changes.archived_replies.begin(),
+                                             changes.archived_replies.end()};
     std::erase_if(rows, [&dropped](const ReminderChange& row) { return dropped.contains(row.name); });
     for (const std::string& name : changes.archived_replies) rows.push_back({.name = name});
     for (std::string& name : changes.consumed_sends) rows.push_back({.name = std::move(name)});
@@ -72,7 +74,8 @@ void QueueCalls::commit(KeyClaim claim, std::uint64_t version, CheckedTurnChange
 void QueueCalls::read_waiting_rows(KeyClaim claim, WaitingRowQuery query, Done<WaitingRowPage> done) const {
     if (is_native_) return store_.read_waiting_rows(std::move(claim), std::move(query), std::move(done));
     const auto convert = [has_reminders = query.reminders.rows_max > 0,
-                          has_sends = query.senders.senders_max > 0 || !query.sends.empty()](StoredRows rows) {
+                          has_sends =
+                              query.senders.senders_max > 0 || !query.sends.empty()](StoredRows rows) {
         return whole_page_of(std::move(rows), has_reminders, has_sends);
     };
     store_.reminders_of(std::move(claim), query.reminders.due_by, converting<Rows>(std::move(done), convert));
@@ -86,7 +89,8 @@ void QueueCalls::count_waiting_rows(KeyClaim claim, Done<WaitingRowCounts> done)
 void QueueCalls::read_recent_replies(KeyClaim claim, Done<Rows> done) const {
     if (is_native_) return store_.read_recent_replies(std::move(claim), std::move(done));
     store_.reminders_of(std::move(claim), end_of_time, converting<Rows>(std::move(done), [](Rows rows) {
-                            std::erase_if(rows, [](const auto& row) { return !store::is_reply_name(row.name); });
+                            std::erase_if(rows,
+                                          [](const auto& row) { return !store::is_reply_name(row.name); });
                             return rows;
                         }));
 }

@@ -9,8 +9,8 @@ namespace muster::sharding {
 /// Every reminder is due by then.
 inline constexpr WallTime end_of_time{std::numeric_limits<std::int64_t>::max()};
 
-/// Without native calls nothing is checked, tagged or archived, and a read returns all rows of the kinds that it
-/// asks for, whatever its limits.
+/// Without native calls nothing is checked, tagged or archived, and a read returns all rows of the kinds that
+/// it asks for, whatever its limits.
 class QueueCalls {
 public:
     template <class T>
@@ -21,7 +21,8 @@ public:
 
     void load(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) const;
     /// Without native calls, use spell_out_erasure() first.
-    void commit(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes, Done<CommitVerdict> done) const;
+    void commit(KeyClaim claim, std::uint64_t version, CheckedTurnChanges changes,
+                Done<CommitVerdict> done) const;
     void read_waiting_rows(KeyClaim claim, WaitingRowQuery query, Done<WaitingRowPage> done) const;
     void count_waiting_rows(KeyClaim claim, Done<WaitingRowCounts> done) const;
     void read_recent_replies(KeyClaim claim, Done<Rows> done) const;

@@ -47,7 +47,8 @@ CommitVerdict Row::check_verdict(result<CommitVerdict> outcome, std::uint64_t ve
         entity_.context().meter->note_rewound_store(entity_.key());
         entity_.context().generation->note_rewound(fence_.generation);
     }
-    throw ErrorException{{Errc::io, {}, "the database has lost earlier commits of this key, so it is loaded again"}};
+    throw ErrorException{
+        {Errc::io, {}, "the database has lost earlier commits of this key, so it is loaded again"}};
 }
 
 boost::asio::awaitable<void> Row::pause() {
@@ -80,9 +81,10 @@ boost::asio::awaitable<StoredEntityRow> Row::load(std::uint64_t known_version) {
 }
 
 boost::asio::awaitable<result<StoredEntityRow>> Row::read_state() {
-    return storage().call<StoredEntityRow>([this](EntityStore& store, EntityStore::Done<StoredEntityRow> done) {
-        storage().queue_calls(store).load(claim(), entity_.shard(), std::move(done));
-    });
+    return storage().call<StoredEntityRow>(
+        [this](EntityStore& store, EntityStore::Done<StoredEntityRow> done) {
+            storage().queue_calls(store).load(claim(), entity_.shard(), std::move(done));
+        });
 }
 
 void Row::release_if_unused() const {
@@ -122,11 +124,13 @@ boost::asio::awaitable<CommitVerdict> Row::commit(CheckedTurnChanges changes) {
         spell_out_erasure(changes, rows);
     }
     for (;;) {
-        auto write = storage().call<CommitVerdict>([&](EntityStore& store, EntityStore::Done<CommitVerdict> done) {
-            storage().queue_calls(store).commit(claim(), version, changes, std::move(done));
-        });
+        auto write =
+            storage().call<CommitVerdict>([&](EntityStore& store, EntityStore::Done<CommitVerdict> done) {
+                storage().queue_calls(store).commit(claim(), version, changes, std::move(done));
+            });
         auto outcome = co_await std::move(write);
-        if (outcome || outcome.error() != Errc::limit_reached) co_return check_verdict(std::move(outcome), version);
+        if (outcome || outcome.error() != Errc::limit_reached)
+            co_return check_verdict(std::move(outcome), version);
         auto wait = pause();
         co_await std::move(wait);
     }
@@ -137,11 +141,11 @@ boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
     const std::uint64_t version = ++version_;
     const std::uint64_t shape = state ? entity_.note_state_write(state->size()) : 0;
     if (state && has_queue_calls()) {
-        auto commit = storage().call<CommitVerdict>([&](EntityStore& store, EntityStore::Done<CommitVerdict> done) {
-            store.commit_checked_turns(
-                claim(), version, {.changes = {std::move(state)}, .shape = shape},
-                std::move(done));
-        });
+        auto commit =
+            storage().call<CommitVerdict>([&](EntityStore& store, EntityStore::Done<CommitVerdict> done) {
+                store.commit_checked_turns(claim(), version, {.changes = {std::move(state)}, .shape = shape},
+                                           std::move(done));
+            });
         auto outcome = co_await std::move(commit);
         check_verdict(std::move(outcome), version);
         co_return;
@@ -204,11 +208,12 @@ boost::asio::awaitable<std::vector<StoredReminder>> Row::read_recent_replies() {
     });
 }
 
-boost::asio::awaitable<std::vector<StoredReminder>> Row::find_archived_replies(std::vector<std::string> names) {
-    return call<QueueCalls::Rows>(
-        [this, names = std::move(names)](EntityStore& store, EntityStore::Done<QueueCalls::Rows> done) mutable {
-            store.find_archived_replies(claim(), std::move(names), std::move(done));
-        });
+boost::asio::awaitable<std::vector<StoredReminder>>
+Row::find_archived_replies(std::vector<std::string> names) {
+    return call<QueueCalls::Rows>([this, names = std::move(names)](
+                                      EntityStore& store, EntityStore::Done<QueueCalls::Rows> done) mutable {
+        store.find_archived_replies(claim(), std::move(names), std::move(done));
+    });
 }
 
 } // namespace muster::sharding

@@ -24,8 +24,8 @@ public:
     bool is_unavailable() const noexcept { return is_unavailable_; }
     void note_available() noexcept { is_unavailable_ = false; }
 
-    /// Whether a second cluster may have claimed the row, or the database may have lost a write, since the last
-    /// load() or verify().
+    /// Whether a second cluster may have claimed the row, or the database may have lost a write, since the
+    /// last load() or verify().
     bool is_in_doubt() const noexcept;
     /// Repeats the claim. False if it is fenced, or if the row is behind.
     boost::asio::awaitable<bool> verify();

@@ -112,11 +112,12 @@ void StorePoller::fetch(std::size_t room_min) {
     // Whichever of the two clocks is right, no reminder is missed or put off for long.
     const AgreedTime time = duty_.time(now);
     using Keys = std::vector<std::string>;
-    storage_->queue_calls(*store).take_due_keys(storage_->scope(), time.upper, time.lower + reminder_back_off.first, count,
-                    storage_->metered<Keys>(then<Keys>([count, time](StorePoller& self, result<Keys> keys) {
-                                                self.on_fetched(std::move(keys), count, time);
-                                            }),
-                                            false));
+    storage_->queue_calls(*store).take_due_keys(
+        storage_->scope(), time.upper, time.lower + reminder_back_off.first, count,
+        storage_->metered<Keys>(then<Keys>([count, time](StorePoller& self, result<Keys> keys) {
+                                    self.on_fetched(std::move(keys), count, time);
+                                }),
+                                false));
 }
 
 void StorePoller::on_fetched(result<std::vector<std::string>> keys, std::size_t count_max, AgreedTime time) {
@@ -143,15 +144,17 @@ void StorePoller::look_for_stranded_types(Instant now) {
     storage_->alarms().note_polled(group_->options().name, now);
     if (!looked_at_) looked_at_ = now; // the other types of a cluster that starts get their time
     const auto store = storage_->store();
-    if (!store || !storage_->has_queue_calls() || !duty_.is_on_duty() || now < *looked_at_ + stranded_after) return;
+    if (!store || !storage_->has_queue_calls() || !duty_.is_on_duty() || now < *looked_at_ + stranded_after)
+        return;
     looked_at_ = now;
     using Types = std::vector<OverdueEntityType>;
     const WallTime long_ago{clocks().wall.ms - std::chrono::milliseconds{stranded_after}.count()};
-    store->list_overdue_types(storage_->scope(), long_ago, then<Types>([](StorePoller& self, result<Types> types) {
-                                  if (!types) return; // the poll reports a failing store
-                                  for (const OverdueEntityType& type : *types)
-                                      self.storage_->alarms().note_overdue(self.group_->options().name, type, self.clocks());
-                              }));
+    store->list_overdue_types(
+        storage_->scope(), long_ago, then<Types>([](StorePoller& self, result<Types> types) {
+            if (!types) return; // the poll reports a failing store
+            for (const OverdueEntityType& type : *types)
+                self.storage_->alarms().note_overdue(self.group_->options().name, type, self.clocks());
+        }));
 }
 
 // --- this host's access to the database

@@ -47,7 +47,7 @@ private:
     StoreHealth health_;
     Instant fetching_until_ = Instant::min();
     std::optional<Instant> looked_at_; ///< for stranded types
-    bool has_more_ = false; ///< the last page was full
+    bool has_more_ = false;            ///< the last page was full
     bool was_withdrawn_ = false;
     std::optional<Error> failure_; ///< since the last probe that succeeded
 };

@@ -45,10 +45,14 @@ CheckedTurnChanges Batch::prepare_commit(const EntityPort& entity, const Row& ro
     auto scope = context.storage->scope();
     for (auto& [recipient, send] : sends) {
         if (scope->type != recipient.type())
-            scope = std::make_shared<const StoreScope>(StoreScope{scope->cluster, scope->data_center, recipient.type()});
+            scope = std::make_shared<const StoreScope>(
+                StoreScope{scope->cluster, scope->data_center, recipient.type()});
         send.name = send_name(sender, row.version(), all.size(), row.fence());
-        all.push_back(
-            {.scope = scope, .key = recipient.key, .name = send.name, .wake_at = polled_at, .message = send.record});
+        all.push_back({.scope = scope,
+                       .key = recipient.key,
+                       .name = send.name,
+                       .wake_at = polled_at,
+                       .message = send.record});
     }
     return commit;
 }

@@ -5,23 +5,29 @@
 
 namespace muster::sharding {
 
-KeptReplies::KeptReplies(std::vector<StoredReminder> recent_rows, bool has_archive) : has_archive_(has_archive) {
+KeptReplies::KeptReplies(std::vector<StoredReminder> recent_rows, bool has_archive)
+    : has_archive_(has_archive) {
     std::vector<KeptReply> replies;
     replies.reserve(recent_rows.size());
     for (StoredReminder& row : recent_rows) replies.push_back(std::get<KeptReply>(parse_row(std::move(row))));
-    std::ranges::sort(replies, {}, [](const KeptReply& reply) { return std::tie(reply.kept_at, reply.name); });
+    std::ranges::sort(replies, {},
+                      [](const KeptReply& reply) { return std::tie(reply.kept_at, reply.name); });
     for (KeptReply& reply : replies) append(std::move(reply));
 }
 
 bool KeptReplies::knows(std::string_view name) const {
-    return !has_archive_ || recent_by_name_.contains(name) || leaving_.contains(name) || looked_up_.contains(name);
+    return !has_archive_ || recent_by_name_.contains(name) || leaving_.contains(name) ||
+           looked_up_.contains(name);
 }
 
 const KeptReply* KeptReplies::find(std::string_view name, WallTime now) const {
-    const auto unless_expired = [now](const KeptReply& reply) { return reply.expires_at > now ? &reply : nullptr; };
+    const auto unless_expired = [now](const KeptReply& reply) {
+        return reply.expires_at > now ? &reply : nullptr;
+    };
     if (const auto recent = recent_by_name_.find(name); recent != recent_by_name_.end())
         return unless_expired(*recent->second);
-    if (const auto leaving = leaving_.find(name); leaving != leaving_.end()) return unless_expired(leaving->second);
+    if (const auto leaving = leaving_.find(name); leaving != leaving_.end())
+        return unless_expired(leaving->second);
     const auto archived = looked_up_.find(name);
     if (archived == looked_up_.end()) return nullptr;
     const std::optional<KeptReply>& reply = archived->second;
@@ -38,8 +44,10 @@ void KeptReplies::take_lookup(const std::vector<std::string>& names, std::vector
 
 std::vector<std::string> KeptReplies::add(KeptReply reply, WallTime now) {
     looked_up_.erase(reply.name);
-    if (const auto expired = recent_by_name_.find(reply.name); expired != recent_by_name_.end()) take(expired->second);
-    while (!recent_.empty() && recent_.front().expires_at <= now) take(recent_.begin()); // the store deletes these
+    if (const auto expired = recent_by_name_.find(reply.name); expired != recent_by_name_.end())
+        take(expired->second);
+    while (!recent_.empty() && recent_.front().expires_at <= now)
+        take(recent_.begin()); // the store deletes these
     append(std::move(reply));
 
     std::vector<std::string> pushed_out;
@@ -70,7 +78,8 @@ KeptReply KeptReplies::take(List::iterator reply) {
 }
 
 WallTime expiry_of_reply(WallTime now, std::chrono::milliseconds kept_for) noexcept {
-    const std::chrono::milliseconds step = std::min<std::chrono::milliseconds>(kept_for, std::chrono::minutes{1});
+    const std::chrono::milliseconds step =
+        std::min<std::chrono::milliseconds>(kept_for, std::chrono::minutes{1});
     WallTime expiry = now + kept_for + step;
     expiry.ms -= expiry.ms % step.count();
     return expiry;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// KeptReplies: what one entity knows of its kept replies. The *recent* ones are in memory, and older ones in the
-/// store's *archive* (internals/actors.md, Kept replies). It does no I/O.
+/// KeptReplies: what one entity knows of its kept replies. The *recent* ones are in memory, and older ones in
+/// the store's *archive* (internals/actors.md, Kept replies). It does no I/O.
 #include "sharding/actors/stored/stored_row.hpp"
 #include <list>
 #include <map>

@@ -29,7 +29,8 @@ void ManualSaving::adopt(EntityPort& entity, const StartingState& start, const I
     if (saves_at_stop() && !is_owed_a_write) digest_ = digest_of_state(encode_state());
 }
 
-Saving::Step ManualSaving::admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/, bool /*is_read*/) {
+Saving::Step ManualSaving::admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/,
+                                 bool /*is_read*/) {
     note_message_taken();
     return Step::None;
 }

@@ -30,7 +30,8 @@ public:
                           std::string_view /*chain*/) const override {
         return true;
     }
-    Step admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/, bool /*is_read*/) override {
+    Step admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/,
+               bool /*is_read*/) override {
         return Step::None;
     }
     void wake(Wake /*wake*/, Responder waker) override {

@@ -69,7 +69,8 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
 
     had_archived_replies_ = loaded.has_archived_replies;
     if (activation.has_wakes || loaded.waiting_sends > 0) {
-        const bool has_other_cause = start.source != StartingState::Source::Constructor || !activation.has_only_wakes;
+        const bool has_other_cause =
+            start.source != StartingState::Source::Constructor || !activation.has_only_wakes;
         auto check = needs_entity(has_other_cause, loaded.waiting_sends);
         const bool is_needed = co_await std::move(check);
         if (!is_needed) co_return std::nullopt;
@@ -176,10 +177,11 @@ RowSaving::reconcile_start_reminders(std::vector<ReminderMessage> reminders) {
     std::set<std::string_view> names;
     for (const ReminderMessage& reminder : reminders) names.insert(reminder.name);
     std::map<std::string, ReminderMessage> by_name;
-    auto reading = visit_reminders(row_, horizon + reminder_back_off.longest, [&](const ReminderMessage& old) {
-        if (names.contains(old.name)) by_name.emplace(old.name, old);
-        return by_name.size() < names.size();
-    });
+    auto reading =
+        visit_reminders(row_, horizon + reminder_back_off.longest, [&](const ReminderMessage& old) {
+            if (names.contains(old.name)) by_name.emplace(old.name, old);
+            return by_name.size() < names.size();
+        });
     co_await std::move(reading);
 
     std::vector<ReminderMessage> to_write;

@@ -14,7 +14,8 @@ namespace {
 
 } // namespace
 
-void Saving::set_reminder_in_turn(ReminderMessage /*reminder*/) { // NOLINT(performance-unnecessary-value-param)
+void Saving::set_reminder_in_turn(
+    ReminderMessage /*reminder*/) { // NOLINT(performance-unnecessary-value-param)
     throw_needs_transaction("remind_every with a first time");
 }
 

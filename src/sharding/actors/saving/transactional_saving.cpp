@@ -102,7 +102,8 @@ bool TransactionalSaving::is_slowed() const noexcept {
     return entity().life().shard == LifeCycle::ShardState::Stays && paused_until();
 }
 
-Saving::Step TransactionalSaving::admit(const detail::ActorHandler* handler, std::string_view chain, bool is_read) {
+Saving::Step TransactionalSaving::admit(const detail::ActorHandler* handler, std::string_view chain,
+                                        bool is_read) {
     // It ends when its commits have, so it begins no further one.
     if (entity().life().must_end(true)) return Step::Waits;
     if (!is_read && is_slowed()) {
@@ -116,7 +117,8 @@ Saving::Step TransactionalSaving::admit(const detail::ActorHandler* handler, std
     }
     entity().run_task({.name = "load"}, read_replies(reply_name(take_idempotency_key(chain))),
                       [this](const TurnOutcome& outcome) {
-                          // Without the kept replies these cannot run, and would hold up the messages behind them.
+                          // Without the kept replies these cannot run, and would hold up the messages behind
+                          // them.
                           if (outcome.failure) services().refuse_idempotent_asks(entity(), *outcome.failure);
                       });
     return Step::Started;
@@ -170,7 +172,8 @@ void TransactionalSaving::erase_all() {
     running_turn().erase_all();
 }
 
-boost::asio::awaitable<void> TransactionalSaving::set_reminder(EntityPort& /*entity*/, ReminderMessage reminder) {
+boost::asio::awaitable<void> TransactionalSaving::set_reminder(EntityPort& /*entity*/,
+                                                               ReminderMessage reminder) {
     set_reminder_in_turn(std::move(reminder));
     return {};
 }
@@ -208,7 +211,8 @@ void TransactionalSaving::send(const detail::ActorLink& to, std::string_view key
                      now};
     check_recipient(entity().context(), to, key, send.payload.size());
     charge(send.payload.size());
-    turn.sends.push_back({{to.sender, std::string{key}}, {.name = {}, .record = row_of(send).message.value()}});
+    turn.sends.push_back(
+        {{to.sender, std::string{key}}, {.name = {}, .record = row_of(send).message.value()}});
 }
 
 // --- idempotency keys
@@ -240,7 +244,8 @@ boost::asio::awaitable<void> TransactionalSaving::read_replies(std::string first
 
 bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_view idempotency_key) {
     std::string name = reply_name(idempotency_key);
-    MUSTER_ENSURE(replies_ && replies_->knows(name), "an ask with an idempotency key waits for its kept reply");
+    MUSTER_ENSURE(replies_ && replies_->knows(name),
+                  "an ask with an idempotency key waits for its kept reply");
     const KeptReply* const kept = replies_->find(name, entity().wall_now());
     if (!kept) {
         reply_name_ = std::move(name);
@@ -252,7 +257,9 @@ bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_vi
     if (kept->manifest == ask.manifest)
         reply(call, kept->bytes);
     else if (kept->manifest == KeptReply::erased)
-        reply(call, Error{Errc::not_found, {}, "this ask has run already, and its reply was erased with its entity"});
+        reply(
+            call,
+            Error{Errc::not_found, {}, "this ask has run already, and its reply was erased with its entity"});
     else
         reply(call,
               Error{Errc::invalid_argument, {}, "its idempotency key was used for another kind of message"});
@@ -264,7 +271,8 @@ void TransactionalSaving::keep_reply(std::string name, std::string_view manifest
     KeptReply reply{std::move(name), std::string{manifest}, std::move(bytes), now,
                     expiry_of_reply(now, entity().context().options.replies_kept_for)};
     open_batch().add(row_of(reply));
-    for (std::string& oldest : replies_->add(std::move(reply), now)) open_->archived_replies.push_back(std::move(oldest));
+    for (std::string& oldest : replies_->add(std::move(reply), now))
+        open_->archived_replies.push_back(std::move(oldest));
 }
 
 // --- the end of a turn
@@ -377,7 +385,8 @@ void TransactionalSaving::note_unsettled(Pass& pass) const {
 
 Batch& TransactionalSaving::open_batch() {
     MUSTER_ENSURE(!has_failed_, "no turn runs after a failed commit");
-    if (!open_) open_ = std::make_unique<Batch>(Batch{.is_speculative = stored_turn_ == TurnKind::Speculative});
+    if (!open_)
+        open_ = std::make_unique<Batch>(Batch{.is_speculative = stored_turn_ == TurnKind::Speculative});
     return *open_;
 }
 
@@ -401,8 +410,7 @@ void TransactionalSaving::begin_write() {
     if (writing_->has_state && !writing_->erases) changes.changes.state = state_;
     entity().run_task(
         {.name = "commit", .is_exclusive = false, .needs_claim = false, .logs_exception = false},
-        commit(std::move(changes)),
-        [this](const TurnOutcome& outcome) { on_commit_ended(outcome.failure); });
+        commit(std::move(changes)), [this](const TurnOutcome& outcome) { on_commit_ended(outcome.failure); });
 }
 
 boost::asio::awaitable<void> TransactionalSaving::commit(CheckedTurnChanges changes) {
@@ -424,11 +432,13 @@ void TransactionalSaving::on_commit_ended(const std::optional<Error>& failure) {
             context.report(Trouble::SaveFailed, entity().key(), "commit", *failure);
             if (context.is_halted) context.note_unsaved(*failure);
         }
-        if (!writing_->consumed_sends.empty() || (open_ && !open_->consumed_sends.empty())) stored_messages().want_pass();
+        if (!writing_->consumed_sends.empty() || (open_ && !open_->consumed_sends.empty()))
+            stored_messages().want_pass();
         release(std::move(writing_), &*failure);
         release(std::move(open_), &*failure);
     } else {
-        if (writing_->is_speculative) context.node.count("sharding.sends.carried", writing_->consumed_sends.size());
+        if (writing_->is_speculative)
+            context.node.count("sharding.sends.carried", writing_->consumed_sends.size());
         if (replies_) replies_->note_archived(writing_->archived_replies, row().has_queue_calls());
         if (!writing_->sends.empty()) services().send_wakes.add(std::move(writing_->sends));
         release(std::move(writing_), nullptr);

@@ -46,7 +46,9 @@ private:
         return StartReason::New;
     }
     /// Only an Actor that this type has replaced hands over what it has not saved.
-    bool may_be_ahead_of_store(const Inheritance& inheritance) const noexcept override { return inheritance.is_unsaved; }
+    bool may_be_ahead_of_store(const Inheritance& inheritance) const noexcept override {
+        return inheritance.is_unsaved;
+    }
     bool is_write_due() const noexcept override { return open_ && !writing_; }
     void begin_write() override;
 
@@ -95,8 +97,8 @@ private:
     std::unique_ptr<KeptReplies> replies_;
     Instant paused_until_{};
     std::optional<TurnKind> stored_turn_; ///< the running turn is that of a stored message
-    bool has_stored_state_ = false; ///< once the batches have committed
-    bool has_failed_ = false;       ///< a commit, so the next one needs a new claim
+    bool has_stored_state_ = false;       ///< once the batches have committed
+    bool has_failed_ = false;             ///< a commit, so the next one needs a new claim
 };
 
 } // namespace muster::sharding

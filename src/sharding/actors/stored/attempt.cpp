@@ -45,7 +45,8 @@ void Attempt::report_earlier_failures() const {
 void Attempt::count() {
     if (std::exchange(is_counted_, true)) return;
     StoredMessage& counted = mutable_message();
-    const auto pause = counted.unreadable ? reminder_back_off.longest : reminder_back_off.after(counted.attempts);
+    const auto pause =
+        counted.unreadable ? reminder_back_off.longest : reminder_back_off.after(counted.attempts);
     counted.next_attempt_at = entity_.wall_now() + pause;
     ++counted.attempts;
     counted.last_error.clear();
@@ -66,12 +67,13 @@ void Attempt::run(TurnCompletion completion) {
     if (const std::int64_t late_ms = reminder ? entity_.wall_now().ms - reminder->scheduled_at.ms : 0;
         late_ms > late_reminder_ms && number == 1)
         context.meter->note(TypeMeter::LateReminder,
-                            {Errc::timed_out, {}, fmt::format("it runs {} s late", late_ms / 1000)}, entity_.key(),
-                            title_);
+                            {Errc::timed_out, {}, fmt::format("it runs {} s late", late_ms / 1000)},
+                            entity_.key(), title_);
 
     Incoming incoming{.manifest = title_, .payload = stored.payload, .attempt = number};
     if (const SentMessage* const sent = send()) incoming.trace_context = sent->trace_context;
-    if (const detail::ActorHandler* const handler = stored.unreadable ? nullptr : context.find(stored.manifest))
+    if (const detail::ActorHandler* const handler =
+            stored.unreadable ? nullptr : context.find(stored.manifest))
         return entity_.run_stored_message(*handler, incoming, std::move(completion));
     const Error why = stored.unreadable ? decode_record<ReminderRecord>(*stored.unreadable).error()
                                         : ActorContext::unknown(stored.manifest);
@@ -89,10 +91,12 @@ ReminderChange Attempt::note_success() {
     const WallTime now = entity_.wall_now();
     const std::chrono::milliseconds late{std::max<std::int64_t>(now.ms - reminder->scheduled_at.ms, 0)};
     const WallTime next = now + (reminder->period - late % reminder->period);
-    return row_of(ReminderMessage{
-        {.name = reminder->name, .manifest = reminder->manifest, .payload = reminder->payload, .next_attempt_at = next},
-        next,
-        reminder->period});
+    return row_of(ReminderMessage{{.name = reminder->name,
+                                   .manifest = reminder->manifest,
+                                   .payload = reminder->payload,
+                                   .next_attempt_at = next},
+                                  next,
+                                  reminder->period});
 }
 
 ReminderChange Attempt::note_failure(const Error& why) {
@@ -105,8 +109,8 @@ ReminderChange Attempt::note_failure(const Error& why) {
     return row();
 }
 
-/// After an outage thousands are late. So only the first of each kind is suspect, until one of those has failed twice
-/// without an explanation: then the cause may be any turn that was to share its commit.
+/// After an outage thousands are late. So only the first of each kind is suspect, until one of those has
+/// failed twice without an explanation: then the cause may be any turn that was to share its commit.
 bool Suspects::includes(const StoredMessage& message, WallTime now) const {
     if (has_unexplained_failure(message)) return true;
     if (now.ms - message.next_attempt_at.ms < suspect_after_ms) return false;

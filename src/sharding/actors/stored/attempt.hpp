@@ -39,8 +39,8 @@ private:
     bool is_counted_ = false;
 };
 
-/// Decides within one pass which messages may have ended a process, and so are counted before their turns. That
-/// costs a commit for each, so it suspects few. It does no I/O.
+/// Decides within one pass which messages may have ended a process, and so are counted before their turns.
+/// That costs a commit for each, so it suspects few. It does no I/O.
 class Suspects {
 public:
     bool includes(const StoredMessage& message, WallTime now) const;

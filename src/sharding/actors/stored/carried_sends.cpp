@@ -17,7 +17,8 @@ constexpr std::chrono::seconds reads_remembered_for{10};
 
 bool CarriedSends::add(std::vector<CarriedSend> sends) {
     for (CarriedSend& send : sends) {
-        if (sends_.size() >= queued_sends_max || bytes_ >= queued_bytes_max || !store::is_send_name(send.name)) {
+        if (sends_.size() >= queued_sends_max || bytes_ >= queued_bytes_max ||
+            !store::is_send_name(send.name)) {
             clear();
             return false;
         }

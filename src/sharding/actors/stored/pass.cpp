@@ -15,14 +15,15 @@ constexpr std::uint32_t page_reminders_max = 1024;
 std::optional<WaitingRowQuery> Pass::next_query() {
     if (!needs_read()) return std::nullopt;
     WaitingRowQuery query;
-    if (reminders_.empty() && has_more_reminders_) query.reminders = {due_by_, last_reminder_, page_reminders_max};
+    if (reminders_.empty() && has_more_reminders_)
+        query.reminders = {due_by_, last_reminder_, page_reminders_max};
     if (sends_.needs_read()) sends_.add_to(query);
     return query;
 }
 
 void Pass::take(const WaitingRowQuery& query, WaitingRowPage page, WallTime now) {
-    const auto first_send =
-        std::ranges::find_if(page.rows, [](const StoredReminder& row) { return store::is_send_name(row.name); });
+    const auto first_send = std::ranges::find_if(
+        page.rows, [](const StoredReminder& row) { return store::is_send_name(row.name); });
     const std::span<StoredReminder> reminders{page.rows.begin(), first_send};
     const std::span<StoredReminder> sends{first_send, page.rows.end()};
     if (query.reminders.rows_max > 0)

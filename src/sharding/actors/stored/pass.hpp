@@ -15,12 +15,16 @@ public:
     /// Nothing unless the next message has to wait for a read.
     std::optional<WaitingRowQuery> next_query();
     void take(const WaitingRowQuery& query, WaitingRowPage page, WallTime now);
-    bool needs_read() const noexcept { return sends_.needs_read() || (reminders_.empty() && has_more_reminders_); }
+    bool needs_read() const noexcept {
+        return sends_.needs_read() || (reminders_.empty() && has_more_reminders_);
+    }
     bool is_over() const noexcept { return sends_.is_empty() && reminders_.empty() && !has_more_reminders_; }
 
     SendQueue& sends() noexcept { return sends_; }
     const SendQueue& sends() const noexcept { return sends_; }
-    const ReminderMessage* next_reminder() const noexcept { return reminders_.empty() ? nullptr : &reminders_.front(); }
+    const ReminderMessage* next_reminder() const noexcept {
+        return reminders_.empty() ? nullptr : &reminders_.front();
+    }
     ReminderMessage pop_reminder();
     /// Of the last reminder that it has read before its time. Such a one is left to a later pass.
     std::optional<WallTime> early_reminder() const noexcept { return early_reminder_; }

@@ -41,7 +41,8 @@ boost::asio::awaitable<std::optional<StoredRow>> find_message(Row& row, std::str
 /// Nothing if it is not due, or is postponed already.
 template <class Message>
 std::optional<ReminderChange> postponed(Message message, const Error& why, WallTime now) {
-    if (std::max(message.next_attempt_at, message.postponed_to) > now && message.attempts + message.postponements > 0)
+    if (std::max(message.next_attempt_at, message.postponed_to) > now &&
+        message.attempts + message.postponements > 0)
         return std::nullopt;
     message.postponed_to = now + reminder_back_off.after(message.attempts + message.postponements);
     ++message.postponements;
@@ -51,7 +52,8 @@ std::optional<ReminderChange> postponed(Message message, const Error& why, WallT
 
 } // namespace
 
-boost::asio::awaitable<void> visit_reminders(Row& row, WallTime due_by, std::function<bool(ReminderMessage)> visit) {
+boost::asio::awaitable<void> visit_reminders(Row& row, WallTime due_by,
+                                             std::function<bool(ReminderMessage)> visit) {
     WaitingRowQuery query;
     query.reminders = {due_by, std::nullopt, task_page_rows};
     for (bool has_more = true; has_more;) {
@@ -64,7 +66,8 @@ boost::asio::awaitable<void> visit_reminders(Row& row, WallTime due_by, std::fun
     }
 }
 
-boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<ReminderChange> changes, WallTime now) {
+boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<ReminderChange> changes,
+                                        WallTime now) {
     if (changes.empty()) co_return;
     if (writes == RowWrites::InOneCommit) {
         CheckedTurnChanges commit{.changes = {.reminders = std::move(changes)}, .next_send_wake_at = now};
@@ -82,7 +85,8 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
     auto finding = find_message(row, resolution.name);
     std::optional<StoredRow> found = co_await std::move(finding);
     if (!found)
-        throw ErrorException{{Errc::not_found, {}, "this key has no such reminder or send; it may have run meanwhile"}};
+        throw ErrorException{
+            {Errc::not_found, {}, "this key has no such reminder or send; it may have run meanwhile"}};
     auto* const send = std::get_if<SentMessage>(&*found);
     StoredMessage& message = send ? static_cast<StoredMessage&>(*send) : std::get<ReminderMessage>(*found);
     const bool discards = resolution.action == Resolution::Action::Discard;

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Work on the rows of a key that runs no handler. The coroutines throw ErrorException. No commit of the key may be
-/// under way, and no turn may begin one meanwhile.
+/// Work on the rows of a key that runs no handler. The coroutines throw ErrorException. No commit of the key
+/// may be under way, and no turn may begin one meanwhile.
 #include "sharding/actors/persistence/row.hpp"
 #include "stored_row.hpp"
 #include <functional>
 
 namespace muster::sharding {
 
-/// How such a task writes. A commit raises the row's version, which would outrank a manual save that is under way.
+/// How such a task writes. A commit raises the row's version, which would outrank a manual save that is under
+/// way.
 enum class RowWrites : std::uint8_t { InOneCommit, OneByOne };
 
 /// An operator's decision about one reminder or send.
@@ -21,11 +22,13 @@ struct Resolution {
     std::function<void(const result<std::string>&)> done{};
 };
 
-/// Calls `visit` for the reminders that are due by then, page by page, until it returns false. It only reads, so
-/// turns may run meanwhile.
-boost::asio::awaitable<void> visit_reminders(Row& row, WallTime due_by, std::function<bool(ReminderMessage)> visit);
+/// Calls `visit` for the reminders that are due by then, page by page, until it returns false. It only reads,
+/// so turns may run meanwhile.
+boost::asio::awaitable<void> visit_reminders(Row& row, WallTime due_by,
+                                             std::function<bool(ReminderMessage)> visit);
 
-boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<ReminderChange> changes, WallTime now);
+boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<ReminderChange> changes,
+                                        WallTime now);
 
 /// Calls `resolution.done` only on success.
 boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites writes, Resolution resolution);
@@ -33,8 +36,8 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
 /// For a store that leaves it to the key, or a poll by a node of 0.5.0.
 boost::asio::awaitable<void> remove_expired_replies(Row& row, RowWrites writes, WallTime now);
 
-/// The entity has failed to start. So the store offers its due reminders and its senders' first sends again only
-/// after a pause, which grows as that after a failed attempt does.
+/// The entity has failed to start. So the store offers its due reminders and its senders' first sends again
+/// only after a pause, which grows as that after a failed attempt does.
 boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why);
 
 } // namespace muster::sharding

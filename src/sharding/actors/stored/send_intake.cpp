@@ -28,7 +28,8 @@ SendIntake::Verdict SendIntake::take(Wake wake) {
         return note_announced(store::sender_of(send.name), {1, send.record.size()});
     });
     if (!wake.is_from_sender()) return {.is_blocked = true};
-    return {.needs_pass = !wake.announced.empty() || !knows_all_blocked_ || !carried_.add(std::move(wake.carried))};
+    return {.needs_pass =
+                !wake.announced.empty() || !knows_all_blocked_ || !carried_.add(std::move(wake.carried))};
 }
 
 void SendIntake::begin_pass() noexcept {
@@ -47,8 +48,9 @@ bool SendIntake::end_pass(const SendQueue& queue, bool has_seen_all) {
     // The pass may have come to the end of such a sender's lane before its last send was stored.
     const bool has_missed_sends = has_blocked_news_ && !std::ranges::includes(blocked, blocked_);
     knows_all_blocked_ = has_seen_all && blocked.size() <= blocked_senders_max;
-    blocked_ = {blocked.begin(), std::next(blocked.begin(), static_cast<std::ptrdiff_t>(
-                                                                std::min(blocked.size(), blocked_senders_max)))};
+    blocked_ = {blocked.begin(),
+                std::next(blocked.begin(),
+                          static_cast<std::ptrdiff_t>(std::min(blocked.size(), blocked_senders_max)))};
     if (!has_blocked_senders()) pressure_.set_blocked({});
     return has_missed_sends || (carried_.size() > 0 && (has_forgotten_reads_ || !knows_all_blocked_));
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// SendIntake: what one key makes of its senders' Wakes. It decides whether their sends need a pass, and how long
-/// the senders pause. It does no I/O (internals/actors.md, Carried sends).
+/// SendIntake: what one key makes of its senders' Wakes. It decides whether their sends need a pass, and how
+/// long the senders pause. It does no I/O (internals/actors.md, Carried sends).
 #include "carried_sends.hpp"
 #include "send_pressure.hpp"
 #include "send_queue.hpp"

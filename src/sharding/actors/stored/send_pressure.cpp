@@ -8,7 +8,8 @@ namespace {
 
 /// The most that one turn can send. A pause begins above it, and doubles with each further such lag.
 constexpr SendLoad lag_per_doubling{4096, std::uint64_t{16} << 20};
-/// The limits of guide/durable-details.md. A database holds this much for many keys, and drains it in minutes.
+/// The limits of guide/durable-details.md. A database holds this much for many keys, and drains it in
+/// minutes.
 constexpr SendLoad blocked_load_max{1'000'000, 2'000'000'000};
 
 } // namespace
@@ -26,7 +27,8 @@ SendLoad& SendLoad::operator-=(SendLoad other) noexcept {
 }
 
 std::chrono::milliseconds pause_behind_failure(SendLoad waiting) noexcept {
-    const bool is_over_limit = waiting.count >= blocked_load_max.count || waiting.bytes >= blocked_load_max.bytes;
+    const bool is_over_limit =
+        waiting.count >= blocked_load_max.count || waiting.bytes >= blocked_load_max.bytes;
     return is_over_limit ? sender_back_off.longest : std::chrono::milliseconds{};
 }
 

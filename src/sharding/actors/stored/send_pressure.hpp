@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// SendPressure: decides when the senders of one key are slowed (internals/actors.md, Slowing a sender). It does
-/// no I/O.
+/// SendPressure: decides when the senders of one key are slowed (internals/actors.md, Slowing a sender). It
+/// does no I/O.
 #include <chrono>
 #include <cstdint>
 

@@ -11,10 +11,12 @@ namespace {
 /// Of one read. A database returns this many rows in some tens of milliseconds.
 constexpr std::uint32_t page_rows_max = 8192;
 constexpr std::uint32_t page_lanes_max = 256;
-/// The first page of a survey has all sends of most keys. Further pages are for many senders, and read little of each.
+/// The first page of a survey has all sends of most keys. Further pages are for many senders, and read little
+/// of each.
 constexpr std::uint32_t first_survey_rows_per_sender = page_rows_max / page_lanes_max;
 constexpr std::uint32_t later_survey_rows_per_sender = 2;
-/// A lane that has used up its rows reads this many times more, so a long one gets full pages after three reads.
+/// A lane that has used up its rows reads this many times more, so a long one gets full pages after three
+/// reads.
 constexpr std::uint32_t share_growth = 8;
 
 std::size_t bytes_of(const SentMessage& send) noexcept {
@@ -71,14 +73,16 @@ std::uint32_t SendQueue::next_share(const Lane& lane) const noexcept {
 
 void SendQueue::add_to(WaitingRowQuery& query) {
     if (!is_surveyed_) {
-        const std::uint32_t rows = surveyed_senders_ == 0 ? first_survey_rows_per_sender : later_survey_rows_per_sender;
+        const std::uint32_t rows =
+            surveyed_senders_ == 0 ? first_survey_rows_per_sender : later_survey_rows_per_sender;
         query.senders = {surveyed_to_, page_rows_max / rows, rows};
         return;
     }
     // The lanes that are next will soon need rows too.
     std::uint32_t lanes = 0;
     std::uint32_t rows = 0;
-    for (auto at = order_.begin(); at != order_.end() && lanes < page_lanes_max && rows < page_rows_max; ++at, ++lanes) {
+    for (auto at = order_.begin(); at != order_.end() && lanes < page_lanes_max && rows < page_rows_max;
+         ++at, ++lanes) {
         const Lane& lane = lanes_.find(at->second)->second;
         if (!lane.has_more || lane.rows.size() * 2 > lane.share) continue;
         query.sends.push_back({lane.rows.empty() ? lane.taken_to : lane.rows.back().name, next_share(lane)});
@@ -86,7 +90,8 @@ void SendQueue::add_to(WaitingRowQuery& query) {
     }
 }
 
-void SendQueue::take(const WaitingRowQuery& query, std::span<StoredReminder> rows, bool is_cut, WallTime now) {
+void SendQueue::take(const WaitingRowQuery& query, std::span<StoredReminder> rows, bool is_cut,
+                     WallTime now) {
     if (query.senders.senders_max > 0) {
         std::uint32_t senders = 0;
         for (; !rows.empty(); ++senders) {
@@ -103,7 +108,8 @@ void SendQueue::take(const WaitingRowQuery& query, std::span<StoredReminder> row
     for (const WaitingRowQuery::Sends& part : query.sends) {
         if (is_cut && rows.empty()) break;
         const auto own = take_front(rows, store::sender_of(part.after));
-        append(store::sender_of(part.after), own, own.size() >= part.rows_max || (is_cut && rows.empty()), now);
+        append(store::sender_of(part.after), own, own.size() >= part.rows_max || (is_cut && rows.empty()),
+               now);
     }
     shed();
 }
@@ -139,7 +145,8 @@ void SendQueue::append(std::string_view sender, std::span<StoredReminder> rows, 
 
 void SendQueue::shed() {
     if (reads_all_) return;
-    for (auto at = order_.rbegin(); (rows_ > rows_max || bytes_ > bytes_max) && std::next(at) != order_.rend(); ++at) {
+    for (auto at = order_.rbegin();
+         (rows_ > rows_max || bytes_ > bytes_max) && std::next(at) != order_.rend(); ++at) {
         Lane& lane = lanes_.find(at->second)->second;
         lane.has_more = lane.has_more || !lane.rows.empty();
         drop_rows(lane);

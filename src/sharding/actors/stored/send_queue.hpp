@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// SendQueue: the sends that wait for one key, oldest first, of which it holds a bounded part in memory. It does no
-/// I/O: it says what to read, and takes the pages (internals/actors.md, Stored messages).
+/// SendQueue: the sends that wait for one key, oldest first, of which it holds a bounded part in memory. It
+/// does no I/O: it says what to read, and takes the pages (internals/actors.md, Stored messages).
 #include "stored_row.hpp"
 #include <list>
 #include <map>
@@ -12,18 +12,20 @@ namespace muster::sharding {
 
 using SenderSet = std::set<std::string, std::less<>>;
 
-/// The store has each sender's sends in their order, and knows nothing of their age. So the queue first *surveys*
-/// the first sends of all senders, and then merges these *lanes* by the age of their heads.
+/// The store has each sender's sends in their order, and knows nothing of their age. So the queue first
+/// *surveys* the first sends of all senders, and then merges these *lanes* by the age of their heads.
 class SendQueue {
 public:
     /// A survey ends after this many senders, whose lanes take about 12 MB.
     static constexpr std::size_t senders_max = 32'768;
-    // Beyond either, the lanes with the youngest heads drop their rows, and read them again when it is their turn.
+    // Beyond either, the lanes with the youngest heads drop their rows, and read them again when it is their
+    // turn.
     static constexpr std::size_t rows_max = 32'768;
     static constexpr std::size_t bytes_max = std::size_t{16} << 20;
 
     /// The survey begins above that sender. `reads_all`: the store ignores the limits of a query.
-    SendQueue(std::string after_sender, bool reads_all) : surveyed_to_(std::move(after_sender)), reads_all_(reads_all) {}
+    SendQueue(std::string after_sender, bool reads_all)
+        : surveyed_to_(std::move(after_sender)), reads_all_(reads_all) {}
 
     // Before the first read, for the writes that it may not reflect yet.
     /// This send has run, and so have the earlier ones of its sender.
@@ -52,8 +54,8 @@ public:
 private:
     struct Lane {
         std::list<SentMessage> rows;
-        std::string taken_to; ///< the name of the last send that has left it
-        WallTime age{};       ///< of its head, or else of that send
+        std::string taken_to;    ///< the name of the last send that has left it
+        WallTime age{};          ///< of its head, or else of that send
         std::uint32_t share = 1; ///< the rows of its last read
         std::uint32_t row_bytes = 0;
         bool has_more = true;

@@ -117,7 +117,8 @@ void SendWakes::on_failed(Outboxes::iterator outbox, std::string sender) {
     if (context_.is_halted || outbox->first.way->is_stopped() || outboxes_.size() > outboxes_max / 2)
         return remove(outbox);
     slow_down(outbox->first, pause_behind_failure(outbox->second.unconfirmed));
-    // The next Wake makes it read. It does not announce these sends again, since they have waited behind a failure.
+    // The next Wake makes it read. It does not announce these sends again, since they have waited behind a
+    // failure.
     announce_carried(outbox->second.next);
     announce(outbox->second.next, sender, {});
     carried_bytes_ -= std::exchange(outbox->second.carried_bytes, 0);
@@ -142,17 +143,20 @@ void SendWakes::slow_down(const Recipient& recipient, std::chrono::milliseconds 
     Slowed& slowed = slowed_[recipient];
     if (slowed.until <= now) {
         context_.node.count("sharding.sends.slowed");
-        context_.node.log(LogLevel::Warning, "sharding.sends.slowed",
-                          {{"name", context_.options.name}, {"recipient", recipient.type()}, {"key", recipient.key}});
+        context_.node.log(
+            LogLevel::Warning, "sharding.sends.slowed",
+            {{"name", context_.options.name}, {"recipient", recipient.type()}, {"key", recipient.key}});
     }
     // It lasts until the reply to the Wake of the next send after the pause.
     slowed = {pause, now + 2 * pause + send_wake_timeout};
 }
 
 Duration SendWakes::pause_for(const Recipient& recipient) const {
-    if (const auto slowed = slowed_.find(recipient); slowed != slowed_.end() && slowed->second.until > loop_.now())
+    if (const auto slowed = slowed_.find(recipient);
+        slowed != slowed_.end() && slowed->second.until > loop_.now())
         return slowed->second.pause;
-    return outboxes_.size() >= outboxes_max && !outboxes_.contains(recipient) ? full_outboxes_pause : Duration{};
+    return outboxes_.size() >= outboxes_max && !outboxes_.contains(recipient) ? full_outboxes_pause
+                                                                              : Duration{};
 }
 
 } // namespace muster::sharding

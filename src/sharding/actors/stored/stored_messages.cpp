@@ -12,7 +12,8 @@ constexpr std::size_t wakers_max = 16'384;
 constexpr std::size_t resolutions_max = 256;
 /// One batch of a commit. After that many stored messages, the messages that wait in memory have their go.
 constexpr std::size_t turns_in_a_row_max = 1024;
-/// Sends and reminders take turns in runs of this many, so that a backlog of one kind does not hold up the other.
+/// Sends and reminders take turns in runs of this many, so that a backlog of one kind does not hold up the
+/// other.
 constexpr std::size_t run_of_one_kind = 16;
 /// A long pass starts anew for new senders and reminders, but spends at most a tenth of its time on surveys.
 constexpr std::chrono::seconds pass_time_min{1};
@@ -32,7 +33,8 @@ std::optional<Error> failure_of(const TurnOutcome& outcome, LifeCycle life) {
 
 StoredMessages::~StoredMessages() {
     const Error why{Errc::closed, {}, "the entity has stopped, or did not start"};
-    for (std::vector<Responder>* const wakers : {pass_ ? &pass_->wakers : nullptr, &next_wakers_, &held_senders_})
+    for (std::vector<Responder>* const wakers :
+         {pass_ ? &pass_->wakers : nullptr, &next_wakers_, &held_senders_})
         if (wakers)
             for (Responder& waker : *wakers) waker.fail(why);
     for (const Resolution& resolution : resolutions_)
@@ -55,7 +57,8 @@ void StoredMessages::wake(Wake wake, Responder waker) {
     // Only the queue calls check a carried send.
     const bool runs_carried = row_.has_queue_calls() && writer_.row_writes() == RowWrites::InOneCommit;
     wants_pass_ = wants_pass_ || verdict.needs_pass || (!verdict.is_blocked && !runs_carried);
-    if (verdict.is_blocked) entity_.context().meter->note_blocked_sends(entity_.key(), intake_.blocked_sends().count);
+    if (verdict.is_blocked)
+        entity_.context().meter->note_blocked_sends(entity_.key(), intake_.blocked_sends().count);
     if (!entity_.life().is_activating()) return reply_to_sender(waker, verdict.is_blocked);
     if (held_senders_.size() < wakers_max) held_senders_.push_back(std::move(waker));
 }
@@ -158,7 +161,8 @@ void StoredMessages::begin_pass() {
 boost::asio::awaitable<void> StoredMessages::read(WaitingRowQuery query) {
     const std::int64_t lead = entity_.life().is_activating() ? 0 : woken_for_.ms - entity_.wall_now().ms;
     if (lead > 0 && !pass_->survey_time) {
-        auto pause = entity_.loop().runtime().sleep_for(std::chrono::milliseconds{std::min(lead, clock_lead_ms_max) + 1});
+        auto pause = entity_.loop().runtime().sleep_for(
+            std::chrono::milliseconds{std::min(lead, clock_lead_ms_max) + 1});
         static_cast<void>(co_await std::move(pause));
     }
     auto reading = row_.read_waiting_rows(query);
@@ -185,15 +189,18 @@ void StoredMessages::end_pass() {
     const bool needs_pass = intake_.end_pass(rows.sends(), has_seen_all);
     wants_pass_ = wants_pass_ || needs_pass || !rows.is_over() || rows.early_reminder();
     woken_for_ = std::max(woken_for_, rows.early_reminder().value_or(WallTime{}));
-    // A poll that finds nothing to run may mean expired replies, which only the queue calls delete by themselves.
+    // A poll that finds nothing to run may mean expired replies, which only the queue calls delete by
+    // themselves.
     wants_sweep_ = wants_sweep_ || (ended->was_polled && !ended->has_attempts && !rows.early_reminder() &&
                                     writer_.row_writes() == RowWrites::InOneCommit);
     carried_failure_.reset();
 
     const std::optional<std::size_t> blocked = has_seen_all ? rows.sends().blocked_sends() : std::nullopt;
     if (blocked) intake_.set_blocked_sends({*blocked, 0});
-    wants_count_ = !blocked && !rows.sends().blocked_senders().empty() && entity_.loop().now() >= next_count_at_;
-    const std::size_t known = std::max<std::size_t>(intake_.blocked_sends().count, rows.sends().blocked_senders().size());
+    wants_count_ =
+        !blocked && !rows.sends().blocked_senders().empty() && entity_.loop().now() >= next_count_at_;
+    const std::size_t known =
+        std::max<std::size_t>(intake_.blocked_sends().count, rows.sends().blocked_senders().size());
     if (known > 0 || rows.is_over()) entity_.context().meter->note_blocked_sends(entity_.key(), known);
     for (Responder& waker : ended->wakers) waker.reply({.manifest = reply_manifest});
 }
@@ -216,7 +223,8 @@ bool StoredMessages::has_messages_left() const noexcept {
 }
 
 bool StoredMessages::has_work() const noexcept {
-    return has_messages_left() || wants_sweep_ || wants_count_ || !held_senders_.empty() || !resolutions_.empty();
+    return has_messages_left() || wants_sweep_ || wants_count_ || !held_senders_.empty() ||
+           !resolutions_.empty();
 }
 
 bool StoredMessages::is_empty() const noexcept {
@@ -332,7 +340,8 @@ void StoredMessages::begin_attempt(bool is_send, bool is_suspect) {
     attempted_name_ = attempt_->message().name;
     is_attempted_changed_ = false;
     if (const SentMessage* const send = attempt_->send()) intake_.note_read(*send, entity_.loop().now());
-    if (carried_failure_ && carried_failure_->name == attempted_name_) return end_attempt(carried_failure_->why);
+    if (carried_failure_ && carried_failure_->name == attempted_name_)
+        return end_attempt(carried_failure_->why);
     attempt_->report_earlier_failures();
     if (!is_suspect) return run_attempt(TurnKind::Plain);
     writer_.write_before_turn(attempt_->count_first(), [this](const TurnOutcome& written) {
@@ -353,7 +362,8 @@ void StoredMessages::run_attempt(TurnKind kind) {
 }
 
 void StoredMessages::end_attempt(const std::optional<Error>& failure) {
-    std::optional<ReminderChange> change = failure ? attempt_->note_failure(*failure) : attempt_->note_success();
+    std::optional<ReminderChange> change =
+        failure ? attempt_->note_failure(*failure) : attempt_->note_success();
     if (const SentMessage* const send = attempt_->send()) {
         intake_.note_handled(*send);
         if (failure) pass_->rows.sends().block(send->sender());
@@ -374,7 +384,8 @@ void StoredMessages::forget_attempt() {
 
 // --- carried sends
 
-/// They share a commit with no other turn, so all that are here run in one go, and then the waiting messages do.
+/// They share a commit with no other turn, so all that are here run in one go, and then the waiting messages
+/// do.
 StoredMessages::Step StoredMessages::run_carried(std::size_t waiting) {
     if (!intake_.next_carried()) {
         intake_.note_drained(entity_.loop().now());
@@ -385,14 +396,15 @@ StoredMessages::Step StoredMessages::run_carried(std::size_t waiting) {
     turns_in_a_row_ = turns_in_a_row_max;
     ActorLoop::Slice slice{entity_.loop()};
     while (const SentMessage* const send = intake_.next_carried()) {
-        const detail::ActorHandler* const handler = send->unreadable ? nullptr : entity_.context().find(send->manifest);
+        const detail::ActorHandler* const handler =
+            send->unreadable ? nullptr : entity_.context().find(send->manifest);
         // A coroutine may have effects outside, so it runs only for a send that is known to wait.
         wants_pass_ = !handler || handler->is_coroutine;
         if (wants_pass_) break;
         attempt_ = std::make_unique<Attempt>(entity_, intake_.pop_carried());
         run_attempt(TurnKind::Speculative);
-        if (wants_pass_ || !entity_.life().takes_stored_messages() || !writer_.lets_turn_start(TurnKind::Speculative) ||
-            slice.is_over())
+        if (wants_pass_ || !entity_.life().takes_stored_messages() ||
+            !writer_.lets_turn_start(TurnKind::Speculative) || slice.is_over())
             break;
     }
     return Step::Started;

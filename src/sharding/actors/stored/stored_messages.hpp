@@ -77,8 +77,8 @@ private:
         std::optional<Duration> survey_time{};
         std::vector<Responder> wakers{};
         Suspects suspects{};
-        bool is_partial = false;   ///< it begins after some sender
-        bool was_polled = false;   ///< the store has named this key
+        bool is_partial = false; ///< it begins after some sender
+        bool was_polled = false; ///< the store has named this key
         bool has_attempts = false;
         std::size_t picks = 0; ///< among a send and a reminder that were both ready
     };

@@ -71,8 +71,8 @@ std::string title_of(const SentMessage& send);
 
 /// The result of SentMessage::sender() for that entity.
 std::string sender_name(std::string_view type, std::string_view key);
-/// A row's version rises across its owners, so the names of a sender's sends sort in their order. If the database
-/// loses commits, a version comes again, and only the fence tells its sends from the lost ones.
+/// A row's version rises across its owners, so the names of a sender's sends sort in their order. If the
+/// database loses commits, a version comes again, and only the fence tells its sends from the lost ones.
 std::string send_name(std::string sender, std::uint64_t version, std::uint64_t index, const KeyFence& fence);
 std::string reply_name(std::string_view idempotency_key);
 
