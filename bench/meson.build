@@ -32,7 +32,7 @@ executable('patterns', files('patterns.cpp'), dependencies: [muster_dep, fmt])
 executable('overload', files('overload.cpp'), dependencies: [muster_dep, fmt])
 # Durable updates on the PostgreSQL that bench/run starts: one line of JSON.
 executable('store_writes', files('store_writes.cpp'), dependencies: [muster_store_dep, store_dependencies, fmt])
-executable('durable_asks', files('durable_asks.cpp'), dependencies: [muster_store_dep, fmt])
+executable('durable_asks', files('durable_asks.cpp'), dependencies: [muster_store_dep, store_dependencies, fmt])
 # Three processes and the delay of a heartbeat: prints a line like the one above.
 executable('flood_delay', files('flood_delay.cpp'),
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_node, muster_uring, fmt, threads])

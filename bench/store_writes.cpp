@@ -3,12 +3,11 @@
 /// MUSTER_ENTITY_STORE names. Prints one line of JSON, with the updates per second of each case and round.
 ///
 ///     store_writes [keys=10000] [rounds=3] [window_ms=1000]
-#include "options.hpp"
+#include "plain_sql.hpp"
 #include <array>
 #include <atomic>
 #include <fmt/ranges.h>
 #include <latch>
-#include <libpq-fe.h>
 #include <muster/store/open.hpp>
 #include <span>
 #include <thread>
@@ -20,52 +19,8 @@ using Clock = std::chrono::steady_clock;
 constexpr const char* program = "store_writes";
 constexpr std::size_t state_bytes = 100;
 
-/// The baseline: a prepared UPDATE by primary key, without a fence, which commits by itself.
-class PlainConnection {
-public:
-    explicit PlainConnection(const char* url) : connection_(PQconnectdb(url), PQfinish) {}
-
-    void execute(const std::string& sql) { check(PQexec(connection_.get(), sql.c_str())); }
-    void prepare() {
-        check(
-            PQprepare(connection_.get(), "update", "UPDATE plain SET state = $2 WHERE key = $1", 0, nullptr));
-    }
-    void update(long key) {
-        const std::string name = std::to_string(key);
-        const std::array<const char*, 2> values{name.c_str(), state_.c_str()};
-        check(PQexecPrepared(connection_.get(), "update", 2, values.data(), nullptr, nullptr, 0));
-    }
-
-private:
-    void check(PGresult* reply) const {
-        if (PQresultStatus(reply) != PGRES_COMMAND_OK) fail(program, PQerrorMessage(connection_.get()));
-        PQclear(reply);
-    }
-
-    std::unique_ptr<PGconn, decltype(&PQfinish)> connection_;
-    std::string state_ = std::string(state_bytes, 's');
-};
-
 double per_second(long count, Clock::time_point start) {
     return static_cast<double>(count) / std::chrono::duration<double>(Clock::now() - start).count();
-}
-
-/// Each connection has keys of its own, so none waits for a lock.
-double plain_rate(std::span<PlainConnection> connections, long keys, Clock::duration window) {
-    std::atomic<long> updates = 0;
-    const auto start = Clock::now();
-    std::vector<std::thread> threads;
-    const auto stride = static_cast<long>(connections.size());
-    for (long first = 0; first < stride; ++first)
-        threads.emplace_back([&, first] {
-            for (long key = first; Clock::now() < start + window;
-                 key = key + stride < keys ? key + stride : first) {
-                connections[static_cast<std::size_t>(first)].update(key);
-                ++updates;
-            }
-        });
-    for (std::thread& thread : threads) thread.join();
-    return per_second(updates, start);
 }
 
 class StoreWriters {
@@ -127,20 +82,24 @@ void run(const Options& options) {
         fail(program, "set MUSTER_ENTITY_STORE to the URL of an empty database");
     const long keys = options.number("keys", 10'000);
     const std::chrono::milliseconds window{options.number("window_ms", 1000)};
-    PlainConnection{url}.execute(
+    PlainConnection{program, url}.execute(
         fmt::format("CREATE TABLE plain (key bigint PRIMARY KEY, state text) WITH (fillfactor = 70);"
                     "INSERT INTO plain SELECT n, repeat('s', {}) FROM generate_series(0, {} - 1) n",
                     state_bytes, keys));
     std::vector<PlainConnection> plain;
-    for (int i = 0; i < 8; ++i) plain.emplace_back(url).prepare();
+    for (int i = 0; i < 8; ++i)
+        plain.emplace_back(program, url).prepare("update", "UPDATE plain SET state = $2 WHERE key = $1");
+    const auto update = [state = std::string(state_bytes, 's')](PlainConnection& connection, long key) {
+        connection.run("update", std::to_string(key), state);
+    };
     StoreWriters writers{url, keys};
     writers.batched_rate({}); // gives each row a state
 
     std::map<std::string, std::vector<double>> rates;
     for (long round = 0; round < options.number("rounds", 3); ++round) {
-        rates["plain-1"].push_back(plain_rate(std::span{plain}.first(1), keys, window));
+        rates["plain-1"].push_back(plain_rate(std::span{plain}.first(1), keys, window, update));
         rates["single"].push_back(writers.single_rate(window));
-        rates["plain-8"].push_back(plain_rate(plain, keys, window));
+        rates["plain-8"].push_back(plain_rate(plain, keys, window, update));
         rates["batched"].push_back(writers.batched_rate(window));
     }
     std::string cases;

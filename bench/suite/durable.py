@@ -22,11 +22,23 @@ CASES = {
     "durable": "`DurableActor`, all keys",
     "durable-hot": "`DurableActor`, one key",
     "payment": "`DurableActor`, payments between all keys",
+    "idempotent": "`DurableActor`, idempotent asks with their expiry",
+    "single": "`DurableActor`, a single client",
+    "plain": "plain SQL, all keys",
+    "plain-hot": "plain SQL, one key",
+    "plain-payment": "plain SQL, payments in one statement",
+    "plain-idempotent": "plain SQL, idempotent updates with their expiry",
+    "plain-single": "plain SQL, a single client",
 }
 RATIOS = (
+    ("Rate of updates: `DurableActor` to plain SQL", "durable", "plain"),
+    ("Rate of payments: `DurableActor` to plain SQL", "payment", "plain-payment"),
+    ("Rate of idempotent asks: `DurableActor` to plain SQL", "idempotent", "plain-idempotent"),
+    ("Rate of one key: `DurableActor` to plain SQL", "durable-hot", "plain-hot"),
+    ("Rate of a single client: `DurableActor` to plain SQL", "single", "plain-single"),
     ("Rate of one key: `DurableActor` to `co_await save()`", "durable-hot", "save-hot"),
     ("Time: a payment to an update of a `DurableActor`", "durable", "payment"),
-    ("Time: a payment to an update with `co_await save()`", "save", "payment"),
+    ("Time: an idempotent ask to an update of a `DurableActor`", "durable", "idempotent"),
 )
 
 
