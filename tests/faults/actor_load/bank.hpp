@@ -3,6 +3,7 @@
 /// Durable accounts that list every payment, and clients that repeat a payment until they know its outcome.
 #include "journal.hpp"
 #include <boost/asio/steady_timer.hpp>
+#include <filesystem>
 #include <map>
 #include <random>
 #include <vector>
@@ -35,6 +36,8 @@ struct Statement {
 };
 
 struct Account : muster::DurableActor<Account, Pay, Credit, Receipt, Statement> {
+    explicit Account(const Journal& journal) : journal_(journal) {}
+
     /// It checks last, so that a declined payment has to be undone.
     muster::result<std::size_t> on(const Pay& pay) {
         state.cents -= pay.cents;
@@ -45,6 +48,10 @@ struct Account : muster::DurableActor<Account, Pay, Credit, Receipt, Statement> 
         return state.debits.size() - 1;
     }
     void on(Credit credit) {
+        if (std::filesystem::exists(journal_.path() + ".holds-credits")) {
+            journal_.add("held", key(), credit.id);
+            throw std::runtime_error{"credits are held"};
+        }
         state.cents += credit.cents;
         state.credits.push_back(credit.id);
         if (credit.id % 50 == 0) passivate();
@@ -61,6 +68,9 @@ struct Account : muster::DurableActor<Account, Pay, Credit, Receipt, Statement> 
         long cents = opening_cents;
         std::vector<long> debits, credits, receipts;
     } state;
+
+private:
+    const Journal& journal_;
 };
 
 /// It also repeats some payments that were acknowledged.

@@ -16,13 +16,15 @@ using namespace std::chrono_literals;
 class Journal {
 public:
     Journal(const std::string& path, unsigned process)
-        : file_(::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600)), process_(process) {
+        : path_(path), file_(::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600)),
+          process_(process) {
         if (file_ < 0) throw muster::ErrorException{muster::from_errno(errno, path)};
     }
     Journal(const Journal&) = delete;
     Journal& operator=(const Journal&) = delete;
     ~Journal() { ::close(file_); }
 
+    const std::string& path() const noexcept { return path_; }
     unsigned process() const noexcept { return process_; }
 
     /// One system call, so SIGKILL loses no record. Any thread.
@@ -42,6 +44,7 @@ public:
     }
 
 private:
+    const std::string path_;
     const int file_;
     const unsigned process_;
 };

@@ -93,8 +93,9 @@ public:
             workload_ = start<Items>(node, options, {.name = "load", .store = database}, append<patience>,
                                      journal, true, true);
         else if (options.type == "bank")
-            workload_ = start<bank::Statement>(
-                node, options, muster::DurableActorOptions{.name = "load", .store = database}, bank::pay);
+            workload_ = start<bank::Statement>(node, options,
+                                               muster::DurableActorOptions{.name = "load", .store = database},
+                                               bank::pay, journal);
         else if (options.type == "rooms-1")
             workload_ = start<void>(node, options, type, play<1>, journal);
         else

@@ -4,6 +4,7 @@
 import actor_checker as rules
 import released
 from actor_cluster import Postgres, Sqlite
+from bank_checker import ACCOUNTS
 from catalog import MIXED_SIZES, scenario
 from load_node import require, wait_until
 from scenarios.bank import FAILOVER, Bank
@@ -159,6 +160,7 @@ def replace_in_bank(bank, host):
 
 
 def upgrade_a_bank(c, database, *flags):
+    """The client repeats payments throughout, so each release also answers from the other one's kept replies."""
     old, new = released.load_program(c.options.build, folder="actor_load"), c.options.actor_load
 
     def upgrade_and_roll_back(bank):
@@ -170,11 +172,15 @@ def upgrade_a_bank(c, database, *flags):
             bank.check(rules.nothing_fails)
 
     def crash_into_each_release(bank):
-        """Each release finds the sends and reminders that the other one has left waiting."""
-        bank.program = new
-        bank.restart_all()
-        bank.send()
-        bank.program = old  # for the crash with which every run of a bank ends
+        """Each release finds the failed sends, those behind them and the reminders that the other one has left."""
+        hold = bank.journal.with_suffix(".holds-credits")
+        for program in new, old:
+            bank.program = program
+            hold.touch()
+            bank.wait_for_records("held", keys=ACCOUNTS // 2)
+            bank.restart_all()
+            hold.unlink()
+            bank.send()
 
     Bank(c, database, *flags, program=old).endure(upgrade_and_roll_back, crash_into_each_release)
 
