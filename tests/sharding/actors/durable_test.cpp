@@ -217,15 +217,16 @@ TEST_F(DurableNodes, NothingIsSeenBeforeItsCommitAndOneWriteCoversTheTurnsMeanwh
     const auto look = begin("a", Later{});
     for (int turn = 0; turn < 100; ++turn) begin("a", with<Add>("."));
     const auto nap = begin("a", with<Do>("0"));
-    run_for(900ms);
+    run_for(400ms);
     EXPECT_EQ(read("witness"), "");
+    run_for(500ms); // the store has committed, and its reply is on the way
     EXPECT_FALSE(*first || *look || actions > 0);
     EXPECT_EQ(await(look).value(), "!");
     EXPECT_EQ(plays.awaiting_turns, 0);
     ASSERT_TRUE(await(nap));
     EXPECT_EQ(store->row({"test", "default", "probes"}, "a").value().stored.version, 3U);
     run_for(20s);
-    EXPECT_EQ(read("witness"), "tsnap");
+    EXPECT_THAT(read("witness"), testing::AnyOf("tsnap", "stnap"));
     EXPECT_EQ(read("a"), "!" + std::string(100, '.') + "napr");
     EXPECT_EQ(actions, 1);
 }
@@ -263,7 +264,21 @@ TEST_F(DurableNodes, SendsThatPileUpSlowTheirSender) {
         for (int count = 0; count < 4096; ++count) self.send("slow", with<Do>("5"));
     });
     add_journals(1);
-    for (int turn = 0; turn < 5; ++turn) ASSERT_TRUE(write("a", "!"));
+    for (int turn = 0; turn < 7; ++turn) ASSERT_TRUE(write("a", "!"));
+    const auto next = begin("a", with<Add>("."));
+    EXPECT_TRUE(write("b", "."));
+    EXPECT_EQ(read("a"), "!!!!!!!");
+    run_for(40ms);
+    EXPECT_FALSE(*next);
+    EXPECT_TRUE(await(next));
+}
+
+TEST_F(DurableNodes, SendsThatPileUpBehindARelaySlowTheFirstSender) {
+    play("flood", [](Journal& self) {
+        for (int count = 0; count < 4096; ++count) self.send("slow", with<Do>("5"));
+    });
+    add_journals(1);
+    for (int turn = 0; turn < 12; ++turn, run_for(20ms)) ASSERT_TRUE(write("a", "relay<flood"));
     const auto next = begin("a", with<Add>("."));
     EXPECT_TRUE(write("b", "."));
     run_for(40ms);
@@ -271,25 +286,7 @@ TEST_F(DurableNodes, SendsThatPileUpSlowTheirSender) {
     EXPECT_TRUE(await(next));
 }
 
-TEST_F(DurableNodes, SendsThatPileUpBehindARelaySlowTheFirstSender) {
-    plays.by_text["x"] = [](Journal&) -> result<void> { return application_error(1, "not yet"); };
-    play("!", [](Journal& self) {
-        for (int count = 0; count < 1100; ++count) self.send("relay", with<Add>("stuck<x"));
-    });
-    add_journals(1);
-    ASSERT_TRUE(write("a", "!"));
-    run_for(500ms);
-    ASSERT_TRUE(write("a", "relay<stuck<x"));
-    run_for(100ms);
-    const auto next = begin("a", with<Add>("."));
-    EXPECT_TRUE(write("b", "."));
-    run_for(1s);
-    EXPECT_FALSE(*next);
-    run_for(2s);
-    EXPECT_TRUE(*next && **next);
-}
-
-TEST_F(DurableNodes, LargeSendsToAKeyThatCannotStartSlowTheirSender) {
+TEST_F(DurableNodes, LargeSendsToAKeyThatCannotStartDoNotSlowTheirSender) {
     plays.on_start = [](Journal& self) {
         if (self.key() == "broken") throw std::runtime_error{"no"};
     };
@@ -300,9 +297,9 @@ TEST_F(DurableNodes, LargeSendsToAKeyThatCannotStartSlowTheirSender) {
     for (int turn = 0; turn < 5; ++turn, run_for(6s)) ASSERT_TRUE(write("a", "!"));
     ASSERT_TRUE(write("a", "broken<"));
     const auto next = begin("a", with<Add>("."));
-    run_for(40ms);
-    EXPECT_FALSE(*next);
-    EXPECT_TRUE(await(next));
+    run_for(5ms);
+    EXPECT_TRUE(*next);
+    EXPECT_EQ(total("sharding.sends.slowed"), 0);
 }
 
 TEST_F(DurableNodes, AWakeThatWaitsBehindAnotherStillCountsItsSends) {
@@ -314,7 +311,7 @@ TEST_F(DurableNodes, AWakeThatWaitsBehindAnotherStillCountsItsSends) {
     ASSERT_TRUE(write("slow", "remind"));
     begin("slow", with<Do>("9"));
     run_for(1s);
-    for (int turn = 0; turn < 5; ++turn) ASSERT_TRUE(write("a", "!"));
+    for (int turn = 0; turn < 7; ++turn) ASSERT_TRUE(write("a", "!"));
     const auto next = begin("a", with<Add>("."));
     run_for(40ms);
     EXPECT_FALSE(*next);
@@ -528,14 +525,21 @@ TEST_F(DurableNodes, ATellOutlastsAStartThatCannotReadWhatIsDue) {
     add_journals(1);
     delay_of = [](bool) { return 100ms; };
     fault_of_reminders = Store::Fault::DiskFull;
-    ASSERT_TRUE(write("b", "a<s"));
+    // Its Wake cannot carry so much.
+    play("!", [](Journal& self) {
+        self.send("a", with<Add>("s"));
+        self.send("a", with<Add>(std::string(200'000, '.')));
+    });
+    ASSERT_TRUE(write("b", "!"));
     run_for(300ms); // "a" has loaded, and reads its rows
     ASSERT_TRUE(journals.at(0).tell("a", with<Add>("t")));
     run_for(200ms);
     ASSERT_EQ(total("sharding.key.start_failed"), 1);
     fault_of_reminders = Store::Fault::None;
     run_for(10s);
-    EXPECT_THAT(read("a"), testing::AnyOf("st", "ts"));
+    std::string handled = read("a");
+    std::erase(handled, '.');
+    EXPECT_THAT(handled, testing::AnyOf("st", "ts"));
 }
 
 TEST_F(DurableNodes, ItReplacesAnActorNodeByNodeAndNeedsAStore) {

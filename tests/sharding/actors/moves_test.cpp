@@ -367,7 +367,7 @@ TEST_F(Moves, AThousandAccountsPayEachOtherThroughTwentyJoinsAndLeaves) {
     };
     const auto under_load = [&](const std::function<void()>& change) {
         pays = true;
-        for (std::size_t client = paying; client < 12; ++client) pay();
+        for (std::size_t client = paying; client < 16; ++client) pay();
         run_for(5ms);
         change();
         run_for(30ms);

@@ -10,7 +10,11 @@ namespace {
 
 TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
     const std::string bytes{"\xff\x12\x04tick\x02hi\x78"}; // as 0.4.0 has stored it, without the attempts
-    EXPECT_EQ(encode_record(ReminderRecord{"tick", "hi", 60, 3, 4}), "\xff\x19\x01\x04tick\x02hix\x03\x08");
+    const std::string of_0_5{"\xff\x19\x01\x04tick\x02hix\x03\x08"};
+    EXPECT_EQ(decode_record<ReminderRecord>(of_0_5).value().attempts, 3U);
+    EXPECT_EQ(decode_record<ReminderRecord>(of_0_5).value().time_ms, 4);
+    EXPECT_EQ(encode_record(ReminderRecord{"tick", "hi", 60, 3, 4}),
+              "\xff\x27\x02\x04tick\x02hix\x03\x08" + std::string(7, '\0'));
     const ReminderRecord read = decode_record<ReminderRecord>(bytes).value();
     EXPECT_EQ(read.manifest, "tick");
     EXPECT_EQ(read.payload, "hi");

@@ -208,7 +208,8 @@ void StoredMessages::end_pass() {
 /// The store offers the rows again after a pause.
 void StoredMessages::fail_pass() {
     intake_.fail_pass();
-    for (Responder& waker : std::exchange(pass_, nullptr)->wakers) waker.reply({.manifest = reply_manifest});
+    const std::unique_ptr<RunningPass> failed = std::move(pass_);
+    for (Responder& waker : failed->wakers) waker.reply({.manifest = reply_manifest});
 }
 
 // --- choosing the next step
