@@ -36,6 +36,12 @@ test('actors-refused-with-werror', refused,
 test('durable', executable('muster-durable-tests', files('actors/durable_test.cpp'), cpp_args: test_args,
     dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
+test('durable-queue', executable('muster-durable-queue-tests',
+    files('actors/queue/pass_test.cpp', 'actors/queue/send_intake_test.cpp', 'actors/queue/kept_replies_test.cpp',
+          'actors/queue/stored_row_test.cpp', 'actors/queue/retries_test.cpp', 'actors/queue/sends_test.cpp',
+          'actors/queue/store_alarms_test.cpp'),
+    cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim_world, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'sharding', timeout: 300)
 gcc_12 = find_program('g++-12', required: false)
 if gcc_12.found()
   test('actors-refused-by-gcc-12', refused, args: [files('actors/refused_by_gcc_12.cpp'), gcc_12.full_path(), refused_args],

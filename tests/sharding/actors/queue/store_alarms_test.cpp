@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What nodes notice about their database, and what is no cause for an alarm.
+#include "journals.hpp"
+
+namespace muster::test {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+TEST_F(JournalsOnThreeNodes, DueRowsOfATypeWithoutAHostAreReportedButNotThoseThatFail) {
+    let_fail("x");
+    let_send("s", "b", Append{"x"}, 3);
+    start();
+    ASSERT_TRUE(append("a", "s"));
+    const KeyClaim claim{std::make_shared<const StoreScope>(StoreScope{"sim", "default", "renamed"}), "a", {}};
+    kit.store().load(claim, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
+    kit.advance(10ms);
+    kit.store().set_reminder(claim, {{}, "r", 1, kit.world()[0].runtime->wall_now(), "x"},
+                             [](const result<void>& set) { EXPECT_TRUE(set); });
+    kit.advance(55s);
+    EXPECT_THAT(logged("sharding.stored.stranded"), IsEmpty());
+    kit.advance(70s);
+    EXPECT_THAT(logged("sharding.stored.stranded"), ElementsAre(HasSubstr("name=renamed")));
+    EXPECT_THAT(logged("sharding.store.basic"), IsEmpty());
+}
+
+TEST_F(Journals, AStoreWithoutTheQueueCallsWorksAndIsReportedOnce) {
+    struct Other : DurableActor<Other, Read> {
+        std::string on(Read /*message*/) const { return state; }
+        std::string state;
+    };
+    let_fail("x");
+    let_send("first", "b", Append{"x"});
+    let_send("more", "b", Append{"."}, 100);
+    start_without_queue_calls();
+    kit.start<Other>({.name = "others", .count = 1, .store = options.store});
+    ASSERT_TRUE(append("a", "first", "request") && append("a", "more") && append("c", "more"));
+    kit.advance(5s);
+    EXPECT_EQ(read("b"), std::string(100, '.'));
+    scripts.by_text.erase("x");
+    ASSERT_TRUE(kit.passivate<Journal>("a"));
+    EXPECT_EQ(append("a", "first", "request").value(), 5U);
+    kit.advance(10s);
+    EXPECT_EQ(read("b"), std::string(100, '.') + 'x' + std::string(100, '.'));
+
+    kit.skip(62min);
+    kit.advance(5s);
+    EXPECT_THAT(row("a").reminders, IsEmpty());
+    EXPECT_THAT(logged("sharding.store.basic"), ElementsAre(HasSubstr("queue calls")));
+}
+
+TEST_F(JournalsOnThreeNodes, ACommitOnALostOneFailsAndLogsOneErrorAndAllEntitiesAreLoadedAgain) {
+    const std::array<std::string, 8> keys{"a", "b", "c", "d", "e", "f", "g", "h"};
+    start();
+    for (const std::string& key : keys) ASSERT_TRUE(append(key, "1"));
+    const auto backup = kit.store().back_up_database();
+    for (const std::string& key : keys) ASSERT_TRUE(append(key, "lost"));
+    const std::uint64_t generation = row("a").fence.generation;
+    kit.store().restore_database(*backup);
+
+    EXPECT_FALSE(append("a", "2"));
+    kit.advance(15s);
+    for (const std::string& key : keys) {
+        EXPECT_EQ(read(key), "1") << key;
+        EXPECT_EQ(append(key, "3").value(), 2U) << key;
+        EXPECT_GT(row(key).fence.generation, generation) << key;
+    }
+    EXPECT_THAT(logged("sharding.store.rewound"), ElementsAre(HasSubstr("lost commits")));
+}
+
+TEST_F(Journals, ARestoreIsNoticedAlsoIfNoEntityWritesAndSoIsASecondOne) {
+    start();
+    ASSERT_TRUE(append("a", "1"));
+    const auto backup = kit.store().back_up_database();
+    for (std::size_t restores = 1; restores <= 2; ++restores) {
+        ASSERT_TRUE(append("a", "lost"));
+        kit.advance(20s);
+        kit.store().restore_database(*backup);
+        kit.advance(10s);
+        EXPECT_EQ(read("a"), "1");
+        EXPECT_EQ(logged("sharding.store.rewound").size(), restores);
+    }
+}
+
+TEST_F(Journals, ACommitWithAnUnknownOutcomeIsNoAlarm) {
+    start();
+    faulty_key = "a";
+    for (const Store::Fault fault : {Store::Fault::TimedOut, Store::Fault::Unreachable}) {
+        next_fault = fault;
+        EXPECT_FALSE(append("a", fault == Store::Fault::TimedOut ? "applied" : "not applied"));
+        EXPECT_TRUE(append("a", "."));
+    }
+    kit.advance(15s);
+    EXPECT_EQ(read("a"), "applied..");
+    EXPECT_THAT(logged("sharding.store.rewound"), IsEmpty());
+}
+
+TEST_F(Journals, AFencedCommitIsNoAlarm) {
+    start();
+    ASSERT_TRUE(append("a", "1"));
+    KeyFence later = row("a").fence;
+    ++later.activation;
+    kit.store().load({scope, "a", later}, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
+    kit.advance(10ms);
+    EXPECT_FALSE(append("a", "2"));
+    kit.advance(15s);
+    EXPECT_EQ(read("a"), "1");
+    EXPECT_THAT(logged("sharding.store.rewound"), IsEmpty());
+}
+
+} // namespace
+} // namespace muster::test
