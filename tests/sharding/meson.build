@@ -39,7 +39,7 @@ test('durable', executable('muster-durable-tests', files('actors/durable_test.cp
 test('durable-queue', executable('muster-durable-queue-tests',
     files('actors/queue/pass_test.cpp', 'actors/queue/send_intake_test.cpp', 'actors/queue/kept_replies_test.cpp',
           'actors/queue/stored_row_test.cpp', 'actors/queue/retries_test.cpp', 'actors/queue/sends_test.cpp',
-          'actors/queue/store_alarms_test.cpp'),
+          'actors/queue/store_alarms_test.cpp', 'actors/queue/bank_scenario_test.cpp'),
     cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim_world, gtest, gmock, threads]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
 gcc_12 = find_program('g++-12', required: false)
