@@ -133,6 +133,17 @@ TEST(Pass, HoldsABoundedPartOfLargeSendsInMemory) {
     EXPECT_LE(rows.rows_read, 3 * sent.size());
 }
 
+TEST(Pass, NeedsFarFewerReadsThanSendsIfThousandsOfSendersTakeTurns) {
+    constexpr std::size_t senders = 9000;
+    KeyRows rows;
+    Names sent;
+    for (std::uint64_t count = 0; count < 4 * senders; ++count)
+        sent.push_back(rows.add(send_from(count % senders, count, {1 + static_cast<std::int64_t>(count)})));
+    EXPECT_TRUE(rows.drain() == sent);
+    EXPECT_LE(rows.reads, sent.size() / 100);
+    EXPECT_LE(rows.rows_read, 3 * sent.size());
+}
+
 TEST(Pass, LeavesTheSendersBeyondItsLimitToTheNextPass) {
     constexpr std::size_t senders = SendQueue::senders_max + 1000;
     KeyRows rows;

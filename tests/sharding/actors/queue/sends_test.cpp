@@ -46,7 +46,7 @@ TEST_F(Backlog, DrainsInBatchesAfterAFailure) {
     end_failure();
     kit.advance(10s);
     EXPECT_EQ(read("sink").size(), 8001U);
-    EXPECT_LE(calls->of("sink").commits, 16);
+    EXPECT_LE(calls->of("sink").commits, 24); // 8 full ones, and some at the ends of pages
 }
 
 TEST_F(Backlog, BehindAFailureIsNeitherWrittenNorReadWhileItWaits) {
