@@ -18,6 +18,8 @@ constexpr std::uint32_t later_survey_rows_per_sender = 2;
 /// A lane that has used up its rows reads this many times more, so a long one gets full pages after three
 /// reads.
 constexpr std::uint32_t share_growth = 8;
+/// A lane's head, and the row that gives the lane its next age. With fewer, each send would need a read.
+constexpr std::uint32_t share_min = 2;
 
 std::size_t bytes_of(const SentMessage& send) noexcept {
     return send.payload.size() + send.trace_context.size() + send.sender_key.size() +
@@ -67,7 +69,7 @@ bool SendQueue::needs_read() const noexcept {
 /// All lanes together are to fit the memory.
 std::uint32_t SendQueue::next_share(const Lane& lane) const noexcept {
     const std::size_t room = std::min(rows_max, bytes_max / std::max<std::size_t>(lane.row_bytes, 1));
-    const std::size_t fair = std::clamp<std::size_t>(room / 2 / lanes_.size(), 1, page_rows_max / 2);
+    const std::size_t fair = std::clamp<std::size_t>(room / 2 / lanes_.size(), share_min, page_rows_max / 2);
     return static_cast<std::uint32_t>(std::min<std::size_t>(fair, std::size_t{lane.share} * share_growth));
 }
 
@@ -78,15 +80,20 @@ void SendQueue::add_to(WaitingRowQuery& query) {
         query.senders = {surveyed_to_, page_rows_max / rows, rows};
         return;
     }
-    // The lanes that are next will soon need rows too.
+    // The lanes that are next will soon need rows too. It looks no further than shed() lets them keep those.
     std::uint32_t lanes = 0;
     std::uint32_t rows = 0;
-    for (auto at = order_.begin(); at != order_.end() && lanes < page_lanes_max && rows < page_rows_max;
+    std::size_t bytes = 0;
+    for (auto at = order_.begin();
+         at != order_.end() && lanes < page_lanes_max && rows < page_rows_max && bytes < bytes_max / 2;
          ++at, ++lanes) {
         const Lane& lane = lanes_.find(at->second)->second;
-        if (!lane.has_more || lane.rows.size() * 2 > lane.share) continue;
-        query.sends.push_back({lane.rows.empty() ? lane.taken_to : lane.rows.back().name, next_share(lane)});
-        rows += query.sends.back().rows_max;
+        const bool is_low = lane.rows.size() < share_min || lane.rows.size() * 2 <= lane.share;
+        const std::uint32_t share = lane.has_more && is_low ? next_share(lane) : 0;
+        if (share > 0)
+            query.sends.push_back({lane.rows.empty() ? lane.taken_to : lane.rows.back().name, share});
+        rows += share;
+        bytes += (lane.rows.size() + share) * lane.row_bytes;
     }
 }
 
