@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// A bank in the simulator, with drawn faults: failing commits, crashes, a database that loses its last commits,
-/// and a store without the queue calls.
+/// A bank in the simulator, with drawn faults: failing commits, crashes, a database that loses its last
+/// commits, and a store without the queue calls.
 #include "entity_store/row_names.hpp"
 #include "journals.hpp"
 #include <muster/sim/random.hpp>
@@ -142,15 +142,18 @@ private:
             payment.asked_again_at = kit_.world().now() + 500ms;
             kit_.actors<Account>()
                 .with_idempotency_key(std::to_string(payment.pay.id))
-                .async_ask(payment.from, payment.pay, 2s, [flag = payment.is_acknowledged](const result<bool>& reply) {
-                    *flag = *flag || reply.has_value();
-                });
+                .async_ask(payment.from, payment.pay, 2s,
+                           [flag = payment.is_acknowledged](const result<bool>& reply) {
+                               *flag = *flag || reply.has_value();
+                           });
         }
         return !payments_.empty();
     }
 
     Store::Row row_of(std::uint32_t account) {
-        return kit_.store().row({"sim", "default", "accounts"}, std::to_string(account)).value_or(Store::Row{});
+        return kit_.store()
+            .row({"sim", "default", "accounts"}, std::to_string(account))
+            .value_or(Store::Row{});
     }
     bool has_no_waiting_send() {
         if (kit_.world().now() < looks_again_at_) return false;

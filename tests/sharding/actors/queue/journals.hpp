@@ -10,7 +10,8 @@ namespace muster::test {
 using namespace std::chrono_literals;
 using Store = MemoryEntityStore;
 
-/// Runs the script of that text, if there is one, and then appends the text. Replies with the journal's length.
+/// Runs the script of that text, if there is one, and then appends the text. Replies with the journal's
+/// length.
 struct Append {
     static constexpr auto manifest = "append";
     using Reply = std::uint64_t;
@@ -53,7 +54,8 @@ struct Journal : DurableActor<Journal, Append, Read, Nap> {
 
 inline std::int64_t total_of(sim::EntityKit& kit, std::string_view metric) {
     std::int64_t sum = 0;
-    for (const std::size_t node : kit.world().running()) sum += kit.world()[node].runtime->metrics().value(metric);
+    for (const std::size_t node : kit.world().running())
+        sum += kit.world()[node].runtime->metrics().value(metric);
     return sum;
 }
 
@@ -64,7 +66,8 @@ inline std::vector<std::string> logged_by(sim::EntityKit& kit, std::string_view 
         for (const LogRecord& record : kit.world()[node].log->records()) {
             if (record.code != code) continue;
             std::string& line = lines.emplace_back();
-            for (const auto& [name, value] : record.fields) line.append(name).append("=").append(value) += ' ';
+            for (const auto& [name, value] : record.fields)
+                line.append(name).append("=").append(value) += ' ';
         }
     return lines;
 }
@@ -98,7 +101,8 @@ protected:
     Outcome begin_append(std::string_view key, std::string text, std::string_view request = {}) {
         auto outcome = std::make_shared<Outcome::element_type>();
         kit.actors<Journal>().with_idempotency_key(request).async_ask(
-            key, Append{std::move(text)}, 20s, [outcome](result<std::uint64_t> reply) { *outcome = std::move(reply); });
+            key, Append{std::move(text)}, 20s,
+            [outcome](result<std::uint64_t> reply) { *outcome = std::move(reply); });
         return outcome;
     }
     std::string read(std::string_view key) { return kit.ask<Journal>(key, Read{}).value(); }
@@ -142,7 +146,8 @@ protected:
 
 private:
     static bool is_commit_of(const Store::Call& call, const std::optional<std::string>& key) {
-        return call.kind == Store::CallKind::Save && call.claim.key == key && call.claim.scope->type == "journals";
+        return call.kind == Store::CallKind::Save && call.claim.key == key &&
+               call.claim.scope->type == "journals";
     }
 
     std::vector<UniqueFunction<void()>> held_;

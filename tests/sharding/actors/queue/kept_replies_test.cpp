@@ -59,7 +59,8 @@ public:
     }
     void keep(const KeptReply& reply) {
         open_.rows.push_back(stored_form_of(row_of(reply)));
-        for (std::string& name : replies_.add(reply, reply.kept_at)) open_.archived.push_back(std::move(name));
+        for (std::string& name : replies_.add(reply, reply.kept_at))
+            open_.archived.push_back(std::move(name));
     }
     /// Ends the commit that is under way, and begins the next.
     void commit() {

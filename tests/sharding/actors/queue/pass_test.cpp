@@ -29,7 +29,8 @@ public:
         return name;
     }
     std::string add_reminder(std::string name, WallTime due) {
-        return add(ReminderMessage{{.name = std::move(name), .manifest = "tick", .next_attempt_at = due}, due});
+        return add(
+            ReminderMessage{{.name = std::move(name), .manifest = "tick", .next_attempt_at = due}, due});
     }
 
     /// Until the pass has its next message, or is over.
@@ -67,7 +68,8 @@ public:
 
 private:
     MemoryEntityStore store_;
-    KeyClaim claim_{std::make_shared<const StoreScope>(StoreScope{"test", "default", "keys"}), "key", {1, {}, 1}};
+    KeyClaim claim_{
+        std::make_shared<const StoreScope>(StoreScope{"test", "default", "keys"}), "key", {1, {}, 1}};
     std::uint64_t version_ = 0;
 };
 
@@ -195,7 +197,9 @@ TEST(Pass, SkipsTheRemindersThatTheEntityHasChanged) {
 /// The sends that a pass must still take, all in memory.
 class MergedLanes {
 public:
-    void add(const SentMessage& send) { lanes_[std::string{send.sender()}].emplace_back(send.sent_at, send.name); }
+    void add(const SentMessage& send) {
+        lanes_[std::string{send.sender()}].emplace_back(send.sent_at, send.name);
+    }
     /// Empty after the last.
     std::string pop() {
         const auto oldest =

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// What a key makes of Wakes: SendIntake with its CarriedSends and SendPressure. And which messages it suspects.
+/// What a key makes of Wakes: SendIntake with its CarriedSends and SendPressure. And which messages it
+/// suspects.
 #include "send_rows.hpp"
 #include "sharding/actors/stored/attempt.hpp"
 #include "sharding/actors/stored/send_intake.hpp"

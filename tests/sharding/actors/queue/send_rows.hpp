@@ -27,7 +27,8 @@ inline SentMessage send_from(std::uint64_t sender, std::uint64_t index, WallTime
 
 /// What a read returns after that change.
 inline StoredReminder stored_form_of(const ReminderChange& change) {
-    return {.key = {}, .name = change.name, .sequence = 0, .due = change.due, .message = change.message.value()};
+    return {
+        .key = {}, .name = change.name, .sequence = 0, .due = change.due, .message = change.message.value()};
 }
 
 } // namespace muster::sharding

@@ -85,7 +85,8 @@ TEST_F(Journals, OlderSendsGoFirstAcrossSenders) {
     scripts.on_start = [&can_start](Journal& self) {
         if (self.key() == "sink" && !can_start) throw std::runtime_error{"not yet"};
     };
-    for (const std::string digit : {"1", "2", "3", "4", "5", "6"}) let_send("send " + digit, "sink", Append{digit});
+    for (const std::string digit : {"1", "2", "3", "4", "5", "6"})
+        let_send("send " + digit, "sink", Append{digit});
     start();
     int count = 0;
     for (const char* const sender : {"c", "a", "b", "a", "c", "b"})
@@ -120,7 +121,8 @@ protected:
     /// The seconds between the attempts of "x", which its entity's start or its turn notes.
     std::vector<std::int64_t> pauses() const {
         std::vector<std::int64_t> seconds;
-        for (std::size_t index = 1; index < times.size(); ++index) seconds.push_back((times[index] - times[index - 1]) / 1s);
+        for (std::size_t index = 1; index < times.size(); ++index)
+            seconds.push_back((times[index] - times[index - 1]) / 1s);
         return seconds;
     }
     void break_start_of(const std::string& key) {
@@ -190,7 +192,9 @@ TEST_F(Journals, APeriodicReminderBeginsAtItsFirstTime) {
         set_at = self.entity_context().now();
         self.entity_context().remind_every("r", Append{"t"}, 10s, set_at + 25s);
     };
-    scripts.by_text["t"] = [&](Journal& self) { seconds.push_back((self.entity_context().now() - set_at) / 1s); };
+    scripts.by_text["t"] = [&](Journal& self) {
+        seconds.push_back((self.entity_context().now() - set_at) / 1s);
+    };
     scripts.by_text["no period"] = [](Journal& self) {
         self.entity_context().remind_every("r", Append{"t"}, 0s, self.entity_context().now());
     };

@@ -14,7 +14,8 @@ TEST_F(JournalsOnThreeNodes, DueRowsOfATypeWithoutAHostAreReportedButNotThoseTha
     let_send("s", "b", Append{"x"}, 3);
     start();
     ASSERT_TRUE(append("a", "s"));
-    const KeyClaim claim{std::make_shared<const StoreScope>(StoreScope{"sim", "default", "renamed"}), "a", {}};
+    const KeyClaim claim{
+        std::make_shared<const StoreScope>(StoreScope{"sim", "default", "renamed"}), "a", {}};
     kit.store().load(claim, [](const result<StoredState>& loaded) { EXPECT_TRUE(loaded); });
     kit.advance(10ms);
     kit.store().set_reminder(claim, {{}, "r", 1, kit.world()[0].runtime->wall_now(), "x"},

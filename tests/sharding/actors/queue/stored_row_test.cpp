@@ -35,7 +35,8 @@ using OldRecord = release_0_5::ReminderRecord;
 
 template <class Message>
 Message parse_old_row(std::string name, WallTime due, const OldRecord& record) {
-    return std::get<Message>(parse_row({{}, std::move(name), 0, due, Encoded{detail::encodable(record)}.text()}));
+    return std::get<Message>(
+        parse_row({{}, std::move(name), 0, due, Encoded{detail::encodable(record)}.text()}));
 }
 
 OldRecord as_read_by_old_release(const ReminderChange& row) {
@@ -82,7 +83,8 @@ TEST(StoredRow, TheLastReleaseFindsASendAlwaysDueWithItsNextAttemptInTheRecord) 
 }
 
 TEST(StoredRow, TheLastReleaseReadsARemindersScheduleAndAReply) {
-    const ReminderChange reminder = row_of(ReminderMessage{{"r", "tick", "x", 2, noon + 6s, "no"}, noon, 1min});
+    const ReminderChange reminder =
+        row_of(ReminderMessage{{"r", "tick", "x", 2, noon + 6s, "no"}, noon, 1min});
     EXPECT_EQ(reminder.due, noon + 6s);
     EXPECT_EQ(as_read_by_old_release(reminder), (OldRecord{"tick", "x", 60'000, 2, noon.ms}));
 
@@ -116,7 +118,8 @@ TEST(StoredRow, TheNamesOfASendersSendsSortInTheirOrderWhateverTheFence) {
             const std::string name = send_name(sender_numbered(1), version, index, {random.next(), {}, 1});
             ASSERT_LT(std::exchange(last, name), name);
         }
-    EXPECT_NE(send_name(sender_numbered(1), 1, 0, {1, {}, 1}), send_name(sender_numbered(1), 1, 0, {2, {}, 1}));
+    EXPECT_NE(send_name(sender_numbered(1), 1, 0, {1, {}, 1}),
+              send_name(sender_numbered(1), 1, 0, {2, {}, 1}));
 }
 
 TEST(StoredRow, ADamagedRecordIsKeptAsItIs) {

@@ -14,7 +14,9 @@ public:
     void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
         store_.generation(std::move(cluster), std::move(identity), std::move(done));
     }
-    void load(KeyClaim claim, Done<StoredState> done) override { store_.load(std::move(claim), std::move(done)); }
+    void load(KeyClaim claim, Done<StoredState> done) override {
+        store_.load(std::move(claim), std::move(done));
+    }
     void save(KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override {
         store_.save(std::move(claim), version, std::move(state), std::move(done));
     }
@@ -30,8 +32,8 @@ public:
     void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) override {
         store_.reminders_of(std::move(claim), due_by, std::move(done));
     }
-    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at, std::size_t count_max,
-                  Done<std::vector<std::string>> done) override {
+    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
+                  std::size_t count_max, Done<std::vector<std::string>> done) override {
         store_.take_due(std::move(scope), now, retry_at, count_max, std::move(done));
     }
     bool commits_turns() const noexcept override { return true; }
@@ -119,10 +121,11 @@ private:
 
     template <class T, class Count>
     Done<T> counting(Done<T> done, Count count) const {
-        return [counts = counts_, done = std::move(done), count = std::move(count)](result<T> outcome) mutable {
-            if (outcome) count(*counts, *outcome);
-            done(std::move(outcome));
-        };
+        return
+            [counts = counts_, done = std::move(done), count = std::move(count)](result<T> outcome) mutable {
+                if (outcome) count(*counts, *outcome);
+                done(std::move(outcome));
+            };
     }
 
     std::shared_ptr<ByKey> counts_ = std::make_shared<ByKey>();
