@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/// A bank in the simulator, with drawn faults: failing commits, crashes, a database that loses its last
-/// commits, and a store without the queue calls.
+/// A bank in the simulator, with drawn faults: failing commits, crashes, moves, a database that loses its
+/// last commits, and a store without the queue calls.
 #include "entity_store/row_names.hpp"
 #include "journals.hpp"
 #include <muster/sim/random.hpp>
@@ -25,6 +25,11 @@ struct Credit {
     std::uint32_t from = 0;
     std::int64_t cents = 0;
 };
+/// Its turn is a coroutine, which a Wake cannot carry.
+struct AwaitedCredit {
+    static constexpr auto manifest = "awaited credit";
+    Credit credit;
+};
 struct Books {
     std::int64_t cents = 0;
     // The payments to and from each account, in their order.
@@ -36,13 +41,17 @@ struct Audit {
     using Reply = Books;
 };
 
-struct Account : DurableActor<Account, Pay, Credit, Audit> {
+struct Account : DurableActor<Account, Pay, Credit, AwaitedCredit, Audit> {
     explicit Account(const bool* flag) : credits_fail(flag) {}
     bool on(Pay pay) {
         state.cents -= pay.cents;
         state.paid[pay.to].push_back(pay.id);
         const auto self = static_cast<std::uint32_t>(std::stoul(std::string{key()}));
-        send(std::to_string(pay.to), Credit{pay.id, self, pay.cents});
+        const Credit credit{pay.id, self, pay.cents};
+        if (pay.id % 25 == 0)
+            send(std::to_string(pay.to), AwaitedCredit{credit});
+        else
+            send(std::to_string(pay.to), credit);
         return true;
     }
     void on(Credit credit) {
@@ -50,6 +59,10 @@ struct Account : DurableActor<Account, Pay, Credit, Audit> {
             throw std::runtime_error{"not yet"};
         state.cents += credit.cents;
         state.received[credit.from].push_back(credit.id);
+    }
+    boost::asio::awaitable<void> on(AwaitedCredit awaited) {
+        co_await sleep(5ms);
+        on(awaited.credit);
     }
     Books on(Audit /*message*/) const { return state; }
 
@@ -91,7 +104,9 @@ public:
             if (standby && (random_.chance(1, 20) || id % 100 == 99)) {
                 kit_.store().restore_database(*std::exchange(standby, nullptr));
                 first_safe_payment_ = id + 1;
+                if (random_.chance(1, 4)) restart_gracefully(random_.below(3)); // it hands lost states over
             }
+            if (random_.chance(1, 300)) restart_gracefully(random_.below(3));
         }
         faults_in_100_ = 0;
         for (int round = 0; round < 60 && ask_for_open_payments(); ++round) kit_.advance(1s);
@@ -133,6 +148,14 @@ private:
     };
 
     std::uint32_t draw_account() { return static_cast<std::uint32_t>(random_.below(account_count)); }
+
+    void restart_gracefully(std::size_t node) {
+        sim::World& world = kit_.world();
+        world.leave(node);
+        EXPECT_TRUE(world.run_until([&] { return !world[node].running(); }, 2min));
+        world.start(node);
+        EXPECT_TRUE(world.run_until_agreed(2min));
+    }
 
     /// False if all are acknowledged.
     bool ask_for_open_payments() {
