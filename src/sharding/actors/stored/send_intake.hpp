@@ -37,7 +37,7 @@ public:
 
     // --- what waits
 
-    void note_handled(const SentMessage& send) noexcept { pressure_.note_handled(send.payload.size()); }
+    void note_handled(const SentMessage& send) noexcept { pressure_.note_handled(send.row_bytes); }
     /// No send is ready, and no pass is wanted.
     void note_drained(Instant now) noexcept;
     bool has_blocked_senders() const noexcept { return !blocked_.empty() || !knows_all_blocked_; }

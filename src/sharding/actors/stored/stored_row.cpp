@@ -38,6 +38,7 @@ StoredRow parse_row(StoredReminder row) {
                          row.due};
 
     const bool is_send = store::is_send_name(row.name);
+    const std::size_t row_bytes = row.message.size();
     StoredMessage message{.name = std::move(row.name),
                           .manifest = std::move(record.manifest),
                           .payload = std::move(record.payload),
@@ -49,8 +50,12 @@ StoredRow parse_row(StoredReminder row) {
     if (!decoded) message.unreadable = std::move(row.message);
     if (is_send) {
         const WallTime sent_at{record.sent_ms == 0 && record.attempts == 0 ? time.ms : record.sent_ms};
-        return SentMessage{std::move(message), std::move(record.sender_type), std::move(record.sender_key),
-                           std::move(record.trace_context), sent_at};
+        return SentMessage{std::move(message),
+                           std::move(record.sender_type),
+                           std::move(record.sender_key),
+                           std::move(record.trace_context),
+                           sent_at,
+                           row_bytes};
     }
     const std::chrono::milliseconds period{
         std::clamp<std::int64_t>(record.period_ms, 0, setting_duration_max.count())};

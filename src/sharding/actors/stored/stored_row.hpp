@@ -38,6 +38,7 @@ struct SentMessage : StoredMessage {
     std::string sender_key{};
     std::string trace_context{};
     WallTime sent_at{};
+    std::size_t row_bytes = 0; ///< of the row that it was parsed from
 };
 
 struct KeptReply {
