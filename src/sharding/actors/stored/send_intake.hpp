@@ -41,6 +41,8 @@ public:
     /// No send is ready, and no pass is wanted.
     void note_drained(Instant now) noexcept;
     bool has_blocked_senders() const noexcept { return !blocked_.empty() || !knows_all_blocked_; }
+    /// A sender that was blocked before this pass has sent during it. Only the end of the pass unblocks it.
+    bool has_blocked_news() const noexcept { return has_blocked_news_; }
     SendLoad blocked_sends() const noexcept { return pressure_.blocked(); }
     void set_blocked_sends(SendLoad sends) noexcept { pressure_.set_blocked(sends); }
     /// It knows nothing that a new one would not.

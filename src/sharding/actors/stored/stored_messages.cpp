@@ -175,7 +175,8 @@ bool StoredMessages::is_pass_outdated() const {
     if (!pass_->has_attempts) return false;
     if (pass_->rows.changes() > pass_changes_max) return true;
     // Without the queue calls a new pass would read all rows again.
-    if (!row_.has_queue_calls() || (!wants_pass_ && intake_.carried() == 0)) return false;
+    if (!row_.has_queue_calls()) return false;
+    if (!wants_pass_ && intake_.carried() == 0 && !intake_.has_blocked_news()) return false;
     const Duration survey_time = pass_->survey_time.value_or(Duration{});
     return entity_.loop().now() - pass_->began_at >=
            std::max<Duration>(pass_time_min, survey_time * pass_time_per_survey_time);
