@@ -42,12 +42,16 @@ void KeptReplies::take_lookup(const std::vector<std::string>& names, std::vector
     }
 }
 
-std::vector<std::string> KeptReplies::add(KeptReply reply, WallTime now) {
+std::vector<std::string> KeptReplies::take_expired(WallTime now) {
+    std::vector<std::string> names;
+    while (!recent_.empty() && recent_.front().expires_at <= now) names.push_back(take(recent_.begin()).name);
+    return names;
+}
+
+std::vector<std::string> KeptReplies::add(KeptReply reply) {
     looked_up_.erase(reply.name);
     if (const auto expired = recent_by_name_.find(reply.name); expired != recent_by_name_.end())
         take(expired->second);
-    while (!recent_.empty() && recent_.front().expires_at <= now)
-        take(recent_.begin()); // the store deletes these
     append(std::move(reply));
 
     std::vector<std::string> pushed_out;

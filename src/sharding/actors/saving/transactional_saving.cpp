@@ -270,8 +270,11 @@ void TransactionalSaving::keep_reply(std::string name, std::string_view manifest
     const WallTime now = entity().wall_now();
     KeptReply reply{std::move(name), std::string{manifest}, std::move(bytes), now,
                     expiry_of_reply(now, entity().context().options.replies_kept_for)};
+    // Only the queue calls delete expired replies by themselves.
+    for (std::string& expired : replies_->take_expired(now))
+        if (!row().has_queue_calls()) open_batch().add(removal_of(std::move(expired)));
     open_batch().add(row_of(reply));
-    for (std::string& oldest : replies_->add(std::move(reply), now))
+    for (std::string& oldest : replies_->add(std::move(reply)))
         open_->archived_replies.push_back(std::move(oldest));
 }
 
