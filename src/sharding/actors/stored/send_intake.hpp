@@ -15,7 +15,9 @@ public:
         bool is_blocked = false; ///< all of its sends wait behind failing ones
     };
     Verdict take(Wake wake);
-    std::chrono::milliseconds pause(bool is_blocked) const noexcept { return pressure_.pause(is_blocked); }
+    std::chrono::milliseconds pause(bool is_blocked, bool has_queue_calls) const noexcept {
+        return pressure_.pause(is_blocked, has_queue_calls);
+    }
 
     // --- passes
 

@@ -12,6 +12,12 @@ constexpr SendLoad lag_per_doubling{4096, std::uint64_t{16} << 20};
 /// minutes.
 constexpr SendLoad blocked_load_max{1'000'000, 2'000'000'000};
 
+std::chrono::milliseconds pause_for_lag(SendLoad lag) noexcept {
+    const std::uint64_t doublings =
+        std::max(lag.count / (lag_per_doubling.count + 1), lag.bytes / (lag_per_doubling.bytes + 1));
+    return doublings == 0 ? std::chrono::milliseconds{} : sender_back_off.after(doublings - 1);
+}
+
 } // namespace
 
 SendLoad& SendLoad::operator+=(SendLoad other) noexcept {
@@ -26,17 +32,15 @@ SendLoad& SendLoad::operator-=(SendLoad other) noexcept {
     return *this;
 }
 
-std::chrono::milliseconds pause_behind_failure(SendLoad waiting) noexcept {
+std::chrono::milliseconds pause_behind_failure(SendLoad waiting, bool has_queue_calls) noexcept {
+    if (!has_queue_calls) return pause_for_lag(waiting);
     const bool is_over_limit =
         waiting.count >= blocked_load_max.count || waiting.bytes >= blocked_load_max.bytes;
     return is_over_limit ? sender_back_off.longest : std::chrono::milliseconds{};
 }
 
-std::chrono::milliseconds SendPressure::pause(bool is_blocked) const noexcept {
-    if (is_blocked) return pause_behind_failure(blocked_);
-    const std::uint64_t doublings =
-        std::max(lag_.count / (lag_per_doubling.count + 1), lag_.bytes / (lag_per_doubling.bytes + 1));
-    return doublings == 0 ? std::chrono::milliseconds{} : sender_back_off.after(doublings - 1);
+std::chrono::milliseconds SendPressure::pause(bool is_blocked, bool has_queue_calls) const noexcept {
+    return is_blocked ? pause_behind_failure(blocked_, has_queue_calls) : pause_for_lag(lag_);
 }
 
 } // namespace muster::sharding

@@ -3,6 +3,7 @@
 
 #include "entity_store/row_names.hpp"
 #include "sharding/actors/common/back_off.hpp"
+#include "sharding/actors/persistence/storage.hpp"
 #include "sharding/actors/sending/actor_sender.hpp"
 
 namespace muster::sharding {
@@ -116,7 +117,8 @@ void SendWakes::on_failed(Outboxes::iterator outbox, std::string sender) {
     // Recipients that fail must not crowd out the others.
     if (context_.is_halted || outbox->first.way->is_stopped() || outboxes_.size() > outboxes_max / 2)
         return remove(outbox);
-    slow_down(outbox->first, pause_behind_failure(outbox->second.unconfirmed));
+    slow_down(outbox->first,
+              pause_behind_failure(outbox->second.unconfirmed, context_.storage->has_queue_calls()));
     // The next Wake makes it read. It does not announce these sends again, since they have waited behind a
     // failure.
     announce_carried(outbox->second.next);

@@ -65,7 +65,7 @@ void StoredMessages::wake(Wake wake, Responder waker) {
 
 /// A paused entity still handles sends, so it passes its pause on. Half of it, so that a cycle comes to rest.
 void StoredMessages::reply_to_sender(Responder& waker, bool is_blocked) const {
-    std::int64_t pause_ms = intake_.pause(is_blocked).count();
+    std::int64_t pause_ms = intake_.pause(is_blocked, row_.has_queue_calls()).count();
     if (const auto until = writer_.paused_until(); until && !is_blocked)
         pause_ms = std::max(pause_ms, (*until - entity_.loop().now()) / std::chrono::milliseconds{2});
     const std::string reply = pause_ms == 0 ? "" : encode_record(WakeReply{.pause_ms = pause_ms});
