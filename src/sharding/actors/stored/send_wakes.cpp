@@ -114,9 +114,12 @@ void SendWakes::on_confirmed(Outboxes::iterator outbox, SendLoad covered, std::s
 
 /// The recipient has stopped or moved, has no host, or cannot start.
 void SendWakes::on_failed(Outboxes::iterator outbox, std::string sender) {
+    if (context_.is_halted || outbox->first.way->is_stopped()) return remove(outbox);
     // Recipients that fail must not crowd out the others.
-    if (context_.is_halted || outbox->first.way->is_stopped() || outboxes_.size() > outboxes_max / 2)
+    if (outboxes_.size() > outboxes_max / 2) {
+        context_.node.count("sharding.sends.left_to_poll", outbox->second.unconfirmed.count);
         return remove(outbox);
+    }
     slow_down(outbox->first,
               pause_behind_failure(outbox->second.unconfirmed, context_.storage->has_queue_calls()));
     // The next Wake makes it read. It does not announce these sends again, since they have waited behind a
