@@ -145,6 +145,9 @@ void StoredMessages::set_after_run(ReminderMessage reminder) {
 
 void StoredMessages::begin_pass() {
     const bool is_partial = !next_pass_after_.empty();
+    // The clock may have been set back since, and then one pass after another would find the same early
+    // reminder.
+    woken_for_.ms = std::min(woken_for_.ms, entity_.wall_now().ms + clock_lead_ms_max);
     const WallTime due_by = std::max(entity_.wall_now(), woken_for_);
     pass_ = std::make_unique<RunningPass>(
         RunningPass{.rows = Pass{due_by, std::exchange(next_pass_after_, {}), !row_.has_queue_calls()},
