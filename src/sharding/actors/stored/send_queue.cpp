@@ -49,6 +49,7 @@ void SendQueue::block_lane(std::string_view sender) {
     const auto lane = lanes_.find(sender);
     if (lane == lanes_.end()) return;
     blocked_sends_ += lane->second.rows.size();
+    for (const SentMessage& send : lane->second.rows) blocked_bytes_ += send.row_bytes;
     has_unread_blocked_sends_ = has_unread_blocked_sends_ || lane->second.has_more;
     remove(lane);
 }

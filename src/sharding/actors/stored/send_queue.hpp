@@ -49,6 +49,7 @@ public:
     const SenderSet& blocked_senders() const noexcept { return blocked_; }
     /// Of those senders. Absent unless it has read them all.
     std::optional<std::size_t> blocked_sends() const noexcept;
+    std::uint64_t blocked_bytes() const noexcept { return blocked_bytes_; } ///< of those that it has read
     std::size_t buffered_bytes() const noexcept { return bytes_; }
 
 private:
@@ -82,6 +83,7 @@ private:
     std::size_t bytes_ = 0;
     SenderSet blocked_;
     std::size_t blocked_sends_ = 0;
+    std::uint64_t blocked_bytes_ = 0;
     bool has_unread_blocked_sends_ = false;
 };
 

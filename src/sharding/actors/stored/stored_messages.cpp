@@ -200,7 +200,7 @@ void StoredMessages::end_pass() {
     carried_failure_.reset();
 
     const std::optional<std::size_t> blocked = has_seen_all ? rows.sends().blocked_sends() : std::nullopt;
-    if (blocked) intake_.set_blocked_sends({*blocked, 0});
+    if (blocked) intake_.set_blocked_sends({*blocked, rows.sends().blocked_bytes()});
     wants_count_ =
         !blocked && !rows.sends().blocked_senders().empty() && entity_.loop().now() >= next_count_at_;
     const std::size_t known =
