@@ -268,7 +268,7 @@ public:
         return ActorsRef{{link_.sender, link_.tag, context, link_.idempotency_key}};
     }
     /// A copy for the asks of one request to a DurableActor. Once its turn has committed, a repetition gets
-    /// the same reply without a turn. An entity keeps its last 4096 replies, or 4 MiB, for an hour. It
+    /// the same reply without a turn. Replies are kept for DurableActorOptions::replies_kept_for. It
     /// borrows the text, which has at most 200 bytes; an empty one stands for none.
     [[nodiscard]] ActorsRef with_idempotency_key(std::string_view request) const noexcept
         requires detail::Durable<Self>

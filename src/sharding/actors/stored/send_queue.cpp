@@ -65,11 +65,14 @@ bool SendQueue::needs_read() const noexcept {
     return !is_surveyed_ || (!order_.empty() && lanes_.find(order_.begin()->second)->second.rows.empty());
 }
 
-/// All lanes together are to fit the memory.
+/// All lanes together are to fit the memory. But if the senders have sent in bursts, a lane reads a whole
+/// burst.
 std::uint32_t SendQueue::next_share(const Lane& lane) const noexcept {
-    const std::size_t room = std::min(rows_max, bytes_max / std::max<std::size_t>(lane.row_bytes, 1));
-    const std::size_t fair = std::clamp<std::size_t>(room / 2 / lanes_.size(), 1, page_rows_max / 2);
-    return static_cast<std::uint32_t>(std::min<std::size_t>(fair, std::size_t{lane.share} * share_growth));
+    const std::size_t room = std::min(rows_max, bytes_max / std::max<std::size_t>(lane.row_bytes, 1)) / 2;
+    const std::size_t fair =
+        std::min<std::size_t>(room / lanes_.size(), std::size_t{lane.share} * share_growth);
+    const std::size_t share = std::max(fair, std::min(2 * burst(), room));
+    return static_cast<std::uint32_t>(std::clamp<std::size_t>(share, 1, page_rows_max / 2));
 }
 
 void SendQueue::add_to(WaitingRowQuery& query) {
@@ -79,15 +82,24 @@ void SendQueue::add_to(WaitingRowQuery& query) {
         query.senders = {surveyed_to_, page_rows_max / rows, rows};
         return;
     }
-    // The lanes that are next will soon need rows too.
+    // The lanes that are next will soon need rows too. Those in the first half of the memory are not shed.
+    std::size_t page_rows = 0;
+    std::size_t rows_ahead = 0;
+    std::size_t bytes_ahead = 0;
     std::uint32_t lanes = 0;
-    std::uint32_t rows = 0;
-    for (auto at = order_.begin(); at != order_.end() && lanes < page_lanes_max && rows < page_rows_max;
-         ++at, ++lanes) {
-        const Lane& lane = lanes_.find(at->second)->second;
-        if (!lane.has_more || lane.rows.size() * 2 > lane.share) continue;
-        query.sends.push_back({lane.rows.empty() ? lane.taken_to : lane.rows.back().name, next_share(lane)});
-        rows += query.sends.back().rows_max;
+    for (const auto& [age, sender] : order_) {
+        const Lane& lane = lanes_.find(sender)->second;
+        std::size_t rows = lane.rows.size();
+        if (lane.has_more && rows <= std::max<std::size_t>(lane.share / 2, burst())) {
+            query.sends.push_back({rows == 0 ? lane.taken_to : lane.rows.back().name, next_share(lane)});
+            page_rows += query.sends.back().rows_max;
+            rows += query.sends.back().rows_max;
+        }
+        rows_ahead += rows;
+        bytes_ahead += rows * lane.row_bytes;
+        if (++lanes == page_lanes_max || page_rows >= page_rows_max || rows_ahead >= rows_max / 2 ||
+            bytes_ahead >= bytes_max / 2)
+            break;
     }
 }
 
@@ -170,6 +182,9 @@ SentMessage SendQueue::pop() {
     --rows_;
     bytes_ -= bytes_of(send);
     lane.taken_to = send.name;
+    if (burst_sender_ != at->first) last_burst_ = std::exchange(burst_, 0);
+    burst_sender_ = at->first;
+    ++burst_;
     if (!lane.rows.empty())
         reorder(at, lane.rows.front().sent_at);
     else if (!lane.has_more)

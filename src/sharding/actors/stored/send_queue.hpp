@@ -65,6 +65,8 @@ private:
 
     void block_lane(std::string_view sender);
     Lanes::iterator lane_of(std::string_view sender);
+    /// How many sends of one sender have lately left in a row.
+    std::size_t burst() const noexcept { return std::max(burst_, last_burst_); }
     std::uint32_t next_share(const Lane& lane) const noexcept;
     void append(std::string_view sender, std::span<StoredReminder> rows, bool has_more, WallTime now);
     void reorder(Lanes::iterator lane, WallTime age);
@@ -81,6 +83,9 @@ private:
     std::set<std::pair<WallTime, std::string_view>> order_; ///< the age and the sender of each lane
     std::size_t rows_ = 0;
     std::size_t bytes_ = 0;
+    std::string burst_sender_;
+    std::size_t burst_ = 0;
+    std::size_t last_burst_ = 1;
     SenderSet blocked_;
     std::size_t blocked_sends_ = 0;
     std::uint64_t blocked_bytes_ = 0;
