@@ -25,11 +25,24 @@ DECLARE
     written integer[];
     consumed tid[];
     targets tid[];
-    deleted integer;
+    affected integer;
     replies bytea[];
     r record;
 BEGIN
-    IF actions & 8 <> 0 THEN -- consume: no other send lies between the item's value and its name
+    IF actions = 0 THEN -- the UPDATE below, without the cost of RETURNING. That one then sees repetitions.
+        UPDATE muster_entities e SET version = numbers[i * 4 + 2],
+            state = CASE WHEN numbers[i * 4 + 1] = 9 THEN e.state ELSE texts[i * 7 + 7] END,
+            shape = CASE WHEN numbers[i * 4 + 1] <> 9 THEN numbers[i * 4 + 4]
+                         WHEN e.shape_version = e.version THEN e.shape END,
+            shape_version = numbers[i * 4 + 2]
+        FROM generate_series(first_call, last_call) i
+        WHERE e.key = ANY (ARRAY[texts[i * 7 + 4]])
+            AND (e.type, e.data_center, e.cluster) = (texts[i * 7 + 3], texts[i * 7 + 2], texts[i * 7 + 1])
+            AND e.fence = texts[i * 7 + 5] AND e.version < numbers[i * 4 + 2]
+            AND e.version >= numbers[i * 4 + 3];
+        GET DIAGNOSTICS affected = ROW_COUNT;
+        IF affected > last_call - first_call THEN RETURN NULL; END IF;
+    ELSIF actions & 8 <> 0 THEN -- consume: no other send lies between the item's value and its name
         SELECT array_agg(e.ctid) FILTER (WHERE item_numbers[i * 4 + 1] & 8 <> 0),
             coalesce(array_agg(item_numbers[i * 4 + 2]) FILTER (
                 WHERE coalesce(e.name <> item_texts[i * 6 + 5], item_numbers[i * 4 + 1] & 8 <> 0)), '{}')
@@ -76,9 +89,9 @@ BEGIN
     END IF;
     IF actions & 8 <> 0 AND skipped = '{}' THEN
         DELETE FROM muster_reminders WHERE ctid = ANY (consumed);
-        GET DIAGNOSTICS deleted = ROW_COUNT;
+        GET DIAGNOSTICS affected = ROW_COUNT;
         -- A row that was postponed or parked meanwhile has another ctid.
-        IF deleted = cardinality(consumed) THEN actions := actions - 8; END IF;
+        IF affected = cardinality(consumed) THEN actions := actions - 8; END IF;
     END IF;
     IF actions & 12 <> 0 THEN -- remove
         targets := muster_lock_3(first_item, last_item, actions & 12, skipped, item_numbers, item_texts);
