@@ -43,7 +43,7 @@ template <class Message, class Unit>
 void EntityContext::remind_every(std::string_view name, const Message& message,
                                  std::chrono::milliseconds period, std::chrono::sys_time<Unit> first) const {
     const WallTime due{std::chrono::ceil<std::chrono::milliseconds>(first.time_since_epoch()).count()};
-    remind_every_from(name, {manifest_of<Message>(), false, detail::encodable(message)}, due, period);
+    remind_every_from(name, {detail::manifest_of<Message>(), false, detail::encodable(message)}, due, period);
 }
 
 /// The base class of an entity. `Self` has these public members:
@@ -53,7 +53,7 @@ void EntityContext::remind_every(std::string_view name, const Message& message,
 /// - Optionally `state`, a value that Serializer takes. It moves with the entity, and save() stores it.
 /// - Optionally `on_start(StartReason)` and `on_stop(StopReason)`, which return void or awaitable<void>.
 /// - Optionally `result<State> on_unreadable_state(std::span<const std::byte>)`, which converts a state that
-///   does not decode, and `static std::string show_state_as_json(const State&)` for `muster entity show`.
+///   is incompatible, and `static std::string show_state_as_json(const State&)` for `muster entity show`.
 ///
 /// A message has a default constructor, `static constexpr auto manifest = "name"`, and optionally
 /// `using Reply = ..` and `static constexpr bool interleaves = true`.

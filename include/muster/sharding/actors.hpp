@@ -5,6 +5,7 @@
 #include <muster/sharding/actor.hpp>
 #include <muster/sharding/actor_ref.hpp>
 #include <muster/sharding/durable_actor.hpp>
+#include <muster/wire/detail/shape_of.ipp>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -180,6 +181,7 @@ ActorType host_type(MessageList<Messages...> /*messages*/, Arguments... argument
         type.state_of = [](const ActorBase& base) {
             return encodable<State, state_limits>(static_cast<const Self&>(base).state);
         };
+        type.state_shape = &wire::detail::shape_of<State>;
         type.decode_state = [](ActorBase& base, std::span<const std::byte> bytes) -> result<void> {
             State& state = static_cast<Self&>(base).state;
             // Fields that the bytes lack keep the constructor's values. A specialisation expects a new value.
@@ -199,6 +201,12 @@ ActorType host_type(MessageList<Messages...> /*messages*/, Arguments... argument
             State state{};
             if (auto ok = wire::detail::decode_with_serializer(state, bytes, state_limits); !ok)
                 return std::move(ok).error();
+            // Fields that the bytes lack get their values from an entity, which the caller then constructs.
+            if constexpr (requires { typename Serializer<State>::IsEvolvingFormat; })
+                if (wire::PayloadSink own; wire::detail::encode_with_serializer(state, own, state_limits) &&
+                                           own.size() != bytes.size())
+                    return Error{Errc::mismatch, "the state",
+                                 "it changes each time that it is decoded and encoded"};
             return Self::show_state_as_json(state);
         };
     type.create = [... kept = std::move(arguments)] { return std::make_shared<Self>(kept...); };

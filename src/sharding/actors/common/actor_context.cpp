@@ -2,12 +2,16 @@
 #include "actor_context.hpp"
 
 #include "base/what_of.hpp"
+#include "sharding/activity/operator_text.hpp"
 #include "sharding/group/message_subject.hpp"
 #include "wire/service_path.hpp"
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
 namespace {
+
+/// Each write of an oversized state would log. This is the window of the Logger's own limit.
+constexpr std::chrono::seconds oversized_log_interval{10};
 
 std::pair<LogLevel, std::string_view> log_entry_of(Trouble trouble) noexcept {
     using enum Trouble;
@@ -83,7 +87,7 @@ void ActorContext::report(Trouble trouble, std::string_view key, std::string_vie
              {{"name", options.name},
               {"key", std::string{key}},
               {"during", std::string{during}},
-              {"error", cause.message()}});
+              {"error", failure_text(cause)}});
 }
 
 Responder ActorContext::responder(const ReturnAddress& asker) const {
@@ -110,6 +114,17 @@ void ActorContext::refuse(Responder asker, const char* why) const {
 void ActorContext::note_unsaved(const Error& cause) const {
     node.fail_leave(
         {cause.code, "entities " + options.name, "a changed state was not saved: " + cause.message()});
+}
+
+void ActorContext::note_oversized_state(std::string_view key, std::size_t bytes, Instant now) const {
+    node.count("sharding.state.oversized");
+    meter->note_oversized_state(key, bytes);
+    Instant quiet_until = oversized_quiet_until_;
+    if (now < quiet_until ||
+        !oversized_quiet_until_.compare_exchange_strong(quiet_until, now + oversized_log_interval))
+        return;
+    node.log(LogLevel::Warning, "sharding.state.oversized",
+             {{"name", options.name}, {"key", std::string{key}}, {"bytes", std::to_string(bytes)}});
 }
 
 void ActorContext::add_entities(std::int64_t keys) noexcept {

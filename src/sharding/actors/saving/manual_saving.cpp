@@ -29,7 +29,8 @@ void ManualSaving::adopt(EntityPort& entity, const StartingState& start, const I
     if (saves_at_stop() && !is_owed_a_write) digest_ = digest_of_state(encode_state());
 }
 
-Saving::Step ManualSaving::admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/) {
+Saving::Step ManualSaving::admit(const detail::ActorHandler* /*handler*/, std::string_view /*chain*/,
+                                 bool /*is_read*/) {
     note_message_taken();
     return Step::None;
 }
@@ -54,7 +55,6 @@ boost::asio::awaitable<void> ManualSaving::write_or_reload(bool erases, ReloadOn
         throw ErrorException{
             {Errc::invalid_argument, {}, "on_start cannot erase; reset the state and save it"}};
     if (erases) entity().request(LifeEvent::Erase);
-    entity().state().forget_unknown_fields();
     const ReloadOnFailure until_written{entity()};
     std::optional<std::string> state;
     if (!erases) state = encode_state();

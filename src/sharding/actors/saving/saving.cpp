@@ -6,10 +6,24 @@
 #include "transactional_saving.hpp"
 
 namespace muster::sharding {
+namespace {
+
+[[noreturn]] void throw_needs_transaction(const char* call) {
+    throw ErrorException{{Errc::not_supported, call, "only a DurableActor can do this"}};
+}
+
+} // namespace
+
+void Saving::set_reminder_in_turn(
+    ReminderMessage /*reminder*/) { // NOLINT(performance-unnecessary-value-param)
+    throw_needs_transaction("remind_every with a first time");
+}
+
+void Saving::erase_all() { throw_needs_transaction("erase_all"); }
 
 void Saving::send(const detail::ActorLink& /*to*/, std::string_view /*key*/,
                   const detail::ActorMessage& /*message*/) {
-    throw ErrorException{{Errc::not_supported, "send", "only a DurableActor can do this"}};
+    throw_needs_transaction("send");
 }
 
 std::unique_ptr<Saving> make_saving(EntityPort& entity, SavingServices& services) {
@@ -26,6 +40,10 @@ result<void> check_store(const detail::ActorType& type, const std::string& name,
                        : "a DurableActor needs a store"};
 }
 
+RowWrites row_writes_of(const detail::ActorType& type) noexcept {
+    return type.is_durable ? RowWrites::InOneCommit : RowWrites::OneByOne;
+}
+
 bool needs_commits(const detail::ActorType& type) noexcept { return type.is_durable; }
 
 StartingState starting_state_of(const Inheritance& inheritance, StartReason without_state) {
@@ -35,10 +53,11 @@ StartingState starting_state_of(const Inheritance& inheritance, StartReason with
 }
 
 void adopt_starting_state(EntityPort& entity, const StartingState& start, const Inheritance& inheritance) {
-    const detail::ActorType& type = entity.context().type;
-    if (start.source == StartingState::Source::Store) entity.state().adopt(type, start.stored.value(), false);
+    if (start.source == StartingState::Source::Store)
+        entity.state().adopt(entity.context(), start.stored.value(), {start.stored_shape}, false);
     if (start.source == StartingState::Source::Inheritance && !inheritance.is_stateless)
-        entity.state().adopt(type, inheritance.state, true);
+        entity.state().adopt(entity.context(), inheritance.state, {inheritance.shape_tag, inheritance.shape},
+                             true);
 }
 
 } // namespace muster::sharding
