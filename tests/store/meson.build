@@ -4,7 +4,8 @@ store_test_dependencies = [muster_store, gtest, gmock, threads]
 common_store_tests = static_library('common_store_tests',
   files('contract_test.cpp', 'database_test.cpp', 'queue_calls.cpp', 'queue_contract_test.cpp', 'queue_model_test.cpp',
         'support.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: store_test_dependencies)
+  cpp_args: test_args + ['-DMUSTER_STORE_MANUAL="@0@"'.format(meson.project_source_root() / 'src/doc/operations/entity-store.md')],
+  override_options: test_units, dependencies: store_test_dependencies)
 test('store', executable('muster-store-tests',
     files('commit_model_test.cpp',
           'location_test.cpp', 'memory_test.cpp', 'postgres_arrays_test.cpp', 'queue_test.cpp', 'sqlite_test.cpp'),
