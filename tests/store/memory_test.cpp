@@ -2,7 +2,7 @@
 /// The faults and delays of MemoryEntityStore.
 #include <muster/sharding/memory_entity_store.hpp>
 
-#include "support.hpp"
+#include "queue_calls.hpp"
 #include <deque>
 
 namespace muster::store::test {
@@ -54,6 +54,17 @@ TEST_F(MemoryStore, DelaysEffectAndCompletionSeparately) {
     EXPECT_FALSE(save.is_ready());
     run_step();
     EXPECT_THAT(save.get(), Succeeds());
+}
+
+TEST_F(MemoryStore, AllClientsLoseWhatTheyCommittedAfterARestoredBackup) {
+    const auto client = memory.another_client();
+    ASSERT_EQ(state_of(*client, owner(1)), "0");
+    const auto backup = memory.back_up_database();
+    ASSERT_EQ(commit_checked(*client, owner(1), 1, {{"x", false, {send_to("bob", send_name('a', 1))}}}),
+              "applied");
+    memory.restore_database(*backup);
+    EXPECT_EQ(commit_checked(*client, owner(1), 2, {.base_version = 1}), "row behind");
+    EXPECT_EQ(waiting_names(*client, all_waiting, "bob"), "");
 }
 
 TEST_F(MemoryStore, FencesAndCountsTheLateWriteOfADestroyedClient) {

@@ -47,7 +47,8 @@ protected:
         site.sql(fmt::format(R"(
             INSERT INTO muster_reminders SELECT 'shop', 'eu', 'accounts', key, name, '', 1, due, 9e6 + n, 'm'
             FROM generate_series(1, {0}) n, LATERAL (VALUES
-                ('alice', '\xff'::bytea || 'send' || repeat('b', 16)::bytea || lpad(n::text, 8, '0')::bytea, 0),
+                ('alice', '\xff'::bytea || 'send' || repeat('b', 16)::bytea
+                    || lpad(n::text, 8, '0')::bytea, 0),
                 ('alice', int4send(n), 1000 + n), (int4send(n), 'r', 1000 + n)) r (key, name, due);
             INSERT INTO muster_replies SELECT 'shop', 'eu', 'accounts', 'alice',
                 '\xff'::bytea || 'reply' || int4send(n), 1, 9e6, 'm' FROM generate_series(1, {0}) n)",

@@ -46,7 +46,8 @@ TEST_F(PostgresUpgrade, AUserWhoDoesNotOwnTheTablesAddsNoPart) {
 
 TEST_F(PostgresUpgrade, NodesThatStartTogetherRewriteNoRowAndNoProcedure) {
     const char* const released = R"(
-        SELECT (s, pg_relation_filenode('muster_entities'), (SELECT array_agg(xmin ORDER BY proname) FROM pg_proc
+        SELECT (s, pg_relation_filenode('muster_entities'), (
+            SELECT array_agg(xmin ORDER BY proname) FROM pg_proc
             WHERE proname IN ('muster_apply_1', 'muster_apply_2')))::text FROM muster_schema s)";
     const std::string before = site.sql(released);
     allow_upgrade();
