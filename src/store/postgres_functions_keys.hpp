@@ -58,7 +58,8 @@ BEGIN
         IF FOUND THEN RETURN part; END IF;
     ELSIF c_kind IN (4, 5) THEN -- set, clear a reminder
         UPDATE muster_entities SET sequence = greatest(sequence, c_number)
-        WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster) AND fence = c_fence;
+        WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
+            AND fence = c_fence;
         IF FOUND THEN
             SELECT ctid INTO target FROM muster_reminders
             WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
@@ -76,7 +77,8 @@ BEGIN
     ELSIF c_kind = 8 THEN -- release
         DELETE FROM muster_entities
         WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
-            AND fence = c_fence AND version = 0 AND prior_sequence = -1 AND prior_fence < substr(c_fence, 1, 24)
+            AND fence = c_fence AND version = 0 AND prior_sequence = -1
+            AND prior_fence < substr(c_fence, 1, 24)
             AND (SELECT name FROM muster_reminders
                  WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
                  ORDER BY name LIMIT 1) IS NULL;

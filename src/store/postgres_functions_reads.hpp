@@ -25,7 +25,8 @@ BEGIN
                  WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
                      AND due <= c_time ORDER BY due
         LOOP
-            replies := array_append(replies, int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
+            replies := array_append(replies,
+                int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
             replies := array_append(replies, r.message);
         END LOOP;
     ELSIF c_kind = 15 THEN -- the recent replies
@@ -33,7 +34,8 @@ BEGIN
                  WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
                      AND name >= ff || 'reply' AND name < ff || 'replz' ORDER BY name
         LOOP
-            replies := array_append(replies, int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
+            replies := array_append(replies,
+                int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
             replies := array_append(replies, r.message);
         END LOOP;
     ELSIF c_kind = 16 THEN -- the archived replies that the items name
@@ -43,7 +45,8 @@ BEGIN
                          AND name BETWEEN item_texts[i * 6 + 5] AND item_texts[i * 6 + 5]
                      ORDER BY name LIMIT 1) e
         LOOP
-            replies := array_append(replies, int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
+            replies := array_append(replies,
+                int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
             replies := array_append(replies, r.message);
         END LOOP;
     ELSIF c_kind = 14 THEN -- count
@@ -63,14 +66,15 @@ BEGIN
             int8send(call) || int8send(r.total - r.sends - r.kept) || int8send(r.kept + r.archived), NULL];
     ELSE -- the state, without a claim
         SELECT ARRAY[int8send(call) || int8send(version) || int8send(0), state] INTO replies
-        FROM muster_entities WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster);
+        FROM muster_entities
+        WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster);
     END IF;
     RETURN replies;
 END
 $$;
 
--- An item is a range of reminders (1, call, lowest due, highest due; the lowest name at the lowest due), or of
--- sends (2, call, senders, rows per sender; the lowest name, and a name above them).
+-- An item is a range of reminders (1, call, lowest due, highest due; the lowest name at the lowest due),
+-- or of sends (2, call, senders, rows per sender; the lowest name, and a name above them).
 CREATE OR REPLACE FUNCTION muster_page_3(
     call bigint, bytes_left bigint, reminders_left bigint,
     c_cluster bytea, c_data_center bytea, c_type bytea, c_key bytea,
@@ -152,7 +156,8 @@ $$;
 inline constexpr const char* postgres_function_list = R"sql(
 CREATE OR REPLACE FUNCTION muster_list_3(
     call bigint, c_kind bigint, count_max bigint, c_wake_by bigint, c_from bigint,
-    c_cluster bytea, c_data_center bytea, c_type bytea, c_key bytea, c_name bytea, c_end bytea) RETURNS bytea[]
+    c_cluster bytea, c_data_center bytea, c_type bytea, c_key bytea, c_name bytea, c_end bytea)
+    RETURNS bytea[]
 LANGUAGE plpgsql AS $$
 DECLARE
     stop_key bytea;
@@ -169,7 +174,8 @@ BEGIN
                      AND (cluster, data_center, type) = (c_cluster, c_data_center, c_type)
                  ORDER BY key LIMIT count_max + 1
         LOOP
-            replies := array_append(replies, int8send(call) || int8send(r.version) || int8send(r.size) || r.key);
+            replies := array_append(replies,
+                int8send(call) || int8send(r.version) || int8send(r.size) || r.key);
             replies := array_append(replies, NULL);
         END LOOP;
         IF stop_key IS NULL THEN RETURN replies; END IF;
@@ -194,13 +200,15 @@ BEGIN
                      ORDER BY wake_at, key, name LIMIT count_max + 1) e
         LOOP
             IF count_max = 0 OR bytes >= 4194304 THEN
-                RETURN replies || ARRAY[int8send(call) || int8send(-1) || int8send(r.wake_at) || r.name, r.key];
+                RETURN replies ||
+                    ARRAY[int8send(call) || int8send(-1) || int8send(r.wake_at) || r.name, r.key];
             END IF;
             count_max := count_max - 1;
             CONTINUE WHEN r.is_behind;
             replies := array_append(replies, int8send(call) || int8send(0) || int8send(0) || r.key);
             replies := array_append(replies, NULL);
-            replies := array_append(replies, int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
+            replies := array_append(replies,
+                int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
             replies := array_append(replies, r.message);
             bytes := bytes + length(r.message);
         END LOOP;

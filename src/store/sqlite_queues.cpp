@@ -148,7 +148,8 @@ private:
     void scan_newest() {
         SqliteQuery due = sql_.query(R"(
             SELECT rowid, key, name FROM muster_reminders INDEXED BY muster_reminders_due
-            WHERE (cluster, data_center, type) = (?1, ?2, ?3) AND wake_at <= ?9 ORDER BY wake_at DESC LIMIT ?6)");
+            WHERE (cluster, data_center, type) = (?1, ?2, ?3) AND wake_at <= ?9
+            ORDER BY wake_at DESC LIMIT ?6)");
         due.bind(6, static_cast<std::int64_t>(newest_rows_max));
         while (taken_.size() < request_.number && due.next()) {
             std::string key = due.bytes(1).value_or("");
@@ -168,9 +169,11 @@ private:
 
 std::vector<Row> count_sqlite_rows(const SqliteStatements& sql) {
     SqliteQuery found = query_with_names(sql, R"(
-        SELECT sum(is_send), sum(is_send * size), count(*) - sum(is_send + is_reply), coalesce(sum(is_reply), 0) + (
+        SELECT sum(is_send), sum(is_send * size), count(*) - sum(is_send + is_reply),
+            coalesce(sum(is_reply), 0) + (
             SELECT count(*) FROM (
-                SELECT 1 FROM muster_replies WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4) LIMIT ?6))
+                SELECT 1 FROM muster_replies WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4)
+                LIMIT ?6))
         FROM (SELECT name >= ?11 AND name < ?12 AS is_send, name >= ?13 AND name < ?14 AS is_reply,
                   length(message) AS size
               FROM muster_reminders WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4)))");
@@ -254,9 +257,11 @@ std::vector<Row> list_sqlite_overdue(const SqliteStatements& sql) {
 
 Row sqlite_queue_summary(const SqliteStatements& statements) {
     SqliteQuery found = query_with_names(statements, R"(
-        SELECT count(*), EXISTS (SELECT 1 FROM muster_replies WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4))
+        SELECT count(*),
+            EXISTS (SELECT 1 FROM muster_replies WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4))
         FROM (SELECT 1 FROM muster_reminders
-              WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4) AND name >= ?11 AND name < ?12 LIMIT ?6))");
+              WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4) AND name >= ?11 AND name < ?12
+              LIMIT ?6))");
     found.bind(6, static_cast<std::int64_t>(counted_sends_max));
     found.next();
     return statements.row(found.number(0), found.number(1));

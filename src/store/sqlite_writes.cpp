@@ -66,7 +66,8 @@ private:
 
     void remove(std::string_view name) const {
         run_for(name, R"(
-            DELETE FROM muster_reminders WHERE (cluster, data_center, type, key, name) = (?1, ?2, ?3, ?4, ?8))");
+            DELETE FROM muster_reminders
+            WHERE (cluster, data_center, type, key, name) = (?1, ?2, ?3, ?4, ?8))");
     }
 
     void make(const ReminderChange& change) const {
