@@ -15,7 +15,9 @@ public:
         bool is_blocked = false; ///< all of its sends wait behind failing ones
     };
     Verdict take(Wake wake);
-    std::chrono::milliseconds pause(bool is_blocked) const noexcept { return pressure_.pause(is_blocked); }
+    std::chrono::milliseconds pause(bool is_blocked, bool has_queue_calls) const noexcept {
+        return pressure_.pause(is_blocked, has_queue_calls);
+    }
 
     // --- passes
 
@@ -37,10 +39,12 @@ public:
 
     // --- what waits
 
-    void note_handled(const SentMessage& send) noexcept { pressure_.note_handled(send.payload.size()); }
+    void note_handled(const SentMessage& send) noexcept { pressure_.note_handled(send.row_bytes); }
     /// No send is ready, and no pass is wanted.
     void note_drained(Instant now) noexcept;
     bool has_blocked_senders() const noexcept { return !blocked_.empty() || !knows_all_blocked_; }
+    /// A sender that was blocked before this pass has sent during it. Only the end of the pass unblocks it.
+    bool has_blocked_news() const noexcept { return has_blocked_news_; }
     SendLoad blocked_sends() const noexcept { return pressure_.blocked(); }
     void set_blocked_sends(SendLoad sends) noexcept { pressure_.set_blocked(sends); }
     /// It knows nothing that a new one would not.

@@ -18,8 +18,6 @@ constexpr std::uint32_t later_survey_rows_per_sender = 2;
 /// A lane that has used up its rows reads this many times more, so a long one gets full pages after three
 /// reads.
 constexpr std::uint32_t share_growth = 8;
-/// A lane's head, and the row that gives the lane its next age. With fewer, each send would need a read.
-constexpr std::uint32_t share_min = 2;
 
 std::size_t bytes_of(const SentMessage& send) noexcept {
     return send.payload.size() + send.trace_context.size() + send.sender_key.size() +
@@ -51,6 +49,7 @@ void SendQueue::block_lane(std::string_view sender) {
     const auto lane = lanes_.find(sender);
     if (lane == lanes_.end()) return;
     blocked_sends_ += lane->second.rows.size();
+    for (const SentMessage& send : lane->second.rows) blocked_bytes_ += send.row_bytes;
     has_unread_blocked_sends_ = has_unread_blocked_sends_ || lane->second.has_more;
     remove(lane);
 }
@@ -66,11 +65,14 @@ bool SendQueue::needs_read() const noexcept {
     return !is_surveyed_ || (!order_.empty() && lanes_.find(order_.begin()->second)->second.rows.empty());
 }
 
-/// All lanes together are to fit the memory.
+/// All lanes together are to fit the memory. But if the senders have sent in bursts, a lane reads a whole
+/// burst.
 std::uint32_t SendQueue::next_share(const Lane& lane) const noexcept {
-    const std::size_t room = std::min(rows_max, bytes_max / std::max<std::size_t>(lane.row_bytes, 1));
-    const std::size_t fair = std::clamp<std::size_t>(room / 2 / lanes_.size(), share_min, page_rows_max / 2);
-    return static_cast<std::uint32_t>(std::min<std::size_t>(fair, std::size_t{lane.share} * share_growth));
+    const std::size_t room = std::min(rows_max, bytes_max / std::max<std::size_t>(lane.row_bytes, 1)) / 2;
+    const std::size_t fair =
+        std::min<std::size_t>(room / lanes_.size(), std::size_t{lane.share} * share_growth);
+    const std::size_t share = std::max(fair, std::min(2 * burst(), room));
+    return static_cast<std::uint32_t>(std::clamp<std::size_t>(share, 1, page_rows_max / 2));
 }
 
 void SendQueue::add_to(WaitingRowQuery& query) {
@@ -80,20 +82,24 @@ void SendQueue::add_to(WaitingRowQuery& query) {
         query.senders = {surveyed_to_, page_rows_max / rows, rows};
         return;
     }
-    // The lanes that are next will soon need rows too. It looks no further than shed() lets them keep those.
+    // The lanes that are next will soon need rows too. Those in the first half of the memory are not shed.
+    std::size_t page_rows = 0;
+    std::size_t rows_ahead = 0;
+    std::size_t bytes_ahead = 0;
     std::uint32_t lanes = 0;
-    std::uint32_t rows = 0;
-    std::size_t bytes = 0;
-    for (auto at = order_.begin();
-         at != order_.end() && lanes < page_lanes_max && rows < page_rows_max && bytes < bytes_max / 2;
-         ++at, ++lanes) {
-        const Lane& lane = lanes_.find(at->second)->second;
-        const bool is_low = lane.rows.size() < share_min || lane.rows.size() * 2 <= lane.share;
-        const std::uint32_t share = lane.has_more && is_low ? next_share(lane) : 0;
-        if (share > 0)
-            query.sends.push_back({lane.rows.empty() ? lane.taken_to : lane.rows.back().name, share});
-        rows += share;
-        bytes += (lane.rows.size() + share) * lane.row_bytes;
+    for (const auto& [age, sender] : order_) {
+        const Lane& lane = lanes_.find(sender)->second;
+        std::size_t rows = lane.rows.size();
+        if (lane.has_more && rows <= std::max<std::size_t>(lane.share / 2, burst())) {
+            query.sends.push_back({rows == 0 ? lane.taken_to : lane.rows.back().name, next_share(lane)});
+            page_rows += query.sends.back().rows_max;
+            rows += query.sends.back().rows_max;
+        }
+        rows_ahead += rows;
+        bytes_ahead += rows * lane.row_bytes;
+        if (++lanes == page_lanes_max || page_rows >= page_rows_max || rows_ahead >= rows_max / 2 ||
+            bytes_ahead >= bytes_max / 2)
+            break;
     }
 }
 
@@ -176,6 +182,9 @@ SentMessage SendQueue::pop() {
     --rows_;
     bytes_ -= bytes_of(send);
     lane.taken_to = send.name;
+    if (burst_sender_ != at->first) last_burst_ = std::exchange(burst_, 0);
+    burst_sender_ = at->first;
+    ++burst_;
     if (!lane.rows.empty())
         reorder(at, lane.rows.front().sent_at);
     else if (!lane.has_more)

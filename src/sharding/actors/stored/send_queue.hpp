@@ -49,6 +49,7 @@ public:
     const SenderSet& blocked_senders() const noexcept { return blocked_; }
     /// Of those senders. Absent unless it has read them all.
     std::optional<std::size_t> blocked_sends() const noexcept;
+    std::uint64_t blocked_bytes() const noexcept { return blocked_bytes_; } ///< of those that it has read
     std::size_t buffered_bytes() const noexcept { return bytes_; }
 
 private:
@@ -64,6 +65,8 @@ private:
 
     void block_lane(std::string_view sender);
     Lanes::iterator lane_of(std::string_view sender);
+    /// How many sends of one sender have lately left in a row.
+    std::size_t burst() const noexcept { return std::max(burst_, last_burst_); }
     std::uint32_t next_share(const Lane& lane) const noexcept;
     void append(std::string_view sender, std::span<StoredReminder> rows, bool has_more, WallTime now);
     void reorder(Lanes::iterator lane, WallTime age);
@@ -80,8 +83,12 @@ private:
     std::set<std::pair<WallTime, std::string_view>> order_; ///< the age and the sender of each lane
     std::size_t rows_ = 0;
     std::size_t bytes_ = 0;
+    std::string burst_sender_;
+    std::size_t burst_ = 0;
+    std::size_t last_burst_ = 1;
     SenderSet blocked_;
     std::size_t blocked_sends_ = 0;
+    std::uint64_t blocked_bytes_ = 0;
     bool has_unread_blocked_sends_ = false;
 };
 

@@ -65,7 +65,7 @@ void StoredMessages::wake(Wake wake, Responder waker) {
 
 /// A paused entity still handles sends, so it passes its pause on. Half of it, so that a cycle comes to rest.
 void StoredMessages::reply_to_sender(Responder& waker, bool is_blocked) const {
-    std::int64_t pause_ms = intake_.pause(is_blocked).count();
+    std::int64_t pause_ms = intake_.pause(is_blocked, row_.has_queue_calls()).count();
     if (const auto until = writer_.paused_until(); until && !is_blocked)
         pause_ms = std::max(pause_ms, (*until - entity_.loop().now()) / std::chrono::milliseconds{2});
     const std::string reply = pause_ms == 0 ? "" : encode_record(WakeReply{.pause_ms = pause_ms});
@@ -145,6 +145,9 @@ void StoredMessages::set_after_run(ReminderMessage reminder) {
 
 void StoredMessages::begin_pass() {
     const bool is_partial = !next_pass_after_.empty();
+    // The clock may have been set back since, and then one pass after another would find the same early
+    // reminder.
+    woken_for_.ms = std::min(woken_for_.ms, entity_.wall_now().ms + clock_lead_ms_max);
     const WallTime due_by = std::max(entity_.wall_now(), woken_for_);
     pass_ = std::make_unique<RunningPass>(
         RunningPass{.rows = Pass{due_by, std::exchange(next_pass_after_, {}), !row_.has_queue_calls()},
@@ -175,7 +178,8 @@ bool StoredMessages::is_pass_outdated() const {
     if (!pass_->has_attempts) return false;
     if (pass_->rows.changes() > pass_changes_max) return true;
     // Without the queue calls a new pass would read all rows again.
-    if (!row_.has_queue_calls() || (!wants_pass_ && intake_.carried() == 0)) return false;
+    if (!row_.has_queue_calls()) return false;
+    if (!wants_pass_ && intake_.carried() == 0 && !intake_.has_blocked_news()) return false;
     const Duration survey_time = pass_->survey_time.value_or(Duration{});
     return entity_.loop().now() - pass_->began_at >=
            std::max<Duration>(pass_time_min, survey_time * pass_time_per_survey_time);
@@ -196,7 +200,7 @@ void StoredMessages::end_pass() {
     carried_failure_.reset();
 
     const std::optional<std::size_t> blocked = has_seen_all ? rows.sends().blocked_sends() : std::nullopt;
-    if (blocked) intake_.set_blocked_sends({*blocked, 0});
+    if (blocked) intake_.set_blocked_sends({*blocked, rows.sends().blocked_bytes()});
     wants_count_ =
         !blocked && !rows.sends().blocked_senders().empty() && entity_.loop().now() >= next_count_at_;
     const std::size_t known =
