@@ -121,6 +121,8 @@ void MemoryTables::commit(Scope& scope, Entity& entity, Request& request) {
     if (request.kind == Kind::Erase) entity.stored.state.reset();
     if (request.kind == Kind::Save) entity.stored.state = std::move(request.value);
     for (ReminderChange& change : request.reminders) {
+        const bool is_own_send = !change.scope && is_send_name(change.name);
+        if (is_own_send && request.checks() && !entity.reminders.contains(change.name)) continue;
         if (!change.scope) remove_reminder(scope, entity, change.name);
         if (!change.message) continue;
         StoredReminder stored{change.key, change.name, request.number, change.due,

@@ -104,6 +104,14 @@ BEGIN
             item_numbers[i * 4 + 4], item_texts[i * 6 + 6]
         FROM generate_series(first_item, last_item) i
         WHERE item_numbers[i * 4 + 1] = 2 AND item_numbers[i * 4 + 2] <> ALL (skipped)
+            -- A checked commit brings back no send that the database has lost.
+            AND CASE WHEN numbers[item_numbers[i * 4 + 2] * 4 + 3] < 0
+                          OR substr(item_texts[i * 6 + 5], 1, 5) <> decode('ff', 'hex') || 'send' THEN true
+                ELSE (SELECT true FROM muster_reminders
+                      WHERE (cluster, data_center, type, key) = (item_texts[i * 6 + 1], item_texts[i * 6 + 2],
+                                                                 item_texts[i * 6 + 3], item_texts[i * 6 + 4])
+                          AND name BETWEEN item_texts[i * 6 + 5] AND item_texts[i * 6 + 5]
+                      ORDER BY name LIMIT 1) END
         ON CONFLICT (key, type, data_center, cluster, name) DO UPDATE
         SET (fence, sequence, due, wake_at, message)
             = (excluded.fence, excluded.sequence, excluded.due, excluded.wake_at, excluded.message);

@@ -71,6 +71,10 @@ private:
     }
 
     void make(const ReminderChange& change) const {
+        // A send that the database has lost must not come back with the count of a failed attempt.
+        if (checks_ && !change.scope && is_send_name(change.name) &&
+            !passes({change.name, change.name, true}))
+            return;
         if (!change.scope) remove(change.name);
         if (!change.message) return;
         SqliteQuery insert = sql_.query("INSERT INTO muster_reminders VALUES (?1, ?2, ?3, ?4, ?8, x'', ?6, "

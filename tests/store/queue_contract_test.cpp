@@ -96,6 +96,13 @@ TEST_P(QueueContract, ASendThatTheCommitDiscardsHoldsUpNoLaterOne) {
     EXPECT_EQ(waiting_names(store, all_waiting), "a4");
 }
 
+TEST_P(QueueContract, ACommitChangesASendOfItsKeyOnlyIfThatStillWaits) {
+    send('a', 1, 1);
+    set_rows(
+        {due_row(send_name('a', 1), 0, "failed"), due_row(send_name('a', 2), 0, "failed"), due_row("r", 10)});
+    EXPECT_EQ(waiting_rows(store, all_waiting), "alice/r#1@10=m alice/a1#1@0=failed");
+}
+
 TEST_P(QueueContract, ARepeatedCommitIsAppliedAndChangesNothing) {
     send('a', 1, 1);
     const CheckedTurnChanges changes{.changes = {"x", false, {send_to("bob", send_name('b', 1))}},

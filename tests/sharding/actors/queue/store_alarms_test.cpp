@@ -85,6 +85,25 @@ TEST_F(Journals, ARestoreIsNoticedAlsoIfNoEntityWritesAndSoIsASecondOne) {
     }
 }
 
+TEST_F(Journals, AFailedAttemptDoesNotBringBackASendThatTheDatabaseHasLost) {
+    std::shared_ptr<const Store::Backup> standby;
+    scripts.by_text["x"] = [&](Journal&) {
+        if (!standby) return;
+        kit.store().restore_database(*std::exchange(standby, nullptr));
+        throw std::runtime_error{"not yet"};
+    };
+    let_send("s", "b", Append{"x"});
+    start();
+    ASSERT_TRUE(append("a", "1") && append("b", "1"));
+    standby = kit.store().back_up_database();
+    faulty_key = "a";
+    next_fault = Store::Fault::TimedOut; // so no Wake carries the send, and "b" reads it
+    ASSERT_FALSE(append("a", "s"));
+    kit.advance(20s);
+    ASSERT_EQ(standby, nullptr);
+    EXPECT_EQ(read("b"), "1");
+}
+
 TEST_F(Journals, ACommitWithAnUnknownOutcomeIsNoAlarm) {
     start();
     faulty_key = "a";
