@@ -60,9 +60,9 @@ boost::json::object describe_row(const StoredRow& row, WallTime now) {
 
 result<std::string> parse_hex_member(std::string_view json, std::string_view member) try {
     const boost::json::value request = boost::json::parse(json);
-    const std::string_view text = request.at(member).as_string();
     std::string bytes;
-    boost::algorithm::unhex(text, std::back_inserter(bytes));
+    if (const boost::json::value* const text = request.as_object().if_contains(member))
+        boost::algorithm::unhex(std::string_view{text->as_string()}, std::back_inserter(bytes));
     return bytes;
 } catch (const std::exception&) {
     return Error{Errc::malformed, {}, "the request needs a hexadecimal " + std::string{member}};

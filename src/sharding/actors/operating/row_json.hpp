@@ -17,7 +17,7 @@ struct RowAddress {
 };
 /// From `{"keyHex": …, "id": …}`. Errors: malformed, and invalid_argument for a kept reply.
 result<RowAddress> parse_row_address(std::string_view json);
-/// The bytes that a member of that JSON object has in hexadecimal. Error: malformed.
+/// The bytes that a member of that JSON object has in hexadecimal, or none. Error: malformed.
 result<std::string> parse_hex_member(std::string_view json, std::string_view member);
 std::string to_hex(std::string_view bytes);
 
