@@ -84,10 +84,10 @@ std::string owner_view(const boost::json::value& owner, bool coloured) {
 
 std::string problems_view(const boost::json::value& activity, bool coloured) {
     std::string text = unanswered_view(activity, coloured);
-    std::set<std::string> shown; // a screen has room for the worst of each kind
+    std::set<std::string> headings; // a screen has room for the worst of each kind
     for (const boost::json::value& problem : list_at(activity, "problems"))
         if (const auto heading = text_at(problem, "cause") + ": " + text_at(problem, "name");
-            shown.insert(heading).second)
+            headings.insert(heading).second)
             text += in_colour(for_terminal(heading), Colour::Red, coloured) + "  " +
                     for_terminal(text_at(problem, "text")) + '\n';
     return text.empty() ? text : text + '\n';
