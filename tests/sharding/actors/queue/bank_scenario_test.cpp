@@ -202,7 +202,7 @@ private:
 class Bank : public testing::TestWithParam<std::uint64_t> {};
 INSTANTIATE_TEST_SUITE_P(, Bank, testing::Range<std::uint64_t>(0, 12));
 
-/// MUSTER_BANK_ROUNDS=100 runs that many times more seeds.
+/// MUSTER_BANK_ROUNDS=100 runs 100 seeds in each of these tests.
 TEST_P(Bank, KeepsItsTotalAndEachSendThatSurvivesArrivesOnceAndInOrder) {
     const char* const rounds = std::getenv("MUSTER_BANK_ROUNDS"); // NOLINT(concurrency-mt-unsafe): one thread
     for (std::uint64_t round = 0; round < (rounds ? std::stoul(rounds) : 1) && !HasFailure(); ++round) {

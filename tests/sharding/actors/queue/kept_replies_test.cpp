@@ -15,9 +15,9 @@ KeptReply reply_to(std::uint64_t request, WallTime now = noon, std::size_t bytes
 TEST(KeptReplies, TheOldestBeyondTheRecentCountStaysKnownUntilItIsArchived) {
     KeptReplies replies{{}, false};
     for (std::uint64_t request = 0; request < KeptReplies::recent_count_max; ++request)
-        ASSERT_THAT(replies.add(reply_to(request), noon), testing::IsEmpty());
+        ASSERT_THAT(replies.add(reply_to(request)), testing::IsEmpty());
     const std::string oldest = reply_to(0).name;
-    ASSERT_THAT(replies.add(reply_to(9999), noon), testing::ElementsAre(oldest));
+    ASSERT_THAT(replies.add(reply_to(9999)), testing::ElementsAre(oldest));
     EXPECT_NE(replies.find(oldest, noon), nullptr);
     EXPECT_TRUE(replies.knows(reply_name("new")));
 
@@ -30,14 +30,14 @@ TEST(KeptReplies, TheOldestBeyondTheRecentCountStaysKnownUntilItIsArchived) {
 TEST(KeptReplies, AStartOrdersThemByAgeAndOneLargeReplyPushesOutAllOthers) {
     KeptReplies replies{
         {stored_form_of(row_of(reply_to(1, noon + 1ms))), stored_form_of(row_of(reply_to(2, noon)))}, false};
-    EXPECT_THAT(replies.add(reply_to(3, noon, KeptReplies::recent_bytes_max + 1), noon),
+    EXPECT_THAT(replies.add(reply_to(3, noon, KeptReplies::recent_bytes_max + 1)),
                 testing::ElementsAre(reply_to(2).name, reply_to(1).name));
 }
 
 TEST(KeptReplies, WithoutAnArchiveNoneNeedsALookup) {
     KeptReplies replies{{}, false};
-    replies.add(reply_to(1, noon, KeptReplies::recent_bytes_max), noon);
-    replies.note_archived(replies.add(reply_to(2), noon), false);
+    replies.add(reply_to(1, noon, KeptReplies::recent_bytes_max));
+    replies.note_archived(replies.add(reply_to(2)), false);
     EXPECT_TRUE(replies.knows(reply_to(1).name));
     EXPECT_EQ(replies.find(reply_to(1).name, noon), nullptr);
 }
@@ -59,8 +59,8 @@ public:
     }
     void keep(const KeptReply& reply) {
         open_.rows.push_back(stored_form_of(row_of(reply)));
-        for (std::string& name : replies_.add(reply, reply.kept_at))
-            open_.archived.push_back(std::move(name));
+        replies_.take_expired(reply.kept_at);
+        for (std::string& name : replies_.add(reply)) open_.archived.push_back(std::move(name));
     }
     /// Ends the commit that is under way, and begins the next.
     void commit() {

@@ -80,6 +80,16 @@ TEST_F(Retries, RepliesExpireWithoutAStartOrAClaimOfTheirEntity) {
     EXPECT_EQ(calls->of("hot").offers, 0);
 }
 
+TEST_F(Retries, WithoutTheQueueCallsRepliesExpireAlsoOnAKeyWhoseRemindersKeepRunning) {
+    options.replies_kept_for = 2s;
+    scripts.by_text["r"] = [](Journal& self) { self.remind_every("r", Append{"t"}, 100ms); };
+    start_without_queue_calls();
+    ASSERT_TRUE(append("a", "r"));
+    for (int request = 0; request < 60; ++request, kit.advance(1s))
+        ASSERT_TRUE(append("a", ".", std::to_string(request)));
+    EXPECT_LE(row("a").reminders.size(), 6U); // the reminder, and the replies of 4 s
+}
+
 TEST_F(Retries, OfAnArchivedReplyAreNotFoundAfterEraseAll) {
     scripts.by_text["!"] = [](Journal& self) { self.entity_context().erase_all(); };
     start();
