@@ -92,13 +92,11 @@ TEST_F(Journals, AFailedAttemptDoesNotBringBackASendThatTheDatabaseHasLost) {
         kit.store().restore_database(*std::exchange(standby, nullptr));
         throw std::runtime_error{"not yet"};
     };
-    let_send("s", "b", Append{"x"});
+    let_send("s", "b", Append{"x", std::string(200'000, ' ')}); // too large for a Wake, so "b" reads it
     start();
     ASSERT_TRUE(append("a", "1") && append("b", "1"));
     standby = kit.store().back_up_database();
-    faulty_key = "a";
-    next_fault = Store::Fault::TimedOut; // so no Wake carries the send, and "b" reads it
-    ASSERT_FALSE(append("a", "s"));
+    ASSERT_TRUE(append("a", "s"));
     kit.advance(20s);
     ASSERT_EQ(standby, nullptr);
     EXPECT_EQ(read("b"), "1");
