@@ -14,7 +14,7 @@ TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
     EXPECT_EQ(decode_record<ReminderRecord>(of_0_5).value().attempts, 3U);
     EXPECT_EQ(decode_record<ReminderRecord>(of_0_5).value().time_ms, 4);
     EXPECT_EQ(encode_record(ReminderRecord{"tick", "hi", 60, 3, 4}),
-              "\xff\x27\x02\x04tick\x02hix\x03\x08" + std::string(7, '\0'));
+              "\xff\x2b\x02\x04tick\x02hix\x03\x08" + std::string(9, '\0'));
     const ReminderRecord read = decode_record<ReminderRecord>(bytes).value();
     EXPECT_EQ(read.manifest, "tick");
     EXPECT_EQ(read.payload, "hi");

@@ -84,6 +84,22 @@ TYPED_TEST(Reminders, ADueOneRunsBeforeOnStartReplacesIt) {
     }
 }
 
+TYPED_TEST(Reminders, WhatOnStartSetsBehindADueOneOutlastsItsEntity) {
+    this->ask(Add{60});
+    this->passivate();
+    this->bell.set_in_on_start = 1h;
+    this->bell.fails = true;
+    this->kit.run_for(62s);
+    ASSERT_EQ(this->bell.attempts, 1);
+    this->bell = {};
+    this->passivate();
+    this->kit.run_for(10s);
+    EXPECT_EQ(this->bell.rings, 1);
+    this->kit.skip(1h);
+    this->kit.run_for(10s);
+    EXPECT_EQ(this->bell.rings, 2);
+}
+
 TYPED_TEST(Reminders, ADueOneRunsAlsoIfAnAskStartsItsEntityFirst) {
     this->bell.set_in_on_start = 24h;
     this->ask(Get{});

@@ -266,6 +266,8 @@ struct ReminderRecord {
     std::string last_error{};
     std::uint64_t postponements = 0;
     std::int64_t postponed_to_ms = 0;
+    std::string successor{}; ///< an encoded record, or empty
+    std::int64_t successor_due_ms = 0;
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
@@ -273,7 +275,7 @@ struct ReminderRecord {
         if (format >= 1) serialize_fields(archive, attempts, time_ms);
         if (format >= 2)
             serialize_fields(archive, sender_type, sender_key, trace_context, sent_ms, last_error,
-                             postponements, postponed_to_ms);
+                             postponements, postponed_to_ms, successor, successor_due_ms);
     }
 };
 

@@ -151,9 +151,11 @@ boost::asio::awaitable<void> ManualSaving::set_start_reminder(ReminderMessage re
     std::vector<ReminderMessage> reminders;
     reminders.push_back(std::move(reminder));
     auto reconciling = reconcile_start_reminders(std::move(reminders));
-    const std::vector<ReminderMessage> to_write = co_await std::move(reconciling);
-    if (to_write.empty()) co_return;
-    auto write = change_reminder(row_of(to_write.front()));
+    const StartRows rows = co_await std::move(reconciling);
+    boost::asio::awaitable<void> write;
+    if (!rows.replaced.empty()) write = change_reminder(rows.replaced.front());
+    if (!rows.due.empty()) write = row().write_reminder(rows.due.front());
+    if (!write.valid()) co_return;
     co_await std::move(write);
 }
 

@@ -168,7 +168,7 @@ void RowSaving::note_row_changed(const std::string& name) {
 
 /// A start must not change which reminders run. So a periodic one that is stored already keeps its time, and
 /// one that is due runs before it is replaced.
-boost::asio::awaitable<std::vector<ReminderMessage>>
+boost::asio::awaitable<RowSaving::StartRows>
 RowSaving::reconcile_start_reminders(std::vector<ReminderMessage> reminders) {
     // A reminder that has woken the entity is due, also if this host's clock is a little behind.
     const WallTime now = std::max(entity_.wall_now(), stored_ ? stored_->woken_for() : WallTime{});
@@ -184,20 +184,23 @@ RowSaving::reconcile_start_reminders(std::vector<ReminderMessage> reminders) {
         });
     co_await std::move(reading);
 
-    std::vector<ReminderMessage> to_write;
+    StartRows rows;
     for (ReminderMessage& reminder : reminders) {
         const auto found = by_name.find(reminder.name);
-        const ReminderMessage* const old = found == by_name.end() ? nullptr : &found->second;
-        if (old && reminder.period.count() > 0 && old->period == reminder.period &&
+        ReminderMessage* const old = found == by_name.end() ? nullptr : &found->second;
+        if (old && !old->successor && reminder.period.count() > 0 && old->period == reminder.period &&
             old->manifest == reminder.manifest && old->payload == reminder.payload)
             continue;
         // One that cannot run would keep its successor out for ever.
-        if (old && old->scheduled_at <= now && entity_.context().find(old->manifest))
-            stored_messages().set_after_run(std::move(reminder));
-        else
-            to_write.push_back(std::move(reminder));
+        if (!old || old->scheduled_at > now || old->unreadable || !entity_.context().find(old->manifest)) {
+            rows.replaced.push_back(row_of(reminder));
+            continue;
+        }
+        old->successor = {reminder.next_attempt_at, row_of(reminder).message.value_or("")};
+        rows.due.push_back(row_of(*old));
+        if (stored_) stored_->note_successor(*old);
     }
-    co_return to_write;
+    co_return rows;
 }
 
 } // namespace muster::sharding

@@ -54,9 +54,12 @@ protected:
     void note_message_taken() noexcept;
     void note_row_changed(const std::string& name);
     bool has_row_changed(const std::string& name) const { return stored_ && stored_->has_changed(name); }
-    /// For the reminders that on_start sets. It returns those that are to be written now.
-    boost::asio::awaitable<std::vector<ReminderMessage>>
-    reconcile_start_reminders(std::vector<ReminderMessage> reminders);
+    /// What is to be written for the reminders that on_start sets.
+    struct StartRows {
+        std::vector<ReminderChange> replaced;
+        std::vector<ReminderChange> due; ///< they only gain a successor, so they still run
+    };
+    boost::asio::awaitable<StartRows> reconcile_start_reminders(std::vector<ReminderMessage> reminders);
 
 private:
     enum class Verification : std::uint8_t { Passed, Running, Failed, Fenced };

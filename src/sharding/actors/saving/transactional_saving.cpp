@@ -76,9 +76,9 @@ boost::asio::awaitable<void> TransactionalSaving::set_start_reminders() {
     for (auto& [name, reminder] : turn_->start_reminders) reminders.push_back(std::move(reminder));
     turn_->start_reminders.clear();
     auto reconciling = reconcile_start_reminders(std::move(reminders));
-    const std::vector<ReminderMessage> to_write = co_await std::move(reconciling);
-    for (const ReminderMessage& reminder : to_write)
-        turn_->own_rows.insert_or_assign(reminder.name, row_of(reminder));
+    StartRows rows = co_await std::move(reconciling);
+    for (const ReminderChange& change : rows.replaced) turn_->own_rows.insert_or_assign(change.name, change);
+    turn_->due_rows = std::move(rows.due);
 }
 
 // --- which turn runs next
@@ -355,6 +355,7 @@ void TransactionalSaving::merge_turn() {
         note_row_changed(name);
         open_batch().add(std::move(change));
     }
+    for (ReminderChange& change : ended->due_rows) open_batch().add(std::move(change));
     for (SendWakes::Send& send : ended->sends) {
         pause(services().send_wakes.pause_for(send.recipient));
         open_batch().bytes += send.row.record.size();

@@ -85,6 +85,8 @@ ReminderChange Attempt::note_success() {
     auto* const reminder = std::get_if<ReminderMessage>(&message_);
     if (!reminder) return removal_of(message().name);
     entity_.context().meter->note_attempt(entity_.key(), title_, std::nullopt);
+    if (const auto& next = reminder->successor; next && !entity_.life().is_erased())
+        return {.name = reminder->name, .due = next->due, .wake_at = next->due, .message = next->record};
     if (reminder->period.count() == 0) return removal_of(reminder->name);
 
     // The next tick is on the reminder's grid. Those that it has missed are skipped.

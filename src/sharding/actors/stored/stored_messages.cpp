@@ -121,13 +121,11 @@ void StoredMessages::note_changed(const std::string& name) {
     if (pass_) pass_->rows.note_changed(name);
     if (entity_.life().is_activating()) changed_in_start_.insert(name);
     is_attempted_changed_ = is_attempted_changed_ || name == attempted_name_;
-    set_after_run_.erase(name);
 }
 
 void StoredMessages::note_all_changed() {
     if (pass_) pass_->rows.note_all_changed();
     is_attempted_changed_ = is_attempted_changed_ || (attempt_ && !attempt_->send());
-    set_after_run_.clear();
 }
 
 bool StoredMessages::has_changed(const std::string& name) const {
@@ -135,10 +133,15 @@ bool StoredMessages::has_changed(const std::string& name) const {
     return is_attempted_changed_ && name == attempted_name_;
 }
 
-void StoredMessages::set_after_run(ReminderMessage reminder) {
-    const std::string name = reminder.name;
-    set_after_run_.insert_or_assign(name, std::move(reminder));
-    wants_pass_ = true;
+void StoredMessages::note_successor(const ReminderMessage& due) {
+    if (pass_) pass_->successors.insert_or_assign(due.name, due.successor);
+}
+
+ReminderMessage StoredMessages::pop_reminder() {
+    ReminderMessage reminder = pass_->rows.pop_reminder();
+    if (auto successor = pass_->successors.extract(reminder.name))
+        reminder.successor = std::move(successor.mapped());
+    return reminder;
 }
 
 // --- a pass
@@ -232,9 +235,7 @@ bool StoredMessages::has_work() const noexcept {
            !resolutions_.empty();
 }
 
-bool StoredMessages::is_empty() const noexcept {
-    return !has_work() && !is_counting_ && set_after_run_.empty() && intake_.is_empty();
-}
+bool StoredMessages::is_empty() const noexcept { return !has_work() && !is_counting_ && intake_.is_empty(); }
 
 StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
     changed_in_start_.clear();
@@ -341,7 +342,7 @@ StoredMessages::Step StoredMessages::advance_pass(std::size_t waiting) {
 void StoredMessages::begin_attempt(bool is_send, bool is_suspect) {
     Pass& rows = pass_->rows;
     attempt_ = is_send ? std::make_unique<Attempt>(entity_, rows.sends().pop())
-                       : std::make_unique<Attempt>(entity_, rows.pop_reminder());
+                       : std::make_unique<Attempt>(entity_, pop_reminder());
     attempted_name_ = attempt_->message().name;
     is_attempted_changed_ = false;
     if (const SentMessage* const send = attempt_->send()) intake_.note_read(*send, entity_.loop().now());
@@ -372,9 +373,6 @@ void StoredMessages::end_attempt(const std::optional<Error>& failure) {
     if (const SentMessage* const send = attempt_->send()) {
         intake_.note_handled(*send);
         if (failure) pass_->rows.sends().block(send->sender());
-    } else if (!failure) {
-        const auto later = set_after_run_.extract(attempted_name_);
-        if (later && !entity_.life().is_erased()) change = row_of(later.mapped());
     }
     if (is_attempted_changed_) change.reset();
     forget_attempt();

@@ -48,8 +48,8 @@ public:
     void note_all_changed();
     /// Known during the activation, and for the message of the last attempt.
     bool has_changed(const std::string& name) const;
-    /// Sets this reminder once the due one of its name has run, unless the entity changes that name first.
-    void set_after_run(ReminderMessage reminder);
+    /// on_start has given this reminder a successor, which a row that was read before lacks.
+    void note_successor(const ReminderMessage& due);
 
     // --- turns
 
@@ -77,6 +77,7 @@ private:
         std::optional<Duration> survey_time{};
         std::vector<Responder> wakers{};
         Suspects suspects{};
+        std::map<std::string, std::optional<ReminderMessage::Successor>> successors{}; ///< by name
         bool is_partial = false; ///< it begins after some sender
         bool was_polled = false; ///< the store has named this key
         bool has_attempts = false;
@@ -99,6 +100,7 @@ private:
     Step advance_pass(std::size_t waiting);
     Step run_carried(std::size_t waiting);
     bool yields_to_messages(std::size_t waiting);
+    ReminderMessage pop_reminder();
     void begin_attempt(bool is_send, bool is_suspect);
     void run_attempt(TurnKind kind);
     void end_attempt(const std::optional<Error>& failure);
@@ -119,7 +121,6 @@ private:
     std::vector<Responder> held_senders_;
     std::list<Resolution> resolutions_;
     WallTime woken_for_{};
-    std::map<std::string, ReminderMessage> set_after_run_;
     SendIntake intake_;
     std::optional<CarriedFailure> carried_failure_;
 

@@ -59,13 +59,20 @@ StoredRow parse_row(StoredReminder row) {
     }
     const std::chrono::milliseconds period{
         std::clamp<std::int64_t>(record.period_ms, 0, setting_duration_max.count())};
-    return ReminderMessage{std::move(message), record.attempts == 0 ? row.due : time, period};
+    ReminderMessage reminder{std::move(message), record.attempts == 0 ? row.due : time, period};
+    if (!record.successor.empty())
+        reminder.successor = {{record.successor_due_ms}, std::move(record.successor)};
+    return reminder;
 }
 
 ReminderChange row_of(const ReminderMessage& reminder) {
     ReminderRecord record = record_of(reminder);
     record.period_ms = reminder.period.count();
     record.time_ms = reminder.attempts == 0 ? 0 : reminder.scheduled_at.ms;
+    if (reminder.successor) {
+        record.successor = reminder.successor->record;
+        record.successor_due_ms = reminder.successor->due.ms;
+    }
     return {.name = reminder.name,
             .due = reminder.next_attempt_at,
             .wake_at = std::max(reminder.next_attempt_at, reminder.postponed_to),

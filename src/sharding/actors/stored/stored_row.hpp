@@ -27,6 +27,13 @@ struct StoredMessage {
 struct ReminderMessage : StoredMessage {
     WallTime scheduled_at{};            ///< its time before any attempt postponed it
     std::chrono::milliseconds period{}; ///< 0: a single one
+
+    /// What on_start has set under its name while it was due. That takes its place once it has succeeded.
+    struct Successor {
+        WallTime due{};
+        std::string record{};
+    };
+    std::optional<Successor> successor{};
 };
 
 struct SentMessage : StoredMessage {
