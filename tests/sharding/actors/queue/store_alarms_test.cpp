@@ -85,6 +85,23 @@ TEST_F(Journals, ARestoreIsNoticedAlsoIfNoEntityWritesAndSoIsASecondOne) {
     }
 }
 
+TEST_F(Journals, AFailedAttemptDoesNotBringBackASendThatTheDatabaseHasLost) {
+    std::shared_ptr<const Store::Backup> standby;
+    scripts.by_text["x"] = [&](Journal&) {
+        if (!standby) return;
+        kit.store().restore_database(*std::exchange(standby, nullptr));
+        throw std::runtime_error{"not yet"};
+    };
+    let_send("s", "b", Append{"x", std::string(200'000, ' ')}); // too large for a Wake, so "b" reads it
+    start();
+    ASSERT_TRUE(append("a", "1") && append("b", "1"));
+    standby = kit.store().back_up_database();
+    ASSERT_TRUE(append("a", "s"));
+    kit.advance(20s);
+    ASSERT_EQ(standby, nullptr);
+    EXPECT_EQ(read("b"), "1");
+}
+
 TEST_F(Journals, ACommitWithAnUnknownOutcomeIsNoAlarm) {
     start();
     faulty_key = "a";
