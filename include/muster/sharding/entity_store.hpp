@@ -272,7 +272,8 @@ public:
     virtual void load_entity_row(KeyClaim /*claim*/, std::uint64_t /*shard*/, Done<StoredEntityRow> done) {
         done(without_queue_calls());
     }
-    /// As commit_turns(), if the checks pass. Error: fenced if the row has a higher fence.
+    /// As commit_turns(), if the checks pass. It skips a change to a send of the committing key that does
+    /// not exist. Error: fenced if the row has a higher fence.
     virtual void commit_checked_turns(KeyClaim /*claim*/, std::uint64_t /*version*/,
                                       CheckedTurnChanges /*changes*/, Done<CommitVerdict> done) {
         done(without_queue_calls());

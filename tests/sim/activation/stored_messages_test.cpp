@@ -89,14 +89,14 @@ TYPED_TEST(Reminders, WhatOnStartSetsBehindADueOneOutlastsItsEntity) {
     this->passivate();
     this->bell.set_in_on_start = 1h;
     this->bell.fails = true;
-    this->kit.run_for(62s);
+    this->kit.skip(62s);
     ASSERT_EQ(this->bell.attempts, 1);
     this->bell = {};
     this->passivate();
-    this->kit.run_for(10s);
+    this->kit.skip(10s);
     EXPECT_EQ(this->bell.rings, 1);
     this->kit.skip(1h);
-    this->kit.run_for(10s);
+    this->kit.skip(10s);
     EXPECT_EQ(this->bell.rings, 2);
 }
 

@@ -298,7 +298,7 @@ void Cell::run_handler(const detail::ActorHandler& handler, Incoming& message, O
 
 void Cell::run_coroutine(const detail::ActorHandler& handler, const Incoming& message, Origin origin,
                          TurnCompletion completion) {
-    const TurnPlan plan{message.manifest, TurnPlan::Code::Message,
+    const TurnPlan plan{message.manifest, TurnPlan::Code::Handler,
                         origin == Origin::Store || !handler.interleaves};
     Turn& turn = host_.turns().open(*this, plan, message);
     turn.access = handler.access;

@@ -69,6 +69,7 @@ public:
     std::uint64_t note_state_write(std::size_t bytes) override { return state_.note_write(*this, bytes); }
     LifeCycle life() const noexcept override { return life_; }
     void request(LifeEvent event) noexcept override { apply(life_, event); }
+    void note_progress() noexcept override { restarts_ = 0; }
     bool has_exclusive_turn() const noexcept override { return exclusive_ != nullptr; }
     bool is_idle() const noexcept override;
     KeyFence next_fence() override { return host_.next_fence(shard()); }
@@ -125,7 +126,7 @@ private:
     bool was_used_ : 1 = true;
     bool has_handled_ : 1 = false;    ///< its entity has handled a message from memory
     bool is_letter_next_ : 1 = false; ///< a stored message has ended the last entity while letters waited
-    std::uint8_t restarts_ : 4 = 0;   ///< since a sender's message last succeeded
+    std::uint8_t restarts_ : 4 = 0;   ///< since a sender's message or a send last succeeded
     std::uint16_t turns_ = 0;         ///< coroutines that have not ended
     CellHost& host_;
     EntityState state_;

@@ -113,8 +113,13 @@ public:
         Row row{key};
         auto loading = row.load(inheritance ? inheritance->version : 0);
         co_await std::move(loading);
-        auto resolving = resolve(key, row, row_writes_of(key.context().type), resolution_);
-        co_await std::move(resolving);
+        try {
+            auto resolving = resolve(key, row, row_writes_of(key.context().type), resolution_);
+            co_await std::move(resolving);
+        } catch (const ErrorException&) {
+            row.release_if_unused(); // a mistyped key leaves no row
+            throw;
+        }
     }
 
     void finish(const std::optional<Error>& failure) override {

@@ -23,6 +23,8 @@ public:
     virtual LifeCycle life() const noexcept = 0;
     /// `event` is one of the requests that the entity ends.
     virtual void request(LifeEvent event) noexcept = 0;
+    /// A send has taken effect, so a later failure is not one more of a series.
+    virtual void note_progress() noexcept = 0;
     virtual bool has_exclusive_turn() const noexcept = 0;
     /// It has no turn, no message and no timer that keeps it alive.
     virtual bool is_idle() const noexcept = 0;

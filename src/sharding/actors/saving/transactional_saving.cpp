@@ -443,6 +443,7 @@ void TransactionalSaving::on_commit_ended(const std::optional<Error>& failure) {
     } else {
         if (writing_->is_speculative)
             context.node.count("sharding.sends.carried", writing_->consumed_sends.size());
+        if (!writing_->consumed_sends.empty()) entity().note_progress();
         if (replies_) replies_->note_archived(writing_->archived_replies, row().has_queue_calls());
         if (!writing_->sends.empty()) services().send_wakes.add(std::move(writing_->sends));
         release(std::move(writing_), nullptr);

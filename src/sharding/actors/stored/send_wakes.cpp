@@ -54,6 +54,7 @@ void SendWakes::add(std::vector<Send> sends) {
     for (auto& [recipient, row] : sends) {
         if (outboxes_.size() >= outboxes_max && !outboxes_.contains(recipient)) {
             context_.node.count("sharding.sends.left_to_poll");
+            log_slowed(recipient);
             continue;
         }
         const auto [outbox, is_new] = outboxes_.try_emplace(std::move(recipient));
@@ -139,6 +140,13 @@ void SendWakes::remove(Outboxes::iterator outbox) {
 
 // --- slowing the senders
 
+void SendWakes::log_slowed(const Recipient& recipient) const {
+    context_.node.count("sharding.sends.slowed");
+    context_.node.log(
+        LogLevel::Warning, "sharding.sends.slowed",
+        {{"name", context_.options.name}, {"recipient", recipient.type()}, {"key", recipient.key}});
+}
+
 void SendWakes::slow_down(const Recipient& recipient, std::chrono::milliseconds pause) {
     if (pause.count() <= 0) return static_cast<void>(slowed_.erase(recipient));
     const Instant now = loop_.now();
@@ -146,12 +154,7 @@ void SendWakes::slow_down(const Recipient& recipient, std::chrono::milliseconds 
         std::erase_if(slowed_, [now](const auto& slowed) { return slowed.second.until <= now; });
     if (slowed_.size() >= outboxes_max) return;
     Slowed& slowed = slowed_[recipient];
-    if (slowed.until <= now) {
-        context_.node.count("sharding.sends.slowed");
-        context_.node.log(
-            LogLevel::Warning, "sharding.sends.slowed",
-            {{"name", context_.options.name}, {"recipient", recipient.type()}, {"key", recipient.key}});
-    }
+    if (slowed.until <= now) log_slowed(recipient);
     // It lasts until the reply to the Wake of the next send after the pause.
     slowed = {pause, now + 2 * pause + send_wake_timeout};
 }

@@ -55,6 +55,7 @@ private:
     void on_confirmed(Outboxes::iterator outbox, SendLoad covered, std::string_view reply);
     void on_failed(Outboxes::iterator outbox, std::string sender);
     void remove(Outboxes::iterator outbox);
+    void log_slowed(const Recipient& recipient) const;
     void slow_down(const Recipient& recipient, std::chrono::milliseconds pause);
 
     const ActorContext& context_;

@@ -10,7 +10,7 @@ namespace muster::sharding {
 class Turn;
 
 struct TurnPlan {
-    enum class Code : std::uint8_t { Message, StartHook, StopHook, Library };
+    enum class Code : std::uint8_t { Handler, StartHook, StopHook, Library };
 
     std::string_view name{}; ///< for the log; it outlives the turn
     Code code = Code::Library;

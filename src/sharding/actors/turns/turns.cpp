@@ -168,7 +168,7 @@ Turn& Turns::open(TurnOwner& owner, const TurnPlan& plan, const Incoming& messag
 }
 
 bool Turns::run(Turn& turn, boost::asio::awaitable<void> job) {
-    turn.timing = turn.plan.code == TurnPlan::Code::Message
+    turn.timing = turn.plan.code == TurnPlan::Code::Handler
                       ? meter_.begin(turn.owner->watched_turns, turn.plan.is_exclusive)
                       : TurnTiming{};
     std::destroy_at(&turn.job_);
