@@ -65,25 +65,27 @@ private:
         had_state_ = loaded.stored.state.has_value();
         auto counting = row.count_waiting_rows();
         counts_ = co_await std::move(counting);
-        auto removing = remove_reminders(key, row);
+        // Sends stay, because their senders have committed them.
+        const RowWrites writes =
+            row.has_queue_calls() ? RowWrites::InOneCommit : row_writes_of(key.context().type);
+        auto removing = remove_reminders(key, row, writes);
         co_await std::move(removing);
-        if (!had_state_ && counts_.kept_replies == 0) co_return row.release_if_unused();
-
-        // Sends stay, because their senders have committed them. A reply stays without its contents, so that
-        // a repetition of its ask does not run again.
-        CheckedTurnChanges changes{.changes = {.erases = true}, .erased_reply = erased_reply_record()};
-        if (counts_.kept_replies > 0 && (row.has_queue_calls() || needs_commits(key.context().type))) {
+        if (counts_.kept_replies > 0) {
+            auto forgetting = remove_recent_replies(row, writes, end_of_time);
+            co_await std::move(forgetting);
+        }
+        if (loaded.has_archived_replies) {
+            CheckedTurnChanges changes{.changes = {.erases = true}, .erased_reply = erased_reply_record()};
             auto committing = row.commit(std::move(changes));
             co_await std::move(committing);
-        } else {
+        } else if (had_state_) {
             auto erasing = row.write(std::nullopt);
             co_await std::move(erasing);
         }
+        row.release_if_unused();
     }
 
-    static boost::asio::awaitable<void> remove_reminders(EntityPort& key, Row& row) {
-        const RowWrites writes =
-            row.has_queue_calls() ? RowWrites::InOneCommit : row_writes_of(key.context().type);
+    static boost::asio::awaitable<void> remove_reminders(EntityPort& key, Row& row, RowWrites writes) {
         for (bool has_more = true; has_more;) {
             std::vector<ReminderChange> removals;
             auto visiting =

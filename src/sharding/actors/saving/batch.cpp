@@ -18,11 +18,13 @@ void Batch::add(ReminderChange change) {
         return consumed_sends.push_back(name);
     }
     bytes += change.message ? change.message->size() : 0;
+    std::erase_if(due_rows, [&name](const ReminderChange& due) { return due.name == name; });
     own_rows.insert_or_assign(name, std::move(change));
 }
 
 void Batch::erase_all() {
     erases = erases_all = true;
+    due_rows.clear();
     std::erase_if(own_rows, [](const auto& row) {
         return !store::is_send_name(row.first) && !store::is_reply_name(row.first);
     });
@@ -39,6 +41,7 @@ CheckedTurnChanges Batch::prepare_commit(const EntityPort& entity, const Row& ro
                               .archived_replies = archived_replies};
     if (erases_all) commit.erased_reply = erased_reply_record();
     std::vector<ReminderChange>& all = commit.changes.reminders;
+    all = due_rows;
     for (const auto& [name, change] : own_rows) all.push_back(change);
 
     const std::string sender = sends.empty() ? "" : sender_name(context.options.name, entity.key());

@@ -22,7 +22,7 @@ struct Batch {
     std::map<std::string, ReminderChange> own_rows{}; ///< by name
     /// The reminders that on_start has set, until they are compared with the stored ones.
     std::map<std::string, ReminderMessage> start_reminders{};
-    std::vector<ReminderChange> due_rows{}; ///< RowSaving::StartRows::due, after that comparison
+    std::vector<ReminderChange> due_rows{}; ///< RowSaving::StartRows::due; a pass does not skip these
     std::vector<std::string> consumed_sends{};
     std::vector<std::string> archived_replies{};
     std::vector<SendWakes::Send> sends{};

@@ -198,7 +198,7 @@ RowSaving::reconcile_start_reminders(std::vector<ReminderMessage> reminders) {
         }
         old->successor = {reminder.next_attempt_at, row_of(reminder).message.value_or("")};
         rows.due.push_back(row_of(*old));
-        if (stored_) stored_->note_successor(*old);
+        stored_messages().note_successor(*old);
     }
     co_return rows;
 }

@@ -355,7 +355,7 @@ void TransactionalSaving::merge_turn() {
         note_row_changed(name);
         open_batch().add(std::move(change));
     }
-    for (ReminderChange& change : ended->due_rows) open_batch().add(std::move(change));
+    if (!ended->due_rows.empty()) open_batch().due_rows = std::move(ended->due_rows);
     for (SendWakes::Send& send : ended->sends) {
         pause(services().send_wakes.pause_for(send.recipient));
         open_batch().bytes += send.row.record.size();

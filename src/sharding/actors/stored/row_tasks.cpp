@@ -116,13 +116,13 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
     resolution.done(message.manifest);
 }
 
-boost::asio::awaitable<void> remove_expired_replies(Row& row, RowWrites writes, WallTime now) {
+boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by) {
     auto reading = row.read_recent_replies();
     std::vector<StoredReminder> replies = co_await std::move(reading);
     std::vector<ReminderChange> removals;
     for (StoredReminder& reply : replies)
-        if (reply.due <= now) removals.push_back(removal_of(std::move(reply.name)));
-    auto writing = write_rows(row, writes, std::move(removals), now);
+        if (reply.due <= expire_by) removals.push_back(removal_of(std::move(reply.name)));
+    auto writing = write_rows(row, writes, std::move(removals), {});
     co_await std::move(writing);
 }
 

@@ -33,8 +33,9 @@ boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<
 /// Calls `resolution.done` only on success.
 boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites writes, Resolution resolution);
 
-/// For a store that leaves it to the key, or a poll by a node of 0.5.0.
-boost::asio::awaitable<void> remove_expired_replies(Row& row, RowWrites writes, WallTime now);
+/// Those that expire by then. A store without the queue calls, and a poll by a node of 0.5.0, leave that to
+/// the key.
+boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by);
 
 /// The entity has failed to start. So the store offers its due reminders and its senders' first sends again
 /// only after a pause, which grows as that after a failed attempt does.

@@ -112,13 +112,14 @@ boost::asio::awaitable<void> StoredMessages::end_without_entity() {
     if (pass_) end_pass();
     reply_to_held_senders();
     if (!std::exchange(wants_sweep_, false)) return {};
-    return remove_expired_replies(row_, writer_.row_writes(), entity_.wall_now());
+    return remove_recent_replies(row_, writer_.row_writes(), entity_.wall_now());
 }
 
 // --- the entity's own changes
 
 void StoredMessages::note_changed(const std::string& name) {
     if (pass_) pass_->rows.note_changed(name);
+    successors_.erase(name);
     if (entity_.life().is_activating()) changed_in_start_.insert(name);
     is_attempted_changed_ = is_attempted_changed_ || name == attempted_name_;
 }
@@ -134,12 +135,13 @@ bool StoredMessages::has_changed(const std::string& name) const {
 }
 
 void StoredMessages::note_successor(const ReminderMessage& due) {
-    if (pass_) pass_->successors.insert_or_assign(due.name, due.successor);
+    successors_.insert_or_assign(due.name, due.successor);
+    wants_pass_ = true;
 }
 
 ReminderMessage StoredMessages::pop_reminder() {
     ReminderMessage reminder = pass_->rows.pop_reminder();
-    if (auto successor = pass_->successors.extract(reminder.name))
+    if (auto successor = successors_.extract(reminder.name))
         reminder.successor = std::move(successor.mapped());
     return reminder;
 }
@@ -235,7 +237,9 @@ bool StoredMessages::has_work() const noexcept {
            !resolutions_.empty();
 }
 
-bool StoredMessages::is_empty() const noexcept { return !has_work() && !is_counting_ && intake_.is_empty(); }
+bool StoredMessages::is_empty() const noexcept {
+    return !has_work() && !is_counting_ && successors_.empty() && intake_.is_empty();
+}
 
 StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
     changed_in_start_.clear();
@@ -276,7 +280,7 @@ StoredMessages::Step StoredMessages::run_chore() {
     if (!writer_.lets_turn_start(TurnKind::MayAwait)) return Step::Waits;
     if (resolutions_.empty()) {
         wants_sweep_ = false;
-        run_exclusive_task(remove_expired_replies(row_, writer_.row_writes(), entity_.wall_now()), {});
+        run_exclusive_task(remove_recent_replies(row_, writer_.row_writes(), entity_.wall_now()), {});
         return Step::Started;
     }
     if (pass_) end_pass(); // it may hold the row

@@ -77,7 +77,6 @@ private:
         std::optional<Duration> survey_time{};
         std::vector<Responder> wakers{};
         Suspects suspects{};
-        std::map<std::string, std::optional<ReminderMessage::Successor>> successors{}; ///< by name
         bool is_partial = false; ///< it begins after some sender
         bool was_polled = false; ///< the store has named this key
         bool has_attempts = false;
@@ -121,6 +120,7 @@ private:
     std::vector<Responder> held_senders_;
     std::list<Resolution> resolutions_;
     WallTime woken_for_{};
+    std::map<std::string, std::optional<ReminderMessage::Successor>> successors_; ///< by name
     SendIntake intake_;
     std::optional<CarriedFailure> carried_failure_;
 
