@@ -112,6 +112,9 @@ $$;
 /// It waits for no lock. It parks a send only while it holds a lock on an earlier one of that sender. The
 /// commit that removes the earlier one therefore comes later, sees the parked row, and wakes it. A send whose
 /// predecessors are all locked counts as the first.
+///
+/// The due rows are locked in a subquery. Otherwise each row that is skipped would search its predecessors
+/// too, and the sends that a commit is removing would cost the square of their number.
 inline constexpr const char* postgres_function_take = R"sql(
 CREATE OR REPLACE FUNCTION muster_take_3(
     call bigint, sweeps boolean, count_max bigint, c_now bigint, c_retry_at bigint,
@@ -139,9 +142,10 @@ BEGIN
                      WHERE (key, type, data_center, cluster) = (e.key, c_type, c_data_center, c_cluster)
                          AND name >= substr(e.name, 1, 21) AND name < e.name
                      ORDER BY name DESC LIMIT 1 FOR KEY SHARE SKIP LOCKED) AS is_behind
-             FROM muster_reminders e
-             WHERE (cluster, data_center, type) = (c_cluster, c_data_center, c_type) AND wake_at <= c_now
-             ORDER BY wake_at FOR UPDATE SKIP LOCKED
+             FROM (SELECT ctid, key, name FROM muster_reminders
+                   WHERE (cluster, data_center, type) = (c_cluster, c_data_center, c_type)
+                       AND wake_at <= c_now
+                   ORDER BY wake_at FOR UPDATE SKIP LOCKED) e
     LOOP
         IF r.is_reply THEN
             expired := array_append(expired, r.ctid);

@@ -117,6 +117,17 @@ TEST_F(PostgresQueues, ASendIsNotParkedBehindOneThatACommitIsRemoving) {
     EXPECT_EQ(taken_keys(*store, 40, 50), "alice");
 }
 
+TEST_F(PostgresQueues, APollPassesTheSendsThatACommitIsRemovingInLinearTime) {
+    std::vector<ReminderChange> sends;
+    for (int nth = 1; nth <= 501; ++nth) sends.push_back(send_to("alice", send_name('a', nth)));
+    add_sends(*store, std::move(sends));
+    Administrator commit;
+    commit.sql("BEGIN; DELETE FROM muster_reminders WHERE substr(name, 22) <= '00000500'");
+    EXPECT_EQ(taken_keys(*store, 30, 40), "alice");
+    commit.sql("COMMIT");
+    EXPECT_THAT(rows_read(), testing::AllOf(testing::Gt(500), testing::Lt(5000))); // not 500 * 500 / 2
+}
+
 TEST_F(PostgresQueues, ACommitConsumesASendThatIsPostponedAfterItsCheck) {
     add_sends(*store, {send_to("alice", send_name('a', 1))});
     site.sql(R"(
