@@ -258,7 +258,8 @@ Call read_waiting_rows(KeyClaim claim, WaitingRowQuery query, EntityStore::Done<
 }
 
 Call count_waiting_rows(KeyClaim claim, EntityStore::Done<WaitingRowCounts> done) {
-    return typed_call<WaitingRowCounts>({Kind::CountWaiting, std::move(claim)}, std::move(done));
+    return typed_call<WaitingRowCounts>({Kind::CountWaiting, std::move(claim), counted_rows_max},
+                                        std::move(done));
 }
 
 Call read_recent_replies(KeyClaim claim, EntityStore::Done<std::vector<StoredReminder>> done) {

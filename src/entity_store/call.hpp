@@ -15,8 +15,10 @@ inline constexpr std::size_t value_bytes_max = std::size_t{64} << 20; ///< of a 
 inline constexpr std::size_t pending_calls_max = 65'536;
 
 // The bounds of the queue calls. muster_apply_3 has the same numbers.
-inline constexpr std::size_t counted_sends_max = 1024;        ///< StoredEntityRow::waiting_sends
-inline constexpr std::size_t counted_archive_max = 1'000'000; ///< of WaitingRowCounts::kept_replies
+inline constexpr std::size_t counted_sends_max = 1024; ///< StoredEntityRow::waiting_sends
+/// Of the archived replies in WaitingRowCounts, and in PostgreSQL also of the reminders and of the sends. It
+/// takes about a second, and still shows that a key has reached the limit at which its senders are slowed.
+inline constexpr std::size_t counted_rows_max = 1'000'000;
 /// The replies that one take_due_keys() deletes, per table. Four calls a second expire 32 000.
 inline constexpr std::size_t swept_rows_max = 8192;
 /// A send that it parks counts as this many of them.

@@ -37,7 +37,7 @@ Outcome MemoryTables::apply(Request request) {
         return Reply{read_waiting(entity_of(claim), std::get<WaitingRowQuery>(request.details))};
     case Kind::CountWaiting: {
         WaitingRowCounts counts = entity_of(claim).counts;
-        counts.kept_replies += std::min(entity_of(claim).archive.size(), counted_archive_max);
+        counts.kept_replies += std::min(entity_of(claim).archive.size(), counted_rows_max);
         return Reply{counts};
     }
     case Kind::RecentReplies: return Reply{recent_replies(entity_of(claim))};

@@ -49,18 +49,21 @@ BEGIN
                 int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
             replies := array_append(replies, r.message);
         END LOOP;
-    ELSIF c_kind = 14 THEN -- count
-        SELECT count(*) AS total, count(*) FILTER (WHERE front = ff || 'reply') AS kept,
-            count(*) FILTER (WHERE substr(front, 1, 5) = ff || 'send') AS sends,
-            coalesce(sum(size) FILTER (WHERE substr(front, 1, 5) = ff || 'send'), 0) AS send_bytes,
+    ELSIF c_kind = 14 THEN -- count, up to c_number in each range of names
+        SELECT count(*) AS total, count(*) FILTER (WHERE low = ff || 'reply') AS kept,
+            count(*) FILTER (WHERE low = ff || 'send') AS sends,
+            coalesce(sum(size) FILTER (WHERE low = ff || 'send'), 0) AS send_bytes,
             (SELECT count(*) FROM (
                 SELECT FROM muster_replies
                 WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
-                ORDER BY name LIMIT 1000000) archive) AS archived
-        INTO r FROM (
-            SELECT substr(name, 1, 6) AS front, octet_length(message) AS size FROM muster_reminders
+                ORDER BY name LIMIT c_number) archive) AS archived
+        INTO r
+        FROM (VALUES ('', ff || 'reply'), (ff || 'reply', ff || 'replz'), (ff || 'replz', ff || 'send'),
+                     (ff || 'send', ff || 'sene'), (ff || 'sene', decode(repeat('ff', 256), 'hex')))
+            names (low, high), LATERAL (
+            SELECT octet_length(message) AS size FROM muster_reminders
             WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
-            ORDER BY name) e;
+                AND name >= low AND name < high ORDER BY name LIMIT c_number) e;
         replies := ARRAY[
             int8send(call) || int8send(r.sends) || int8send(r.send_bytes), NULL,
             int8send(call) || int8send(r.total - r.sends - r.kept) || int8send(r.kept + r.archived), NULL];

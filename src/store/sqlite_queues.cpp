@@ -177,7 +177,7 @@ std::vector<Row> count_sqlite_rows(const SqliteStatements& sql) {
         FROM (SELECT name >= ?11 AND name < ?12 AS is_send, name >= ?13 AND name < ?14 AS is_reply,
                   length(message) AS size
               FROM muster_reminders WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4)))");
-    found.bind(6, static_cast<std::int64_t>(counted_archive_max));
+    found.bind(6, static_cast<std::int64_t>(counted_rows_max));
     found.next();
     return {sql.row(found.number(0), found.number(1)), sql.row(found.number(2), found.number(3))};
 }

@@ -140,5 +140,15 @@ TEST_F(PostgresQueues, ACommitConsumesASendThatIsPostponedAfterItsCheck) {
     EXPECT_EQ(waiting_names(*store, all_waiting), "");
 }
 
+TEST_F(PostgresQueues, ACountStopsAtItsLimitForEachKindOfRow) {
+    add_backlog(10);
+    EXPECT_EQ(row_counts(*store), "10 reminders, 10 sends of 10 bytes, 10 replies");
+    // A million rows would take too long to insert.
+    EXPECT_EQ(site.sql(R"(
+        SELECT string_agg(get_byte(part, 15) || ' ' || get_byte(part, 23), ' ')
+        FROM unnest(muster_read_3(0, 14, 3, 0, 'shop', 'eu', 'accounts', 'alice', 0, -1, '{}', '{}')) part)"),
+              "3 3 3 3");
+}
+
 } // namespace
 } // namespace muster::store::test
