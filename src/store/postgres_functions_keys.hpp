@@ -109,9 +109,9 @@ END
 $$;
 )sql";
 
-/// It waits for no lock. It parks a send only while it holds a lock on an earlier one of that sender. The
-/// commit that removes the earlier one therefore comes later, sees the parked row, and wakes it. A send whose
-/// predecessors are all locked counts as the first.
+/// It waits for no lock, unless it continues an erase. It parks a send only while it holds a lock on an
+/// earlier one of that sender. The commit that removes the earlier one therefore comes later, sees the parked
+/// row, and wakes it. A send whose predecessors are all locked counts as the first.
 ///
 /// The due rows are locked in a subquery. Otherwise each row that is skipped would search its predecessors
 /// too, and the sends that a commit is removing would cost the square of their number.
@@ -126,13 +126,25 @@ DECLARE
     parked tid[] := '{}';
     swept integer := 0;
     replies bytea[];
+    marker record;
     r record;
 BEGIN
     IF sweeps THEN
         DELETE FROM muster_replies WHERE ctid = ANY (ARRAY(
             SELECT ctid FROM muster_replies
-            WHERE (cluster, data_center, type) = (c_cluster, c_data_center, c_type) AND due <= c_now
+            WHERE (cluster, data_center, type) = (c_cluster, c_data_center, c_type)
+                AND due > -9223372036854775807 AND due <= c_now
             ORDER BY due LIMIT 8192 FOR UPDATE SKIP LOCKED));
+        SELECT ctid, key, name, sequence, message INTO marker FROM muster_replies -- an erase marker
+        WHERE (cluster, data_center, type) = (c_cluster, c_data_center, c_type)
+            AND due <= -9223372036854775807 ORDER BY due LIMIT 1 FOR UPDATE SKIP LOCKED;
+        IF FOUND THEN
+            DELETE FROM muster_replies WHERE ctid = marker.ctid;
+            IF get_byte(marker.name, 0) = 0 THEN -- otherwise a reply, which has expired
+                PERFORM muster_scrub_3(c_cluster, c_data_center, c_type, marker.key, substr(marker.name, 2),
+                                       marker.sequence, marker.message);
+            END IF;
+        END IF;
     END IF;
     IF count_max = 0 THEN RETURN NULL; END IF;
 

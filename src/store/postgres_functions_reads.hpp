@@ -39,7 +39,13 @@ BEGIN
             replies := array_append(replies, r.message);
         END LOOP;
     ELSIF c_kind = 16 THEN -- the archived replies that the items name
-        FOR r IN SELECT e.* FROM generate_series(first_item, last_item) i, LATERAL (
+        FOR r IN WITH marker AS (
+                     SELECT sequence, message FROM muster_replies
+                     WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
+                         AND name < ff ORDER BY name LIMIT 1)
+                 SELECT e.name, e.sequence, e.due,
+                     coalesce((SELECT message FROM marker WHERE sequence > e.sequence), e.message) AS message
+                 FROM generate_series(first_item, last_item) i, LATERAL (
                      SELECT name, sequence, due, message FROM muster_replies
                      WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
                          AND name BETWEEN item_texts[i * 6 + 5] AND item_texts[i * 6 + 5]
@@ -56,7 +62,7 @@ BEGIN
             (SELECT count(*) FROM (
                 SELECT FROM muster_replies
                 WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
-                ORDER BY name LIMIT c_number) archive) AS archived
+                    AND name >= ff ORDER BY name LIMIT c_number) archive) AS archived
         INTO r
         FROM (VALUES ('', ff || 'reply'), (ff || 'reply', ff || 'replz'), (ff || 'replz', ff || 'send'),
                      (ff || 'send', ff || 'sene'), (ff || 'sene', decode(repeat('ff', 256), 'hex')))

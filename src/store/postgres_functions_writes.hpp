@@ -83,7 +83,8 @@ BEGIN
 
     IF actions & 128 <> 0 THEN -- erase
         PERFORM muster_erase_3(item_texts[i * 6 + 1], item_texts[i * 6 + 2], item_texts[i * 6 + 3],
-                               item_texts[i * 6 + 4], item_texts[i * 6 + 6])
+                               item_texts[i * 6 + 4], numbers[item_numbers[i * 4 + 2] * 4 + 2],
+                               item_texts[i * 6 + 6])
         FROM generate_series(first_item, last_item) i
         WHERE item_numbers[i * 4 + 1] & 128 <> 0 AND item_numbers[i * 4 + 2] <> ALL (skipped);
     END IF;
@@ -171,9 +172,36 @@ BEGIN
 END
 $$;
 
+-- Gives this message to the next 8192 archived replies, if they are older than c_version. If more follow, it
+-- leaves an erase marker, named by a zero byte and the name of the next one. muster_take_3 resumes there.
+CREATE OR REPLACE FUNCTION muster_scrub_3(
+    c_cluster bytea, c_data_center bytea, c_type bytea, c_key bytea, c_from bytea, c_version bigint,
+    c_message bytea) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    targets tid[] := '{}';
+    r record;
+BEGIN
+    FOR r IN SELECT ctid, name FROM muster_replies
+             WHERE (cluster, data_center, type, key) = (c_cluster, c_data_center, c_type, c_key)
+                 AND name >= c_from ORDER BY name LIMIT 8193
+    LOOP
+        IF cardinality(targets) < 8192 THEN
+            targets := array_append(targets, r.ctid);
+        ELSE
+            INSERT INTO muster_replies VALUES (c_cluster, c_data_center, c_type, c_key,
+                decode('00', 'hex') || r.name, c_version, -9223372036854775807, c_message);
+        END IF;
+    END LOOP;
+    UPDATE muster_replies SET message = c_message
+    WHERE ctid = ANY (targets) AND sequence < c_version AND message <> c_message;
+END
+$$;
+
 -- Removes the key's reminders, and gives its kept replies this message.
 CREATE OR REPLACE FUNCTION muster_erase_3(
-    c_cluster bytea, c_data_center bytea, c_type bytea, c_key bytea, c_message bytea) RETURNS void
+    c_cluster bytea, c_data_center bytea, c_type bytea, c_key bytea, c_version bigint, c_message bytea)
+    RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     ff CONSTANT bytea := decode('ff', 'hex');
@@ -193,11 +221,15 @@ BEGIN
             AND name >= ff || 'reply' AND name < ff || 'replz' AND message <> c_message
         ORDER BY name FOR UPDATE);
     UPDATE muster_reminders SET message = c_message WHERE ctid = ANY (targets);
-    -- Only the key's owner updates these.
-    UPDATE muster_replies SET message = c_message WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM muster_replies
-        WHERE (cluster, data_center, type, key) = (c_cluster, c_data_center, c_type, c_key)
-            AND message <> c_message ORDER BY name));
+    LOOP -- an earlier erase marker. A poll may replace it while this waits for its lock.
+        targets := ARRAY(
+            SELECT ctid FROM muster_replies
+            WHERE (cluster, data_center, type, key) = (c_cluster, c_data_center, c_type, c_key)
+                AND name < ff ORDER BY name);
+        EXIT WHEN targets = '{}';
+        DELETE FROM muster_replies WHERE ctid = ANY (targets);
+    END LOOP;
+    PERFORM muster_scrub_3(c_cluster, c_data_center, c_type, c_key, ff, c_version, c_message);
 END
 $$;
 

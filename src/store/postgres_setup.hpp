@@ -54,7 +54,7 @@ END;
 /// The functions that muster_apply_3 calls.
 inline constexpr const char* postgres_function_names =
     "muster_claim_3, muster_erase_3, muster_list_3, muster_lock_3, muster_page_3, muster_read_3, "
-    "muster_refuse_3, muster_take_3, muster_write_3";
+    "muster_refuse_3, muster_scrub_3, muster_take_3, muster_write_3";
 
 /// A condition: this user could run muster_apply_3 and all of its functions, if `test` holds for each `oid`.
 inline std::string postgres_all_routines(const std::string& test) {

@@ -150,5 +150,47 @@ TEST_F(PostgresQueues, ACountStopsAtItsLimitForEachKindOfRow) {
               "3 3 3 3");
 }
 
+class PostgresLargeArchive : public PostgresQueues {
+protected:
+    PostgresLargeArchive() {
+        site.sql(R"(
+            INSERT INTO muster_replies SELECT 'shop', 'eu', 'accounts', 'alice',
+                '\xff'::bytea || 'reply' || n::text::bytea, 1, 9e6, 'secret'
+            FROM generate_series(10001, 27000) n)");
+    }
+    std::string rows_with(const std::string& message) {
+        return site.sql("SELECT count(*) FROM muster_replies WHERE message = '" + message + "'");
+    }
+};
+
+TEST_F(PostgresLargeArchive, AnEraseHidesAllRepliesAtOnceAndPollsOverwriteThemInParts) {
+    ASSERT_EQ(commit_checked(*store, owner(1), 2, {.erased_reply = "gone"}), "applied");
+    EXPECT_EQ(rows_with("secret"), "8808");
+    EXPECT_EQ(archived_replies(*store, {"27000"}), "alice/?27000#1@9000000=gone");
+    EXPECT_EQ(row_counts(*store), "0 reminders, 0 sends of 0 bytes, 17000 replies");
+    EXPECT_EQ(taken_keys(*store, 30, 40), "");
+    EXPECT_EQ(rows_with("secret"), "616");
+    EXPECT_EQ(taken_keys(*store, 30, 40), "");
+    EXPECT_EQ(rows_with("secret"), "0");
+    EXPECT_EQ(rows_with("gone"), "17000");
+}
+
+TEST_F(PostgresLargeArchive, AnEraseSparesTheRepliesOfItsOwnCommitAndTheNextEraseDoesNot) {
+    const auto erase_and_keep = [&](std::uint64_t nth, const std::string& id) {
+        return commit_checked(*store, owner(1), nth,
+                              {.changes = {.reminders = {due_row(reply_name(id), 99)}},
+                               .archived_replies = {reply_name(id)},
+                               .erased_reply = "gone"});
+    };
+    ASSERT_EQ(erase_and_keep(2, "x"), "applied");
+    EXPECT_EQ(archived_replies(*store, {"x"}), "alice/?x#2@99=m");
+    ASSERT_EQ(erase_and_keep(3, "y"), "applied");
+    for (int polls = 0; polls <= 2; ++polls) {
+        EXPECT_EQ(archived_replies(*store, {"x", "y"}), "alice/?x#2@99=gone alice/?y#3@99=m");
+        EXPECT_EQ(taken_keys(*store, 30, 40), "");
+    }
+    EXPECT_EQ(rows_with("gone"), "17001");
+}
+
 } // namespace
 } // namespace muster::store::test
