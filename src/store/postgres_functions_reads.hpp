@@ -39,7 +39,13 @@ BEGIN
             replies := array_append(replies, r.message);
         END LOOP;
     ELSIF c_kind = 16 THEN -- the archived replies that the items name
-        FOR r IN SELECT e.* FROM generate_series(first_item, last_item) i, LATERAL (
+        FOR r IN WITH marker AS (
+                     SELECT sequence, message FROM muster_replies
+                     WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
+                         AND name < ff ORDER BY name LIMIT 1)
+                 SELECT e.name, e.sequence, e.due,
+                     coalesce((SELECT message FROM marker WHERE sequence > e.sequence), e.message) AS message
+                 FROM generate_series(first_item, last_item) i, LATERAL (
                      SELECT name, sequence, due, message FROM muster_replies
                      WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
                          AND name BETWEEN item_texts[i * 6 + 5] AND item_texts[i * 6 + 5]
@@ -49,18 +55,21 @@ BEGIN
                 int8send(call) || int8send(r.sequence) || int8send(r.due) || r.name);
             replies := array_append(replies, r.message);
         END LOOP;
-    ELSIF c_kind = 14 THEN -- count
-        SELECT count(*) AS total, count(*) FILTER (WHERE front = ff || 'reply') AS kept,
-            count(*) FILTER (WHERE substr(front, 1, 5) = ff || 'send') AS sends,
-            coalesce(sum(size) FILTER (WHERE substr(front, 1, 5) = ff || 'send'), 0) AS send_bytes,
+    ELSIF c_kind = 14 THEN -- count, up to c_number in each range of names
+        SELECT count(*) AS total, count(*) FILTER (WHERE low = ff || 'reply') AS kept,
+            count(*) FILTER (WHERE low = ff || 'send') AS sends,
+            coalesce(sum(size) FILTER (WHERE low = ff || 'send'), 0) AS send_bytes,
             (SELECT count(*) FROM (
                 SELECT FROM muster_replies
                 WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
-                ORDER BY name LIMIT 1000000) archive) AS archived
-        INTO r FROM (
-            SELECT substr(name, 1, 6) AS front, octet_length(message) AS size FROM muster_reminders
+                    AND name >= ff ORDER BY name LIMIT c_number) archive) AS archived
+        INTO r
+        FROM (VALUES ('', ff || 'reply'), (ff || 'reply', ff || 'replz'), (ff || 'replz', ff || 'send'),
+                     (ff || 'send', ff || 'sene'), (ff || 'sene', decode(repeat('ff', 256), 'hex')))
+            names (low, high), LATERAL (
+            SELECT octet_length(message) AS size FROM muster_reminders
             WHERE (key, type, data_center, cluster) = (c_key, c_type, c_data_center, c_cluster)
-            ORDER BY name) e;
+                AND name >= low AND name < high ORDER BY name LIMIT c_number) e;
         replies := ARRAY[
             int8send(call) || int8send(r.sends) || int8send(r.send_bytes), NULL,
             int8send(call) || int8send(r.total - r.sends - r.kept) || int8send(r.kept + r.archived), NULL];

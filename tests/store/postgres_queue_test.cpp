@@ -117,6 +117,17 @@ TEST_F(PostgresQueues, ASendIsNotParkedBehindOneThatACommitIsRemoving) {
     EXPECT_EQ(taken_keys(*store, 40, 50), "alice");
 }
 
+TEST_F(PostgresQueues, APollPassesTheSendsThatACommitIsRemovingInLinearTime) {
+    std::vector<ReminderChange> sends;
+    for (int nth = 1; nth <= 501; ++nth) sends.push_back(send_to("alice", send_name('a', nth)));
+    add_sends(*store, std::move(sends));
+    Administrator commit;
+    commit.sql("BEGIN; DELETE FROM muster_reminders WHERE substr(name, 22) <= '00000500'");
+    EXPECT_EQ(taken_keys(*store, 30, 40), "alice");
+    commit.sql("COMMIT");
+    EXPECT_THAT(rows_read(), testing::AllOf(testing::Gt(500), testing::Lt(5000))); // not 500 * 500 / 2
+}
+
 TEST_F(PostgresQueues, ACommitConsumesASendThatIsPostponedAfterItsCheck) {
     add_sends(*store, {send_to("alice", send_name('a', 1))});
     site.sql(R"(
@@ -127,6 +138,58 @@ TEST_F(PostgresQueues, ACommitConsumesASendThatIsPostponedAfterItsCheck) {
         CREATE TRIGGER postpone BEFORE UPDATE ON muster_entities FOR EACH ROW EXECUTE FUNCTION postpone())");
     EXPECT_EQ(commit_checked(*store, owner(1), 1, {.consumed_sends = {send_name('a', 1)}}), "applied");
     EXPECT_EQ(waiting_names(*store, all_waiting), "");
+}
+
+TEST_F(PostgresQueues, ACountStopsAtItsLimitForEachKindOfRow) {
+    add_backlog(10);
+    EXPECT_EQ(row_counts(*store), "10 reminders, 10 sends of 10 bytes, 10 replies");
+    // A million rows would take too long to insert.
+    EXPECT_EQ(site.sql(R"(
+        SELECT string_agg(get_byte(part, 15) || ' ' || get_byte(part, 23), ' ')
+        FROM unnest(muster_read_3(0, 14, 3, 0, 'shop', 'eu', 'accounts', 'alice', 0, -1, '{}', '{}')) part)"),
+              "3 3 3 3");
+}
+
+class PostgresLargeArchive : public PostgresQueues {
+protected:
+    PostgresLargeArchive() {
+        site.sql(R"(
+            INSERT INTO muster_replies SELECT 'shop', 'eu', 'accounts', 'alice',
+                '\xff'::bytea || 'reply' || n::text::bytea, 1, 9e6, 'secret'
+            FROM generate_series(10001, 27000) n)");
+    }
+    std::string rows_with(const std::string& message) {
+        return site.sql("SELECT count(*) FROM muster_replies WHERE message = '" + message + "'");
+    }
+};
+
+TEST_F(PostgresLargeArchive, AnEraseHidesAllRepliesAtOnceAndPollsOverwriteThemInParts) {
+    ASSERT_EQ(commit_checked(*store, owner(1), 2, {.erased_reply = "gone"}), "applied");
+    EXPECT_EQ(rows_with("secret"), "8808");
+    EXPECT_EQ(archived_replies(*store, {"27000"}), "alice/?27000#1@9000000=gone");
+    EXPECT_EQ(row_counts(*store), "0 reminders, 0 sends of 0 bytes, 17000 replies");
+    EXPECT_EQ(taken_keys(*store, 30, 40), "");
+    EXPECT_EQ(rows_with("secret"), "616");
+    EXPECT_EQ(taken_keys(*store, 30, 40), "");
+    EXPECT_EQ(rows_with("secret"), "0");
+    EXPECT_EQ(rows_with("gone"), "17000");
+}
+
+TEST_F(PostgresLargeArchive, AnEraseSparesTheRepliesOfItsOwnCommitAndTheNextEraseDoesNot) {
+    const auto erase_and_keep = [&](std::uint64_t nth, const std::string& id) {
+        return commit_checked(*store, owner(1), nth,
+                              {.changes = {.reminders = {due_row(reply_name(id), 99)}},
+                               .archived_replies = {reply_name(id)},
+                               .erased_reply = "gone"});
+    };
+    ASSERT_EQ(erase_and_keep(2, "x"), "applied");
+    EXPECT_EQ(archived_replies(*store, {"x"}), "alice/?x#2@99=m");
+    ASSERT_EQ(erase_and_keep(3, "y"), "applied");
+    for (int polls = 0; polls <= 2; ++polls) {
+        EXPECT_EQ(archived_replies(*store, {"x", "y"}), "alice/?x#2@99=gone alice/?y#3@99=m");
+        EXPECT_EQ(taken_keys(*store, 30, 40), "");
+    }
+    EXPECT_EQ(rows_with("gone"), "17001");
 }
 
 } // namespace
