@@ -61,6 +61,16 @@ struct Initialized {
     std::optional<Guarded> guarded;
 };
 struct Final final {};
+struct Enclosing {
+    struct Paid {
+        long cents = 0;
+    };
+    struct Open {
+        long due = 0;
+    };
+    std::optional<Paid> paid;
+    std::variant<Open, bool> open = true;
+};
 
 } // namespace
 } // namespace muster::shapes
@@ -118,6 +128,11 @@ TEST(ShapeOf, NamesTheFieldsOfAnyPlainStruct) {
     EXPECT_EQ(text_of<Local>(), "struct<first:struct<article:i64,count:u16>,second:#1>");
     EXPECT_EQ(text_of<Marked>(),
               "struct<nothing:struct<>,aligned:i32,cached:i64,größe:i32,unnamed:struct<inner:bool>>");
+}
+
+TEST(ShapeOf, LooksIntoANestedStructThatItsEnclosingClassHolds) {
+    EXPECT_EQ(text_of<Enclosing>(),
+              "struct<paid:option<struct<cents:i64>>,open:variant<Open:struct<due:i64>,bool>>");
 }
 
 TEST(ShapeOf, RefersBackToARecursiveType) {

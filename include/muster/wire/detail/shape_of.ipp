@@ -234,13 +234,15 @@ private:
     void object() {
         if constexpr (is_wrapper<T>)
             text_ += "unknown";
+        // Before the test for a constructor: a nested struct with initializers fails that for good, once an
+        // optional or variant has made it inside the enclosing class.
+        else if constexpr (PlainAggregate<T>)
+            fields<T>(std::make_index_sequence<count_fields<T>()>{});
         else if constexpr (has_serialize<OArchive, T>() || has_serialize<IArchive, T>() ||
                            !std::is_default_constructible_v<T>)
             text_ += "class";
         else if constexpr (is_chrono<T>)
             chrono<T>();
-        else if constexpr (PlainAggregate<T>)
-            fields<T>(std::make_index_sequence<count_fields<T>()>{});
         else
             fields<T>(std::index_sequence<>{});
     }
