@@ -61,6 +61,18 @@ struct Initialized {
     std::optional<Guarded> guarded;
 };
 struct Final final {};
+struct Polled {
+    volatile long ticks = 0;
+    bool is_set = false;
+};
+struct TupleLike {
+    long first = 0;
+    long second = 0;
+    template <std::size_t place>
+    long& get() {
+        return place == 0 ? first : second;
+    }
+};
 struct Enclosing {
     struct Paid {
         long cents = 0;
@@ -81,6 +93,10 @@ struct muster::wire::EnumOrder<muster::shapes::Ordered> {
 };
 template <>
 struct muster::Serializer<muster::shapes::Proto> {};
+template <>
+struct std::tuple_size<muster::shapes::TupleLike> : std::integral_constant<std::size_t, 2> {};
+template <std::size_t place>
+struct std::tuple_element<place, muster::shapes::TupleLike> : std::type_identity<long> {};
 
 namespace muster::shapes {
 namespace {
@@ -133,6 +149,11 @@ TEST(ShapeOf, NamesTheFieldsOfAnyPlainStruct) {
 TEST(ShapeOf, LooksIntoANestedStructThatItsEnclosingClassHolds) {
     EXPECT_EQ(text_of<Enclosing>(),
               "struct<paid:option<struct<cents:i64>>,open:variant<Open:struct<due:i64>,bool>>");
+}
+
+TEST(ShapeOf, OmitsTheNamesOfFieldsWithoutAConstantAddress) {
+    EXPECT_EQ(text_of<Polled>(), "struct<i64,bool>");
+    EXPECT_EQ(text_of<TupleLike>(), "struct<i64,i64>");
 }
 
 TEST(ShapeOf, RefersBackToARecursiveType) {

@@ -68,6 +68,17 @@ constexpr auto unborn_fields() noexcept {
                                             boost::pfr::detail::size_t_<count_fields<T>()>{});
 }
 
+template <class T, std::size_t place>
+using FieldOf =
+    std::remove_cvref_t<decltype(boost::pfr::detail::sequence_tuple::get<place>(unborn_fields<T>()))>;
+
+/// False for a volatile field, and for a struct whose structured bindings call a get() that is not constexpr.
+template <class T, std::size_t place>
+concept HasFieldAddress = requires {
+    name_of_value<FieldAddress<FieldOf<T, place>>{
+        __builtin_addressof(boost::pfr::detail::sequence_tuple::get<place>(unborn_fields<T>()))}>();
+};
+
 /// The compiler prints any other value as a cast, "[value = (Color)7]". is_enumerator() may have been
 /// instantiated before the enumerators were.
 template <auto value>
@@ -217,17 +228,22 @@ private:
             text_.append(name_of_type<T>().text);
     }
 
-    template <class T, std::size_t place>
+    template <class T, std::size_t place, bool is_named>
     void field() {
         using boost::pfr::detail::sequence_tuple::get;
-        using Field = std::remove_cvref_t<decltype(get<place>(unborn_fields<T>()))>;
-        item(name_of_value<FieldAddress<Field>{__builtin_addressof(get<place>(unborn_fields<T>()))}>());
+        using Field = FieldOf<T, place>;
+        if constexpr (is_named)
+            item(name_of_value<FieldAddress<Field>{__builtin_addressof(get<place>(unborn_fields<T>()))}>());
+        else
+            item();
         node<Field>();
     }
     template <class T, std::size_t... place>
     void fields(std::index_sequence<place...> /*places*/) {
         if (!define<T>("struct")) return;
-        (field<T, place>(), ...);
+        // All or none, since compilers differ in which neighbours of a volatile field have an address.
+        [[maybe_unused]] constexpr bool are_named = (HasFieldAddress<T, place> && ...);
+        (field<T, place, are_named>(), ...);
         close();
     }
     template <class T>
