@@ -48,6 +48,9 @@ struct Generic {
     enum class Phase { Idle, Busy };
 };
 struct Proto {};
+struct CachedLine : Line {
+    long cached = 0;
+};
 
 /// Nothing but OArchive and IArchive can call it, and nothing may construct it.
 class Guarded {
@@ -93,6 +96,8 @@ struct muster::wire::EnumOrder<muster::shapes::Ordered> {
 };
 template <>
 struct muster::Serializer<muster::shapes::Proto> {};
+template <>
+struct muster::Serializer<muster::shapes::CachedLine> : Serializer<shapes::Line> {};
 template <>
 struct std::tuple_size<muster::shapes::TupleLike> : std::integral_constant<std::size_t, 2> {};
 template <std::size_t place>
@@ -196,6 +201,8 @@ TEST(ShapeOf, RunsNoCodeOfTheApplication) {
     EXPECT_EQ(text_of<Final>(), "class");
     EXPECT_EQ(text_of<Proto>(), "unknown");
 }
+
+TEST(ShapeOf, IsUnknownForASerializerThatInheritsTheDefault) { EXPECT_EQ(text_of<CachedLine>(), "unknown"); }
 
 TEST(ShapeTag, IsFixed) { EXPECT_EQ(wire::tag_of_shape("i64"), 4588921398429133658U); }
 

@@ -350,10 +350,18 @@ void ShapeWriter::node() {
         standard(std::type_identity<T>{});
 }
 
+/// A specialisation may inherit IsEvolvingFormat from the Serializer of another type, but not this encode().
+template <class T>
+concept HasDefaultSerializer =
+    requires(result<void> (*encode)(const T&, PayloadSink&, const ArchiveLimits&)) {
+        typename Serializer<T>::IsEvolvingFormat;
+        encode = &Serializer<T>::encode;
+    };
+
 /// Any thread. A specialised Serializer has the shape "unknown".
 template <class T>
 std::string shape_of() {
-    if constexpr (requires { typename Serializer<T>::IsEvolvingFormat; }) {
+    if constexpr (HasDefaultSerializer<T>) {
         ShapeWriter writer;
         writer.node<T>();
         return std::move(writer).take();
