@@ -121,7 +121,8 @@ std::optional<UnknownPlace> whole_place(std::string_view stored, std::string_vie
 
 std::optional<UnknownPlace> find_place(const Shape& shape, const Shape::Node& node, std::string_view stored,
                                        std::string_view own, std::size_t depth) {
-    if (stored.empty() || stored == own) return std::nullopt;
+    // An enumerator that was stored without an index is longer, but has no fields.
+    if (stored.empty() || stored == own || node.kind == Shape::Kind::Enum) return std::nullopt;
     const auto theirs = depth < Shape::depth_max ? split_value(shape, node, stored) : std::nullopt;
     const auto ours = theirs ? split_value(shape, node, own) : std::nullopt;
     if (!ours) return whole_place(stored, own);

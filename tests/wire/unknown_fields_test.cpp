@@ -97,6 +97,13 @@ TEST(UnknownFields, ThereAreNoneInTheSameOrAnOlderState) {
     EXPECT_FALSE(unknown_in<Item<2>>(Item<1>{}));
 }
 
+TEST(UnknownFields, AnEnumeratorThatHasGainedAnIndexIsNoUnknownField) {
+    enum class Before { Open, Paid = 2 };
+    enum class After { Open, Reserved, Paid };
+    ASSERT_GT(bytes_of(Before::Paid).size(), bytes_of(After::Paid).size());
+    EXPECT_FALSE(unknown_in<After>(Before::Paid));
+}
+
 TEST(UnknownFields, AnUnchangedStateKeepsItsBytes) {
     EXPECT_EQ(changed_by<OldOrder>(new_order(), [](OldOrder&) {}).bytes, bytes_of(new_order()));
 }
