@@ -82,6 +82,7 @@ struct Wallet : Actor<Wallet<State>, Add, Later> {
         co_return state.text();
     }
     std::string on(Later /*message*/) { return state.text(); }
+    static std::string show_state_as_json(const State& shown) { return '"' + shown.text() + '"'; }
     const bool saves;
     State state;
 };
@@ -146,6 +147,19 @@ protected:
     }
     result<std::string> get(const auto& type, std::string_view key = "a") { return ask(type, key, Later{}); }
 
+    /// On the newest node.
+    std::string show() {
+        auto& node = world[world.nodes.size() - 1];
+        const std::string path = sharding::control_path_of("probes");
+        const Tell tell{.target_path = path, .manifest = sharding::show_manifest, .payload = payload_of("a")};
+        std::optional<std::string> facts;
+        node.daemon().async_ask(node.address(), tell, 5s, [&facts](const result<Answer>& reply) {
+            facts = reply.value().payload.text();
+        });
+        world.run_until([&] { return facts.has_value(); });
+        return facts.value();
+    }
+
     MemoryEntityStore::Row row(std::string type, std::string_view key) const {
         return store->row({"test", "default", std::move(type)}, key).value();
     }
@@ -209,16 +223,6 @@ TEST_F(StateShapes, TheHookConvertsEachRowUntilItIsWrittenAndThenNeverAgain) {
 }
 
 TEST_F(StateShapes, ShowPrintsNoStateThatMayBeIncompatible) {
-    const auto show = [this] {
-        const std::string path = sharding::control_path_of("probes");
-        const Tell tell{.target_path = path, .manifest = sharding::show_manifest, .payload = payload_of("a")};
-        std::optional<std::string> facts;
-        world[1].daemon().async_ask(world[1].address(), tell, 5s, [&facts](const result<Answer>& reply) {
-            facts = reply.value().payload.text();
-        });
-        world.run_until([&] { return facts.has_value(); });
-        return facts.value();
-    };
     const auto first = deploy<Account<First>>();
     ASSERT_TRUE(set(first, "500"));
     crash(0);
@@ -227,6 +231,24 @@ TEST_F(StateShapes, ShowPrintsNoStateThatMayBeIncompatible) {
     EXPECT_THAT(show(), AllOf(HasSubstr("incompatible shape"), testing::Not(HasSubstr(R"("state":)"))));
     ASSERT_TRUE(get(second));
     EXPECT_THAT(show(), HasSubstr(R"("state":500)"));
+}
+
+TEST_F(StateShapes, ShowKnowsAShapeThatWasRecordedAfterItsHostHasStarted) {
+    const auto first = deploy<Wallet<First>>();
+    ASSERT_TRUE(get(first, "other"));
+    store_untagged("a", First{});
+    EXPECT_THAT(show(), HasSubstr(R"("state":"100")"));
+    record({shape_of<First>(), shape_of<Swapped>()});
+    EXPECT_THAT(show(), HasSubstr("incompatible shape"));
+}
+
+TEST_F(StateShapes, ShowPrintsNoHandedOverStateThatDoesNotFit) {
+    options.store = nullptr;
+    const auto first = deploy<Wallet<First>>();
+    ASSERT_TRUE(set(first, "500"));
+    const auto swapped = deploy<Wallet<Swapped>>();
+    EXPECT_THAT(get(swapped), is_refused);
+    EXPECT_THAT(show(), HasSubstr("incompatible shape"));
 }
 
 TEST_F(StateShapes, AnUntaggedRowCountsAsTheFirstShapeOrItsPredecessor) {

@@ -17,9 +17,13 @@ namespace {
 /// Adds what the store has to what the host knows, and replies. On the node's loop.
 struct Inspection : std::enable_shared_from_this<Inspection> {
     static constexpr std::uint32_t rows_max = 100;
-    static constexpr int reads_needed = 4;
+    struct RecordedShapes {
+        bool all_fit = false;
+    };
 
-    void start(const NodeServices& node, const Storage* storage, const std::string& key) {
+    /// `shapes` is null if the state needs no check.
+    void start(const NodeServices& node, const Storage* storage, ShapeRegistry* shapes,
+               const std::string& key) {
         const auto store = storage ? storage->store() : nullptr;
         if (!store) return reply();
         timeout = node.call_after(std::chrono::seconds{2}, [weak = weak_from_this()] {
@@ -30,9 +34,16 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
                 if (!self->asker) return;
                 if (!read) return self->give_up(read.error().message());
                 self->add(*std::move(read));
-                if (++self->reads == reads_needed) self->reply();
+                if (--self->reads_left == 0) self->reply();
             });
         };
+        if (shapes) { // another release may have recorded its shape since this host has read them
+            ++reads_left;
+            shapes->refresh(0, [shapes, done](const result<void>& read) {
+                using Read = result<RecordedShapes>;
+                done(read ? Read{RecordedShapes{!shapes->has_incompatible_shape()}} : Read{read.error()});
+            });
+        }
         store->load_unclaimed({storage->scope(), key, {}}, done);
         const KeyClaim unclaimed{storage->scope(), key, {}};
         const QueueCalls calls = storage->queue_calls(*store);
@@ -51,6 +62,8 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         if (stored.state) facts["storedBytes"] = stored.state->size();
         if (!state) state = std::move(stored.state);
     }
+
+    void add(RecordedShapes recorded) { is_checked = recorded.all_fit; }
 
     void add(WaitingRowCounts counts) {
         facts["reminderCount"] = counts.reminders;
@@ -79,7 +92,7 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
                 json_text::with_member(boost::json::serialize(known), "state", json.text);
             to.reply({.manifest = reply_manifest, .payload = payload_of(text)});
         };
-        state_printer->print(std::move(state), std::move(send));
+        state_printer->print(std::move(state), is_checked, std::move(send));
     }
 
     Responder asker;
@@ -88,8 +101,18 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
     std::optional<StatePrinter> state_printer;
     Registration timeout;
     WallTime now{};
-    int reads = 0;
+    int reads_left = 4;
+    bool is_checked = false; ///< the state is known to fit
 };
+
+bool inherits_fitting_state(const Cell& cell) {
+    const PendingWork* const pending = cell.pending_if_any();
+    if (!pending || !pending->inheritance || !pending->inheritance->has_state) return false;
+    const ShapeMark mark{pending->inheritance->shape_tag, pending->inheritance->shape};
+    ShapeRegistry& shapes = *cell.context().shapes;
+    // Only a hand-over without a store carries the shape itself.
+    return cell.context().storage ? mark.tag == shapes.own_tag() : shapes.check(mark).has_value();
+}
 
 } // namespace
 
@@ -102,8 +125,8 @@ void show_entity(Cell& cell, Responder asker) {
     const auto look = std::make_shared<Inspection>();
     look->asker = std::move(asker);
     look->now = cell.wall_now();
-    look->state_printer.emplace(context, cell.loop(),
-                                cell.actor() || !context.shapes->has_incompatible_shape());
+    look->state_printer.emplace(context, cell.loop());
+    look->is_checked = cell.actor() || inherits_fitting_state(cell);
     look->facts["status"] =
         cell.is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(cell.life().phase));
     look->facts["waitingMessages"] =
@@ -118,8 +141,10 @@ void show_entity(Cell& cell, Responder asker) {
         look->facts["stateError"] = to_utf8(what_of(std::current_exception()));
     }
     if (look->state) look->facts["memoryBytes"] = look->state->size();
-    context.node.post([look, node = context.node, storage = context.storage, key = std::string{cell.key()}] {
-        look->start(node, storage.get(), key);
+    const bool needs_check = !look->is_checked && context.type.state_as_json;
+    context.node.post([look, node = context.node, storage = context.storage,
+                       shapes = needs_check ? context.shapes : nullptr, key = std::string{cell.key()}] {
+        look->start(node, storage.get(), shapes.get(), key);
     });
 }
 

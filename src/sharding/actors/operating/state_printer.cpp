@@ -52,9 +52,10 @@ StateJson outcome_of(result<std::string> json) {
 
 } // namespace
 
-void StatePrinter::print(std::optional<std::string> state, UniqueFunction<void(StateJson)> done) const {
+void StatePrinter::print(std::optional<std::string> state, bool is_checked,
+                         UniqueFunction<void(StateJson)> done) const {
     if (!state || !as_json_) return done({});
-    if (!is_checked_)
+    if (!is_checked)
         return done({.error = "it may have an incompatible shape; send the key a message first"});
     auto json = checked_json(as_json_, *state);
     if (json || json.error() != Errc::mismatch) return done(outcome_of(std::move(json)));

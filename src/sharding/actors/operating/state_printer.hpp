@@ -15,20 +15,20 @@ struct StateJson {
 /// It may outlive the type.
 class StatePrinter {
 public:
-    /// `loop` is that of the key. Without `is_checked` the state may have an incompatible shape.
-    StatePrinter(const ActorContext& context, ActorLoop& loop, bool is_checked)
+    /// `loop` is that of the key.
+    StatePrinter(const ActorContext& context, ActorLoop& loop)
         : node_(context.node), loop_(loop.shared_from_this()), type_(&context.type),
-          as_json_(context.type.state_as_json), is_checked_(is_checked) {}
+          as_json_(context.type.state_as_json) {}
 
     /// On the node's loop, as is `done`. If the type stops meanwhile, `done` is destroyed instead.
-    void print(std::optional<std::string> state, UniqueFunction<void(StateJson)> done) const;
+    /// Without `is_checked` the state may have an incompatible shape.
+    void print(std::optional<std::string> state, bool is_checked, UniqueFunction<void(StateJson)> done) const;
 
 private:
     NodeServices node_;
     std::shared_ptr<ActorLoop> loop_;
     const detail::ActorType* type_; ///< valid inside ActorLoop::call()
     decltype(detail::ActorType::state_as_json) as_json_;
-    bool is_checked_;
 };
 
 } // namespace muster::sharding
