@@ -248,8 +248,7 @@ private:
     }
     template <class T>
     void object() {
-        if constexpr (is_wrapper<T>)
-            text_ += "unknown";
+        if constexpr (is_wrapper<T>) text_ += "unknown";
         // Before the test for a constructor: a nested struct with initializers fails that for good, once an
         // optional or variant has made it inside the enclosing class.
         else if constexpr (PlainAggregate<T>)
