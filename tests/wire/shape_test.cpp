@@ -48,6 +48,9 @@ struct Generic {
     enum class Phase { Idle, Busy };
 };
 struct Proto {};
+struct CachedLine : Line {
+    long cached = 0;
+};
 
 /// Nothing but OArchive and IArchive can call it, and nothing may construct it.
 class Guarded {
@@ -61,6 +64,28 @@ struct Initialized {
     std::optional<Guarded> guarded;
 };
 struct Final final {};
+struct Polled {
+    volatile long ticks = 0;
+    bool is_set = false;
+};
+struct TupleLike {
+    long first = 0;
+    long second = 0;
+    template <std::size_t place>
+    long& get() {
+        return place == 0 ? first : second;
+    }
+};
+struct Enclosing {
+    struct Paid {
+        long cents = 0;
+    };
+    struct Open {
+        long due = 0;
+    };
+    std::optional<Paid> paid;
+    std::variant<Open, bool> open = true;
+};
 
 } // namespace
 } // namespace muster::shapes
@@ -71,6 +96,12 @@ struct muster::wire::EnumOrder<muster::shapes::Ordered> {
 };
 template <>
 struct muster::Serializer<muster::shapes::Proto> {};
+template <>
+struct muster::Serializer<muster::shapes::CachedLine> : Serializer<shapes::Line> {};
+template <>
+struct std::tuple_size<muster::shapes::TupleLike> : std::integral_constant<std::size_t, 2> {};
+template <std::size_t place>
+struct std::tuple_element<place, muster::shapes::TupleLike> : std::type_identity<long> {};
 
 namespace muster::shapes {
 namespace {
@@ -120,6 +151,16 @@ TEST(ShapeOf, NamesTheFieldsOfAnyPlainStruct) {
               "struct<nothing:struct<>,aligned:i32,cached:i64,größe:i32,unnamed:struct<inner:bool>>");
 }
 
+TEST(ShapeOf, LooksIntoANestedStructThatItsEnclosingClassHolds) {
+    EXPECT_EQ(text_of<Enclosing>(),
+              "struct<paid:option<struct<cents:i64>>,open:variant<Open:struct<due:i64>,bool>>");
+}
+
+TEST(ShapeOf, OmitsTheNamesOfFieldsWithoutAConstantAddress) {
+    EXPECT_EQ(text_of<Polled>(), "struct<i64,bool>");
+    EXPECT_EQ(text_of<TupleLike>(), "struct<i64,i64>");
+}
+
 TEST(ShapeOf, RefersBackToARecursiveType) {
     EXPECT_EQ(text_of<Tree>(), "struct<name:string,children:list<#0>,spare:option<#0>>");
     using Json = boost::make_recursive_variant<int, std::vector<boost::recursive_variant_>>::type;
@@ -160,6 +201,8 @@ TEST(ShapeOf, RunsNoCodeOfTheApplication) {
     EXPECT_EQ(text_of<Final>(), "class");
     EXPECT_EQ(text_of<Proto>(), "unknown");
 }
+
+TEST(ShapeOf, IsUnknownForASerializerThatInheritsTheDefault) { EXPECT_EQ(text_of<CachedLine>(), "unknown"); }
 
 TEST(ShapeTag, IsFixed) { EXPECT_EQ(wire::tag_of_shape("i64"), 4588921398429133658U); }
 
