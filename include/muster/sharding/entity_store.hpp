@@ -89,8 +89,7 @@ struct StoredKeyPage {
 };
 
 // The types of EntityStore's queue calls. Those tell the rows of a key apart by their names: a *send* begins
-// with
-// "\xffsend" and 16 bytes that name its sender, a *kept reply* with "\xffreply", and any other row is a
+// with "\xffsend" and 16 bytes that name its sender, a *kept reply* with "\xffreply", and any other row is a
 // reminder. The names of one sender's sends sort in the order of sending.
 
 struct StoredEntityRow {
@@ -160,6 +159,7 @@ struct WaitingRowPage {
     bool is_cut = false;
 };
 
+/// A store may stop counting at a million rows of a kind.
 struct WaitingRowCounts {
     std::uint64_t reminders = 0;
     std::uint64_t sends = 0;

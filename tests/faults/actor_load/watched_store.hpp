@@ -35,11 +35,6 @@ public:
         if (!is_entity(claim)) return store_->load(std::move(claim), std::move(done));
         store_->load(filter(claim), record_claim(claim, std::move(done)));
     }
-    void load_entity_row(muster::KeyClaim claim, std::uint64_t shard,
-                         Done<muster::StoredEntityRow> done) override {
-        if (!is_entity(claim)) return store_->load_entity_row(std::move(claim), shard, std::move(done));
-        store_->load_entity_row(filter(claim), shard, record_claim(claim, std::move(done)));
-    }
     void save(muster::KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override {
         if (!is_entity(claim))
             return store_->save(std::move(claim), version, std::move(state), std::move(done));
@@ -48,17 +43,6 @@ public:
                   store_->save(filter(claim), version, std::move(state),
                                record_write(claim, version, std::move(done), std::move(ended)));
               });
-    }
-    void commit_checked_turns(muster::KeyClaim claim, std::uint64_t version,
-                              muster::CheckedTurnChanges changes, Done<muster::CommitVerdict> done) override {
-        if (!is_entity(claim) || !changes.changes.state)
-            return store_->commit_checked_turns(is_entity(claim) ? filter(claim) : claim, version,
-                                                std::move(changes), std::move(done));
-        write(claim.key, [this, claim, version, changes = std::move(changes),
-                          done = std::move(done)](Ended ended) mutable {
-            store_->commit_checked_turns(filter(claim), version, std::move(changes),
-                                         record_write(claim, version, std::move(done), std::move(ended)));
-        });
     }
 
     void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
@@ -82,6 +66,24 @@ public:
                   muster::WallTime retry_at, std::size_t count_max,
                   Done<std::vector<std::string>> done) override {
         store_->take_due(std::move(scope), now, retry_at, count_max, std::move(done));
+    }
+
+#ifndef LOAD_ON_PREVIOUS_RELEASE
+    void load_entity_row(muster::KeyClaim claim, std::uint64_t shard,
+                         Done<muster::StoredEntityRow> done) override {
+        if (!is_entity(claim)) return store_->load_entity_row(std::move(claim), shard, std::move(done));
+        store_->load_entity_row(filter(claim), shard, record_claim(claim, std::move(done)));
+    }
+    void commit_checked_turns(muster::KeyClaim claim, std::uint64_t version,
+                              muster::CheckedTurnChanges changes, Done<muster::CommitVerdict> done) override {
+        if (!is_entity(claim) || !changes.changes.state)
+            return store_->commit_checked_turns(is_entity(claim) ? filter(claim) : claim, version,
+                                                std::move(changes), std::move(done));
+        write(claim.key, [this, claim, version, changes = std::move(changes),
+                          done = std::move(done)](Ended ended) mutable {
+            store_->commit_checked_turns(filter(claim), version, std::move(changes),
+                                         record_write(claim, version, std::move(done), std::move(ended)));
+        });
     }
     void read_waiting_rows(muster::KeyClaim claim, muster::WaitingRowQuery query,
                            Done<muster::WaitingRowPage> done) override {
@@ -111,6 +113,7 @@ public:
                             Done<std::vector<muster::OverdueEntityType>> done) override {
         store_->list_overdue_types(std::move(scope), wake_by, std::move(done));
     }
+#endif
 
 private:
     using Ended = muster::UniqueFunction<void()>;
@@ -149,9 +152,12 @@ private:
         };
     }
 
-    static bool is_written(const muster::result<void>& outcome) { return outcome.has_value(); }
-    static bool is_written(const muster::result<muster::CommitVerdict>& outcome) {
-        return outcome && *outcome == muster::CommitVerdict::Applied;
+    template <class T>
+    static bool is_written(const muster::result<T>& outcome) {
+        if constexpr (std::is_void_v<T>)
+            return outcome.has_value();
+        else
+            return outcome && *outcome == T::Applied;
     }
 
     template <class T>

@@ -99,9 +99,6 @@ struct ActorContext {
     std::shared_ptr<Takeovers> takeovers;
     std::size_t loops = 1;
 
-    /// Every write of a state is tagged with it. 0: the state has no shape.
-    std::atomic<std::uint64_t> state_shape_tag{0};
-
     LoanIndex loans;
     /// The group ends its shards for good, and may say goodbye. No lent turn resumes from then on.
     std::atomic<bool> is_halted{false};
