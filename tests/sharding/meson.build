@@ -22,6 +22,12 @@ test('actors', executable('muster-actor-tests',
           'actors/records_test.cpp', 'actors/hosts_test.cpp', 'actors/states_test.cpp', 'actors/state_types_test.cpp'),
     cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
+test('state-shapes', executable('muster-state-shape-tests', files('actors/state_shapes_test.cpp'), cpp_args: test_args,
+    dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'sharding', timeout: 300)
+test('life-cycle', executable('muster-life-cycle-tests', files('actors/life_cycle_test.cpp'), cpp_args: test_args,
+    dependencies: [muster_sharding, gtest, threads]),
+  protocol: 'gtest', suite: 'sharding')
 refused = find_program('../wire/refused/run')
 refused_args = ['-std=c++20', '-I' + meson.project_source_root() / 'include']
 test('actors-refused', refused, args: [files('actors/refused.cpp'), cpp.cmd_array(), refused_args], timeout: 300)
@@ -29,6 +35,12 @@ test('actors-refused-with-werror', refused,
   args: [files('actors/warned.cpp'), cpp.cmd_array(), refused_args, '-Werror=deprecated-declarations'], timeout: 300)
 test('durable', executable('muster-durable-tests', files('actors/durable_test.cpp'), cpp_args: test_args,
     dependencies: [muster_sharding, muster_sim, gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'sharding', timeout: 300)
+test('durable-queue', executable('muster-durable-queue-tests',
+    files('actors/queue/pass_test.cpp', 'actors/queue/send_intake_test.cpp', 'actors/queue/kept_replies_test.cpp',
+          'actors/queue/stored_row_test.cpp', 'actors/queue/retries_test.cpp', 'actors/queue/sends_test.cpp',
+          'actors/queue/store_alarms_test.cpp', 'actors/queue/bank_scenario_test.cpp'),
+    cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim_world, gtest, gmock, threads]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
 gcc_12 = find_program('g++-12', required: false)
 if gcc_12.found()

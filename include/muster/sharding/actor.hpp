@@ -39,6 +39,13 @@ inline const ActorCallees::Entry callee{callees_of<Self>, typeid(Other),
 
 } // namespace detail
 
+template <class Message, class Unit>
+void EntityContext::remind_every(std::string_view name, const Message& message,
+                                 std::chrono::milliseconds period, std::chrono::sys_time<Unit> first) const {
+    const WallTime due{std::chrono::ceil<std::chrono::milliseconds>(first.time_since_epoch()).count()};
+    remind_every_from(name, {detail::manifest_of<Message>(), false, detail::encodable(message)}, due, period);
+}
+
 /// The base class of an entity. `Self` has these public members:
 ///
 /// - For each of `Messages`, `on(Message)`. It returns the message's Reply, a result of that, or an awaitable
@@ -46,7 +53,7 @@ inline const ActorCallees::Entry callee{callees_of<Self>, typeid(Other),
 /// - Optionally `state`, a value that Serializer takes. It moves with the entity, and save() stores it.
 /// - Optionally `on_start(StartReason)` and `on_stop(StopReason)`, which return void or awaitable<void>.
 /// - Optionally `result<State> on_unreadable_state(std::span<const std::byte>)`, which converts a state that
-///   does not decode, and `static std::string show_state_as_json(const State&)` for `muster entity show`.
+///   is incompatible, and `static std::string show_state_as_json(const State&)` for `muster entity show`.
 ///
 /// A message has a default constructor, `static constexpr auto manifest = "name"`, and optionally
 /// `using Reply = ..` and `static constexpr bool interleaves = true`.
@@ -129,7 +136,7 @@ protected:
         return entity_context().remind_at(name, detail::message_for<Self>(message), due, std::nullopt);
     }
     /// The same every `period`, until cancel_reminder(). In on_start it leaves an equal reminder as it is, so
-    /// a start postpones none.
+    /// a start postpones none. A reminder that is due runs before on_start's calls replace it.
     template <class Message>
     [[nodiscard]] boost::asio::awaitable<void> remind_every(std::string_view name, Message&& message,
                                                             std::chrono::milliseconds period) {

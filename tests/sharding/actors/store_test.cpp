@@ -14,7 +14,7 @@ protected:
     Stored() {
         options.store = store;
         store->set_hooks({.fault = [this](const MemoryEntityStore::Call& call) {
-            if (call.claim.scope->type == "muster.lives") return Fault::None;
+            if (call.claim.scope->type.starts_with("muster.")) return Fault::None;
             ++calls[call.kind];
             return faults[call.kind];
         }});
@@ -530,7 +530,7 @@ TEST_F(Stored, AFailingReminderBacksOffAcrossRestartsAndKeepsNoEntity) {
     run_for(2min);
     restart_cluster();
     run_for(2min);
-    ASSERT_EQ(attempts.size(), 8U); // after 3, 3, 6, 12, 24, 48 and 96 s
+    ASSERT_EQ(attempts.size(), 7U); // after 3, 6, 12, 24, 48 and 96 s
     EXPECT_LT(attempts[1] - attempts[0], 3500ms);
     EXPECT_EQ(scripts.living["a"], 0);
     EXPECT_EQ(row("a").value().reminders.size(), 1U);

@@ -29,6 +29,7 @@ namespace sharding {
 class ActorGroup;
 class ActorSender;
 class Cell;
+class EntityPort;
 } // namespace sharding
 
 /// Where the state of a starting entity comes from.
@@ -36,7 +37,9 @@ enum class StartReason : std::uint8_t {
     New,    ///< it has none: the key is new, or was passivated without a saved state
     Moved,  ///< its previous host has handed it over
     Loaded, ///< from the store
-    Lost,   ///< it has none after a failure, or, without a store, may have had one before a crash
+    /// It has none after a failure, or, without a store, may have had one before a crash. Never for a
+    /// DurableActor.
+    Lost,
 };
 
 enum class StopReason : std::uint8_t {
@@ -76,6 +79,8 @@ struct ActorOptions {
     /// Fails an ask with Errc::overloaded, without a turn, if it cannot be answered within its timeout. The
     /// asks that a turn awaits inherit its deadline.
     bool asks_expire = false;
+    /// Only for a DurableActor: see DurableActorOptions.
+    std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
 };
 
 /// ActorOptions for a DurableActor, which needs a store.
@@ -90,6 +95,9 @@ struct DurableActorOptions {
     std::size_t entities_max = 1'000'000;
     std::shared_ptr<EntityStore> store{};
     bool asks_expire = true;
+    /// A repetition of an ask with an idempotency key gets the first reply for at least this long. From a
+    /// second to a year.
+    std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
 };
 
 struct TimerOptions {
@@ -134,13 +142,20 @@ protected:
     ~TurnReply() = default;
 };
 
+/// What a turn of a DurableActor may do to the state.
+enum class StateAccess : std::uint8_t {
+    Reads,     ///< a const on()
+    MayChange, ///< a hook, or an on() that may be const: the state is stored if it has changed
+    Writes,    ///< any other on(): the state is also stored if it never was
+};
+
 struct ActorHandler {
     std::string_view manifest;
     bool interleaves = false;
     bool is_coroutine = false;
     /// Decodes the message. It calls a plain handler, and returns a coroutine that has yet to start.
     boost::asio::awaitable<void> (*start)(ActorBase&, std::span<const std::byte>, TurnReply&) = nullptr;
-    bool is_const = false; ///< of a DurableActor
+    StateAccess access = StateAccess::Writes;
 };
 
 /// The types that the code of one type names in actors() and singleton(). It is complete before main().
@@ -175,6 +190,8 @@ struct ActorType {
     result<void> (*convert_state)(ActorBase&, std::span<const std::byte>) = nullptr;
     result<std::string> (*state_as_json)(std::span<const std::byte>) = nullptr;
     std::function<std::shared_ptr<ActorBase>()> create{}; ///< empty on a proxy
+    /// The encoded shape of the state. Null without a state, and for one with a Serializer of its own.
+    std::string (*state_shape)() = nullptr;
 };
 
 /// An encoded message that owns its bytes, since a deferred operation outlives its arguments.
@@ -253,7 +270,7 @@ void fail_later(Responder& responder, const Error& why);
 /// What an entity reaches through entity_context(). Use it only in its hooks and turns.
 class EntityContext {
 public:
-    /// Until the asker of the running turn gives up. Absent for a tell, and for an ask from a node of 0.4.0.
+    /// Until the asker of the running turn gives up. Absent for a tell.
     std::optional<std::chrono::milliseconds> time_left() const;
     /// The node's wall clock, which is virtual in a simulation.
     std::chrono::sys_time<std::chrono::milliseconds> now() const;
@@ -262,6 +279,17 @@ public:
     /// A DurableActor calls `action` once the running turn has committed, and never if it fails. An Actor
     /// calls it at once. It must not use the entity. An exception is logged.
     void after_commit(UniqueFunction<void()> action) const;
+    /// In the turn of a reminder or a send: 1 at first, and one more after each attempt that has not
+    /// succeeded. 1 in any other turn.
+    std::uint64_t attempt() const;
+    /// For a DurableActor. As its erase(), but the commit also removes all reminders of the key, and the
+    /// contents of its kept replies. A repetition of such an ask fails with Errc::not_found, and does not run
+    /// again. The reply of this turn is kept, and sends that wait for the key still arrive.
+    void erase_all() const;
+    /// For a DurableActor. As its remind_every(), but for the first time at `first`.
+    template <class Message, class Unit>
+    void remind_every(std::string_view name, const Message& message, std::chrono::milliseconds period,
+                      std::chrono::sys_time<Unit> first) const;
     /// Publishes a copy of a Tell or a value after the commit. `topics` must outlive the type.
     template <class TopicsOfNode, class Message>
     void publish(const TopicsOfNode& topics, std::string topic, Message message) const {
@@ -288,6 +316,8 @@ private:
     boost::asio::awaitable<void> remind_at(std::string_view name, const detail::ActorMessage& message,
                                            WallTime due,
                                            std::optional<std::chrono::milliseconds> period) const;
+    void remind_every_from(std::string_view name, const detail::ActorMessage& message, WallTime first,
+                           std::chrono::milliseconds period) const;
 
     const ActorBase* entity_;
 };
@@ -329,7 +359,7 @@ private:
     template <class Self, class... Messages>
     friend class Actor;
     friend class EntityContext;
-    friend class sharding::Cell;
+    friend class sharding::EntityPort;
 
     /// `period` is absent for a single one.
     void set_timer(std::string_view name, const detail::ActorMessage& message,
@@ -341,7 +371,7 @@ private:
     detail::ActorLink link_to(const std::type_info& tag) const;
     sharding::Cell& cell() const;
 
-    sharding::Cell* cell_; ///< null once the entity has ended
+    sharding::EntityPort* port_; ///< null once the entity has ended
 };
 
 } // namespace muster

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "inspection.hpp"
 
+#include "base/json_text.hpp"
 #include "base/utf8.hpp"
 #include "base/what_of.hpp"
-#include "sharding/actors/actor_host.hpp"
-#include "sharding/actors/durable/row_names.hpp"
+#include "entity_store/row_names.hpp"
+#include "row_json.hpp"
+#include "sharding/actors/persistence/shape_registry.hpp"
 #include "sharding/actors/persistence/storage.hpp"
-#include <boost/json/parse.hpp>
+#include "state_printer.hpp"
 #include <boost/json/serialize.hpp>
 
 namespace muster::sharding {
@@ -14,10 +16,14 @@ namespace {
 
 /// Adds what the store has to what the host knows, and replies. On the node's loop.
 struct Inspection : std::enable_shared_from_this<Inspection> {
-    static constexpr std::size_t rows_max = 100;
-    static constexpr std::size_t state_bytes_max = std::size_t{256} << 10;
+    static constexpr std::uint32_t rows_max = 100;
+    struct RecordedShapes {
+        bool all_fit = false;
+    };
 
-    void start(const NodeServices& node, const Storage* storage, const std::string& key) {
+    /// `shapes` is null if the state needs no check.
+    void start(const NodeServices& node, const Storage* storage, ShapeRegistry* shapes,
+               const std::string& key) {
         const auto store = storage ? storage->store() : nullptr;
         if (!store) return reply();
         timeout = node.call_after(std::chrono::seconds{2}, [weak = weak_from_this()] {
@@ -25,13 +31,30 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         });
         const auto done = [node, self = shared_from_this()](auto read) {
             node.post([self, read = std::move(read)]() mutable {
+                if (!self->asker) return;
                 if (!read) return self->give_up(read.error().message());
                 self->add(*std::move(read));
-                if (++self->reads == 2) self->reply();
+                if (--self->reads_left == 0) self->reply();
             });
         };
+        if (shapes) { // another release may have recorded its shape since this host has read them
+            ++reads_left;
+            shapes->refresh(0, [shapes, done](const result<void>& read) {
+                using Read = result<RecordedShapes>;
+                done(read ? Read{RecordedShapes{!shapes->has_incompatible_shape()}} : Read{read.error()});
+            });
+        }
         store->load_unclaimed({storage->scope(), key, {}}, done);
-        store->reminders_of({storage->scope(), key, {}}, end_of_time, done);
+        const KeyClaim unclaimed{storage->scope(), key, {}};
+        const QueueCalls calls = storage->queue_calls(*store);
+        // Apart, so that large reminders hide no send.
+        calls.read_waiting_rows(unclaimed, {.reminders = {.due_by = end_of_time, .rows_max = rows_max}},
+                                done);
+        calls.read_waiting_rows(unclaimed,
+                                {.senders = {.senders_max = rows_max, .rows_per_sender = rows_max}}, done);
+        calls.count_waiting_rows(unclaimed, done);
+        facts["reminders"].emplace_array();
+        facts["sends"].emplace_array();
     }
 
     void add(StoredState stored) {
@@ -40,29 +63,19 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         if (!state) state = std::move(stored.state);
     }
 
-    void add(std::vector<StoredReminder> rows) {
-        facts["keptReplies"] =
-            std::erase_if(rows, [](const auto& row) { return row.name.starts_with(reply_name_front); });
-        const auto sends = std::ranges::partition(
-            rows, [](const auto& row) { return !row.name.starts_with(send_name_front); });
-        add_rows("reminder", {rows.begin(), sends.begin()});
-        add_rows("send", sends);
+    void add(RecordedShapes recorded) { is_checked = recorded.all_fit; }
+
+    void add(WaitingRowCounts counts) {
+        facts["reminderCount"] = counts.reminders;
+        facts["sendCount"] = counts.sends;
+        facts["keptReplies"] = counts.kept_replies;
     }
 
-    void add_rows(const std::string& kind, std::span<StoredReminder> rows) {
-        facts[kind + "Count"] = rows.size();
-        const auto shown = rows.first(std::min(rows.size(), rows_max));
-        std::ranges::partial_sort(rows, shown.end(), {},
-                                  [](const auto& row) { return std::tie(row.due.ms, row.name); });
-        boost::json::array& list = facts[kind + 's'].emplace_array();
-        for (const StoredReminder& row : shown) {
-            const auto decoded = decode_record<ReminderRecord>(row.message);
-            const ReminderRecord record = decoded ? *decoded : ReminderRecord{};
-            boost::json::object one{{"message", to_utf8(record.manifest)}, {"attempts", record.attempts}};
-            if (kind == "reminder")
-                one.insert(
-                    {{"name", to_utf8(row.name)}, {"dueMs", row.due.ms}, {"periodMs", record.period_ms}});
-            list.push_back(std::move(one));
+    void add(WaitingRowPage page) {
+        for (StoredReminder& stored : page.rows) {
+            boost::json::array& list =
+                facts[store::is_send_name(stored.name) ? "sends" : "reminders"].as_array();
+            if (list.size() < rows_max) list.push_back(describe_row(parse_row(std::move(stored)), now));
         }
     }
 
@@ -71,58 +84,67 @@ struct Inspection : std::enable_shared_from_this<Inspection> {
         reply();
     }
 
-    void add_json(std::string_view bytes) try {
-        const std::string text = bytes.size() > state_bytes_max ? "" : as_json(payload_of(bytes)).value();
-        if (std::max(bytes.size(), text.size()) > state_bytes_max)
-            throw std::length_error{"it exceeds 256 KiB"};
-        boost::json::parse_options options;
-        --options.max_depth; // `facts` adds a level
-        boost::system::error_code failed;
-        auto value = boost::json::parse(to_utf8(text), failed, {}, options);
-        if (failed) throw std::runtime_error{"show_state_as_json has returned bad JSON: " + failed.message()};
-        facts["state"] = std::move(value);
-    } catch (...) {
-        facts["stateError"] = to_utf8(what_of(std::current_exception()));
-    }
-
     void reply() {
         if (!asker) return;
-        if (state && as_json) add_json(*state);
-        const std::string text = boost::json::serialize(facts);
-        asker.reply({.manifest = reply_manifest, .payload = payload_of(text)});
+        auto send = [to = std::exchange(asker, {}), known = std::move(facts)](StateJson json) mutable {
+            if (!json.error.empty()) known["stateError"] = to_utf8(json.error);
+            const std::string text =
+                json_text::with_member(boost::json::serialize(known), "state", json.text);
+            to.reply({.manifest = reply_manifest, .payload = payload_of(text)});
+        };
+        state_printer->print(std::move(state), is_checked, std::move(send));
     }
 
     Responder asker;
     boost::json::object facts;
     std::optional<std::string> state;
-    decltype(detail::ActorType::state_as_json) as_json = nullptr;
+    std::optional<StatePrinter> state_printer;
     Registration timeout;
-    int reads = 0;
+    WallTime now{};
+    int reads_left = 4;
+    bool is_checked = false; ///< the state is known to fit
 };
+
+bool inherits_fitting_state(const Cell& cell) {
+    const PendingWork* const pending = cell.pending_if_any();
+    if (!pending || !pending->inheritance || !pending->inheritance->has_state) return false;
+    const ShapeMark mark{pending->inheritance->shape_tag, pending->inheritance->shape};
+    ShapeRegistry& shapes = *cell.context().shapes;
+    // Only a hand-over without a store carries the shape itself.
+    return cell.context().storage ? mark.tag == shapes.own_tag() : shapes.check(mark).has_value();
+}
 
 } // namespace
 
-void Cell::show(Responder asker) const {
-    constexpr std::array phases{"stopped", "starting", "running", "stopping", "stopping", "stopping"};
-    const ActorContext& context = host_.context();
+void show_entity(Cell& cell, Responder asker) {
+    // By LifeCycle::Phase.
+    constexpr std::array phases{"stopped",  "starting", "running", "stopping",
+                                "stopping", "stopping", "stopping"};
+    const ActorContext& context = cell.context();
+    const PendingWork* const pending = cell.pending_if_any();
     const auto look = std::make_shared<Inspection>();
     look->asker = std::move(asker);
-    look->as_json = context.type.state_as_json;
-    look->facts["status"] = is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(phase_));
-    look->facts["waitingMessages"] = (pending_ ? pending_->backlog.size() : 0) +
-                                     (pending_ && pending_->borrow ? pending_->borrow->held : 0);
-    if (exclusive_) look->facts["turn"] = to_utf8(exclusive_->manifest());
+    look->now = cell.wall_now();
+    look->state_printer.emplace(context, cell.loop());
+    look->is_checked = cell.actor() || inherits_fitting_state(cell);
+    look->facts["status"] =
+        cell.is_borrowed() ? "moving" : phases.at(static_cast<std::size_t>(cell.life().phase));
+    look->facts["waitingMessages"] =
+        (pending ? pending->backlog.size() : 0) + (pending && pending->borrow ? pending->borrow->held : 0);
+    if (const Turn* const turn = cell.exclusive_turn()) look->facts["turn"] = to_utf8(turn->manifest());
     try {
-        if (actor_)
-            look->state = encode_state();
-        else if (pending_ && pending_->inheritance && pending_->inheritance->has_state)
-            look->state = pending_->inheritance->state;
+        if (cell.actor())
+            look->state = cell.state().encode(context.type);
+        else if (pending && pending->inheritance && pending->inheritance->has_state)
+            look->state = pending->inheritance->state;
     } catch (...) {
         look->facts["stateError"] = to_utf8(what_of(std::current_exception()));
     }
     if (look->state) look->facts["memoryBytes"] = look->state->size();
-    context.node.post([look, node = context.node, storage = context.storage, key = std::string{key()}] {
-        look->start(node, storage.get(), key);
+    const bool needs_check = !look->is_checked && context.type.state_as_json;
+    context.node.post([look, node = context.node, storage = context.storage,
+                       shapes = needs_check ? context.shapes : nullptr, key = std::string{cell.key()}] {
+        look->start(node, storage.get(), shapes.get(), key);
     });
 }
 

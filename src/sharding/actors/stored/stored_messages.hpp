@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// StoredMessages: handles the due reminders and the sends of one active entity, each in a turn of its own
+/// (internals/actors.md, Stored messages).
+#include "attempt.hpp"
+#include "send_intake.hpp"
+#include "stored_row_writer.hpp"
+
+namespace muster::sharding {
+
+/// A message comes from a *pass* over the store, or is *carried* by its sender's Wake.
+class StoredMessages {
+public:
+    enum class Step : std::uint8_t {
+        None,    ///< a waiting message may run
+        Waits,   ///< for a commit, and no waiting message may pass it
+        Started, ///< a turn or a read
+    };
+
+    StoredMessages(EntityPort& entity, Row& row, StoredRowWriter& writer) noexcept
+        : entity_(entity), row_(row), writer_(writer) {}
+    /// Fails the asks of the wakers that still wait, who then wake the key again.
+    ~StoredMessages();
+    StoredMessages(const StoredMessages&) = delete;
+    StoredMessages& operator=(const StoredMessages&) = delete;
+
+    /// A sender gets its reply once the entity is active, and a poller after a pass that begins later.
+    void wake(Wake wake, Responder waker);
+    void want_pass() noexcept { wants_pass_ = true; }
+    /// It goes ahead of the stored messages.
+    void submit(Resolution resolution);
+
+    // --- activation
+
+    /// `waiting_sends` is what the load has counted. Reads the first page, if the key needs a pass.
+    boost::asio::awaitable<void> read_at_activation(std::uint64_t waiting_sends);
+    /// After that read: a message is ready or will soon be, or senders will keep waking the key.
+    bool needs_entity() const noexcept;
+    /// For a key that needs none. It may return no coroutine.
+    boost::asio::awaitable<void> end_without_entity();
+    /// The latest time that a waker's clock has shown, or for which an early reminder was read.
+    WallTime woken_for() const noexcept { return woken_for_; }
+
+    // --- the entity's own changes
+
+    /// The entity has set or removed this reminder, so what was read of it is outdated.
+    void note_changed(const std::string& name);
+    void note_all_changed();
+    /// Known during the activation, and for the message of the last attempt.
+    bool has_changed(const std::string& name) const;
+    /// on_start has given this reminder a successor, which a row that was read before lacks.
+    void note_successor(const ReminderMessage& due);
+
+    // --- turns
+
+    /// Begins the next read or turn, if it is its go. No exclusive turn runs, and `waiting` messages wait.
+    Step advance(std::size_t waiting);
+    /// One of those has left the queue.
+    void note_message_taken() noexcept { messages_ahead_ -= messages_ahead_ > 0 ? 1 : 0; }
+
+    bool has_ready_message() const noexcept;
+    /// The store has messages that this entity has not come to.
+    bool has_messages_left() const noexcept;
+    bool has_work() const noexcept;
+    /// It knows nothing that a new one would not.
+    bool is_empty() const noexcept;
+
+private:
+    /// A carried send whose turn has failed. Its row may be gone, so only a pass can count that.
+    struct CarriedFailure {
+        std::string name;
+        Error why;
+    };
+    struct RunningPass {
+        Pass rows;
+        Instant began_at;
+        std::optional<Duration> survey_time{};
+        std::vector<Responder> wakers{};
+        Suspects suspects{};
+        bool is_partial = false; ///< it begins after some sender
+        bool was_polled = false; ///< the store has named this key
+        bool has_attempts = false;
+        std::size_t picks = 0; ///< among a send and a reminder that were both ready
+    };
+
+    void reply_to_sender(Responder& waker, bool is_blocked) const;
+    void reply_to_held_senders();
+
+    void begin_pass();
+    boost::asio::awaitable<void> read(WaitingRowQuery query);
+    bool is_pass_outdated() const;
+    void end_pass();
+    void fail_pass();
+
+    Step run_chore();
+    void run_exclusive_task(boost::asio::awaitable<void> task, TurnCompletion completion);
+    boost::asio::awaitable<void> count_blocked_sends();
+
+    Step advance_pass(std::size_t waiting);
+    Step run_carried(std::size_t waiting);
+    bool yields_to_messages(std::size_t waiting);
+    ReminderMessage pop_reminder();
+    void begin_attempt(bool is_send, bool is_suspect);
+    void run_attempt(TurnKind kind);
+    void end_attempt(const std::optional<Error>& failure);
+    void end_carried_attempt(const std::optional<Error>& failure);
+    void forget_attempt();
+
+    EntityPort& entity_;
+    Row& row_;
+    StoredRowWriter& writer_;
+
+    // What is to be done.
+    bool wants_pass_ = false;
+    bool was_polled_ = false;
+    bool wants_sweep_ = false;
+    bool wants_count_ = false;
+    bool was_woken_by_sender_ = false;
+    std::vector<Responder> next_wakers_;
+    std::vector<Responder> held_senders_;
+    std::list<Resolution> resolutions_;
+    WallTime woken_for_{};
+    std::map<std::string, std::optional<ReminderMessage::Successor>> successors_; ///< by name
+    SendIntake intake_;
+    std::optional<CarriedFailure> carried_failure_;
+
+    std::unique_ptr<RunningPass> pass_;
+    std::string next_pass_after_; ///< a sender
+    bool is_reading_ = false;
+    bool is_counting_ = false;
+    Instant next_count_at_{};
+
+    std::unique_ptr<Attempt> attempt_;
+    std::string attempted_name_;
+    bool is_attempted_changed_ = false;
+    std::set<std::string> changed_in_start_;
+
+    // Taking turns with the messages in memory.
+    std::size_t turns_in_a_row_ = 0;
+    std::size_t messages_ahead_ = 0;
+};
+
+} // namespace muster::sharding
