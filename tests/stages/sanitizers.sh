@@ -6,7 +6,10 @@ ahead_sanitizers() { make_asan; }
 stage_sanitizers() {
     need asan || return
     # Allocation counts hold for optimised layers only: the stages unit and sanitizers-O1 check them.
-    # shard-moves takes eight minutes without optimisation, so sanitizers-O1 runs it.
+    # shard-moves takes eight minutes without optimisation, so sanitizers-O1 runs it. So it does these tests of volume.
+    local volume='Overload.AtTheMemoryBound*:Overload.AKeyAnswersAtItsCapacity*:Moves.AThousandAccounts*'
+    volume+=':Pass.NeedsFarFewerReads*:Pass.LeavesTheSendersBeyond*:Pass.ReadsALongBacklog*'
+    local -x GTEST_FILTER=-$volume
     suites asan build-asan --skip 'timeline-browser|wire-refused|actors-refused.*|allocations|ask-allocations|shard-moves' --layers "$layers"
     [ -n "$layers" ] ||
         counted asan/without-memory build-asan/tests/transport/muster-allocation-tests '--gtest_filter=ATellWithoutMemory.*'

@@ -31,7 +31,8 @@ std::string_view SentMessage::sender() const noexcept { return store::sender_of(
 
 StoredRow parse_row(StoredReminder row) {
     auto decoded = decode_record<ReminderRecord>(row.message);
-    ReminderRecord record = decoded ? *std::move(decoded) : ReminderRecord{};
+    const bool is_readable = decoded.has_value();
+    ReminderRecord record = is_readable ? *std::move(decoded) : ReminderRecord{};
     const WallTime time{record.time_ms};
     if (store::is_reply_name(row.name))
         return KeptReply{std::move(row.name), std::move(record.manifest), std::move(record.payload), time,
@@ -47,7 +48,7 @@ StoredRow parse_row(StoredReminder row) {
                           .last_error = std::move(record.last_error),
                           .postponements = record.postponements,
                           .postponed_to = {record.postponed_to_ms}};
-    if (!decoded) message.unreadable = std::move(row.message);
+    if (!is_readable) message.unreadable = std::move(row.message);
     if (is_send) {
         const WallTime sent_at{record.sent_ms == 0 && record.attempts == 0 ? time.ms : record.sent_ms};
         return SentMessage{std::move(message),
