@@ -66,11 +66,13 @@ def language_of(file):
 
 
 def cpp_units(root, build, files):
-    """Yields (files, flags). A file that the build does not compile borrows the flags of a neighbour."""
+    """Yields (files, flags). A file that the build does not compile borrows the flags of a neighbour, if possible
+    one that includes it."""
     known = {}
     for entry in json.loads((build / 'compile_commands.json').read_text('utf-8')):
         source = pathlib.Path(entry['directory'], entry['file']).resolve()
-        for key in (source, source.parent):
+        names = re.findall(r'(?m)^#include "([^/"]+)"', source.read_text('utf-8')) if source.is_file() else []
+        for key in (source, source.parent, *(source.parent / name for name in names)):
             known.setdefault(key, lint.flags_of(entry['command']))
     default = ('-std=c++20', f'-I{root}/include', f'-I{root}/src')
     groups = {}
