@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The patterns of pattern.hpp between Actors, whose keys are their numbers. Prints one JSON line.
+// It also takes the options of backend.hpp.
 #include <charconv>
 
+#include "backend.hpp"
 #include "pattern.hpp"
 #include "running_node.hpp"
 
@@ -146,12 +148,6 @@ struct Library {
     muster::Actors<Branch> branches;
 };
 
-std::size_t shards_running(const muster::ShardGroup& group) {
-    std::size_t count = 0;
-    for (std::size_t shard = 0; shard < shards; ++shard) count += group.runs(shard) ? 1U : 0U;
-    return count;
-}
-
 /// In shared memory.
 struct Meeting {
     std::atomic<std::uint16_t> port;
@@ -160,7 +156,7 @@ struct Meeting {
 
 [[noreturn]] void run_node(const Pattern& pattern, Meeting& meeting, Number index) {
     while (index == 1 && meeting.port == 0) usleep(1000);
-    RunningNode running{pattern.workers, meeting.port};
+    RunningNode running{pattern.workers, meeting.port, make_runtime(Pattern::program, pattern.options)};
     meeting.port = *running.node.address().port;
     const auto options = [](const char* name) {
         return muster::ActorOptions{.name = name,
@@ -173,7 +169,7 @@ struct Meeting {
                           muster::Actors<Branch>::start(running.node, options("branches"), &pattern).value()};
     while (index == 0 && pattern.nodes == 2 && !meeting.has_second_settled) usleep(1000);
     for (const muster::ShardGroup* group : {&library.talkers.group(), &library.branches.group()})
-        while (shards_running(*group) != shards / pattern.nodes) usleep(1000);
+        while (shards_running(*group, shards) != shards / pattern.nodes) usleep(1000);
     if (index == 0)
         pattern.report(library);
     else

@@ -13,8 +13,9 @@ inline constexpr std::chrono::milliseconds patience = std::chrono::seconds{100};
 
 /// Up once it is constructed. Without `seed_port` it bootstraps a cluster.
 struct RunningNode {
-    explicit RunningNode(std::size_t workers, std::uint16_t seed_port = 0)
-        : node(Node::start(*runtime, config(workers)).value()) {
+    explicit RunningNode(std::size_t workers, std::uint16_t seed_port = 0,
+                         std::unique_ptr<net::Runtime> loop = muster::make_runtime().value())
+        : runtime(std::move(loop)), node(Node::start(*runtime, config(workers)).value()) {
         node.join(seed_port == 0 ? node.address() : loopback_node(seed_port));
         runtime->start_thread();
         node.async_up(boost::asio::use_future).get().value();
@@ -26,9 +27,15 @@ struct RunningNode {
         return config;
     }
 
-    const std::unique_ptr<net::Runtime> runtime = make_runtime().value();
+    const std::unique_ptr<net::Runtime> runtime;
     Node node;
 };
+
+inline std::size_t shards_running(const ShardGroup& group, std::size_t shards) {
+    std::size_t count = 0;
+    for (std::size_t shard = 0; shard < shards; ++shard) count += group.runs(shard) ? 1U : 0U;
+    return count;
+}
 
 class NumberKey {
 public:
