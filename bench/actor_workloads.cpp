@@ -6,7 +6,8 @@
 // api=actor: node.tell(ActorAddress) into handlers. api=typed: the same through a TypedNode.
 // api=route: a TellRoute into a sink. trace=1 adds a trace context. workers=N gives each handler a mailbox on
 // one of N workers, and executor=1 on an io_context with one thread. nodes=N spreads the actors over N
-// members on the receiver's loop. Workload and NodeSetup have the other options.
+// members on the receiver's loop. payload=N sends tells of N bytes.
+// Workload and NodeSetup have the other options.
 #include "actor_node.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -32,7 +33,8 @@ struct Setup : bench::NodeSetup {
     Setup(std::string_view name, const bench::Options& options)
         : NodeSetup(name, options), api(options.text("api", "actor")),
           traced(options.number("trace", 0) != 0), on_executor(options.number("executor", 0) != 0),
-          nodes(bench::BoundedNumber{name, options}("nodes", 1, 1, Meter::nodes_max)) {
+          nodes(bench::BoundedNumber{name, options}("nodes", 1, 1, Meter::nodes_max)),
+          payload(bench::BoundedNumber{name, options}("payload", 0, 0, 4 << 20)) {
         if (api != "actor" && api != "typed" && api != "route")
             bench::fail(program, "api: use actor, typed or route");
         if (api != "actor" && (workload.asks != 0 || workload.rate != 0))
@@ -41,13 +43,16 @@ struct Setup : bench::NodeSetup {
             bench::fail(program, "workers, executor, work_ns and nodes need api=actor");
         if (api == "typed" && (traced || workload.mixed))
             bench::fail(program, "trace and mixed need api=actor or api=route");
+        if (payload != 0 && (api != "actor" || workload.mixed || workload.asks != 0 || workload.rate != 0))
+            bench::fail(program, "payload needs api=actor, without mixed, asks and rate");
         if (workers != 0 && on_executor) bench::fail(program, "use either workers or executor");
         if (workload.actors < nodes) bench::fail(program, "use at least as many actors as nodes");
     }
     std::string api;
     bool traced;
     bool on_executor;
-    std::size_t nodes; ///< actor i is on node i % nodes
+    std::size_t nodes;   ///< actor i is on node i % nodes
+    std::size_t payload; ///< bytes of each tell; 0: as the Workload says
 };
 
 /// About 64 bytes when encoded.
@@ -222,6 +227,13 @@ private:
             bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
                 return setup_.checked(
                     typed.tell(accounts_[message.recipient], transfer, clients_[message.sender]));
+            });
+        }
+        if (setup_.payload != 0) {
+            const std::vector<std::byte> payload(setup_.payload, std::byte{1});
+            tell.payload = payload;
+            bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
+                return node_.tell(accounts_[message.recipient], tell);
             });
         }
         bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {

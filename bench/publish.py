@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, builds, caf, entities, markdown, published, store, workers  # noqa: E402
-from suite import clusters, durable, headline, overload, patterns  # noqa: E402
+from suite import clusters, durable, headline, instructions, overload, patterns, round_trips  # noqa: E402
 from suite.clusters import report  # noqa: E402
 
 README = "README.md"
@@ -32,6 +32,8 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
     workers.NAME: [(COMPONENTS, "workers", workers.details)],
     entities.NAME: [(PERFORMANCE, "entities", entities.details)],
     patterns.NAME: [(PERFORMANCE, "patterns", patterns.details)],
+    round_trips.NAME: [(PERFORMANCE, "round-trips", round_trips.details)],
+    instructions.NAME: [(PERFORMANCE, "instructions", instructions.details)],
     durable.NAME: [(PERFORMANCE, "durable", durable.details)],
     overload.NAME: [(PERFORMANCE, "overload", overload.details)],
     clusters.NAME: [(PERFORMANCE, "clusters", report.circumstances), (PERFORMANCE, "start", report.start),

@@ -3,12 +3,20 @@
 
 import json
 import subprocess
+import sys
 from pathlib import Path
 from typing import Any, Iterable
 
 
 def _introspect(build: Path, name: str) -> Any:
     return json.loads((build / "meson-info" / f"{name}.json").read_text(encoding="utf-8"))
+
+
+def configure(source: Path, build: Path) -> None:
+    """Sets up a release build with the benchmarks, unless `build` already is a build directory."""
+    if not (build / "build.ninja").is_file():
+        options = ["-Dbuildtype=release", "-Dbench=true", "-Ddefault_library=static", "-Dwhole_layers=true"]
+        subprocess.run(["meson", "setup", str(build), str(source), *options], check=True, stdout=sys.stderr)
 
 
 def buildable(build: Path, files: Iterable[str]) -> list[str]:
@@ -43,5 +51,9 @@ def provenance(result: dict[str, Any]) -> str:
     level = f"-O{build['optimization']}"
     if "library_optimization" in build:
         level = f"the library at -O{build['library_optimization']} and the programs at {level}"
-    return (f"Measured on {build['version']} (commit {build['commit']}): {build['compiler']}, "
+    beside = ""
+    if baseline := result.get("baseline"):
+        commit = "" if baseline["commit"] == "unknown" else f" (commit {baseline['commit']})"
+        beside = f", beside {baseline['version']}{commit}"
+    return (f"Measured on {build['version']} (commit {build['commit']}){beside}: {build['compiler']}, "
             f"{level}, {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}.")

@@ -49,20 +49,29 @@ PATTERNS = {
 }
 
 
+def tunings_of(peer: str, nodes: int) -> list[str]:
+    return ["", TUNINGS[peer]] if nodes == 2 else [""]
+
+
+def rate_of(build: Path, library: str, tuning: str, words: list[str], nodes: int, workers: int) -> float:
+    """One run. `words` name the same nodes and workers."""
+    path = build / PROGRAMS[library]
+    if library != "Erlang":
+        return float(told_by([str(path), *tuning.split(), *words], RUN_SECONDS_MAX)["ops_per_s"])
+    arguments = (path.parent, ["+S", str(workers), *tuning.split()], words, path.stem)
+    return (erlang.run(*arguments) if nodes == 2 else erlang.run_alone(*arguments))["ops_per_s"]
+
+
 def _compare(build: Path, method: Method, pattern: Pattern, nodes: int, workers: int) -> Result:
     words = [*pattern.words(nodes, method.quick), f"nodes={nodes}", f"workers={workers}", *method.window_words]
 
     def run(library: str, tuning: str) -> float:
-        path = build / PROGRAMS[library]
-        if library != "Erlang":
-            return float(told_by([str(path), *tuning.split(), *words], RUN_SECONDS_MAX)["ops_per_s"])
-        arguments = (path.parent, ["+S", str(workers), *tuning.split()], words, path.stem)
-        return (erlang.run(*arguments) if nodes == 2 else erlang.run_alone(*arguments))["ops_per_s"]
+        return rate_of(build, library, tuning, words, nodes, workers)
 
     rates = {"muster": [run("muster", "")]}
     tunings = {"muster": ""}
     for peer in (peer for peer in PEERS if (build / PROGRAMS[peer]).is_file()):
-        rate, tunings[peer] = max((run(peer, one), one) for one in (["", TUNINGS[peer]] if nodes == 2 else [""]))
+        rate, tunings[peer] = max((run(peer, one), one) for one in tunings_of(peer, nodes))
         rates[peer] = [rate]
     order = list(rates)
     for _ in range(1, method.rounds):

@@ -4,7 +4,7 @@
 from dataclasses import dataclass, replace
 from typing import Any, Union
 
-from . import actors, caf, clusters, durable, entities, overload, patterns, store, workers
+from . import actors, caf, clusters, durable, entities, instructions, overload, patterns, round_trips, store, workers
 from .markdown import figure, table
 from .questions import EPOLL, QUESTIONS, URING, URING_BATCH, Question
 from .scaling import SCALINGS, Scaling
@@ -13,6 +13,7 @@ Result = dict[str, Any]
 
 ROUNDS = 3
 WINDOW_MS = 300
+BASELINE = "ba81c75f"  # release 0.5.0
 
 
 @dataclass(frozen=True)
@@ -51,7 +52,7 @@ TABLES = {
 RATIOS = ("tells", "ping-pong", "tells-tls")
 
 # What `bench/run --messages` measures.
-MESSAGES = [actors.NAME, workers.NAME, entities.NAME, caf.NAME, *RATIOS]
+MESSAGES = [actors.NAME, workers.NAME, entities.NAME, caf.NAME, instructions.NAME, round_trips.NAME, *RATIOS]
 NAMES = [*MESSAGES, patterns.NAME, store.NAME, durable.NAME, overload.NAME, clusters.NAME, *TABLES]
 
 
