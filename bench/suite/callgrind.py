@@ -6,9 +6,9 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Iterable, Optional
 
-# The program turns the instrumentation on after its warm-up. Without fair scheduling one thread can starve the others.
+# The program turns the instrumentation on after its warm-up.
 OPTIONS = ("--tool=callgrind", "--quiet", "--instr-atstart=no", "--separate-threads=yes", "--collect-systime=yes",
-           "--compress-strings=no", "--fair-sched=yes", "--vgdb=no")
+           "--compress-strings=no", "--vgdb=no")
 
 _ALLOCATORS = {"malloc", "calloc", "realloc", "aligned_alloc", "memalign", "posix_memalign"}
 _SENDS = {"send", "sendto", "sendmsg", "sendmmsg", "writev"}

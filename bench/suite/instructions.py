@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The benchmark `instructions`: what a remote tell and a remote ask execute on each thread, counted by callgrind."""
 
+import os
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
@@ -34,10 +35,10 @@ class Case:
 
 # A path gets its number on the wire only after several tells, so 1 000 recipients need a long warm-up.
 CASES = {
-    "tell-handler": Case("tell to a handler", ("mode=tells", "to=handler"), 30_000, 50_000),
-    "ask-handler": Case("ask to a handler", ("mode=asks", "to=handler"), 500, 2000),
-    "tell-actor": Case("tell to an `Actor`", ("mode=tells", "to=actor"), 30_000, 50_000),
-    "ask-actor": Case("ask to an `Actor`", ("mode=asks", "to=actor"), 500, 2000),
+    "tell-handler": Case("tell to a handler", ("mode=tells", "to=handler"), 20_000, 40_000),
+    "ask-handler": Case("ask to a handler", ("mode=asks", "to=handler"), 200, 1000),
+    "tell-actor": Case("tell to an `Actor`", ("mode=tells", "to=actor"), 20_000, 40_000),
+    "ask-actor": Case("ask to an `Actor`", ("mode=asks", "to=actor"), 200, 1000),
 }
 # By the roles of bench/node_pair.cpp.
 THREADS = {"Caller": "caller", "SenderWorker": "sender's worker", "SenderLoop": "sender's loop",
@@ -49,13 +50,21 @@ FIGURES = {"instructions": "Instructions", "allocations": "Allocations", "system
 _SHOWN_SHARE_MIN = 0.005
 
 
+def _valgrind(case: Case) -> list[str]:
+    if "mode=tells" not in case.words:
+        return ["valgrind", "--fair-sched=yes"]
+    # A flood's batches would otherwise shrink by chance, whenever a woken thread runs at once.
+    return ["taskset", "--cpu-list", str(max(os.sched_getaffinity(0))), "chrt", "--batch", "0", "valgrind"]
+
+
 def _count(build: Path, case: Case, shorter: int, profiles: Path) -> Counts:
     """Leaves a file for each thread in `profiles`, named after its role."""
     shutil.rmtree(profiles, ignore_errors=True)
     profiles.mkdir(parents=True)
-    operations = told_by(["valgrind", *callgrind.OPTIONS, f"--callgrind-out-file={profiles.resolve()}/{_OTHER}.%p",
-                          str(build / _PROGRAM), *case.words, "backend=epoll", "spin=0",
-                          f"warmup={case.warmup // shorter}", f"count={case.count // shorter}"], RUN_SECONDS_MAX)["n"]
+    command = [*_valgrind(case), *callgrind.OPTIONS, f"--callgrind-out-file={profiles.resolve()}/{_OTHER}.%p",
+               str(build / _PROGRAM), *case.words, "backend=epoll", "spin=0",
+               f"warmup={case.warmup // shorter}", f"count={case.count // shorter}"]
+    operations = told_by(command, RUN_SECONDS_MAX)["n"]
     counts: Counts = {}
     for path in sorted(profiles.iterdir()):
         with path.open(encoding="utf-8", errors="replace") as lines:
