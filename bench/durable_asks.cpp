@@ -151,7 +151,8 @@ public:
     }
     /// So that the next case does not pay for this one.
     void wait_until_replies_have_expired() {
-        while (connections_.front().finds("SELECT FROM muster_reminders LIMIT 1"))
+        while (connections_.front().finds(
+            "SELECT FROM muster_reminders UNION ALL SELECT FROM muster_replies LIMIT 1"))
             std::this_thread::sleep_for(std::chrono::milliseconds{100});
     }
 

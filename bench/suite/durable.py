@@ -45,7 +45,7 @@ RATIOS = (
 def measure(build: Path, method: Method, say: Callable[[str], None]) -> store.Result:
     """Returns the content of durable.json. Raises rounds.Failed."""
     longer = replace(method, window_ms=_WINDOW_FACTOR * method.window_ms)
-    return {**store.measure(build, longer, say, _PROGRAM), "question": NAME, "title": TITLE}
+    return {**store.measure(build, longer, say, _PROGRAM, CASES), "question": NAME, "title": TITLE}
 
 
 def details(result: store.Result) -> str:

@@ -32,12 +32,14 @@ RATIOS = (
 )
 
 
-def measure(build: Path, method: Method, say: Callable[[str], None], program: str = _PROGRAM) -> Result:
+def measure(build: Path, method: Method, say: Callable[[str], None], program: str = _PROGRAM,
+            cases: Mapping[str, str] = CASES) -> Result:
     """Returns the content of store.json. Each round runs every case once, on one server. Raises rounds.Failed."""
     say("the database is in the temporary directory; TMPDIR chooses another disk")
     hardware = machine()
     words = [f"keys={1000 if method.quick else 10_000}", f"rounds={method.rounds}", f"window_ms={method.window_ms}"]
-    seconds = RUN_SECONDS_MAX + method.rounds * len(CASES) * method.window_ms // 1000
+    # A case can take longer than its window, and may wait for seconds before and after it.
+    seconds = RUN_SECONDS_MAX + method.rounds * len(cases) * (1 + 2 * method.window_ms / 1000)
     rates = told_by([sys.executable, "-B", str(_WITH_SERVER), str(build / program), *words], seconds)
     return {"question": NAME, "title": TITLE, "machine": hardware, "method": vars(method), "rates": rates}
 
