@@ -13,7 +13,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import actors, markdown, patterns, published, workers  # noqa: E402
+from suite import actors, callgrind, markdown, patterns, published, round_trips, workers  # noqa: E402
 
 PAGES = ('README.md', 'src/doc/performance.md', 'bench/README.md')
 # Prints a program's line, with the rate in $rate.
@@ -194,6 +194,28 @@ class Suite(unittest.TestCase):
         self.measure_patterns()
         self.assert_refused('the headline needs Erlang')
 
+    def test_round_trips_pair_the_runs_of_one_round_with_the_baseline_and_with_epoll(self):
+        for file in round_trips.BASELINE_TARGETS:
+            self.program(file, 'case "$*" in *epoll*) r=500;; *) r=1000;; esac; '
+                               'printf \'{"ops_per_s":%s,"msgs_per_s":%s,"p99_us":80,"cpu_ms_per_s":2}\' $r $r')
+        result, output = self.measure('--rounds=3', only='round-trips')
+        self.assertIn('| tells of 1 MiB to a worker | io_uring | 1 050 MB/s | |\n', output)
+        self.assertIn('| pingpong: io_uring to epoll | 2.00 | 2.00 | 2.00 |\n', output)
+        result['baseline'] = {'version': '0.5.0', 'commit': 'abc1234'}
+        for sides in result['cases'].values():
+            sides.update({side.replace('own', 'baseline'): [250, 500, 2000] for side in sides})
+        self.json.write_text(json.dumps(result))
+        self.assertEqual(self.publish().returncode, 0)
+        self.assertIn('| pingpong | io_uring | 1 000/s | 500/s | | 2.00 | 0.500 | 4.00 |', self.pages(self.root)[1])
+        self.assertIn('beside 0.5.0 (commit abc1234)', self.pages(self.root)[1])
+
+    def test_a_baseline_that_cannot_be_used_is_refused_before_any_run(self):
+        for only, baseline, cause in (('actors', 'HEAD', 'applies only to'), ('round-trips', self.root, 'is missing'),
+                                      ('round-trips', 'no-such-commit', 'neither a folder nor a commit')):
+            done = self.tool('run', '--only', only, '--baseline', baseline, '--build', self.root, '--out', self.root)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn(cause, done.stderr)
+
     def test_a_quick_run_is_not_published(self):
         self.with_erlang('--quick')
         self.assert_refused('--quick')
@@ -220,7 +242,8 @@ class Suite(unittest.TestCase):
     def test_messages_leaves_out_the_membership_benchmarks(self):
         done = self.tool('run', '--messages', '--only=joins', '--build', self.root)
         self.assertEqual(done.returncode, 2)
-        self.assertIn('there are actors, workers, entities, caf, tells, ping-pong, tells-tls\n', done.stderr)
+        self.assertIn('there are actors, workers, entities, caf, instructions, round-trips, tells, ping-pong, '
+                      'tells-tls\n', done.stderr)
 
     def test_a_table_by_node_count_has_units_and_empty_cells(self):
         self.write_gossip(12.34, 2345.6, 1)
@@ -234,6 +257,20 @@ class Suite(unittest.TestCase):
     def test_another_json_file_is_not_published(self):
         self.json.write_text('{}')
         self.assert_refused('not a result of bench/run')
+
+
+class Callgrind(unittest.TestCase):
+    def test_costs_count_once_and_reading_the_clock_is_no_system_call(self):
+        thread = callgrind.read([
+            'events: Ir sysCount sysTime',
+            'fn=void (anonymous namespace)::runs_as<(anonymous namespace)::Caller>()', '0 2',
+            'fn=muster::flush()', '0 100', 'cfn=sendmsg', 'calls=3 0', '0 30 3', 'cfn=realloc', 'calls=5 0', '0 9',
+            'cfn=send(int)', 'calls=7 0', '0 1',
+            'fn=sendmsg', '28 20', '+1 10 3 1',
+            'fn=realloc', '0 4', 'cfn=malloc', 'calls=5 0', '0 5',
+            'fn=clock_gettime@@GLIBC_2.17', '0 8 4'])
+        self.assertEqual(thread.role, 'Caller')
+        self.assertEqual(thread.counts, {'instructions': 144, 'system_calls': 3, 'sends': 3, 'allocations': 5})
 
 
 class Markdown(unittest.TestCase):
