@@ -11,6 +11,7 @@ struct Notifier::State {
     explicit State(Runtime& r) : runtime(r) {}
 
     Runtime& runtime;
+    ParkingLot* parking_lot = nullptr; ///< from the first wait on
     Waiter<void> waiter;
     bool notified = false;
     /// A notified waiter is already queued: it will see everything that happens until it runs.
@@ -53,7 +54,9 @@ Task<result<void>> Notifier::wait_until(Instant deadline) {
         id = runtime.schedule(deadline, std::move(expire));
     }
     const TimerGuard timer{runtime, id};
-    auto wait = state->waiter.async_wait(runtime.executor(), Cancellable::Yes, "notifier", asio::deferred);
+    if (!state->parking_lot) state->parking_lot = &ParkingLot::of(runtime.executor());
+    auto wait = state->waiter.async_wait(*state->parking_lot, runtime.executor(), Cancellable::Yes,
+                                         "notifier", asio::deferred);
     auto outcome = co_await std::move(wait);
     state->resuming = false;
     co_return outcome;

@@ -5,21 +5,26 @@
 #include <cstdint>
 #include <muster/metrics.hpp>
 #include <muster/net/idle_policy.hpp>
+#include <utility>
 
 namespace muster::net {
 
 /// Follows an IdlePolicy. A value: its user has the clock and knows how to look for work.
 ///
 /// It learns from its own attempts alone, so it needs to know neither how many CPUs there are nor who else
-/// runs there: a peer that waits for this CPU answers too late, and that is an attempt in vain.
+/// runs there. The thread that it waits for may need the same CPU, so it yields between its looks.
 class Spinner {
 public:
     /// Sleeps without spinning between two attempts, at most: in vain, spinning costs 50 ns a sleep.
     static constexpr std::uint32_t pause_max = 1024;
-    /// Nobody but another thread, or the machine's host, takes the CPU away for that long.
-    static constexpr Duration displaced_min = std::chrono::microseconds(100);
-    /// Looks for work between two looks at the clock.
-    static constexpr int looks_per_clock = 32;
+    /// A thread that keeps the CPU this long is busy, and each yield would give it a whole time slice.
+    static constexpr Duration displaced_min = std::chrono::microseconds(500);
+    /// A yield that takes this long has run another thread, so every look is followed by a yield.
+    static constexpr Duration switched_min = std::chrono::microseconds(3);
+    /// Between two yields on a CPU that no other thread has wanted.
+    static constexpr Duration yield_interval = std::chrono::microseconds(10);
+    /// What a yield counts towards IdlePolicy::spin_max at most. The rest is another thread's time.
+    static constexpr Duration yield_cost_max = std::chrono::microseconds(1);
 
     /// Never spins.
     Spinner() = default;
@@ -37,26 +42,31 @@ public:
     }
 
     /// Looks for work until `look()` finds some, which is true, until `deadline` or for as long as the policy
-    /// allows. `clock()` is the time.
-    template <class Clock, class Look>
-    bool spin(Instant deadline, const Clock& clock, const Look& look) {
-        Instant before = clock();
-        if (deadline <= before) return false;
-        const Instant end = std::min(deadline, before + spin_max_);
-        bool found = false;
-        bool displaced = false;
-        for (int looks = 1;; looks = looks_per_clock) {
-            for (int i = 0; !found && i < looks; ++i) {
-                relax();
-                found = look();
+    /// allows. `clock()` is the time, and `yield()` offers the CPU to other threads.
+    template <class Clock, class Look, class Yield>
+    bool spin(Instant deadline, const Clock& clock, const Look& look, const Yield& yield) {
+        Instant time = clock();
+        if (deadline <= time) return false;
+        // What is there already says nothing about spinning: a sleep would have found it, too. Nodes that
+        // share a loop leave such work with each message to one another.
+        if (look()) return true;
+        Instant yield_at = next_yield(time);
+        for (Duration left = spin_max_;;) {
+            const bool yields = !always_ && time >= yield_at;
+            const Instant start = time;
+            if (yields) {
+                yield();
+                time = clock();
+                shares_cpu_ = time - start >= switched_min;
+                yield_at = next_yield(time);
+                left -= std::min(time - start, yield_cost_max);
             }
-            const Instant time = clock();
-            displaced = displaced || time - before >= displaced_min;
-            before = time;
-            // What is there already says nothing about spinning: a sleep would have found it, too. Nodes that
-            // share a loop leave such work with each message to one another.
-            if (found && looks == 1 && !displaced) return true;
-            if (!found && time < end) continue;
+            relax();
+            const bool found = look();
+            const Instant before_look = std::exchange(time, clock());
+            left -= time - before_look;
+            const bool displaced = time - start >= displaced_min && !always_;
+            if (!found && !displaced && left > Duration::zero() && time < deadline) continue;
             learn(found, displaced);
             return found;
         }
@@ -71,6 +81,8 @@ private:
 #endif
     }
 
+    Instant next_yield(Instant now) const noexcept { return shares_cpu_ ? now : now + yield_interval; }
+
     void learn(bool found, bool displaced) noexcept {
         (found ? found_ : in_vain_)->add();
         if (always_) return;
@@ -83,6 +95,7 @@ private:
 
     Duration spin_max_{};
     bool always_ = false;
+    bool shares_cpu_ = false; ///< the last yield has run another thread
     std::uint32_t pause_ = 0; ///< sleeps without spinning after the last attempt
     std::uint32_t left_ = 0;  ///< of these, still to come
     Counter* found_ = nullptr;

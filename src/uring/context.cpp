@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <ctime>
 #include <muster/ensure.hpp>
+#include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -46,7 +47,7 @@ Context::Buffers Context::make_buffers(const Options& options, bool incremental)
 }
 
 result<int> Context::make_wake_descriptor() {
-    const int descriptor = eventfd(0, EFD_CLOEXEC); // blocking, or io_uring would not wait for it
+    const int descriptor = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (descriptor < 0) return from_errno(errno, "eventfd of the event loop");
     return descriptor;
 }
@@ -224,7 +225,8 @@ bool Context::spin(Instant deadline) {
         deadline, [this] { return now(); },
         [this] {
             return ring_->has_completions() || ring_->needs_enter() || !inbox_empty() || stop_requested();
-        });
+        },
+        [this] { loan_->yield(); });
 }
 
 void Context::enter() {
@@ -236,9 +238,10 @@ void Context::enter() {
 void Context::enter_and_wait(Instant deadline) {
     std::optional<Duration> timeout;
     if (deadline != Instant::max()) timeout = deadline - now();
-    ring_->submit_and_wait(timeout);
     counters_.enters.add();
     counters_.waits.add();
+    const net::LoopLoan::Offer offer{*loan_};
+    ring_->submit_and_wait(timeout);
 }
 
 std::size_t Context::reap() {
@@ -275,12 +278,12 @@ void Context::wake() noexcept {
 }
 
 void Context::Wakeup::prepare(io_uring_sqe& sqe) {
-    io_uring_prep_read(&sqe, context_.wake_descriptor_, &value_, sizeof(value_), 0);
+    io_uring_prep_poll_multishot(&sqe, context_.wake_descriptor_, POLLIN);
 }
 
 void Context::Wakeup::complete(int result, std::uint32_t) {
     if (result > 0) context_.counters_.wakeups.add();
-    if (!context_.closing()) context_.start(*this);
+    if (idle() && !context_.closing()) context_.start(*this);
 }
 
 } // namespace muster::uring

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The event loop on one io_uring (architecture.md, The event loop).
+#include "net/loop_loan.hpp"
 #include "net/spinner.hpp"
 #include "operation.hpp"
 #include "receive_buffers.hpp"
@@ -114,7 +115,8 @@ private:
     /// By ReceiveKind.
     using Buffers = std::array<std::unique_ptr<ReceiveBuffers, ReceiveBuffers::Deleter>, 2>;
 
-    /// Reads the eventfd with which other threads end a wait.
+    /// Polls the eventfd with which other threads end a wait. Each write is an edge, so the counter is never
+    /// read, and one request serves all wake-ups.
     class Wakeup final : public Operation {
     public:
         explicit Wakeup(Context& context) noexcept : context_(context) {}
@@ -123,7 +125,6 @@ private:
 
     private:
         Context& context_;
-        std::uint64_t value_ = 0;
     };
 
     Context(const Options& options, Metrics& metrics, std::unique_ptr<Ring> ring, Buffers buffers,
@@ -145,6 +146,7 @@ private:
 
     Counters counters_;
     net::ParkingLot& parking_lot_;
+    const std::shared_ptr<net::LoopLoan> loan_ = net::LoopLoan::of(get_executor());
     Ring::Setup ring_setup_;
     std::unique_ptr<Ring> ring_;
     pid_t ring_thread_ = 0; ///< the thread that has enabled ring_, 0 before

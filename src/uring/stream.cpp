@@ -237,6 +237,14 @@ std::optional<result<void>> Stream::begin_send(std::span<const Slice> parts) {
     return std::nullopt;
 }
 
+std::size_t Stream::send_directly(std::span<const Slice> parts) noexcept {
+    if (phase_ != Phase::Open || send_closed_ || send_error_ != 0 || !send_.idle()) return 0;
+    const std::size_t sent = net::send_without_waiting(descriptor_, parts);
+    context_->counters().sent_bytes.add(sent);
+    context_->counters().sent_at_once.add();
+    return sent;
+}
+
 void Stream::next_message() noexcept {
     message_.msg_iov = unsent_.data() + first_unsent_;
     message_.msg_iovlen = std::min<std::size_t>(unsent_.size() - first_unsent_, IOV_MAX);

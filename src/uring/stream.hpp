@@ -44,6 +44,8 @@ public:
 
     /// Starts to send; nothing when there is nothing to wait for. `parts` live until sender() completes.
     std::optional<result<void>> begin_send(std::span<const Slice> parts);
+    /// As net::DirectSender::send_directly.
+    std::size_t send_directly(std::span<const Slice> parts) noexcept;
     void cancel_send();
     net::Waiter<void>& sender() noexcept { return sender_; }
 
@@ -149,7 +151,7 @@ private:
     net::TimerId linger_timer_ = net::TimerId::None;
 };
 
-class Connection final : public net::Connection {
+class Connection final : public net::Connection, public net::DirectSender {
 public:
     Connection(Stream::Ptr stream, boost::asio::any_io_executor executor) noexcept
         : stream_(std::move(stream)), executor_(std::move(executor)) {}
@@ -158,6 +160,9 @@ public:
     net::Task<result<Slice>> receive() override;
     bool try_receive(Slice& out) override { return stream_->take_bytes(out); }
     net::Task<result<void>> send(std::span<const Slice> parts) override;
+    std::size_t send_directly(std::span<const Slice> parts) noexcept override {
+        return stream_->send_directly(parts);
+    }
     void close(net::Close how) override { stream_->close(how); }
     const net::Endpoint& local() const noexcept override { return stream_->local(); }
     const net::Endpoint& remote() const noexcept override { return stream_->remote(); }

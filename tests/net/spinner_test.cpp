@@ -15,18 +15,20 @@ protected:
 
     Spinner make(IdlePolicy policy = {}) { return {policy, metrics_}; }
 
-    /// One wait for work that comes after `after`. Returns how long the loop spun. `displaced`: for how long
-    /// another thread takes the CPU meanwhile.
-    Duration wait(Spinner& spinner, Duration after, Duration displaced = {},
-                  Instant deadline = Instant::max()) {
+    /// One wait for work that comes after `after`. Returns how long the loop spun.
+    Duration wait(Spinner& spinner, Duration after, Instant deadline = Instant::max()) {
         if (!spinner.due()) return {};
         const Instant begin = now_;
         const auto clock = [&] { return now_; };
         const auto look = [&] {
-            now_ += 1us + std::exchange(displaced, Duration::zero());
+            now_ += 1us;
             return now_ - begin >= after;
         };
-        found_ = spinner.spin(deadline, clock, look);
+        const auto yield = [&] {
+            ++yields_;
+            now_ += others_run_;
+        };
+        found_ = spinner.spin(deadline, clock, look, yield);
         return now_ - begin;
     }
     /// In how many of `waits` waits the loop spins.
@@ -39,6 +41,8 @@ protected:
     Metrics metrics_;
     Instant now_{1s};
     bool found_ = false;
+    int yields_ = 0;
+    Duration others_run_{}; ///< at each yield
 };
 
 TEST_F(SpinnerTest, SpinsBeforeEverySleepWhileItFindsWork) {
@@ -50,13 +54,13 @@ TEST_F(SpinnerTest, SpinsBeforeEverySleepWhileItFindsWork) {
 
 TEST_F(SpinnerTest, EndsAtTheLimitOrAtTheDeadline) {
     Spinner spinner = make({.spin_max = 200us, .spin_always = true});
-    const Duration granule = Spinner::looks_per_clock * 1us;
+    const Duration granule = 1us;
     const Duration longest = wait(spinner, never);
     EXPECT_FALSE(found_);
     EXPECT_GE(longest, 200us);
     EXPECT_LE(longest, 200us + granule);
-    EXPECT_LE(wait(spinner, never, {}, now_ + 40us), 40us + granule);
-    EXPECT_EQ(wait(spinner, never, {}, now_), 0us);
+    EXPECT_LE(wait(spinner, never, now_ + 40us), 40us + granule);
+    EXPECT_EQ(wait(spinner, never, now_), 0us);
 }
 
 TEST_F(SpinnerTest, AnIdleLoopHardlySpins) {
@@ -88,10 +92,39 @@ TEST_F(SpinnerTest, WorkThatIsThereAlreadyDoesNotKeepItSpinning) {
 
 TEST_F(SpinnerTest, LeavesTheCpuToAnotherThreadThatWantsIt) {
     Spinner spinner = make();
-    EXPECT_GT(wait(spinner, 10us, 3ms), 0us);
+    others_run_ = 3ms;
+    EXPECT_GT(wait(spinner, 30us), 0us);
+    others_run_ = {};
     EXPECT_TRUE(found_);
     EXPECT_EQ(spins(spinner, Spinner::pause_max, 10us), 0);
     EXPECT_EQ(spins(spinner, 100, 10us), 100);
+}
+
+TEST_F(SpinnerTest, YieldsRarelyOnACpuOfItsOwn) {
+    Spinner spinner = make();
+    spins(spinner, 100, 5us);
+    EXPECT_EQ(yields_, 0);
+    wait(spinner, 45us);
+    EXPECT_EQ(yields_, 4);
+}
+
+TEST_F(SpinnerTest, YieldsAfterEachLookOnASharedCpuAndCountsOnlyItsOwnTime) {
+    Spinner spinner = make();
+    others_run_ = 20us;
+    wait(spinner, 30us);
+    yields_ = 0;
+    EXPECT_GE(wait(spinner, 200us), 200us);
+    EXPECT_TRUE(found_);
+    EXPECT_EQ(yields_, 10);
+
+    EXPECT_LE(wait(spinner, never), 25 * 21us + 1us) << "a look and a yield count 2 of its 50 us";
+    EXPECT_FALSE(found_);
+}
+
+TEST_F(SpinnerTest, NeverYieldsWhenToldToSpinAlways) {
+    Spinner spinner = make({.spin_max = 200us, .spin_always = true});
+    wait(spinner, never);
+    EXPECT_EQ(yields_, 0);
 }
 
 TEST_F(SpinnerTest, SpinsAlwaysOrNeverWhenToldSo) {

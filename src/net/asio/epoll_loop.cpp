@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "epoll_loop.hpp"
 
+#include "net/worker_loops.hpp"
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -41,7 +42,10 @@ int to_milliseconds(Duration wait) noexcept {
 
 void Fd::reset() noexcept {
     if (fd_ < 0) return;
-    if (const auto epoll = epoll_.lock()) epoll_ctl(epoll->get(), EPOLL_CTL_DEL, fd_, nullptr);
+    if (const auto epoll = epoll_.lock()) {
+        epoll_ctl(epoll->get(), EPOLL_CTL_DEL, fd_, nullptr);
+        --epoll->watched;
+    }
     epoll_.reset();
     ::close(std::exchange(fd_, -1));
 }
@@ -55,7 +59,7 @@ result<std::unique_ptr<EpollLoop>> EpollLoop::create() {
 result<void> EpollLoop::open() {
     Fd epoll(epoll_create1(EPOLL_CLOEXEC));
     if (!epoll) return from_errno(errno, "epoll_create1", "raise RLIMIT_NOFILE");
-    epoll_ = std::make_shared<const Fd>(std::move(epoll));
+    epoll_ = std::make_shared<EpollInstance>(std::move(epoll));
     event_ = Fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
     if (!event_) return from_errno(errno, "eventfd", "raise RLIMIT_NOFILE");
     epoll_event event{};
@@ -64,6 +68,7 @@ result<void> EpollLoop::open() {
     if (epoll_ctl(epoll_->get(), EPOLL_CTL_ADD, event_.get(), &event) != 0)
         return from_errno(errno, "epoll_ctl");
     parking_lot_ = &ParkingLot::of(get_executor());
+    loan_ = LoopLoan::of(get_executor());
     return {};
 }
 
@@ -75,6 +80,7 @@ result<void> EpollLoop::watch(Fd& fd, Watched& watched) {
     event.data.ptr = &watched;
     if (epoll_ctl(epoll_->get(), EPOLL_CTL_ADD, fd.get(), &event) == 0) {
         fd.epoll_ = epoll_;
+        ++epoll_->watched;
         return {};
     }
     if (errno == ENOSPC)
@@ -101,16 +107,26 @@ Duration EpollLoop::until(Instant deadline) const noexcept {
 }
 
 void EpollLoop::poll(Instant deadline) {
+    if (current_worker().runtime) LoopLoan::allow_one();
     Duration wait = others_wait() ? Duration::zero() : until(deadline);
     if (wait != Duration::zero() && spinner_.due()) {
         const auto clock = [this] { return now(); };
-        const auto look = [this] { return dispatch(Duration::zero()) || !inbox_empty() || stop_requested(); };
-        if (spinner_.spin(deadline, clock, look)) return;
+        const auto look = [this] { return dispatch_ready() || !inbox_empty() || stop_requested(); };
+        const auto yield = [this] { loan_->yield(); };
+        if (spinner_.spin(deadline, clock, look, yield)) return;
         wait = until(deadline);
     }
-    const bool sleeps = wait != Duration::zero() && prepare_sleep();
-    dispatch(sleeps ? wait : Duration::zero());
-    if (sleeps) awake();
+    if (wait != Duration::zero() && prepare_sleep()) {
+        dispatch(wait);
+        awake();
+    } else {
+        dispatch_ready();
+    }
+}
+
+bool EpollLoop::dispatch_ready() {
+    const bool has_sockets = epoll_->watched.load(std::memory_order_relaxed) != 0 || others_wait();
+    return has_sockets && dispatch(Duration::zero());
 }
 
 void EpollLoop::wake() noexcept {
@@ -123,6 +139,8 @@ bool EpollLoop::dispatch(Duration wait) {
     std::array<epoll_event, 256> events;
     const int size = static_cast<int>(events.size());
     int count = -1;
+    std::optional<LoopLoan::Offer> offer;
+    if (wait != Duration::zero()) offer.emplace(*loan_);
     if (nanosecond_wait_ && wait > Duration::zero()) {
         count = wait_nanoseconds(epoll_->get(), events.data(), size, wait);
         // Kernels before 5.11 and some sandboxes do not have it.
@@ -131,6 +149,7 @@ bool EpollLoop::dispatch(Duration wait) {
     if (!nanosecond_wait_ || wait <= Duration::zero())
         count = epoll_wait(epoll_->get(), events.data(), size, to_milliseconds(wait));
     MUSTER_ENSURE(count >= 0 || errno == EINTR, "epoll_wait fails only when interrupted");
+    offer.reset();
 
     ++turn_;
     for (int i = 0; i < count; ++i) {

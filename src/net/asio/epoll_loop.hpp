@@ -5,7 +5,9 @@
 /// Sockets are registered once, edge-triggered, with an epoll instance of the loop's own. Asio's reactor
 /// would cost an operation and an epoll_ctl per wait, rounds timers up to milliseconds, and calls handlers
 /// back after the Runtime is gone. An io_context only sees that one epoll descriptor become readable.
+#include "net/loop_loan.hpp"
 #include "net/spinner.hpp"
+#include <atomic>
 #include <boost/intrusive/list.hpp>
 #include <cstdint>
 #include <memory>
@@ -18,6 +20,8 @@ class io_context;
 }
 
 namespace muster::net::epoll {
+
+struct EpollInstance;
 
 /// A file descriptor; closes it. One that a loop watches leaves its epoll instance first: the kernel would
 /// go on reporting it, to a Watched that is gone, as long as a forked child holds a copy.
@@ -39,7 +43,15 @@ public:
 private:
     friend class EpollLoop;
     int fd_ = -1;
-    std::weak_ptr<const Fd> epoll_; ///< of the loop that watches it, which it may outlive
+    std::weak_ptr<EpollInstance> epoll_; ///< of the loop that watches it, which it may outlive
+};
+
+struct EpollInstance {
+    explicit EpollInstance(Fd descriptor) noexcept : fd(std::move(descriptor)) {}
+    int get() const noexcept { return fd.get(); }
+
+    const Fd fd;
+    std::atomic<std::size_t> watched{0}; ///< descriptors of EpollLoop::watch()
 };
 
 /// What epoll reports events to. Lives at one address while it is watched.
@@ -95,18 +107,21 @@ protected:
     bool dispatch(Duration wait);
     bool others_wait() const noexcept { return !next_turn_.empty(); }
 
-    std::shared_ptr<const Fd> epoll_;
+    std::shared_ptr<EpollInstance> epoll_;
     Fd event_;
 
 private:
     using List = boost::intrusive::list<Watched, boost::intrusive::constant_time_size<false>>;
     Duration until(Instant deadline) const noexcept;
+    /// As dispatch() without a wait. A loop without sockets, as most workers are, makes no system call.
+    bool dispatch_ready();
 
     List next_turn_;
     std::uint64_t turn_ = 0;
     bool nanosecond_wait_ = true;
     Spinner spinner_;
     ParkingLot* parking_lot_ = nullptr;
+    std::shared_ptr<LoopLoan> loan_;
 };
 
 } // namespace muster::net::epoll

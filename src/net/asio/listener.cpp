@@ -15,7 +15,7 @@ namespace asio = boost::asio;
 
 namespace {
 
-class EpollConnection final : public Connection {
+class EpollConnection final : public Connection, public DirectSender {
 public:
     explicit EpollConnection(std::shared_ptr<Stream> stream) noexcept : stream_(std::move(stream)) {}
     ~EpollConnection() override { stream_->abandon(); }
@@ -23,6 +23,9 @@ public:
     Task<result<Slice>> receive() override { return Stream::receive(stream_); }
     bool try_receive(Slice& out) override { return stream_->try_receive(out); }
     Task<result<void>> send(std::span<const Slice> parts) override { return Stream::send(stream_, parts); }
+    std::size_t send_directly(std::span<const Slice> parts) noexcept override {
+        return stream_->send_directly(parts);
+    }
     void close(Close how) override { stream_->close(how); }
     const Endpoint& local() const noexcept override { return stream_->local(); }
     const Endpoint& remote() const noexcept override { return stream_->remote(); }

@@ -58,6 +58,8 @@ public:
     static Task<result<Slice>> receive(std::shared_ptr<Stream> self);
     bool try_receive(Slice& out);
     static Task<result<void>> send(std::shared_ptr<Stream> self, std::span<const Slice> parts);
+    /// As DirectSender::send_directly.
+    std::size_t send_directly(std::span<const Slice> parts) noexcept;
     void close(Close how);
     /// The handle is gone.
     void abandon();

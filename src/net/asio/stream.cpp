@@ -279,6 +279,14 @@ Task<result<void>> Stream::send(std::shared_ptr<Stream> self, std::span<const Sl
     }
 }
 
+std::size_t Stream::send_directly(std::span<const Slice> parts) noexcept {
+    if (send_closed_ || shut_ || sending_ || !may_write_) return 0;
+    const std::size_t sent = send_without_waiting(fd_.get(), parts);
+    shared_->sends.add();
+    shared_->bytes_sent.add(sent);
+    return sent;
+}
+
 /// Sends FIN, once no send is in progress.
 void Stream::finish_sending() noexcept {
     if (send_closed_ && !sending_ && !shut_) ::shutdown(fd_.get(), SHUT_WR);

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Lets a worker write to a socket of an idle loop, and so saves a hand-off (workers.md, Direct
+/// sends).
+#include "base/brief_mutex.hpp"
+#include <memory>
+#include <muster/net/runtime.hpp>
+#include <span>
+
+namespace muster::net {
+
+/// The right to use a loop's data. The loop has it at all times, except while it sleeps or yields. It may
+/// outlive the loop.
+class LoopLoan {
+public:
+    /// Lends the loop for its lifetime. The destructor waits for a borrower. The loop's thread.
+    class Offer {
+    public:
+        explicit Offer(LoopLoan& loan) noexcept : loan_(loan) { loan.mutex_.unlock(); }
+        ~Offer() { loan_.mutex_.lock(); }
+        Offer(const Offer&) = delete;
+        Offer& operator=(const Offer&) = delete;
+
+    private:
+        LoopLoan& loan_;
+    };
+
+    /// Offers the CPU to other threads, and lends the loop meanwhile. The loop's thread.
+    void yield() noexcept;
+
+    LoopLoan() noexcept { mutex_.lock(); }
+    /// That of the Runtime's loop, whichever back end it has. Any thread.
+    static std::shared_ptr<LoopLoan> of(const boost::asio::any_io_executor& loop);
+
+    /// Lets the calling thread try one borrow(). A worker calls it in each iteration, so the rest of a burst
+    /// goes to the loop, which sends it in batches.
+    static void allow_one() noexcept;
+    /// Returns `use()`, or false without a call if the loop is awake or this thread is not allowed. `use`
+    /// must be brief, since the loop may be waiting. It may neither set timers nor start operations.
+    template <class Use>
+    bool borrow(Use use) {
+        if (!take_allowance()) return false;
+        const std::unique_lock lock{mutex_, std::try_to_lock};
+        return lock && use();
+    }
+
+private:
+    static bool take_allowance() noexcept;
+
+    BriefMutex mutex_;
+};
+
+/// A Connection to which the borrower of its loop can write.
+class DirectSender {
+public:
+    /// Sends what the socket takes without waiting, and returns the number of bytes. Errors are left to the
+    /// next Connection::send(). No other send may be in flight.
+    virtual std::size_t send_directly(std::span<const Slice> parts) noexcept = 0;
+
+protected:
+    ~DirectSender() = default;
+};
+
+/// One sendmsg() for DirectSender.
+std::size_t send_without_waiting(int socket, std::span<const Slice> parts) noexcept;
+
+} // namespace muster::net
