@@ -134,12 +134,16 @@ Inbox::~Inbox() {
 // --- senders
 
 void Inbox::post_flush() {
-    // A loop that is closed destroys the token, and the letters are still published.
+    // A loop that is closed destroys the task without running it, and the letters are still published.
+    struct Flush {
+        void operator()(Inbox* inbox) const noexcept {
+            inbox->is_flush_posted_ = false;
+            inbox->from_loop_.flush();
+        }
+        std::shared_ptr<Inbox> owner;
+    };
     node_->pass([this](net::Runtime& runtime) {
-        runtime.post([flushes = make_token([self = shared_from_this()] {
-                          self->is_flush_posted_ = false;
-                          self->from_loop_.flush();
-                      })] {});
+        runtime.post([flushes = std::unique_ptr<Inbox, Flush>{this, Flush{shared_from_this()}}] {});
         is_flush_posted_ = true;
     });
 }

@@ -2,6 +2,8 @@
 #include "letters.hpp"
 
 #include "base/prefetch.hpp"
+#include "wire/ask_path.hpp"
+#include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <cstring>
 #include <new>
@@ -10,16 +12,20 @@
 namespace muster::detail::mail {
 namespace {
 
-constexpr std::size_t shared_payload_bytes_min = std::size_t{128} << 10;
 constexpr std::size_t first_block_bytes = 512;
 constexpr std::size_t idle_block_bytes_max = 2048;
 
-/// Shares the payload's buffer only if the payload takes at least half of it.
-Slice large_payload_of(const ReceivedTell& tell) {
-    const bool shares =
-        tell.payload_owner != nullptr &&
-        tell.payload.size() >= std::max(shared_payload_bytes_min, tell.payload_owner->size() / 2);
-    return shares ? tell.retain() : Slice::copy_of(tell.payload);
+/// Empty if the number belongs to neither path.
+std::optional<Letter::AskPlace> ask_place_of(const ReceivedTell& tell) noexcept {
+    const std::string_view sender = tell.sender_path.value_or(std::string_view{});
+    const auto offset_in = [&](std::string_view text) {
+        return static_cast<std::size_t>(tell.ask.digits - text.data());
+    };
+    if (wire::ends_with_number(sender, tell.ask))
+        return {{tell.ask.value, tell.target_path.size() + tell.manifest.size() + offset_in(sender)}};
+    if (wire::ends_with_number(tell.target_path, tell.ask))
+        return {{tell.ask.value, offset_in(tell.target_path)}};
+    return std::nullopt;
 }
 
 /// For paths and small payloads, a call of memcpy costs more than the bytes.
@@ -56,7 +62,7 @@ std::shared_ptr<const Origin> origin_of(const ReceivedTell& tell, std::shared_pt
 }
 
 void Letter::release() noexcept {
-    if (kind == Kind::Shared) delete std::exchange(shared, nullptr);
+    if (kind == Kind::Shared && payload_owner) std::exchange(payload_owner, nullptr)->release();
     if (kind == Kind::HoldsToken) delete std::exchange(token, nullptr);
 }
 
@@ -70,30 +76,41 @@ void Block::keep(const Origin& origin) {
 
 void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin) {
     keep(origin);
-    const bool is_inline = tell.payload.size() <= Letter::inline_bytes_max;
-    const std::string_view sender = tell.sender_path.value_or(std::string_view{});
-    auto* const letter = new (bytes_.get() + end_) Letter;
-    if (!is_inline) {
-        letter->shared = new Slice{large_payload_of(tell)};
-        shared_bytes_ += tell.payload.size();
+    std::byte* const start = bytes_.get() + end_;
+    auto* const letter = new (start) Letter;
+    std::byte* out = start + sizeof(Letter);
+    if (const auto ask = tell.ask.digits ? ask_place_of(tell) : std::nullopt) {
+        letter->has_ask = true;
+        out = write_part(out, &*ask, sizeof *ask);
     }
+    const bool shares = wire::is_worth_sharing(tell);
+    if (shares || tell.payload.size() > Letter::inline_bytes_max) [[unlikely]] {
+        const Slice payload = shares ? tell.retain() : Slice::copy_of(tell.payload);
+        const Letter::SharedPayload bytes = payload.bytes();
+        payload.owner()->retain();
+        letter->payload_owner = payload.owner();
+        letter->kind = Letter::Kind::Shared;
+        letter->inline_bytes = sizeof bytes;
+        out = write_part(out, &bytes, sizeof bytes);
+        shared_bytes_ += bytes.size();
+    } else {
+        letter->inline_bytes = static_cast<std::uint16_t>(tell.payload.size());
+        out = write_part(out, tell.payload.data(), tell.payload.size());
+    }
+    const std::string_view sender = tell.sender_path.value_or(std::string_view{});
     letter->mailbox = mailbox;
     letter->origin = &origin;
-    letter->size = static_cast<std::uint32_t>(Letter::size_of(tell));
     letter->target_bytes = static_cast<std::uint32_t>(tell.target_path.size());
     letter->manifest_bytes = static_cast<std::uint32_t>(tell.manifest.size());
     letter->sender_bytes = static_cast<std::uint32_t>(sender.size());
     letter->trace_bytes = static_cast<std::uint32_t>(tell.trace_context.size());
-    letter->inline_bytes = static_cast<std::uint16_t>(is_inline ? tell.payload.size() : 0);
-    letter->kind = is_inline ? Letter::Kind::Inline : Letter::Kind::Shared;
     letter->has_sender = tell.sender_path.has_value();
-    std::byte* out = bytes_.get() + end_ + sizeof(Letter);
-    end_ += letter->size;
-    out = write_part(out, tell.payload.data(), letter->inline_bytes);
     out = write_part(out, tell.target_path.data(), tell.target_path.size());
     out = write_part(out, tell.manifest.data(), tell.manifest.size());
     out = write_part(out, sender.data(), sender.size());
-    write_part(out, tell.trace_context.data(), tell.trace_context.size());
+    out = write_part(out, tell.trace_context.data(), tell.trace_context.size());
+    letter->size = static_cast<std::uint32_t>(Letter::padded(static_cast<std::size_t>(out - start)));
+    end_ += letter->size;
     prefetch_for_appending(letter + 1);
     prefetch_for_appending(out);
 }

@@ -3,6 +3,7 @@
 /// Letters: tells that are copied one behind the other into blocks, without an allocation for each.
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <list>
 #include <memory>
 #include <muster/node/dispatcher.hpp>
@@ -40,17 +41,27 @@ Token make_token(Action action) {
     return {nullptr, [action = std::move(action)](void*) mutable { action(); }};
 }
 
-/// A header in a Block. A small payload, the texts and the trace context follow it. It may be copied
-/// bytewise, and then the copy owns what it points to.
+/// A header in a Block. It may be copied bytewise, and then the copy owns what it points to. These follow it:
+/// an AskPlace if it `has_ask`, the payload or a span of it, the texts, and the trace context.
 struct Letter {
-    /// Larger payloads get a buffer of their own, which Delivery::retain() shares.
+    /// A larger payload that is not shared gets a buffer of its own, which Delivery::retain() shares.
     static constexpr std::size_t inline_bytes_max = std::size_t{16} << 10;
     enum class Kind : std::uint8_t { Inline, Shared, HoldsToken };
+    using SharedPayload = std::span<const std::byte>;
+    /// ReceivedTell::ask, in a form that can move.
+    struct AskPlace {
+        std::uint64_t value = 0;
+        std::size_t digits_at = 0; ///< from the start of the texts
+    };
 
-    /// The bytes that `tell` takes in a Block.
+    /// The most bytes that `tell` takes in a Block.
     static std::size_t size_of(const ReceivedTell& tell) noexcept {
-        const std::size_t payload = tell.payload.size() <= inline_bytes_max ? tell.payload.size() : 0;
-        const std::size_t bytes = sizeof(Letter) + payload + text_bytes_of(tell);
+        const std::size_t payload =
+            tell.payload.size() <= inline_bytes_max ? tell.payload.size() : sizeof(SharedPayload);
+        return padded(sizeof(Letter) + (tell.ask.digits ? sizeof(AskPlace) : 0) + payload +
+                      text_bytes_of(tell));
+    }
+    static constexpr std::size_t padded(std::size_t bytes) noexcept {
         return (bytes + alignof(Letter) - 1) & ~(alignof(Letter) - 1);
     }
     static std::size_t text_bytes_of(const ReceivedTell& tell) noexcept {
@@ -62,7 +73,7 @@ struct Letter {
     ReceivedTell view() const noexcept;
     /// Of the payload, the texts and the trace context.
     std::size_t content_bytes() const noexcept {
-        const std::size_t payload = kind == Kind::Shared ? shared->size() : inline_bytes;
+        const std::size_t payload = kind == Kind::Shared ? read<SharedPayload>(body()).size() : inline_bytes;
         return payload + target_bytes + manifest_bytes + sender_bytes + trace_bytes;
     }
     bool is_token() const noexcept { return kind == Kind::HoldsToken; }
@@ -72,7 +83,7 @@ struct Letter {
     Mailbox* mailbox = nullptr;
     const Origin* origin = nullptr; ///< kept by the Block; null for a token
     union {
-        Slice* shared = nullptr;
+        Buffer* payload_owner = nullptr; ///< the letter holds one of its references
         Token* token;
     };
     std::uint32_t size = 0; ///< with this header
@@ -80,25 +91,42 @@ struct Letter {
     std::uint32_t manifest_bytes = 0;
     std::uint32_t sender_bytes = 0;
     std::uint32_t trace_bytes = 0;
-    std::uint16_t inline_bytes = 0;
+    std::uint16_t inline_bytes = 0; ///< of the payload, or of its span
     Kind kind = Kind::Inline;
-    bool has_sender = false;
+    bool has_sender : 1 = false;
+    bool has_ask : 1 = false;
+
+private:
+    template <class Part>
+    static Part read(const void* from) noexcept {
+        Part part;
+        std::memcpy(static_cast<void*>(&part), from, sizeof part);
+        return part;
+    }
+    const std::byte* body() const noexcept {
+        return reinterpret_cast<const std::byte*>(this + 1) + (has_ask ? sizeof(AskPlace) : 0);
+    }
 };
 
 inline ReceivedTell Letter::view() const noexcept {
-    const auto* const body = reinterpret_cast<const std::byte*>(this + 1);
-    const auto* const target = reinterpret_cast<const char*>(body) + inline_bytes;
+    const auto* const target = reinterpret_cast<const char*>(body()) + inline_bytes;
     const char* const manifest = target + target_bytes;
     const char* const sender = manifest + manifest_bytes;
     const bool is_shared = kind == Kind::Shared;
+    AskNumber ask;
+    if (has_ask) {
+        const auto place = read<AskPlace>(this + 1);
+        ask = {target + place.digits_at, place.value};
+    }
     return {.target_path = {target, target_bytes},
             .manifest = {manifest, manifest_bytes},
             .sender_path = has_sender ? std::optional{std::string_view{sender, sender_bytes}} : std::nullopt,
-            .payload = is_shared ? shared->bytes() : std::span{body, inline_bytes},
-            .payload_owner = is_shared ? shared->owner() : nullptr,
+            .payload = is_shared ? read<SharedPayload>(body()) : std::span{body(), inline_bytes},
+            .payload_owner = is_shared ? payload_owner : nullptr,
             .from = origin->from ? &*origin->from : nullptr,
             .trace_context = {reinterpret_cast<const std::byte*>(sender) + sender_bytes, trace_bytes},
-            .gate = origin->gate ? &origin->gate : nullptr};
+            .gate = origin->gate ? &origin->gate : nullptr,
+            .ask = ask};
 }
 
 /// Letters in order. Adding one moves no other. Not thread-safe.
@@ -115,7 +143,7 @@ public:
     std::size_t room() const noexcept { return capacity_ - end_; }
     /// Including the letters that were popped.
     std::size_t used() const noexcept { return end_; }
-    /// used(), and the payloads that add() has put into buffers of their own.
+    /// used(), and the payloads that lie in other buffers.
     std::size_t held_bytes() const noexcept { return end_ + shared_bytes_; }
     bool is_empty() const noexcept { return begin_ == end_; }
 

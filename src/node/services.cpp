@@ -144,7 +144,8 @@ void NodeServices::ask_when_room(const ActorAddress& to, const Tell& question,
 std::uint64_t NodeServices::open_ask(AskMode mode, const ActorAddress& to, Instant deadline,
                                      Asker asker) const {
     return messaging().open_ask(to, deadline, std::move(asker),
-                                mode.is_movable ? Asks::Kind::Movable : Asks::Kind::Plain, mode.is_local);
+                                mode.is_movable ? Asks::Kind::Movable : Asks::Kind::Plain, mode.is_local,
+                                {std::move(mode.last_replied), mode.sequence});
 }
 
 std::string_view NodeServices::ask_front() const noexcept { return messaging().port()->ask_front; }

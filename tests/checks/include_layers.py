@@ -71,7 +71,7 @@ ALLOWED = {
     'transport/wiring': BELOW_TRANSPORT_PARTS | set(TRANSPORT_PARTS),
     'node': BELOW_TRANSPORT | {'transport'},
     # Queues of received tells. Of the node they know only the types of dispatcher.hpp.
-    'mailbox': {'base', 'net', 'node'},
+    'mailbox': {'base', 'net', 'wire', 'node'},
     **{part: below | BELOW_TRANSPORT | {'transport', 'node'} for part, below in NODE_PARTS.items()},
     # The daemon, which connects the parts behind the installed headers.
     'node/daemon': BELOW_TRANSPORT | {'transport', 'node'} | set(NODE_PARTS),

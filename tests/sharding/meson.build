@@ -7,7 +7,7 @@ test('entities', executable('muster-entity-tests',
   protocol: 'gtest', timeout: 120)
 group_tests = executable('muster-group-tests',
   files('group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
-        'late_replies_test.cpp', 'waiting_tells_test.cpp', 'topic_flow_test.cpp'),
+        'late_replies_test.cpp', 'waiting_tells_test.cpp', 'topic_flow_test.cpp', 'receipts_test.cpp'),
   cpp_args: test_args, override_options: test_units, dependencies: [muster_sharding, muster_sim, gtest, gmock, threads])
 test('shard-groups', group_tests, protocol: 'gtest', suite: 'sharding', timeout: 120)
 test('shards', executable('muster-shards-tests', files('shards_test.cpp'), cpp_args: test_args,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// NodeServices: what a layer above the node, such as sharding, needs beyond ClusterDaemonHandle.
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -134,6 +135,9 @@ public:
         bool is_movable =
             false;             ///< any member may reply, and the ask outlasts a graceful leave of its target
         bool is_local = false; ///< it stays on this node, and its reply bypasses the node's loop
+        /// If not null, a reply that is not a failure raises it to `sequence`.
+        std::shared_ptr<std::atomic<std::uint64_t>> last_replied{};
+        std::uint64_t sequence = 0;
     };
 
     Messenger messenger() const noexcept;

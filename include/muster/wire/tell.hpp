@@ -84,6 +84,9 @@ public:
     virtual bool has_session() const noexcept { return true; }
     /// Whether the lane is that of Tell::reply. Any thread.
     virtual bool is_reply_lane() const noexcept { return false; }
+    /// Whether a queue may keep the lane's payloads in their receive buffers. False once that would use
+    /// memory which the transport needs, so the queue has to copy them. Any thread.
+    virtual bool lends_receive_buffers() const noexcept { return false; }
 };
 
 /// One tell that arrived. Everything in it is valid during the call that shows it.

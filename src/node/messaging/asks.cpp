@@ -30,6 +30,14 @@ result<Answer> read(const ActorAddress& to, const ReceivedTell& tell) {
     return read_ask_failure(Slice{tell.payload}.text(), to.to_string());
 }
 
+void confirm(const Asks::Receipt& receipt) noexcept {
+    if (!receipt.last_replied) return;
+    std::uint64_t last = receipt.last_replied->load(std::memory_order_relaxed);
+    while (last < receipt.sequence &&
+           !receipt.last_replied->compare_exchange_weak(last, receipt.sequence, std::memory_order_relaxed)) {
+    }
+}
+
 } // namespace
 
 Error this_node_stopped(const ActorAddress& asked) {
@@ -83,7 +91,7 @@ Asks::Slot* Asks::free_slot() {
 }
 
 std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> uid, Instant deadline,
-                                     Asker& asker, Kind kind, bool is_local) {
+                                     Asker& asker, Kind kind, bool is_local, Receipt receipt) {
     std::optional<Question> before; // destroyed without the lock
     const std::scoped_lock lock{mutex_};
     Slot* const slot = closed_ ? nullptr : free_slot();
@@ -98,6 +106,7 @@ std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> 
     if (slot->to != to) slot->to = to;
     slot->question.emplace(ActorAddress{}, deadline, uid, std::move(asker), kind);
     slot->number = number;
+    if (receipt.last_replied || slot->receipt.last_replied) slot->receipt = std::move(receipt);
     if (due_.size() >= 2 * slots_.size() + 64) forget_answered();
     due_.push_back({deadline, number});
     std::push_heap(due_.begin(), due_.end());
@@ -148,8 +157,11 @@ void Asks::answer(std::uint64_t number, const ReceivedTell& tell, From from,
         const std::scoped_lock lock{mutex_};
         Slot* const slot = find(number);
         if (slot && (from == From::AnyNode || is_for(*slot, tell) ||
-                     (slot->question->kind == Kind::Movable && is_member && is_member())))
-            ended = release(*slot, !tell.from || tell.manifest == ask_failed_manifest);
+                     (slot->question->kind == Kind::Movable && is_member && is_member()))) {
+            const bool has_failed = tell.manifest == ask_failed_manifest;
+            if (!has_failed) confirm(slot->receipt);
+            ended = release(*slot, !tell.from || has_failed);
+        }
     }
     if (!ended || ended->asker->is_over()) return unexpected_.add();
     ended->asker->complete_at_once(read(ended->to, tell));

@@ -3,6 +3,7 @@
 /// The questions of one node that wait for an answer (wire.md, Questions).
 #include "ask_failure.hpp"
 #include "base/brief_mutex.hpp"
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -52,13 +53,18 @@ public:
         Left,
         FailedUnlessLeft, ///< it is gone; that is a failure unless Left was reported before
     };
+    /// Lets a reply confirm a numbered message: as the fields of NodeServices::AskMode.
+    struct Receipt {
+        std::shared_ptr<std::atomic<std::uint64_t>> last_replied;
+        std::uint64_t sequence;
+    };
     struct Added {
         std::uint64_t number = 0;
         bool is_next = false; ///< no earlier deadline is known: call expire() at this one
     };
     /// `uid`: the incarnation that is asked, if known. Nothing, and `asker` is left, when too many wait.
     std::optional<Added> add(const ActorAddress& to, std::optional<Uid> uid, Instant deadline, Asker& asker,
-                             Kind kind = Kind::Plain, bool is_local = false);
+                             Kind kind = Kind::Plain, bool is_local = false, Receipt receipt = {});
     /// Takes an ask back, with its deadline. The asker is null if it has ended.
     std::pair<Asker, Instant> withdraw(std::uint64_t number);
     /// Adds the local asks to node.asks, which add() leaves out because all loops share that counter.
@@ -94,6 +100,7 @@ private:
         std::uint64_t number = 0;
         ActorAddress to; ///< stays after a reply, so that asks to one target leave its reference count alone
         std::optional<Question> question; ///< nothing: free
+        Receipt receipt{};                ///< of the question
     };
     struct Due {
         Instant when;

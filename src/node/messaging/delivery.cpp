@@ -10,6 +10,7 @@
 #include "outlet.hpp"
 #include "responder_state.hpp"
 #include "wire/ask_path.hpp"
+#include "wire/shared_payloads.hpp"
 #include <algorithm>
 
 namespace muster {
@@ -67,6 +68,7 @@ TellResult Delivery::reply(Tell answer) const {
     answer.sender_path = path_;
     answer.target_path = target.path();
     answer.ask = tell_.ask;
+    wire::share_payload(tell_, answer);
     const auto pause = [this] {
         return pause_requests(tell_.from->address(), tell_.gate ? tell_.gate->get() : nullptr,
                               call_ ? call_->mailbox : nullptr);

@@ -2,6 +2,7 @@
 #include "forwarding.hpp"
 
 #include "node/common/callbacks.hpp"
+#include "wire/shared_payloads.hpp"
 #include <fmt/format.h>
 #include <iterator>
 #include <string>
@@ -9,7 +10,6 @@
 namespace muster {
 namespace {
 
-/// The payload is copied, so that a slow recipient pins no receive buffer.
 Tell same_content(const ReceivedTell& tell) noexcept {
     return {.manifest = tell.manifest, .payload = tell.payload, .trace_context = tell.trace_context};
 }
@@ -91,6 +91,7 @@ result<void> send_forward(const Delivery& delivery, const ActorAddress& to, Tell
             {Errc::too_large, to.to_string(), "the sender's path is too long to be forwarded"});
     message.target_path = to.path();
     message.sender_path = std::string_view{sender.data(), sender.size()};
+    wire::share_payload(delivery.raw(), message);
     TellResult told = TellResult::NoRoute;
     port.node.pass([&](net::Runtime&, const Sender& transport) {
         told = transport.tell_actor(to, message);
@@ -123,6 +124,7 @@ bool relay_to_origin(const ViaPath& target, const ReceivedTell& tell, Delivery::
     if (!to) return false;
     Tell message = same_content(tell);
     message.target_path = to->path();
+    wire::share_payload(tell, message);
     // Both count their failures.
     if (awaits_answer(to->path()))
         port.replies->send(to->node(), message, {});

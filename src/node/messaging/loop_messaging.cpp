@@ -29,7 +29,7 @@ public:
 
 private:
     bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
-        const auto number = wire::ask_number(origin.port->own_path(tell.target_path));
+        const auto number = wire::ask_number(origin.port->own_path(tell.target_path), tell.ask);
         if (const auto loop = loop_.lock(); loop && number) loop->answer(*number, tell, *origin.port);
         return true;
     }
@@ -63,8 +63,9 @@ bool LoopMessaging::post(UniqueFunction<void()> action) const {
 
 std::optional<std::uint64_t> LoopMessaging::add_ask(const ActorAddress& to, const PublishedState& members,
                                                     Instant deadline, Asks::Asker& asker, Asks::Kind kind,
-                                                    bool is_local) {
-    const auto added = asks_.add(to, uids_.find(members, to), deadline, asker, kind, is_local);
+                                                    bool is_local, Asks::Receipt receipt) {
+    const auto added =
+        asks_.add(to, uids_.find(members, to), deadline, asker, kind, is_local, std::move(receipt));
     if (!added) return std::nullopt;
     if (is_local && index_ == 0) count_local_asks(); // the WorkerMonitor does that for the others
     if (added->is_next)

@@ -38,7 +38,7 @@ public:
     /// The ask's number; nothing, and `asker` is left, when too many wait.
     std::optional<std::uint64_t> add_ask(const ActorAddress& to, const PublishedState& members,
                                          Instant deadline, Asks::Asker& asker, Asks::Kind kind,
-                                         bool is_local = false);
+                                         bool is_local = false, Asks::Receipt receipt = {});
     std::pair<Asks::Asker, Instant> withdraw_ask(std::uint64_t number);
     /// Inside the node's gate.
     void count_local_asks() { asks_.count_local(); }

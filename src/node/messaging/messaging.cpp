@@ -149,11 +149,12 @@ void Messaging::ask(const ActorAddress& to, const Tell& question, std::chrono::m
 }
 
 std::uint64_t Messaging::open_ask(const ActorAddress& to, Instant deadline, Asks::Asker asker,
-                                  Asks::Kind kind, bool is_local) const {
+                                  Asks::Kind kind, bool is_local, Asks::Receipt receipt) const {
     LoopMessaging& loop = loop_of(asker, sender_->outlet());
     std::optional<std::uint64_t> number;
-    port_->node.gate->pass(
-        [&](net::Runtime&) { number = loop.add_ask(to, port_->published, deadline, asker, kind, is_local); });
+    port_->node.gate->pass([&](net::Runtime&) {
+        number = loop.add_ask(to, port_->published, deadline, asker, kind, is_local, std::move(receipt));
+    });
     if (!number) asker->complete(refused_ask(loop, to));
     return number.value_or(0);
 }

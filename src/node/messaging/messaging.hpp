@@ -38,7 +38,7 @@ public:
              Send send) const;
     /// As NodeServices::open_ask.
     std::uint64_t open_ask(const ActorAddress& to, Instant deadline, Asks::Asker asker, Asks::Kind kind,
-                           bool is_local) const;
+                           bool is_local, Asks::Receipt receipt) const;
     Registration watch(const ActorAddress& actor, ActorWatch::Callback callback) const;
     /// On `loop`.
     Registration call_after(LoopMessaging& loop, std::chrono::milliseconds delay,

@@ -23,7 +23,11 @@ void Outlet::post_after(Duration pause, UniqueFunction<void()> action) const {
 }
 
 Outlet::Peer& Outlet::peer_at(const Address& address) {
-    if (const auto found = peers_.find(address); found != peers_.end()) return found->second;
+    if (last_peer_ && last_peer_->first == address) [[likely]]
+        return last_peer_->second;
+    const auto found = peers_.find(address);
+    last_peer_ = found == peers_.end() ? nullptr : &*found;
+    if (last_peer_) return last_peer_->second;
     if (peers_.size() >= outlet_peers_max) {
         flush();
         known_nodes_.clear();
@@ -120,6 +124,7 @@ void Outlet::flush() {
 
 void Outlet::trim() {
     flush();
+    last_peer_ = nullptr;
     const auto is_unused = [](auto& entry) { return !std::exchange(entry.second.was_used, false); };
     for (auto at = peers_.begin(); at != peers_.end();) {
         if (!is_unused(*at)) {

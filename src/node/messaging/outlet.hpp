@@ -64,6 +64,7 @@ private:
     LoopMessaging& loop_; ///< kept by port_
     LocalTells local_;
     std::map<Address, Peer> peers_;
+    std::pair<const Address, Peer>* last_peer_ = nullptr; ///< in peers_; replies to one node come in series
     boost::unordered_flat_map<const detail::ActorNode*, KnownNode> known_nodes_;
     std::vector<Peer*> gathering_;
     bool is_flush_posted_ = false;

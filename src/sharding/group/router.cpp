@@ -156,6 +156,17 @@ bool Router::has_room(const Path& path) const noexcept {
            sent.bytes() + unconfirmed_bytes_.load(std::memory_order_relaxed) < limits::unconfirmed_bytes_max;
 }
 
+std::uint64_t Router::open_ask(Path& path, const Outgoing& out) {
+    NodeServices::AskMode mode{.is_movable = asks_follow_keys_, .is_local = path.local != nullptr};
+    if (!path.local) {
+        Traffic& traffic = *path.traffic;
+        if (!traffic.last_replied) traffic.last_replied = std::make_shared<std::atomic<std::uint64_t>>(0);
+        mode.last_replied = traffic.last_replied;
+        mode.sequence = traffic.sent.last() + 1;
+    }
+    return node_.open_ask(std::move(mode), path.owner->target, out.deadline, out.asker);
+}
+
 TellResult Router::send(Shard shard, Path& path, const Outgoing& out) {
     Tell routed{.target_path = path.owner->target.path(),
                 .manifest = out.tell.manifest,
@@ -163,8 +174,7 @@ TellResult Router::send(Shard shard, Path& path, const Outgoing& out) {
                 .trace_context = out.tell.trace_context};
     wire::AskPathText ask_path;
     if (out.asker) {
-        const std::uint64_t number = node_.open_ask({asks_follow_keys_, path.local != nullptr},
-                                                    path.owner->target, out.deadline, out.asker);
+        const std::uint64_t number = open_ask(path, out);
         if (number == 0) return TellResult::Queued; // it has failed
         routed.sender_path = ask_path.write(node_.ask_front(), number);
         routed.ask = ask_path.number();

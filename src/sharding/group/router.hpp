@@ -128,6 +128,8 @@ private:
         bool is_empty() const noexcept { return sent.size() == 0 && buffer.empty() && tells.empty(); }
 
         Unconfirmed sent;
+        /// The newest remote ask that has its reply. Made for the first one, and shared with those that wait.
+        std::shared_ptr<std::atomic<std::uint64_t>> last_replied;
         std::size_t unasked_messages = 0; ///< since the last that asked for a receipt
         std::size_t unasked_bytes = 0;
         std::size_t charged_bytes = 0;    ///< its share of unconfirmed_bytes_
@@ -208,6 +210,8 @@ private:
     /// A local shard sends no receipt to say that it is paused.
     static void note_pause(Shard shard, Path& path) noexcept;
     TellResult send(Shard shard, Path& path, const Outgoing& out);
+    /// Numbers the ask that is going to be the next message of the window. 0 if it has failed.
+    std::uint64_t open_ask(Path& path, const Outgoing& out);
     /// Sends or gathers the newest message of the window, whose record has `bytes`.
     TellResult transmit(Shard shard, Path& path, const Tell& routed, std::size_t bytes);
     /// Whether the calling worker has sent to the shard before, and will send what is gathered for it.
@@ -218,6 +222,8 @@ private:
     void note_buffered(Buffer::Added added);
     void note_busy(Shard shard, Traffic& traffic);
     void forget(Traffic& traffic, std::uint64_t sequence);
+    /// The owner handles a sender's messages in order, so a reply is a receipt for its ask and all before it.
+    void forget_replied(Traffic& traffic);
     void recharge(Traffic& traffic) noexcept;
     void abandon(Traffic& traffic);
     void take_back(Path& path);

@@ -71,7 +71,8 @@ void Router::redirect(Shard shard, const Redirection& to, HostQueue* local) {
 bool Router::redirect_if_idle(Shard shard, const Redirection& to, HostQueue* local) {
     HostRoute* const owner = resolve(to.host);
     const std::scoped_lock lock{mutex_of(shard)};
-    const Traffic* const traffic = paths_[shard].traffic.get();
+    Traffic* const traffic = paths_[shard].traffic.get();
+    if (traffic != nullptr && traffic->buffer.empty()) forget_replied(*traffic);
     if (traffic != nullptr && traffic->sent.size() > 0) return false;
     set_route(shard, owner, to, local);
     return true;
@@ -118,8 +119,13 @@ void Router::forget(Traffic& traffic, std::uint64_t sequence) {
         recharge(traffic);
 }
 
+void Router::forget_replied(Traffic& traffic) {
+    if (traffic.last_replied) forget(traffic, traffic.last_replied->load(std::memory_order_relaxed));
+}
+
 /// The asks among them end with the removal of their host, or with their timeout.
 void Router::abandon(Traffic& traffic) {
+    forget_replied(traffic);
     if (traffic.sent.size() > 0) node_.count("sharding.messages.unconfirmed", traffic.sent.size());
     forget(traffic, traffic.sent.last());
 }
@@ -251,6 +257,9 @@ void Router::scan() {
         const std::scoped_lock lock{mutex_of(shard)};
         Path& path = paths_[shard];
         Traffic& traffic = *path.traffic;
+        const std::size_t unconfirmed = traffic.sent.size();
+        forget_replied(traffic);
+        if (traffic.sent.size() < unconfirmed && !traffic.buffer.empty()) flushing_.insert(shard);
         if (traffic.is_empty()) {
             traffic.is_busy = false;
             traffic.feed = nullptr;
@@ -287,6 +296,7 @@ bool Router::confirm_all(bool only_routed) {
     for (const Shard shard : busy_shards()) {
         const std::scoped_lock lock{mutex_of(shard)};
         Path& path = paths_[shard];
+        if (path.traffic->buffer.empty()) forget_replied(*path.traffic);
         if (path.traffic->is_empty() || (only_routed && !path.owner)) continue;
         is_confirmed = false;
         if (!path.local && path.traffic->probed != path.traffic->sent.last()) probe(shard, path);

@@ -55,6 +55,9 @@ public:
     void dial_for(Dialling::Purpose purpose) noexcept { dialler_.dialling().queued(purpose); }
     /// Makes run() look, or starts it.
     void kick() override;
+    bool send_directly() noexcept override {
+        return outgoing_.idle_writer && outgoing_.idle_writer->send_directly();
+    }
     /// Makes run() look, if it runs.
     void notify();
 

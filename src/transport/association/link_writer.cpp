@@ -20,11 +20,15 @@ constexpr std::size_t stream_tells_min = 16;
 LinkWriter::LinkWriter(Context& context, std::shared_ptr<LiveLink> link, Outgoing& outgoing, Pair& pair,
                        net::Notifier& wake)
     : context_(context), link_(std::move(link)), outflow_(link_->link().outflow()), outgoing_(outgoing),
-      pair_(pair), wake_(wake), watch_(context, *link_, outgoing.session, outgoing.heartbeats, wake) {
+      pair_(pair), wake_(wake), watch_(context, *link_, outgoing.session, outgoing.heartbeats, wake),
+      socket_(dynamic_cast<net::DirectSender*>(&link_->connection())) {
     link_->set_sender(this);
 }
 
-LinkWriter::~LinkWriter() { link_->set_sender(nullptr); }
+LinkWriter::~LinkWriter() {
+    outgoing_.idle_writer = nullptr;
+    link_->set_sender(nullptr);
+}
 
 net::Task<bool> LinkWriter::run() {
     while (link_->is_writing() && !context_.cancelled()) co_await wake_.wait();
@@ -69,7 +73,10 @@ void LinkWriter::acknowledged(const wire::SessionFrame& frame) {
     outgoing_.stall.on_response();
     if (const Violation wrong = outgoing_.session.receive(frame))
         link_->close(wire::GoodbyeReason::Protocol, *wrong);
-    wake_.notify();
+    // A writer that wakes for nothing sends its delayed Ack alone, just ahead of the reply from a worker.
+    const bool stays_idle = std::holds_alternative<wire::Ack>(frame) &&
+                            outflow_.due() == Outflow::Due::Nothing && outgoing_.session.sleep();
+    if (!stays_idle) wake_.notify();
 }
 
 net::Task<void> LinkWriter::write_until_end() {
@@ -98,9 +105,40 @@ net::Task<void> LinkWriter::write_until_end() {
             continue;
         }
         if (!(link_->link().has_sessions() ? outgoing_.session.sleep() : outgoing_.tells.sleep())) continue;
+        outgoing_.idle_writer = this;
         co_await wake_.wait_until(*deadline);
+        outgoing_.idle_writer = nullptr;
         outgoing_.tells.wake();
+        if (lacked_memory_) throw std::bad_alloc{};
+        if (batch_.empty()) continue;
+        // The rest of a direct send. It precedes everything else, also a Goodbye.
+        auto sent = co_await link_->connection().send(batch_.parts());
+        if (!written(sent)) break;
     }
+}
+
+/// Whether only tells are due, and collecting them sets no timer.
+bool LinkWriter::can_send_directly() const noexcept {
+    const SessionSender* const sender = outgoing_.session.sender();
+    return socket_ != nullptr && link_->is_open() && !context_.cancelled() && outflow_.rests() &&
+           !lacked_memory_ && sender != nullptr && sender->is_attached() && watch_.is_armed();
+}
+
+bool LinkWriter::send_directly() noexcept try {
+    if (!can_send_directly()) return false;
+    link_->collect_control(batch_);
+    outgoing_.session.collect(batch_);
+    if (!batch_.empty()) {
+        outflow_.begins(context_.now());
+        batch_.skip(socket_->send_directly(batch_.parts()));
+        if (!batch_.empty()) return false;
+        written({});
+        context_.counters.sends_direct.add();
+    }
+    return outgoing_.session.sleep();
+} catch (const std::bad_alloc&) {
+    lacked_memory_ = true;
+    return false;
 }
 
 /// How long the writer may wait for work. Empty: it is time for the Goodbye.

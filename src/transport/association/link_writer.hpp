@@ -7,6 +7,8 @@
 
 namespace muster::transport {
 
+class LinkWriter;
+
 /// What an association has to send. It outlives its links.
 struct Outgoing {
     Outgoing(QueueOwner& owner, Context& context, std::size_t frame_bytes_max)
@@ -19,6 +21,7 @@ struct Outgoing {
     StallWatch stall;
     HeartbeatPath heartbeats;
     std::uint64_t sent_bytes = 0;
+    LinkWriter* idle_writer = nullptr; ///< while it waits for work
 };
 
 /// Each send has the link's control frames first, then membership messages, then tells. Runtime's thread.
@@ -32,10 +35,14 @@ public:
 
     /// Returns when nothing more can be sent on the link. True: it has told the peer that this node stops.
     net::Task<bool> run();
+    /// As QueueOwner::send_directly, while this is the idle_writer. What the socket refuses stays in the
+    /// batch.
+    bool send_directly() noexcept;
 
 private:
     void begin();
     net::Task<void> write_until_end();
+    bool can_send_directly() const noexcept;
     Traffic collect();
     void refuse_tells();
     bool written(const result<void>& sent);
@@ -51,10 +58,12 @@ private:
     Pair& pair_;
     net::Notifier& wake_;
     StreamWatch watch_;
+    net::DirectSender* const socket_; ///< null under TLS and other decorators
     SendBatch batch_;
     std::size_t messages_ = 0; ///< in the batch
     std::size_t tells_ = 0;
     bool said_stopping_ = false;
+    bool lacked_memory_ = false; ///< in send_directly()
 };
 
 } // namespace muster::transport

@@ -30,6 +30,8 @@ public:
 
     /// To be called whenever the session may have taken or sent something.
     void arm();
+    /// Then arm() does nothing.
+    bool is_armed() const noexcept { return timer_.is_set(); }
     /// The side channel stays in use, since the next link may be stuck before it can carry a heartbeat.
     void stop();
 

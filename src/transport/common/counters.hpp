@@ -41,6 +41,7 @@ struct Counters {
           messages_shutdown(m.counter("transport.messages.dropped.shutdown")),
           bytes_sent(m.counter("transport.bytes.sent")),
           bytes_received(m.counter("transport.bytes.received")), sends(m.counter("transport.sends")),
+          sends_direct(m.counter("transport.sends.direct")),
           frames_unknown(m.counter("transport.frames.skipped.unknown")),
           frames_rest(m.counter("transport.frames.rest_skipped")),
           frames_foreign(m.counter("transport.frames.skipped.foreign")),
@@ -139,6 +140,7 @@ struct Counters {
     Counter& bytes_sent;
     Counter& bytes_received;
     Counter& sends;
+    Counter& sends_direct;
     Counter& frames_unknown;
     Counter& frames_rest;
     Counter& frames_foreign;

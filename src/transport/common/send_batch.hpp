@@ -38,6 +38,14 @@ public:
         add(Slice{encoded});
     }
 
+    /// Removes what a short write has sent from parts(). bytes() still counts it.
+    void skip(std::size_t sent) {
+        auto first = parts_.begin();
+        for (; first != parts_.end() && sent >= first->size(); ++first) sent -= first->size();
+        if (first != parts_.end()) first->remove_prefix(sent);
+        parts_.erase(parts_.begin(), first);
+    }
+
     bool empty() const noexcept { return parts_.empty(); }
     std::span<const Slice> parts() const noexcept { return parts_; }
     std::size_t bytes() const noexcept { return bytes_; }

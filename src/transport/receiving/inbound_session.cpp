@@ -6,9 +6,7 @@ namespace muster::transport {
 InboundSession::InboundSession(Context& context, ReceiveBudget& budget, TellOrigin origin,
                                const wire::Resume& opening)
     : context_(context), budget_(budget), origin_(std::move(origin)), token_(opening.token),
-      receiver_(origin_.peer, opening.session), ack_timer_(context.runtime, [this] {
-          if (carrier_ && receiver_.ack_due() != AckDue::No) carrier_->write_soon();
-      }) {}
+      receiver_(origin_.peer, opening.session), ack_timer_(context.runtime, [this] { on_ack_timer(); }) {}
 
 void InboundSession::set_carrier(SessionCarrier* carrier) noexcept {
     carrier_ = carrier;
@@ -36,10 +34,22 @@ void InboundSession::schedule_acks() {
     if (!carrier_) return;
     const AckDue due = receiver_.ack_due();
     if (due == AckDue::Now) carrier_->write_soon();
-    if (due == AckDue::Delayed && !ack_timer_.is_set()) ack_timer_.set(context_.now() + ack_delay_max);
+    if (due != AckDue::Delayed) return;
+    if (!ack_deadline_) ack_deadline_ = context_.now() + ack_delay_max;
+    if (!ack_timer_.is_set()) ack_timer_.set(ack_deadline_);
+}
+
+/// The timer is left running when a tell carries the Ack, so it may fire early for a later one.
+void InboundSession::on_ack_timer() {
+    if (!carrier_ || receiver_.ack_due() == AckDue::No) return;
+    if (ack_deadline_ && context_.now() < *ack_deadline_)
+        ack_timer_.set(ack_deadline_);
+    else
+        carrier_->write_soon();
 }
 
 void InboundSession::collect_acks(SendBatch& batch) {
+    ack_deadline_.reset();
     for (const wire::Lane lane : wire::all_lanes) {
         UndeliveredBytes& undelivered = receiver_.undelivered(lane);
         if (undelivered.ack_due() == AckDue::No) continue;

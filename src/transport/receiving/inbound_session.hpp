@@ -44,6 +44,8 @@ public:
     void sweep(Instant now);
 
 private:
+    void on_ack_timer();
+
     Context& context_;
     ReceiveBudget& budget_;
     const TellOrigin origin_;
@@ -53,6 +55,7 @@ private:
     wire::PerLane<bool> scheduled_;
     SessionCarrier* carrier_ = nullptr;
     std::optional<Instant> unused_since_;
+    std::optional<Instant> ack_deadline_; ///< of the oldest news that was not acknowledged
     DeadlineTimer ack_timer_;
     bool closed_ = false;
 };

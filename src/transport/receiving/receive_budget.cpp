@@ -21,9 +21,10 @@ std::shared_ptr<ReceiveAccount> ReceiveBudget::account(const Address& peer, wire
     auto on_loop = [this, alive = context_.weak_from_this(), peer] {
         if (const auto keep = alive.lock()) released_(peer);
     };
-    auto made = std::make_shared<ReceiveAccount>(kept_, lane, [lifeline = context_.lifeline, on_loop] {
-        lifeline->use([&](net::Runtime& runtime, Counters&) { runtime.post(on_loop); });
-    });
+    auto made = std::make_shared<ReceiveAccount>(
+        kept_, context_.retained, lane, [lifeline = context_.lifeline, on_loop] {
+            lifeline->use([&](net::Runtime& runtime, Counters&) { runtime.post(on_loop); });
+        });
     slot = made;
     return made;
 }

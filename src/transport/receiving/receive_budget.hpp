@@ -11,12 +11,18 @@ namespace muster::transport {
 /// What sinks keep of the tells of one lane of one address, and whether they pause it. Thread-safe.
 class ReceiveAccount final : public DeliveryGate, public std::enable_shared_from_this<ReceiveAccount> {
 public:
-    /// `released` is called on the thread that ends the last hold.
-    ReceiveAccount(std::shared_ptr<RetainedBytes> total, wire::Lane lane, std::function<void()> released)
-        : kept_(0, std::move(total)), lane_(lane), released_(std::move(released)) {}
+    /// `total` counts the copies of all lanes, and `buffers` their receive buffers. `released` is called on
+    /// the thread that ends the last hold.
+    ReceiveAccount(const std::shared_ptr<RetainedBytes>& total, std::shared_ptr<const RetainedBytes> buffers,
+                   wire::Lane lane, std::function<void()> released)
+        : kept_(0, total), total_(*total), buffers_(std::move(buffers)), lane_(lane),
+          released_(std::move(released)) {}
 
     std::shared_ptr<void> hold() override;
     bool is_reply_lane() const noexcept override { return lane_ == wire::Lane::Reply; }
+    bool lends_receive_buffers() const noexcept override {
+        return buffers_->has_room_for_queues() && total_.has_room_for_queues();
+    }
     bool is_held() const noexcept { return holds_.load(std::memory_order_acquire) != 0; }
     /// Keeps the account alive, so a peer that reconnects finds its balance again.
     std::shared_ptr<RetainedBytes> kept() { return {shared_from_this(), &kept_}; }
@@ -24,6 +30,8 @@ public:
 
 private:
     RetainedBytes kept_;
+    const RetainedBytes& total_; ///< owned by kept_
+    const std::shared_ptr<const RetainedBytes> buffers_;
     const wire::Lane lane_;
     const std::function<void()> released_;
     std::atomic<std::size_t> holds_{0};

@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lane_queue.hpp"
 
+#include "wire/shared_payloads.hpp"
+
 namespace muster::transport {
-namespace {
-
-/// A shared payload is sent from where it lies from this size on. A smaller one is copied faster.
-constexpr std::size_t referred_bytes_min = 32 * 1024;
-
-} // namespace
 
 // --- any thread
 
@@ -60,7 +56,7 @@ Outbox::Put LaneQueue::tell_large(const Tell& tell, std::size_t bytes) {
     std::array<std::byte, 1024> tail;
     const std::size_t head_bytes = wire::tell_head_bytes(tell);
     const std::size_t tail_bytes = wire::tell_tail_bytes(tell);
-    const bool refers = tell.payload_owner && tell.payload.size() >= referred_bytes_min;
+    const bool refers = tell.payload_owner && tell.payload.size() >= wire::referred_payload_bytes_min;
     if ((refers || bytes <= Outbox::chunked_bytes_max) && head_bytes <= head.size() &&
         tail_bytes <= tail.size()) {
         wire::write_tell_head(head.data(), tell, bytes);
@@ -141,6 +137,7 @@ result<void> LaneQueue::when_room(RoomWaiter waiter) {
 }
 
 void LaneQueue::wake_runner() {
+    if (lifeline_.loan().borrow([this] { return owner_.send_directly(); })) return;
     bool here = false;
     lifeline_.use([&](net::Runtime& runtime, Counters&) {
         here = runtime.in_runtime_thread();
@@ -199,12 +196,12 @@ LaneQueue::Taken LaneQueue::take(std::vector<Slice>& out, std::size_t bytes_max)
     Taken taken{.bytes = definitions_.size()};
     if (!definitions_.empty()) out.push_back(std::exchange(definitions_, Slice{}));
     // One fragment, what is queued, and more fragments if there is room: neither holds up the other.
-    take_large(out, 1, taken);
+    if (large_.any()) take_large(out, 1, taken);
     const Outbox::Batch small = outbox_.take(out, bytes_max - std::min(bytes_max, taken.bytes));
     taken.of_outbox = small.bytes;
     taken.bytes += small.bytes;
     taken.tells += small.frames;
-    if (taken.bytes < bytes_max) take_large(out, bytes_max - taken.bytes, taken);
+    if (taken.bytes < bytes_max && large_.any()) take_large(out, bytes_max - taken.bytes, taken);
     return taken;
 }
 

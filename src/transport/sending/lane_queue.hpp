@@ -14,6 +14,8 @@ public:
     virtual ~QueueOwner() = default;
     /// There may be something to send. Runtime's thread.
     virtual void kick() = 0;
+    /// For the borrower of the Runtime's loop: writes the queued tells. False if kick() is still needed.
+    virtual bool send_directly() noexcept { return false; }
 };
 
 /// Which frames the reader of a lane accepts.

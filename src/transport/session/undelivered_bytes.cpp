@@ -11,7 +11,6 @@ constexpr std::size_t inbox_block_bytes = 16 * 1024;
 /// Smaller slices are merged when they queue up, which bounds the number of slices.
 constexpr std::size_t inbox_slice_bytes_min = 256;
 constexpr std::size_t inbox_small_slices_max = 64;
-constexpr std::size_t credit_step_bytes_max = 1024 * 1024;
 
 } // namespace
 
@@ -69,12 +68,6 @@ void UndeliveredBytes::grant(std::size_t window_max) noexcept {
     if (backlog() == 0 && std::exchange(sender_blocked_, false)) window_ *= 2;
     window_ = std::max(std::min(window_, window_max), window_initial);
     position_.limit = std::max(position_.limit, position_.consumed + window_);
-}
-
-AckDue UndeliveredBytes::ack_due() const noexcept {
-    if (ack_now_ || position_.limit - acked_.limit >= std::min(window_ / 4, credit_step_bytes_max))
-        return AckDue::Now;
-    return position_ == acked_ ? AckDue::No : AckDue::Delayed;
 }
 
 wire::LanePosition UndeliveredBytes::acknowledge() noexcept {

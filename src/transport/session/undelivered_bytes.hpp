@@ -3,6 +3,7 @@
 /// The receiving end of one lane: undelivered bytes, credit, and when to acknowledge (sessions.md, Lanes).
 #include "fifo.hpp"
 #include "wire/session_frames.hpp"
+#include <algorithm>
 #include <muster/buffer.hpp>
 
 namespace muster::transport {
@@ -31,7 +32,12 @@ public:
     /// Extends the credit. `window_max` is this lane's present share of memory.
     void grant(std::size_t window_max) noexcept;
 
-    AckDue ack_due() const noexcept;
+    AckDue ack_due() const noexcept {
+        if (!ack_now_ && position_ == acked_) return AckDue::No;
+        const bool has_much_credit =
+            position_.limit - acked_.limit >= std::min(window_ / 4, credit_step_bytes_max);
+        return ack_now_ || has_much_credit ? AckDue::Now : AckDue::Delayed;
+    }
     /// The position to send to the peer.
     wire::LanePosition acknowledge() noexcept;
     std::uint64_t delivered() const noexcept { return position_.tells; }
@@ -40,6 +46,8 @@ public:
     std::size_t pinned() const noexcept { return pinned_; }
 
 private:
+    static constexpr std::size_t credit_step_bytes_max = 1024 * 1024;
+
     void copy(std::span<const std::byte> bytes);
 
     Fifo<Slice> slices_;
