@@ -158,6 +158,20 @@ TEST_F(WorkerPath, ABacklogSharesAQuarterOfTheRetainedBytesAndCostsNoCredit) {
     EXPECT_TRUE(memory[1].was_received_at(payloads[0])) << "the handled tells have returned their buffers";
 }
 
+TEST_F(WorkerPath, ForwardsThatWaitForAStalledNodeCostTheirSenderNoCredit) {
+    start_nodes(mib);
+    std::size_t forwarded = 0;
+    const auto forward = [&](const Delivery& tell) { forwarded += tell.forward(worker(2)) ? 1 : 0; };
+    handler = node(1).receive(path, forward).value();
+    cut(1, 2);
+    for (const std::size_t bytes : {2 * mib, 200 * kib, 200 * kib, 500 * kib, mib, 200 * kib}) {
+        ASSERT_EQ(node(0).tell(worker(1), text(std::string(bytes, 'x'))), TellResult::Queued);
+        world.network.run_for(20ms);
+    }
+    EXPECT_EQ(forwarded, 6U);
+    EXPECT_EQ(metric(1, "transport.credit.withheld"), 0);
+}
+
 TEST_F(WorkerPath, TheNumberOfAnAskReachesTheWorkerInBinary) {
     start_nodes();
     on_tell([](const Delivery& request) {
@@ -178,9 +192,9 @@ TEST_F(WorkerPath, ARoundTripTakesTwoSends) {
     const std::int64_t before = sends();
     constexpr std::int64_t asks_in_turn = 200;
     for (std::int64_t i = 0; i < asks_in_turn; ++i) {
-        the_worker().pause(); // a real worker replies after the loop's iteration, too
+        the_worker().pause(); // the reply is later than the loop's iteration, but before the delayed Ack
         node(0).async_ask(worker(1), text("?"), 1h, asks.token());
-        world.network.run_for(150us);
+        world.network.run_for(5ms);
         the_worker().resume();
         ASSERT_TRUE(wait_for(asks, static_cast<std::size_t>(i) + 1));
     }

@@ -4,6 +4,7 @@
 #include "delivery_port.hpp"
 #include "lasting_executor.hpp"
 #include "via_path.hpp"
+#include "wire/shared_payloads.hpp"
 #include <boost/asio/execution_context.hpp>
 #include <boost/asio/query.hpp>
 #include <utility>
@@ -30,7 +31,10 @@ public:
 private:
     bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
         const auto number = wire::ask_number(origin.port->own_path(tell.target_path), tell.ask);
-        if (const auto loop = loop_.lock(); loop && number) loop->answer(*number, tell, *origin.port);
+        // Applications keep answers, and a small one must not keep a whole receive buffer.
+        ReceivedTell answer = tell;
+        if (tell.payload.size() < wire::referred_payload_bytes_min) answer.payload_owner = nullptr;
+        if (const auto loop = loop_.lock(); loop && number) loop->answer(*number, answer, *origin.port);
         return true;
     }
     void drop(const ReceivedTell&, const mail::Origin& origin, mail::Drop) override {

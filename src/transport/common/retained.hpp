@@ -21,8 +21,8 @@ public:
     bool has_room(bool acquainted) const noexcept {
         return bytes() <= (acquainted ? bytes_max_ : bytes_max_ / 2);
     }
-    /// muster's own queues stay below a quarter, so their backlog never costs a peer its credit.
-    bool has_room_for_queues() const noexcept { return bytes() < bytes_max_ / 4; }
+    /// Queues borrow only a quarter of the limit, so what they borrow costs no peer its credit.
+    bool has_room_for_queues(std::size_t more = 0) const noexcept { return bytes() + more < bytes_max_ / 4; }
     void add(std::size_t n) noexcept {
         bytes_.fetch_add(n, std::memory_order_relaxed);
         if (total_) total_->add(n);

@@ -21,8 +21,12 @@ public:
     std::shared_ptr<void> hold() override;
     bool is_reply_lane() const noexcept override { return lane_ == wire::Lane::Reply; }
     bool lends_receive_buffers() const noexcept override {
-        return buffers_->has_room_for_queues() && total_.has_room_for_queues();
+        return buffers_->has_room_for_queues() &&
+               total_.has_room_for_queues(uncharged_.load(std::memory_order_relaxed));
     }
+    /// The size of the block whose tell is being delivered. It is charged only afterwards, if a sink keeps
+    /// it.
+    void set_uncharged(std::size_t bytes) noexcept { uncharged_.store(bytes, std::memory_order_relaxed); }
     bool is_held() const noexcept { return holds_.load(std::memory_order_acquire) != 0; }
     /// Keeps the account alive, so a peer that reconnects finds its balance again.
     std::shared_ptr<RetainedBytes> kept() { return {shared_from_this(), &kept_}; }
@@ -35,6 +39,7 @@ private:
     const wire::Lane lane_;
     const std::function<void()> released_;
     std::atomic<std::size_t> holds_{0};
+    std::atomic<std::size_t> uncharged_{0};
 };
 
 /// Any member may use what is free, and always its equal share. Non-members get half of the limit and no

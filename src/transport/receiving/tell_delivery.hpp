@@ -18,14 +18,21 @@ namespace muster::transport {
 class OwnMemory {
 public:
     OwnMemory(ReceiveAccount& account, Buffer& block)
-        : hold_(ReceiveHold::create(account.kept(), block)), held_(Slice::adopt(hold_, {})) {}
-    ~OwnMemory() { hold_->charge(); }
+        : account_(account), hold_(ReceiveHold::create(account.kept(), block)),
+          held_(Slice::adopt(hold_, {})) {
+        account_.set_uncharged(block.size());
+    }
+    ~OwnMemory() {
+        hold_->charge();
+        account_.set_uncharged(0);
+    }
     OwnMemory(const OwnMemory&) = delete;
     OwnMemory& operator=(const OwnMemory&) = delete;
     /// What a sink shares.
     Buffer* owner() const noexcept { return hold_; }
 
 private:
+    ReceiveAccount& account_; ///< kept by hold_
     ReceiveHold* hold_;
     Slice held_; ///< holds our reference on hold_
 };
