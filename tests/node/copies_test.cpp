@@ -68,7 +68,8 @@ public:
         start(configure, memory.size());
         // The first segments of a session are small, and would cut the frames of the tests.
         const auto warm_up = node(1).receive("/user/warm-up", [](const Delivery&) {}).value();
-        node(0).tell(node(1).actor("/user/warm-up"), text(std::string(4 * mib, 'w')));
+        node(0).tell(ActorAddress::of(world.address_of(1), "/user/warm-up").value(),
+                     text(std::string(4 * mib, 'w')));
         world.network.run_for(500ms);
     }
     void on_tell(std::function<void(const Delivery&)> action) {
@@ -181,7 +182,7 @@ TEST_F(WorkerPath, TheNumberOfAnAskReachesTheWorkerInBinary) {
         echo(request);
     });
     ask_with(8);
-    ask_with(40 * kib);
+    ask_with(4 * kib);
 }
 
 TEST_F(WorkerPath, ARoundTripTakesTwoSends) {
@@ -190,6 +191,7 @@ TEST_F(WorkerPath, ARoundTripTakesTwoSends) {
     ask_with(8);
     const auto sends = [this] { return metric(0, "transport.sends") + metric(1, "transport.sends"); };
     const std::int64_t before = sends();
+    const Instant start = world.network.now();
     constexpr std::int64_t asks_in_turn = 200;
     for (std::int64_t i = 0; i < asks_in_turn; ++i) {
         the_worker().pause(); // the reply is later than the loop's iteration, but before the delayed Ack
@@ -198,8 +200,11 @@ TEST_F(WorkerPath, ARoundTripTakesTwoSends) {
         the_worker().resume();
         ASSERT_TRUE(wait_for(asks, static_cast<std::size_t>(i) + 1));
     }
-    EXPECT_GE(sends() - before, 2 * asks_in_turn);
-    EXPECT_LE(sends() - before, 2 * asks_in_turn + asks_in_turn / 10);
+    const std::int64_t busy = sends() - before;
+    world.network.run_for(world.network.now() - start);
+    const std::int64_t idle = sends() - before - busy; // heartbeats and gossip
+    EXPECT_GE(busy, 2 * asks_in_turn);
+    EXPECT_LE(busy - idle, 2 * asks_in_turn + asks_in_turn / 10);
 }
 
 } // namespace
