@@ -204,7 +204,8 @@ std::string peers_view(const json::value& peers, bool coloured) {
 }
 
 std::string decisions_view(const json::value& decisions, bool coloured) {
-    if (list_at(decisions, "decisions").empty()) return "the resolver has made no decisions yet\n";
+    if (list_at(decisions, "decisions").empty())
+        return "the resolver has made no decisions yet on this node\n";
     Table table({"ID", "WHEN", "DECISION", "TRIGGER", "DOWN", "RULE"});
     for (const json::value& one : list_at(decisions, "decisions")) {
         const std::int64_t* const when = at(one, "when_ms").if_int64();
