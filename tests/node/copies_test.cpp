@@ -204,7 +204,7 @@ TEST_F(WorkerPath, ARoundTripTakesTwoSends) {
     world.network.run_for(world.network.now() - start);
     const std::int64_t idle = sends() - before - busy; // heartbeats and gossip
     EXPECT_GE(busy, 2 * asks_in_turn);
-    EXPECT_LE(busy - idle, 2 * asks_in_turn + asks_in_turn / 10);
+    EXPECT_LE(busy - idle, 2 * asks_in_turn + 5);
 }
 
 } // namespace

@@ -99,6 +99,8 @@ std::size_t SessionSender::room(wire::Lane id) const noexcept {
 wire::Segment SessionSender::cut(wire::Lane id, std::vector<Slice>& out, Instant now) {
     LaneState& lane = lanes_[id];
     if (flight() == 0) window_.age(now);
+    // Replies carry the Acks of their asks, so there is nothing to request, however small the window is.
+    if (lane.acked.consumed == lane.bytes.sent()) lane.unrequested = 0;
     const std::size_t bytes = std::min(room(id), lane.bytes.unsent());
     lane.bytes.read(bytes, out);
     lane.unrequested += bytes;
