@@ -26,6 +26,10 @@ public:
     /// What a yield counts towards IdlePolicy::spin_max at most. The rest is another thread's time.
     static constexpr Duration yield_cost_max = std::chrono::microseconds(1);
 
+    /// After a yield to a busy thread there is none for this long. The time grows eightfold if that repeats.
+    static constexpr Duration yield_pause_min = std::chrono::milliseconds(25);
+    static constexpr Duration yield_pause_max = 64 * yield_pause_min;
+
     /// Never spins.
     Spinner() = default;
     Spinner(const IdlePolicy& policy, Metrics& metrics)
@@ -58,6 +62,7 @@ public:
                 yield();
                 time = clock();
                 shares_cpu_ = time - start >= switched_min;
+                if (time - start >= displaced_min) pause_yields(time);
                 yield_at = next_yield(time);
                 left -= std::min(time - start, yield_cost_max);
             }
@@ -81,7 +86,17 @@ private:
 #endif
     }
 
-    Instant next_yield(Instant now) const noexcept { return shares_cpu_ ? now : now + yield_interval; }
+    Instant next_yield(Instant now) const noexcept {
+        return std::max(shares_cpu_ ? now : now + yield_interval, yields_resume_at_);
+    }
+
+    void pause_yields(Instant now) noexcept {
+        // Spins may be rare by then, so the next yield can come long after the pause.
+        const bool repeats = now - yields_resume_at_ < yield_pause_ + 4 * yield_pause_min;
+        yield_pause_ =
+            repeats ? std::clamp(8 * yield_pause_, yield_pause_min, yield_pause_max) : yield_pause_min;
+        yields_resume_at_ = now + yield_pause_;
+    }
 
     void learn(bool found, bool displaced) noexcept {
         (found ? found_ : in_vain_)->add();
@@ -96,6 +111,8 @@ private:
     Duration spin_max_{};
     bool always_ = false;
     bool shares_cpu_ = false; ///< the last yield has run another thread
+    Duration yield_pause_{};
+    Instant yields_resume_at_{};
     std::uint32_t pause_ = 0; ///< sleeps without spinning after the last attempt
     std::uint32_t left_ = 0;  ///< of these, still to come
     Counter* found_ = nullptr;

@@ -121,6 +121,14 @@ TEST_F(SpinnerTest, YieldsAfterEachLookOnASharedCpuAndCountsOnlyItsOwnTime) {
     EXPECT_FALSE(found_);
 }
 
+TEST_F(SpinnerTest, LosesUnderHalfAPercentOfItsTimeByYieldingToABusyThread) {
+    Spinner spinner = make();
+    others_run_ = 4ms;
+    for (const Instant end = now_ + 20s; now_ < end; now_ += 50us) wait(spinner, 30us);
+    EXPECT_GE(yields_, 10) << "it must find out when the thread has gone";
+    EXPECT_LE(yields_ * others_run_, 100ms);
+}
+
 TEST_F(SpinnerTest, NeverYieldsWhenToldToSpinAlways) {
     Spinner spinner = make({.spin_max = 200us, .spin_always = true});
     wait(spinner, never);
