@@ -3,6 +3,7 @@
 /// Lets a worker write to a socket of an idle loop, and so saves a hand-off (workers.md, Direct
 /// sends).
 #include "base/brief_mutex.hpp"
+#include <atomic>
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <span>
@@ -32,6 +33,10 @@ public:
     /// That of the Runtime's loop, whichever back end it has. Any thread.
     static std::shared_ptr<LoopLoan> of(const boost::asio::any_io_executor& loop);
 
+    /// The loop's Runtime has started a worker. Any thread.
+    void note_worker() noexcept { has_workers_.store(true, std::memory_order_relaxed); }
+    bool has_workers() const noexcept { return has_workers_.load(std::memory_order_relaxed); }
+
     /// Lets the calling thread try one borrow(). A worker calls it in each iteration, so the rest of a burst
     /// goes to the loop, which sends it in batches.
     static void allow_one() noexcept;
@@ -48,6 +53,7 @@ private:
     static bool take_allowance() noexcept;
 
     BriefMutex mutex_;
+    std::atomic<bool> has_workers_{false};
 };
 
 /// A Connection to which the borrower of its loop can write.

@@ -220,6 +220,7 @@ void Context::run_turn_ends() {
 /// True when there is something to do.
 bool Context::spin(Instant deadline) {
     if (!spinner_.due()) return false;
+    spinner_.set_has_partners(loan_->has_workers());
     enter();
     return spinner_.spin(
         deadline, [this] { return now(); },

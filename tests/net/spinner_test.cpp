@@ -13,7 +13,11 @@ class SpinnerTest : public testing::Test {
 protected:
     static constexpr Duration never = 1h;
 
-    Spinner make(IdlePolicy policy = {}) { return {policy, metrics_}; }
+    Spinner make(IdlePolicy policy = {}) {
+        Spinner spinner{policy, metrics_};
+        spinner.set_has_partners(true);
+        return spinner;
+    }
 
     /// One wait for work that comes after `after`. Returns how long the loop spun.
     Duration wait(Spinner& spinner, Duration after, Instant deadline = Instant::max()) {
@@ -127,6 +131,13 @@ TEST_F(SpinnerTest, LosesUnderHalfAPercentOfItsTimeByYieldingToABusyThread) {
     for (const Instant end = now_ + 20s; now_ < end; now_ += 50us) wait(spinner, 30us);
     EXPECT_GE(yields_, 10) << "it must find out when the thread has gone";
     EXPECT_LE(yields_ * others_run_, 100ms);
+}
+
+TEST_F(SpinnerTest, ALoopWithoutWorkersNeverYields) {
+    Spinner spinner = make();
+    spinner.set_has_partners(false);
+    EXPECT_GE(wait(spinner, never), 50us);
+    EXPECT_EQ(yields_, 0);
 }
 
 TEST_F(SpinnerTest, NeverYieldsWhenToldToSpinAlways) {

@@ -107,9 +107,11 @@ Duration EpollLoop::until(Instant deadline) const noexcept {
 }
 
 void EpollLoop::poll(Instant deadline) {
-    if (current_worker().runtime) LoopLoan::allow_one();
+    const bool is_worker = current_worker().runtime != nullptr;
+    if (is_worker) LoopLoan::allow_one();
     Duration wait = others_wait() ? Duration::zero() : until(deadline);
     if (wait != Duration::zero() && spinner_.due()) {
+        spinner_.set_has_partners(is_worker || loan_->has_workers());
         const auto clock = [this] { return now(); };
         const auto look = [this] { return dispatch_ready() || !inbox_empty() || stop_requested(); };
         const auto yield = [this] { loan_->yield(); };

@@ -121,6 +121,7 @@ result<Runtime*> WorkerLoops::get(std::size_t index) {
         return no_thread(why, "muster-w" + std::to_string(index));
     }
     workers_[index] = std::move(worker);
+    LoopLoan::of(parent_.executor())->note_worker();
     return workers_[index].get();
 }
 
