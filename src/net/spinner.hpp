@@ -17,8 +17,10 @@ class Spinner {
 public:
     /// Sleeps without spinning between two attempts, at most: in vain, spinning costs 50 ns a sleep.
     static constexpr std::uint32_t pause_max = 1024;
-    /// A thread that keeps the CPU this long is busy, and each yield would give it a whole time slice.
-    static constexpr Duration displaced_min = std::chrono::microseconds(500);
+    /// Nobody but another thread, or the machine's host, takes the CPU away for that long.
+    static constexpr Duration displaced_min = std::chrono::microseconds(100);
+    /// A thread that keeps the CPU this long after a yield is busy, and takes a whole time slice each time.
+    static constexpr Duration busy_min = std::chrono::microseconds(500);
     /// A yield that takes this long has run another thread, so every look is followed by a yield.
     static constexpr Duration switched_min = std::chrono::microseconds(3);
     /// Between two yields on a CPU that no other thread has wanted.
@@ -66,7 +68,7 @@ public:
                 yield();
                 time = clock();
                 shares_cpu_ = time - start >= switched_min;
-                if (time - start >= displaced_min) pause_yields(time);
+                if (time - start >= busy_min) pause_yields(time);
                 yield_at = next_yield(time);
                 left -= std::min(time - start, yield_cost_max);
             }
@@ -74,7 +76,8 @@ public:
             const bool found = look();
             const Instant before_look = std::exchange(time, clock());
             left -= time - before_look;
-            const bool displaced = time - start >= displaced_min && !always_;
+            const bool displaced =
+                !always_ && (time - before_look >= displaced_min || time - start >= busy_min);
             if (!found && !displaced && left > Duration::zero() && time < deadline) continue;
             learn(found, displaced);
             return found;
