@@ -2,6 +2,7 @@
 #include "inbox.hpp"
 
 #include "base/prefetch.hpp"
+#include "net/stream_hint.hpp"
 #include <algorithm>
 #include <utility>
 
@@ -167,6 +168,7 @@ void Inbox::publish(Blocks& open) noexcept {
     std::unique_lock lock{mutex_};
     Block& block = open.front();
     if (is_closed_ || block.is_empty()) return discarded.splice(discarded.end(), open);
+    net::StreamHint::note_batch(block.used());
     waiting_bytes_ += block.held_bytes();
     if (waiting_bytes_ >= crowded_bytes && !is_crowded()) is_crowded_ = true;
     // A trickle to a loop that is stuck must not take a block for each letter.
@@ -369,6 +371,7 @@ void Inbox::recycle_front() {
     Blocks done;
     done.splice(done.end(), taken_, taken_.begin());
     const std::size_t bytes = done.front().held_bytes();
+    net::StreamHint::note_batch(done.front().used());
     done.front().clear();
     decltype(held_) resumed; // without the lock
     const std::scoped_lock lock{mutex_};

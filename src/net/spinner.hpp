@@ -39,9 +39,8 @@ public:
           always_(policy.spin_always), found_(&metrics.counter("runtime.spin.found")),
           in_vain_(&metrics.counter("runtime.spin.in_vain")) {}
 
-    /// Only loops that hand messages to each other yield. A lone loop gains nothing by it, and the scheduler
-    /// makes a thread that has yielded wait longer later on.
-    void set_has_partners(bool has_partners) noexcept { has_partners_ = has_partners; }
+    /// For the next spins. Only loops that hand single messages to each other gain by yielding.
+    void allow_yields(bool is_allowed) noexcept { may_yield_ = is_allowed; }
 
     /// To be asked before each sleep: whether to spin() first.
     bool due() noexcept {
@@ -62,7 +61,7 @@ public:
         if (look()) return true;
         Instant yield_at = next_yield(time);
         for (Duration left = spin_max_;;) {
-            const bool yields = has_partners_ && !always_ && time >= yield_at;
+            const bool yields = may_yield_ && !always_ && time >= yield_at;
             const Instant start = time;
             if (yields) {
                 yield();
@@ -117,7 +116,7 @@ private:
 
     Duration spin_max_{};
     bool always_ = false;
-    bool has_partners_ = false;
+    bool may_yield_ = false;
     bool shares_cpu_ = false; ///< the last yield has run another thread
     Duration yield_pause_{};
     Instant yields_resume_at_{};

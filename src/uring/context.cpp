@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "context.hpp"
 
+#include "net/stream_hint.hpp"
 #include "probe.hpp"
 #include <array>
 #include <cerrno>
@@ -220,7 +221,7 @@ void Context::run_turn_ends() {
 /// True when there is something to do.
 bool Context::spin(Instant deadline) {
     if (!spinner_.due()) return false;
-    spinner_.set_has_partners(loan_->has_workers());
+    spinner_.allow_yields(loan_->has_workers() && !net::StreamHint::is_streaming());
     enter();
     return spinner_.spin(
         deadline, [this] { return now(); },

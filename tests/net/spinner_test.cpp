@@ -15,7 +15,7 @@ protected:
 
     Spinner make(IdlePolicy policy = {}) {
         Spinner spinner{policy, metrics_};
-        spinner.set_has_partners(true);
+        spinner.allow_yields(true);
         return spinner;
     }
 
@@ -133,9 +133,9 @@ TEST_F(SpinnerTest, LosesUnderHalfAPercentOfItsTimeByYieldingToABusyThread) {
     EXPECT_LE(yields_ * others_run_, 100ms);
 }
 
-TEST_F(SpinnerTest, ALoopWithoutWorkersNeverYields) {
+TEST_F(SpinnerTest, YieldsOnlyWhereThatIsAllowed) {
     Spinner spinner = make();
-    spinner.set_has_partners(false);
+    spinner.allow_yields(false);
     EXPECT_GE(wait(spinner, never), 50us);
     EXPECT_EQ(yields_, 0);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "epoll_loop.hpp"
 
+#include "net/stream_hint.hpp"
 #include "net/worker_loops.hpp"
 #include <algorithm>
 #include <array>
@@ -111,7 +112,7 @@ void EpollLoop::poll(Instant deadline) {
     if (is_worker) LoopLoan::allow_one();
     Duration wait = others_wait() ? Duration::zero() : until(deadline);
     if (wait != Duration::zero() && spinner_.due()) {
-        spinner_.set_has_partners(is_worker || loan_->has_workers());
+        spinner_.allow_yields((is_worker || loan_->has_workers()) && !StreamHint::is_streaming());
         const auto clock = [this] { return now(); };
         const auto look = [this] { return dispatch_ready() || !inbox_empty() || stop_requested(); };
         const auto yield = [this] { loan_->yield(); };
