@@ -90,8 +90,8 @@ void Block::add(Mailbox* mailbox, const ReceivedTell& tell, const Origin& origin
         payload.owner()->retain();
         letter->payload_owner = payload.owner();
         letter->kind = Letter::Kind::Shared;
-        letter->inline_bytes = sizeof bytes;
-        out = write_part(out, &bytes, sizeof bytes);
+        letter->inline_bytes = Letter::shared_payload_bytes;
+        out = write_part(out, &bytes, Letter::shared_payload_bytes);
         shared_bytes_ += bytes.size();
     } else {
         letter->inline_bytes = static_cast<std::uint16_t>(tell.payload.size());

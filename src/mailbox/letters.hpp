@@ -48,6 +48,7 @@ struct Letter {
     static constexpr std::size_t inline_bytes_max = std::size_t{16} << 10;
     enum class Kind : std::uint8_t { Inline, Shared, HoldsToken };
     using SharedPayload = std::span<const std::byte>;
+    static constexpr std::size_t shared_payload_bytes = sizeof(SharedPayload);
     /// ReceivedTell::ask, in a form that can move.
     struct AskPlace {
         std::uint64_t value = 0;
@@ -57,7 +58,7 @@ struct Letter {
     /// The most bytes that `tell` takes in a Block.
     static std::size_t size_of(const ReceivedTell& tell) noexcept {
         const std::size_t payload =
-            tell.payload.size() <= inline_bytes_max ? tell.payload.size() : sizeof(SharedPayload);
+            tell.payload.size() <= inline_bytes_max ? tell.payload.size() : shared_payload_bytes;
         return padded(sizeof(Letter) + (tell.ask.digits ? sizeof(AskPlace) : 0) + payload +
                       text_bytes_of(tell));
     }

@@ -10,19 +10,19 @@ class StreamHint {
 public:
     /// The calling thread has handed over, or taken, this many bytes of messages at once.
     static void note_batch(std::size_t bytes) noexcept {
-        if (bytes >= batch_bytes_min) spins_left_ = spins_max;
+        if (bytes >= batch_bytes_min) spins_left = spins_max;
     }
     /// To be asked once per spin.
     static bool is_streaming() noexcept {
-        if (spins_left_ == 0) return false;
-        --spins_left_;
+        if (spins_left == 0) return false;
+        --spins_left;
         return true;
     }
 
 private:
     static constexpr std::size_t batch_bytes_min = 2048;
     static constexpr unsigned spins_max = 16;
-    static inline thread_local unsigned spins_left_ = 0;
+    static inline thread_local unsigned spins_left = 0;
 };
 
 } // namespace muster::net

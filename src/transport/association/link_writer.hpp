@@ -7,7 +7,7 @@
 
 namespace muster::transport {
 
-class LinkWriter;
+class LinkWriter; // NOLINT(cppcoreguidelines-virtual-class-destructor): it is final
 
 /// What an association has to send. It outlives its links.
 struct Outgoing {
