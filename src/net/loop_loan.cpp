@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "loop_loan.hpp"
 
+#include "base/brief_mutex.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/asio/execution/context.hpp>
@@ -30,6 +31,16 @@ private:
 };
 
 } // namespace
+
+LoopLoan::LoopLoan() : mutex_(std::make_unique<BriefMutex>()) { lock(); }
+
+LoopLoan::~LoopLoan() = default;
+
+void LoopLoan::lock() noexcept { mutex_->lock(); }
+
+bool LoopLoan::try_lock() noexcept { return mutex_->try_lock(); }
+
+void LoopLoan::unlock() noexcept { mutex_->unlock(); }
 
 std::shared_ptr<LoopLoan> LoopLoan::of(const boost::asio::any_io_executor& loop) {
     return boost::asio::use_service<LoanService>(boost::asio::query(loop, boost::asio::execution::context))

@@ -2,11 +2,15 @@
 #pragma once
 /// Lets a worker write to a socket of an idle loop, and so saves a hand-off (workers.md, Direct
 /// sends).
-#include "base/brief_mutex.hpp"
 #include <atomic>
 #include <memory>
 #include <muster/net/runtime.hpp>
 #include <span>
+
+namespace muster {
+/// Its header includes <linux/futex.h>, which clashes with a liburing that was built for an older kernel.
+class BriefMutex;
+} // namespace muster
 
 namespace muster::net {
 
@@ -17,8 +21,8 @@ public:
     /// Lends the loop for its lifetime. The destructor waits for a borrower. The loop's thread.
     class Offer {
     public:
-        explicit Offer(LoopLoan& loan) noexcept : loan_(loan) { loan.mutex_.unlock(); }
-        ~Offer() { loan_.mutex_.lock(); }
+        explicit Offer(LoopLoan& loan) noexcept : loan_(loan) { loan.unlock(); }
+        ~Offer() { loan_.lock(); }
         Offer(const Offer&) = delete;
         Offer& operator=(const Offer&) = delete;
 
@@ -29,7 +33,11 @@ public:
     /// Offers the CPU to other threads, and lends the loop meanwhile. The loop's thread.
     void yield() noexcept;
 
-    LoopLoan() noexcept { mutex_.lock(); }
+    LoopLoan();
+    ~LoopLoan();
+    LoopLoan(const LoopLoan&) = delete;
+    LoopLoan& operator=(const LoopLoan&) = delete;
+
     /// That of the Runtime's loop, whichever back end it has. Any thread.
     static std::shared_ptr<LoopLoan> of(const boost::asio::any_io_executor& loop);
 
@@ -45,14 +53,20 @@ public:
     template <class Use>
     bool borrow(Use use) {
         if (!take_allowance()) return false;
-        const std::unique_lock lock{mutex_, std::try_to_lock};
-        return lock && use();
+        static_assert(noexcept(use()));
+        if (!try_lock()) return false;
+        const bool outcome = use();
+        unlock();
+        return outcome;
     }
 
 private:
     static bool take_allowance() noexcept;
+    void lock() noexcept;
+    bool try_lock() noexcept;
+    void unlock() noexcept;
 
-    BriefMutex mutex_;
+    const std::unique_ptr<BriefMutex> mutex_;
     std::atomic<bool> has_workers_{false};
 };
 

@@ -137,7 +137,7 @@ result<void> LaneQueue::when_room(RoomWaiter waiter) {
 }
 
 void LaneQueue::wake_runner() {
-    if (lifeline_.loan().borrow([this] { return owner_.send_directly(); })) return;
+    if (lifeline_.loan().borrow([this]() noexcept { return owner_.send_directly(); })) return;
     bool here = false;
     lifeline_.use([&](net::Runtime& runtime, Counters&) {
         here = runtime.in_runtime_thread();
