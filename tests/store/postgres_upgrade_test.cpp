@@ -85,15 +85,12 @@ TEST_F(PostgresUpgrade, WaitsForADumpWhileOlderNodesGoOn) {
     eventually([&] { return entity_row(*new_node, owner(1)) == "v2:x shape 0, 2 sends"; });
 }
 
-TEST_F(PostgresUpgrade, SetsTheOptionsForAQueueAndCompressesWithLz4WhereTheServerHasIt) {
+TEST_F(PostgresUpgrade, SetsTheOptionsForAQueueAndCompressesWithLz4) {
     allow_upgrade();
     save_now(*site.open(), owner(1), 2, std::string(100'000, 's')).value();
     EXPECT_EQ(site.sql("SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class "
                        "WHERE reloptions::text LIKE '%autovacuum_vacuum_scale_factor%'"),
               "muster_entities muster_reminders muster_replies");
-    if (site.sql("SELECT 'yes' FROM pg_settings WHERE name = 'default_toast_compression' "
-                 "AND 'lz4' = ANY (enumvals)") != "yes")
-        GTEST_SKIP() << "the server has no lz4";
     EXPECT_EQ(site.sql("SELECT pg_column_compression(state) FROM muster_entities WHERE key = 'alice'"),
               "lz4");
 }
