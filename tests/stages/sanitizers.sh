@@ -2,6 +2,11 @@
 # Stages that run sanitizers and fuzz targets. Sourced by tests/run.
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
+# The tests of these layers start whole clusters, which takes half an hour with sanitizers. CI therefore runs every fifth of them.
+# The stride is a prime, so that the sample has every variant of the tests that have two to four.
+sampled_layers='cluster|node|sharding|sim|management'
+sample_stride=5
+
 ahead_sanitizers() { make_asan; }
 stage_sanitizers() {
     need asan || return
@@ -10,7 +15,13 @@ stage_sanitizers() {
     local volume='Overload.AtTheMemoryBound*:Overload.AKeyAnswersAtItsCapacity*:Moves.AThousandAccounts*'
     volume+=':Pass.NeedsFarFewerReads*:Pass.LeavesTheSendersBeyond*:Pass.ReadsALongBacklog*'
     local -x GTEST_FILTER=-$volume
-    suites asan build-asan --skip 'timeline-browser|wire-refused|actors-refused.*|allocations|ask-allocations|shard-moves' --layers "$layers"
+    local skipped='timeline-browser|wire-refused|actors-refused.*|allocations|ask-allocations|shard-moves'
+    if [ "$tier" = ci ] && [ -z "$layers" ]; then
+        suites asan build-asan --skip "$skipped" --layers "(?!($sampled_layers)/)[^/]*"
+        GTEST_TOTAL_SHARDS=$sample_stride GTEST_SHARD_INDEX=0 suites asan-sample build-asan --skip "$skipped" --layers "$sampled_layers"
+    else
+        suites asan build-asan --skip "$skipped" --layers "$layers"
+    fi
     [ -n "$layers" ] ||
         counted asan/without-memory build-asan/tests/transport/muster-allocation-tests '--gtest_filter=ATellWithoutMemory.*'
 }
