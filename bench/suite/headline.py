@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The README's table. Three benchmarks supply its rows, and each shows muster beside its best peer."""
+"""The README's table. Four benchmarks supply its rows, and each shows muster beside its best peer."""
 
 import statistics
 from typing import Any, Callable
 
-from . import clusters, patterns, store
+from . import clusters, durable, patterns, round_trips
 from .actor_report import FORMATS
 from .clusters import systems, updates
 from .markdown import figure
@@ -35,25 +35,28 @@ def _of_clusters(result: Result) -> list[Row]:
              *_cluster_row(result, "SIGSTOP, idle", "p50_ms", min)]]
 
 
-def _pattern_row(result: Result, pattern: str) -> Row:
-    (row,) = (row for row in result["rows"] if (row["pattern"], row["nodes"], row["workers"]) == (pattern, 2, 1))
+def _of_patterns(result: Result) -> list[Row]:
+    (row,) = (row for row in result["rows"] if (row["pattern"], row["nodes"], row["workers"]) == ("mesh", 2, 1))
     if missing := [peer for peer in patterns.PEERS if peer not in row["rates"]]:
         raise ValueError(f"the headline needs {' and '.join(missing)}; run src/tools/setup peers")
     rates = {library: statistics.median(rounds) for library, rounds in row["rates"].items()}
     peer = max(patterns.PEERS, key=rates.__getitem__)
-    text = FORMATS["msgs_per_s"] if pattern == "mesh" else lambda rate: f"{figure(1e6 / rate)} µs"
-    return ["2 nodes", text(rates["muster"]), peer, text(rates[peer])]
+    text = FORMATS["msgs_per_s"]
+    return [["Tells between random actors", "2 nodes", text(rates["muster"]), peer, text(rates[peer])]]
 
 
-def _of_patterns(result: Result) -> list[Row]:
-    return [["Tells between random actors", *_pattern_row(result, "mesh")],
-            ["A round trip between two actors", *_pattern_row(result, "pingpong")]]
+def _of_round_trips(result: Result) -> list[Row]:
+    sides = result["cases"]["pingpong"]
+    if "Erlang" not in sides:
+        raise ValueError("the headline needs Erlang; run src/tools/setup peers")
+    own, erlang = (f"{figure(1e6 / statistics.median(sides[side]))} µs" for side in ("own uring", "Erlang"))
+    return [["A round trip between two actors", "2 nodes", own, "Erlang", erlang]]
 
 
-def _of_store(result: Result) -> list[Row]:
-    own, plain = (f"{figure(statistics.median(result['rates'][case]))}/s" for case in ("batched", "plain-8"))
-    return [["Durable updates through the entity store", "PostgreSQL", own, "a transaction each, 8 connections", plain]]
+def _of_durable(result: Result) -> list[Row]:
+    own, plain = (f"{figure(statistics.median(result['rates'][case]))}/s" for case in ("durable", "plain"))
+    return [["Updates of durable entities, by 1 000 clients", "PostgreSQL", own, "plain SQL, 8 connections", plain]]
 
 
 ROWS: dict[str, Callable[[Result], list[Row]]] = {
-    clusters.NAME: _of_clusters, patterns.NAME: _of_patterns, store.NAME: _of_store}
+    clusters.NAME: _of_clusters, patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable}

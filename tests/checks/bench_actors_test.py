@@ -187,8 +187,7 @@ class Suite(unittest.TestCase):
         readme, page = self.pages(self.root)
         self.assertIn('| bank | 2 | 1 | 0.600 M/s | 0.500 M/s | 0.200 M/s | 1.2 | 3.0 |', page)
         changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
-        self.assertEqual(changed, ['| Tells between random actors | 2 nodes | 0.600 M/s | Erlang | 0.500 M/s |',
-                                   '| A round trip between two actors | 2 nodes | 1.67 µs | Erlang | 2.00 µs |'])
+        self.assertEqual(changed, ['| Tells between random actors | 2 nodes | 0.600 M/s | Erlang | 0.500 M/s |'])
 
     def test_patterns_without_a_peer_are_not_published(self):
         self.measure_patterns()
@@ -205,8 +204,13 @@ class Suite(unittest.TestCase):
         for sides in result['cases'].values():
             sides.update({side.replace('own', 'baseline'): [250, 500, 2000] for side in sides})
         self.json.write_text(json.dumps(result))
+        self.assert_refused('the headline needs Erlang')
+        result['cases']['pingpong']['Erlang'] = [800, 800, 800]
+        self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
-        self.assertIn('| pingpong | io_uring | 1 000/s | 500/s | | 2.00 | 0.500 | 4.00 |', self.pages(self.root)[1])
+        readme, page = self.pages(self.root)
+        self.assertIn('| A round trip between two actors | 2 nodes | 1 000 µs | Erlang | 1 250 µs |', readme)
+        self.assertIn('| pingpong | io_uring | 1 000/s | 500/s | 800/s | 2.00 | 0.500 | 4.00 |', page)
         self.assertIn('beside 0.5.0 (commit abc1234)', self.pages(self.root)[1])
 
     def test_a_baseline_that_cannot_be_used_is_refused_before_any_run(self):
