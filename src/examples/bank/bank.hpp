@@ -21,6 +21,8 @@ struct Withdraw {
     static constexpr auto manifest = "withdraw";
     using Reply = long; // the new balance
     long cents = 0;
+    /// Never used twice. A counter in the account's state would repeat after the restore of a backup.
+    std::string payout_id;
 };
 struct Credit {
     static constexpr auto manifest = "credit";
@@ -45,7 +47,6 @@ struct Account : muster::DurableActor<Account, GetBalance, Pay, Withdraw, Credit
 
     struct State {
         long cents = 100;
-        long withdrawals = 0;
     } state;
 
     long on(GetBalance /*message*/) const { return state.cents; }
@@ -105,8 +106,7 @@ private:
 inline muster::result<long> Account::on(const Withdraw& withdraw) {
     if (!covers(withdraw.cents)) return muster::application_error(402, "cannot withdraw that");
     state.cents -= withdraw.cents;
-    const std::string name{key()};
-    send<Payout>(name + ':' + std::to_string(++state.withdrawals), Transfer{name, withdraw.cents});
+    send<Payout>(withdraw.payout_id, Transfer{std::string{key()}, withdraw.cents});
     return state.cents;
 }
 

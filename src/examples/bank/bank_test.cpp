@@ -46,7 +46,7 @@ TEST_F(Bank, APaymentThatIsRepeatedAfterACrashTakesEffectOnce) {
 
 TEST_F(Bank, AnAccountRefusesAnOverdraft) {
     EXPECT_EQ(kit.ask<Account>("alice", Pay{"bob", 101}).error().application_code(), 402);
-    EXPECT_EQ(kit.ask<Account>("alice", Withdraw{-1}).error().application_code(), 402);
+    EXPECT_EQ(kit.ask<Account>("alice", Withdraw{-1, "payout-1"}).error().application_code(), 402);
     EXPECT_EQ(balance_of("alice"), 100);
 }
 
@@ -60,15 +60,15 @@ TEST_F(Bank, AFullAccountSendsAPaymentBack) {
 
 TEST_F(Bank, APayoutIsRepeatedWithOneIdUntilTheProviderReplies) {
     provider.failures = 2;
-    EXPECT_EQ(kit.ask<Account>("alice", Withdraw{30}).value(), 70);
+    EXPECT_EQ(kit.ask<Account>("alice", Withdraw{30, "payout-1"}).value(), 70);
     kit.advance(60s);
-    EXPECT_EQ(provider.ids, std::vector<std::string>(3, "alice:1"));
+    EXPECT_EQ(provider.ids, std::vector<std::string>(3, "payout-1"));
     EXPECT_EQ(balance_of("alice"), 70);
 }
 
 TEST_F(Bank, ADeclinedPayoutIsRefunded) {
     provider.verdict = Verdict::Declined;
-    EXPECT_EQ(kit.ask<Account>("alice", Withdraw{30}).value(), 70);
+    EXPECT_EQ(kit.ask<Account>("alice", Withdraw{30, "payout-1"}).value(), 70);
     kit.advance(1s);
     EXPECT_EQ(balance_of("alice"), 100);
 }

@@ -8,6 +8,8 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/beast/core.hpp>
 #include <boost/beast/http.hpp>
+#include <boost/uuid/random_generator.hpp>
+#include <boost/uuid/uuid_io.hpp>
 #include <cctype>
 #include <charconv>
 #include <sstream>
@@ -72,8 +74,12 @@ asio::awaitable<muster::result<long>> route(muster::ActorsRef<Account> accounts,
     // Without the caller, two callers that both send "order-1" would get each other's replies.
     const std::string idempotency_key = caller + ':' + request_id;
     const muster::ActorsRef<Account> once = accounts.with_idempotency_key(idempotency_key);
-    if (withdraws) co_return co_await once.ask(path[0], Withdraw{*cents});
-    const Pay pay{path[2], *cents}; // named, because g++ 12 would destroy a temporary twice
+    // The messages are named, because g++ 12 would destroy a temporary twice.
+    if (withdraws) {
+        const Withdraw withdraw{*cents, to_string(boost::uuids::random_generator{}())};
+        co_return co_await once.ask(path[0], withdraw);
+    }
+    const Pay pay{path[2], *cents};
     co_return co_await once.ask(path[0], pay);
 }
 
@@ -84,6 +90,9 @@ Response response_to(const muster::result<long>& balance) {
     } else if (const std::optional<int> status = balance.error().application_code()) {
         response.result(static_cast<unsigned>(*status));
         response.body() = balance.error().advice + '\n';
+    } else if (balance.error() == muster::Errc::invalid_argument) {
+        response.result(http::status::unprocessable_entity);
+        response.body() = "this Idempotency-Key was used for another kind of request\n";
     } else {
         response.result(http::status::service_unavailable);
         response.body() = "the outcome is unknown; repeat the request with the same Idempotency-Key\n";
@@ -125,7 +134,12 @@ asio::awaitable<void> Front::serve_clients() {
         tcp::socket client{thread_};
         co_await acceptor_.async_accept(client, asio::redirect_error(asio::use_awaitable, error));
         if (!error) {
-            co_await serve(std::move(client));
+            try {
+                co_await serve(std::move(client));
+            } catch (const std::exception& thrown) { // ends the request, but not this server
+                failures_.add();
+                log_.warning("bank.request.failed", {}, {{"error", thrown.what()}});
+            }
         } else if (acceptor_.is_open()) {
             log_.warning("bank.accept.failed", {}, {{"error", error.message()}});
             asio::steady_timer pause{thread_, 100ms}; // an error such as "too many open files" lasts

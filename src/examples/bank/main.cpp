@@ -8,6 +8,16 @@
 
 namespace config = muster::config;
 
+namespace {
+
+/// A supervisor does not restart a program that ends with this code.
+int refuse_setting(std::string_view name, std::string_view why) {
+    std::cerr << "bank: " << name << ": " << why << '\n';
+    return static_cast<int>(config::ExitCode::Usage);
+}
+
+} // namespace
+
 int main(int argc, char** argv) try {
     std::string http_host = "127.0.0.1";
     std::uint16_t http_port = 8480;
@@ -22,7 +32,14 @@ int main(int argc, char** argv) try {
                          "Address of the payment provider.");
     auto service = config::Service::start_or_exit(config::load_or_exit(argc, argv, program));
 
-    const auto store = muster::open_entity_store(service.config().entity_store).value();
+    boost::system::error_code bad_address;
+    const auto http_address = boost::asio::ip::make_address(http_host, bad_address);
+    if (bad_address) return refuse_setting("http", http_host + " is not an IP address");
+    const auto opened = muster::open_entity_store(service.config().entity_store);
+    if (!opened && opened.error() == muster::Errc::invalid_argument)
+        return refuse_setting("entity-store", opened.error().message());
+
+    const auto& store = opened.value();
     boost::asio::thread_pool calls{1}; // must outlive `payouts`
     const auto accounts =
         muster::Actors<bank::Account>::start(service.node(), {.name = "accounts", .store = store}).value();
@@ -31,7 +48,7 @@ int main(int argc, char** argv) try {
                                             bank::http_provider(calls.get_executor(), provider))
             .value();
 
-    bank::Front front{service, accounts.ref(), {boost::asio::ip::make_address(http_host), http_port}};
+    bank::Front front{service, accounts.ref(), {http_address, http_port}};
     return service.run(); // until SIGTERM or SIGINT, or until the cluster downs this node
 } catch (const std::exception& error) {
     std::cerr << "bank: " << error.what() << '\n';

@@ -132,7 +132,7 @@ class Bank(unittest.TestCase):
         node.wait_until_ready()
 
     def balanced(self, path: str, key: str = '') -> tuple[int, str]:
-        """Like a load balancer, goes to the next node if a port has closed. A response is never retried."""
+        """Like a load balancer, tries the next node if a connection is refused or breaks, but never after a response."""
         for node in random.sample(self.nodes, len(self.nodes)):
             try:
                 if node.serves:
@@ -200,11 +200,28 @@ class Bank(unittest.TestCase):
             self.assertEqual(self.balanced(path, key)[0], status)
         self.assertEqual(self.balanced('/erin'), (200, '100'))
 
+    def test_an_idempotency_key_of_another_kind_of_request_is_refused_for_good(self) -> None:
+        self.assertEqual(self.balanced('/grace/pay/bob/5', 'order-1'), (200, '95'))
+        self.assertEqual(self.balanced('/grace/withdraw/5', 'order-1')[0], 422)
+
+    def test_an_invalid_setting_ends_the_program_with_the_code_that_stops_its_supervisor(self) -> None:
+        for name, value in (('entity-store', 'mysql:bank'), ('http', 'localhost:8480')):
+            command = [self.program, f'--listen={HOST}:{free_port()}', '--management-listen=off', f'--{name}={value}']
+            done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
+            self.assertEqual(done.returncode, 2, done.stderr)
+            self.assertIn(f'bank: {name}: ', done.stderr)
+
     def test_a_payout_is_retried_and_refunded_if_it_is_declined(self) -> None:
         self.assertEqual(self.balanced('/frank/withdraw/30', 'cash-1'), (200, '70'))
         self.assertEqual(self.balanced('/frank/withdraw/13', 'cash-2'), (200, '57'))
         self.await_balance('frank', 70)
-        wait_until('a second attempt', lambda: Provider.attempts.count(('/payouts/frank/30', 'frank:1')) >= 2)
+
+        def ids_of_the_first() -> list[str]:
+            return [payout_id for path, payout_id in Provider.attempts if path == '/payouts/frank/30']
+
+        wait_until('a second attempt', lambda: len(ids_of_the_first()) >= 2)
+        self.assertEqual(len(set(ids_of_the_first())), 1)
+        self.assertEqual(len({payout_id for _, payout_id in Provider.attempts}), 2)
 
 
 if __name__ == '__main__':

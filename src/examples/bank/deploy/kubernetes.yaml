@@ -35,6 +35,7 @@ spec:
           args:
             - --listen=$(POD_IP):2551
             - --http=$(POD_IP):8480
+            - --provider=provider.example.org:8080
             - --management-probe-listen=$(POD_IP):8559
             - --discovery=dns:bank-nodes:2551
             # More than half of replicas plus maxSurge: a rollout runs four pods.
