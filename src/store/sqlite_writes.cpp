@@ -145,8 +145,10 @@ std::vector<Row> SqliteStatements::refusal() const {
     SqliteQuery found = query(R"(
         SELECT fence, prior_fence, prior_version, prior_sequence, version FROM muster_entities
         WHERE (cluster, data_center, type, key) = (?1, ?2, ?3, ?4))");
-    if (!found.next())
-        return checks ? with_verdict(CommitVerdict::RowBehind) : std::vector{Row{call_, true, -1}};
+    if (!found.next()) {
+        if (checks) return with_verdict(CommitVerdict::RowBehind);
+        return {Row{call_, true, -1}};
+    }
     const std::string fence = found.bytes(0).value_or("");
     if (checks && fence < fence_) return with_verdict(CommitVerdict::RowBehind);
     if (fence != fence_) {

@@ -142,14 +142,14 @@ private:
     template <class Self, class Ref, class Message, class... Key>
     result<ReplyOf<Message>> ask_through(Ref ref, const Message& message, const KitAskOptions& options,
                                          Key... key) {
-        using Outcome = result<ReplyOf<Message>>;
+        using ReplyOrError = result<ReplyOf<Message>>;
         if constexpr (muster::detail::Durable<Self>)
             ref = ref.with_idempotency_key(options.idempotency_key);
         else if (!options.idempotency_key.empty())
             fail(Errc::invalid_argument, "only a DurableActor takes an idempotency key");
-        const auto outcome = std::make_shared<std::optional<Outcome>>();
+        const auto outcome = std::make_shared<std::optional<ReplyOrError>>();
         ref.async_ask(key..., message, options.timeout,
-                      [outcome](Outcome got) { *outcome = std::move(got); });
+                      [outcome](ReplyOrError got) { *outcome = std::move(got); });
         if (!run_until([&] { return outcome->has_value(); }, options.timeout + std::chrono::seconds{1}))
             return Error{Errc::closed, "EntityKit", "the asking node has ended or is paused"};
         if (!**outcome) return explain((*outcome)->error());
