@@ -109,10 +109,21 @@ make_tsan() {
         compile build-tsan tests/threads/muster-threads-tests
 }
 
-make_release() {
+# Of the release build, only what is installed: the benchmarks, examples and mutants would take as long again.
+make_installed() {
+    local targets
     configure build-release "$clangxx" -Dbuildtype=release -Dbench=true -Dexamples=true -Dmutants=true -Dwhole_layers=true \
-        -Dprefix="$root/build-release/prefix" -Dlibdir=lib && compile build-release && install_build build-release
+        -Dprefix="$root/build-release/prefix" -Dlibdir=lib || return
+    ninja -C build-release build.ninja >/dev/null 2>&1 # compile reports a failure
+    mapfile -t targets < <(python3 -c '
+import json, os
+for target in json.load(open("build-release/meson-info/intro-targets.json")):
+    if target["installed"]:
+        print(*(os.path.relpath(file, "build-release") for file in target["filename"]), sep="\n")')
+    compile build-release "${targets[@]}" && install_build build-release
 }
+
+make_release() { need installed && compile build-release; }
 
 make_clang() {
     configure build-clang "$clangxx" -Dtests=true -Dwhole_layers=true -Dbuildtype=release && compile build-clang

@@ -109,7 +109,7 @@ stage_protobuf() {
 prefix=$root/build-release/prefix
 
 stage_symbols() {
-    need release || return
+    need installed || return
     counted exported-symbols-self-test "$checks/exported_symbols.py" --self-test
     counted exported-symbols "$checks/exported_symbols.py" "$prefix/lib/libmuster.so" "$prefix/lib/libmuster-sim.so" \
         "$prefix/lib/libmuster-management.so" "$prefix/lib/libmuster-platform.so" "$prefix/lib/libmuster-config.so" \
@@ -133,7 +133,7 @@ stage_symbols() {
 stage_consumer() {
     local kind build needs
     counted cmake-version tests/consumer/cmake_version_test.py
-    need release || return
+    need installed || return
     rm -rf build-consumer && mkdir -p build-consumer
     cp -r "$prefix" build-consumer/prefix-static && rm -f build-consumer/prefix-static/lib/*.so*
     sed -i "s|^prefix=.*|prefix=$root/build-consumer/prefix-static|" build-consumer/prefix-static/lib/pkgconfig/*.pc
