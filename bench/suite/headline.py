@@ -59,4 +59,5 @@ def _of_durable(result: Result) -> list[Row]:
 
 
 ROWS: dict[str, Callable[[Result], list[Row]]] = {
-    clusters.NAME: _of_clusters, patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips, durable.NAME: _of_durable}
+    clusters.NAME: _of_clusters, patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips,
+    durable.NAME: _of_durable}

@@ -132,7 +132,7 @@ class Bank(unittest.TestCase):
         node.wait_until_ready()
 
     def balanced(self, path: str, key: str = '') -> tuple[int, str]:
-        """Like a load balancer, tries the next node if a connection is refused or breaks, but never after a response."""
+        """Like a load balancer, tries the next node if a connection is refused or breaks. Retries no response."""
         for node in random.sample(self.nodes, len(self.nodes)):
             try:
                 if node.serves:
