@@ -12,7 +12,7 @@ namespace {
 
 /// A supervisor does not restart a program that ends with this code.
 int refuse_setting(std::string_view name, std::string_view why) {
-    std::cerr << "bank: " << name << ": " << why << '\n';
+    std::cerr << "bank: --" << name << ": " << why << '\n';
     return static_cast<int>(config::ExitCode::Usage);
 }
 

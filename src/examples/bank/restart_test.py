@@ -205,11 +205,13 @@ class Bank(unittest.TestCase):
         self.assertEqual(self.balanced('/grace/withdraw/5', 'order-1')[0], 422)
 
     def test_an_invalid_setting_ends_the_program_with_the_code_that_stops_its_supervisor(self) -> None:
-        for name, value in (('entity-store', 'mysql:bank'), ('http', 'localhost:8480')):
-            command = [self.program, f'--listen={HOST}:{free_port()}', '--management-listen=off', f'--{name}={value}']
-            done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
+        no_store = {name: value for name, value in os.environ.items() if name != 'MUSTER_ENTITY_STORE'}
+        for refused, front in (('--entity-store', HOST), ('--http', 'localhost')):
+            command = [self.program, f'--listen={HOST}:{free_port()}', f'--http={front}:{free_port()}',
+                       '--management-listen=off']
+            done = subprocess.run(command, env=no_store, capture_output=True, text=True, timeout=TIMEOUT, check=False)
             self.assertEqual(done.returncode, 2, done.stderr)
-            self.assertIn(f'bank: {name}: ', done.stderr)
+            self.assertIn(f'bank: {refused}: ', done.stderr)
 
     def test_a_payout_is_retried_and_refunded_if_it_is_declined(self) -> None:
         self.assertEqual(self.balanced('/frank/withdraw/30', 'cash-1'), (200, '70'))
