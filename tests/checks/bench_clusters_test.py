@@ -268,6 +268,12 @@ class Tables(unittest.TestCase):
         self.assertEqual(headline.ROWS['clusters']({'runs': runs})[1][1:],
                          ['30 nodes', '730 ms', 'memberlist, tuned', '900 ms'])
 
+    def test_the_readme_compares_durable_actors_with_plain_sql_on_all_keys(self):
+        rates = {'durable': [100, 300, 900], 'plain': [10, 20, 90], 'durable-hot': [5000], 'plain-hot': [1]}
+        (row,) = headline.ROWS['durable']({'rates': rates})
+        self.assertEqual(row[2:], ['300/s', 'plain SQL, 8 connections', '20.0/s'])
+        self.assertIn(f'| {row[0]} |', (ROOT / 'README.md').read_text(encoding='utf-8'))
+
     def test_one_json_file_fills_all_pages_and_brings_its_chart(self):
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)

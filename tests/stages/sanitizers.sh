@@ -2,8 +2,8 @@
 # Stages that run sanitizers and fuzz targets. Sourced by tests/run.
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
-# The tests of these layers start whole clusters, which takes half an hour with sanitizers. CI therefore runs every fifth of them.
-# The stride is a prime, so that the sample has every variant of the tests that have two to four.
+# The tests of these layers take most of the time of the stage sanitizers, so CI runs only every fifth of them.
+# Many tests have two to four variants, such as one for each back end. A stride of five favours none of those variants.
 sampled_layers='cluster|node|sharding|sim|management'
 sample_stride=5
 

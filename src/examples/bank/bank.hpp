@@ -21,7 +21,8 @@ struct Withdraw {
     static constexpr auto manifest = "withdraw";
     using Reply = long; // the new balance
     long cents = 0;
-    /// Never used twice. A counter in the account's state would repeat after the restore of a backup.
+    /// The key of the Payout, and its id at the provider. The caller draws it at random, because a counter in
+    /// the account's state would repeat after the restore of a backup.
     std::string payout_id;
 };
 struct Credit {

@@ -10,7 +10,7 @@ namespace config = muster::config;
 
 namespace {
 
-/// A supervisor does not restart a program that ends with this code.
+/// Returns the exit code of an invalid setting. After that code, deploy/bank.service starts no new process.
 int refuse_setting(std::string_view name, std::string_view why) {
     std::cerr << "bank: --" << name << ": " << why << '\n';
     return static_cast<int>(config::ExitCode::Usage);
