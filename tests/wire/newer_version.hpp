@@ -11,7 +11,7 @@
 namespace muster::wire::newer {
 
 inline constexpr std::uint16_t version = wire_version_max + 1;
-inline constexpr std::uint64_t feature_probe = 1U << 20U;
+inline constexpr std::uint64_t feature_probe = std::uint64_t{1} << 62U;
 static_assert((features_known & feature_probe) == 0);
 
 inline constexpr Offer offer{wire_version_min, version, features_offered | feature_probe};
