@@ -5,4 +5,4 @@ test('base', executable('muster-base-tests',
         'json_text_test.cpp', 'log_test.cpp',
         'metrics_test.cpp', 'split_mix64_test.cpp', 'time_test.cpp', 'unique_function_test.cpp', 'utf8_test.cpp', 'version_test.cpp'),
   cpp_args: test_args + ['-DMUSTER_PROJECT_VERSION="@0@"'.format(meson.project_version())],
-  override_options: test_units, dependencies: [muster_base, gtest, gmock]))
+  objects: base_objects, override_options: test_units, dependencies: [muster_base, gtest, gmock]))

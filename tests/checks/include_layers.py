@@ -127,7 +127,7 @@ def layer_of(path):
             return {'runtime.hpp': 'runtime', 'muster.hpp': 'umbrella', 'wire.hpp': 'umbrella'}.get(rest[0], 'base')
     elif parts[0] == 'src':
         rest = parts[1:]
-        if rest[0] in ('tools', 'examples'):
+        if rest[0] in ('tools', 'examples', 'pch'):
             return 'user'
     else:
         return None

@@ -23,7 +23,7 @@ import threading
 
 import lint_cache
 
-CLANG_TIDY = shutil.which('clang-tidy-16') or 'clang-tidy'
+CLANG_TIDY = shutil.which('clang-tidy-22') or shutil.which('clang-tidy-16') or 'clang-tidy'
 TOGETHER = 8
 # What only means something where a source is the main file.
 LEFT_OUT = '-clang-analyzer-*,-bugprone-suspicious-include,-misc-unused-using-decls'

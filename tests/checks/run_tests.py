@@ -11,6 +11,9 @@ Appends to FILE one line per outcome: "passed N", "failed NAME: why" or "not-run
 A GoogleTest program is counted by its test cases; any other by its "N passed, N failed" line; else it is one case, judged by
 its exit status. A case that finds the machine unable to run it prints "not run: NAME (cause and cure)" and returns; it
 counts as not run, provided that the cause is one of ALLOWED_CAUSES and MUSTER_REQUIRE does not ask for it.
+
+The programs of a build run side by side, one for each core. Those of the suite "waits" run first: they mostly wait, so each is
+divided into shards. Where network namespaces are allowed, every shard has its own, and several share a core.
 """
 import argparse
 import concurrent.futures
@@ -43,7 +46,11 @@ ALLOWED_CAUSES = {
     'peer': r'src/tools/setup peers',
 }
 
+WAITING_SHARDS_PER_CORE = 6
+IN_NAMESPACE = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', '_']
+
 NOT_RUN = re.compile(r'^\s*not run: (?P<name>.+?) \((?P<why>.*)\)\s*$')
+GTEST_START = re.compile(r'^\[==========\] Running \d+ test')
 GTEST_RUN = re.compile(r'^\[ RUN      \] (\S+)')
 GTEST_END = re.compile(r'^\[ +(OK|FAILED|SKIPPED) +\] ([^\s,]+).*\(\d+ ms\)$')
 TOTALS = re.compile(r'^(\d+) passed, (\d+) failed$')
@@ -71,6 +78,8 @@ class Tally:
     def read(self, line):
         if match := NOT_RUN.match(line):
             self.excuse(match['name'], match['why'])
+        elif GTEST_START.match(line):
+            self.saw_gtest = True
         elif match := GTEST_RUN.match(line):
             self.saw_gtest = True
             self.running, self.excused = match[1], False
@@ -111,8 +120,15 @@ class Tally:
             self.finish_without_cases(name, status)
         elif status != 0 and not self.failed:
             self.failed.append((name, f'ended with {describe(status)} although its cases passed'))
-        elif self.passed + len(self.failed) + len(self.not_run) == 0:
-            self.failed.append((name, 'ran no test case'))
+
+    def add(self, shard):
+        self.passed += shard.passed
+        self.failed += shard.failed
+        self.not_run += shard.not_run
+        self.saw_gtest |= shard.saw_gtest
+
+    def has_no_case(self):
+        return self.saw_gtest and self.passed + len(self.failed) + len(self.not_run) == 0
 
     def finish_without_cases(self, name, status):
         if self.totals:
@@ -230,6 +246,35 @@ def is_selected(test, options):
     return re.fullmatch(options.only or '.*', test['name']) and not re.fullmatch(options.skip, test['name'])
 
 
+def has_namespaces():
+    try:
+        return subprocess.run([*IN_NAMESPACE, 'true'], capture_output=True, check=False).returncode == 0
+    except OSError:
+        return False
+
+
+def run_programs(programs, timeout, required):
+    """Yields (name, the results of its shards). `programs` are (name, command, directory, environment, waits)."""
+    cores = os.cpu_count()
+    waiting = [program for program in programs if program[4]]
+    wrapper = IN_NAMESPACE if waiting and has_namespaces() else []
+    shards = cores * WAITING_SHARDS_PER_CORE if wrapper else cores
+    phases = (waiting, shards, shards, wrapper), ([program for program in programs if not program[4]], 1, cores, [])
+    for chosen, count, at_once, prefix in phases:
+        with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
+            started = []
+            for name, command, directory, environment, _ in chosen:
+                futures = []
+                for index in range(count):
+                    shard = {'GTEST_TOTAL_SHARDS': str(count), 'GTEST_SHARD_INDEX': str(index)} if count > 1 else {}
+                    # What the caller's environment says wins over the build's.
+                    futures.append(pool.submit(run, name, [*prefix, *command], timeout, required, directory,
+                                               {**environment, **os.environ, **shard}))
+                started.append((name, futures))
+            for name, futures in started:
+                yield name, [future.result() for future in futures]
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('--record', required=True)
@@ -248,24 +293,31 @@ def main():
 
     if options.build:
         # What takes longest begins first, so that no core is idle at the end.
-        work = [(f"{options.label}/{test['name']}", test['cmd'], test.get('workdir'), test.get('env') or {})
+        work = [(f"{options.label}/{test['name']}", test['cmd'], test.get('workdir'), test.get('env') or {},
+                 any(suite.endswith(':waits') for suite in test.get('suite', ())))
                 for test in sorted(suites_of(options.build), key=lambda test: -test.get('priority', 0))
                 if is_selected(test, options)]
     else:
-        work = [(options.label, options.command, None, {})]
+        work = [(options.label, options.command, None, {}, False)]
     all_passed = True
     with open(options.record, 'a', encoding='utf-8') as record:
         if not work:
             print(f'{options.label}: FAILED: there is no test to run')
             record.write(f'failed {options.label}: there is no test to run\n')
             all_passed = False
-        # Programs run side by side, one for each core; what they print comes in their order. What the caller's environment says
-        # wins over the build's.
-        pool = concurrent.futures.ThreadPoolExecutor(os.cpu_count())
-        outcomes = pool.map(lambda w: run(w[0], w[1], options.timeout, required, w[2], {**w[3], **os.environ}), work)
-        for (name, *_), (tally, output, seconds) in zip(work, outcomes):
-            if options.echo:
-                sys.stdout.write(output)
+        # A filter may leave nothing of one program, but not of all.
+        is_filtered, has_cases = 'GTEST_FILTER' in os.environ, False
+        for index, (name, shards) in enumerate(run_programs(work, options.timeout, required)):
+            tally, seconds = Tally(required), max(shard[2] for shard in shards)
+            for shard, output, _ in shards:
+                tally.add(shard)
+                if options.echo:
+                    sys.stdout.write(output)
+            has_cases |= tally.saw_gtest and not tally.has_no_case()
+            if tally.has_no_case() and not is_filtered:
+                tally.failed.append((name, 'ran no test case'))
+            elif is_filtered and index == len(work) - 1 and not has_cases:
+                tally.failed.append((name, f'GTEST_FILTER={os.environ["GTEST_FILTER"]} matches no test case'))
             counts = f'{tally.passed} passed, {len(tally.failed)} failed'
             if tally.not_run:
                 counts += f', {len(tally.not_run)} not run'
@@ -278,8 +330,9 @@ def main():
                 print(f'  not run: {text}')
                 record.write(f'not-run {cause} {name}: {text}\n')
             record.write(f'passed {tally.passed}\n')
-            if tally.failed and not options.echo:
-                show_failure(tally, output)
+            for shard, output, _ in shards:
+                if shard.failed and not options.echo:
+                    show_failure(shard, output)
             sys.stdout.flush()
     return 0 if all_passed else 1
 

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests of run_tests.py's counting: what a program may print, and what is made of it."""
+import json
+import os
 import pathlib
 import subprocess
 import sys
@@ -113,6 +115,57 @@ class NotRun(unittest.TestCase):
         status, _, text = outcome('true', require='unring')
         self.assertNotEqual(status, 0)
         self.assertIn('unknown unring', text)
+
+
+class Shards(unittest.TestCase):
+    """A build with one program that waits. Its shard 0 has no case, and every other shard has one."""
+    PROGRAM = r'''echo "$GTEST_SHARD_INDEX $GTEST_TOTAL_SHARDS $(readlink /proc/self/ns/net)" >>shards
+        echo "[==========] Running 1 test from 1 test suite."
+        [ "$GTEST_SHARD_INDEX" != 0 ] && [ "${GTEST_FILTER:-}" != none ] || exit 0
+        echo "[ RUN      ] Suite.Case$GTEST_SHARD_INDEX"
+        [ "$GTEST_SHARD_INDEX" != "${DIES:-}" ] || kill -SEGV $$
+        echo "[       OK ] Suite.Case$GTEST_SHARD_INDEX (0 ms)"'''
+
+    def run_build(self, unshare=None, **environment):
+        """Returns the recorded lines, and (index, total, namespace) of each shard."""
+        with tempfile.TemporaryDirectory() as directory:
+            folder = pathlib.Path(directory)
+            tests = [{'name': 'it', 'cmd': ['bash', '-c', self.PROGRAM], 'workdir': directory, 'suite': ['muster:waits']}]
+            (folder / 'tests.json').write_text(json.dumps(tests))
+            for name, body in {'meson': f'cat {folder}/tests.json', 'unshare': unshare}.items():
+                if body:
+                    (folder / name).write_text(f'#!/bin/sh\n{body}\n')
+                    (folder / name).chmod(0o755)
+            subprocess.run([sys.executable, HERE / 'run_tests.py', '--record', folder / 'record', '--label', 'unit', '--build', folder],
+                           capture_output=True, env={'PATH': f'{folder}:/usr/sbin:/usr/bin:/sbin:/bin', **environment})
+            return (folder / 'record').read_text().splitlines(), [line.split() for line in (folder / 'shards').read_text().splitlines()]
+
+    def setUp(self):
+        self.WRAPPED = 'shift 5; exec "$@"'  # an unshare that is allowed, and does nothing
+        self.count = 6 * os.cpu_count()
+
+    def test_every_shard_runs_once_and_an_empty_one_counts_for_nothing(self):
+        lines, shards = self.run_build(self.WRAPPED)
+        self.assertEqual(sorted((int(index), int(total)) for index, total, _ in shards), [(i, self.count) for i in range(self.count)])
+        self.assertEqual(lines, [f'passed {self.count - 1}'])
+
+    def test_a_shard_that_dies_fails_the_program(self):
+        lines, _ = self.run_build(self.WRAPPED, DIES='3')
+        self.assertEqual(lines, ['failed unit/it: Suite.Case3: died (signal SIGSEGV)', f'passed {self.count - 2}'])
+
+    def test_without_namespaces_a_core_has_one_shard(self):
+        if os.cpu_count() > 1:
+            lines, shards = self.run_build('exit 1')
+            self.assertEqual((lines, len(shards)), ([f'passed {os.cpu_count() - 1}'], os.cpu_count()))
+
+    def test_no_shard_uses_the_callers_network_where_namespaces_are_allowed(self):
+        _, shards = self.run_build()
+        if len(shards) == self.count:
+            self.assertNotIn(os.readlink('/proc/self/ns/net'), [namespace for *_, namespace in shards])
+
+    def test_a_filter_that_matches_nothing_is_a_failure(self):
+        lines, _ = self.run_build(self.WRAPPED, GTEST_FILTER='none')
+        self.assertEqual(lines, ['failed unit/it: unit/it: GTEST_FILTER=none matches no test case', 'passed 0'])
 
 
 if __name__ == '__main__':

@@ -115,6 +115,13 @@ expect "tests/run gets its compiler and test libraries" eval 'run_setup unit && 
 expect "but no browser, linter or benchmark library" eval '! called "chromium\|tidy\|mypy\|benchmark\|doxygen"'
 expect "docs has doxygen" eval 'run_setup docs && called "install doxygen$"'
 
+fresh_machine
+expect "the demo gets the compiler and the cache of the tests" eval 'run_setup demo && called " clang-16 .*ccache"'
+expect "but no test library" eval '! called "gtest"'
+
+fresh_machine "$debian_12 clang-tidy-22=1:22.1.8-1"
+expect "the faster clang-tidy is taken where it is offered" eval 'run_setup test && called " clang-tidy-22 " && ! called clang-tidy-16'
+
 fresh_machine "$debian_13"
 expect "a newer system gets its default Boost and clang" eval 'run_setup && called " libboost-dev .* clang " && ! called "1\.8\|-16"'
 expect "it gets its own PostgreSQL" called 'download postgresql-17 postgresql-client-17'

@@ -20,6 +20,7 @@ class Stages(unittest.TestCase):
         shutil.copytree(TESTS / 'stages', self.root / 'tests/stages')
         shutil.copy(TESTS / 'run', self.root / 'tests')
         self.script('src/tools/setup', 'echo "groups: $*."')
+        shutil.copy(TESTS.parent / 'src/tools/toolchain.sh', self.root / 'src/tools')
         self.script('bin/meson', '[ "$1" != setup ] || { mkdir "$2"; echo "$CXX" >compiler; }')
         self.script('bin/ninja', 'true')
         self.script('bin/clang++', 'echo 14.0.6')
@@ -41,14 +42,13 @@ class Stages(unittest.TestCase):
 
     def test_the_tools_that_setup_installs_are_used(self):
         self.script('packages/clang++-16', 'echo 16.0.6')
-        self.script('packages/ccache', 'true')
         self.script('src/tools/setup', 'mv packages/* bin')
         self.output('--only', 'setup,build')
-        self.assertEqual((self.root / 'compiler').read_text(), 'ccache clang++-16\n')
+        self.assertEqual((self.root / 'compiler').read_text(), f'{self.root}/src/tools/compile clang++-16\n')
 
     def test_an_old_clang_is_not_used(self):
         self.output('--only', 'build')
-        self.assertEqual((self.root / 'compiler').read_text(), 'g++\n')
+        self.assertEqual((self.root / 'compiler').read_text(), f'{self.root}/src/tools/compile g++\n')
 
     def test_a_failed_build_is_one_failure_and_its_stages_do_not_run(self):
         self.script('bin/ninja', 'false')
@@ -123,7 +123,7 @@ class Stages(unittest.TestCase):
         self.assertLessEqual(set(released.split()), set(self.output('--list').split()))
 
     def test_bad_arguments_are_refused(self):
-        for arguments in (['--only', 'nothing'], ['--layer', 'nothing'], ['--nothing'], ['nothing']):
+        for arguments in (['--only', 'nothing'], ['--layer', 'nothing'], ['--edit', 'nothing'], ['--nothing'], ['nothing']):
             self.output(*arguments, status=2)
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # libFuzzer targets: meson setup -Dfuzz=true with CXX=clang++; run one as `fuzz_frame CORPUS_DIRECTORY`. The libraries of this build
 # are instrumented by src/meson.build.
-fuzz_args = ['-fsanitize=fuzzer']
+fuzz_args = ['-fsanitize=fuzzer'] + layer_sanitizers
 foreach name : ['fuzz_frame', 'fuzz_archive', 'fuzz_core']
   executable(name, files(name + '.cpp', name == 'fuzz_core' ? 'core_script.cpp' : 'check.cpp'), cpp_args: fuzz_args,
     link_args: fuzz_args, dependencies: [muster_wire, fmt])

@@ -4,9 +4,10 @@ management_tests = executable('muster-management-tests',
   files('activity_test.cpp', 'key_routes_test.cpp', 'operator_text_test.cpp', 'stuck_message_test.cpp',
         'access_test.cpp', 'codec_test.cpp', 'http_client.cpp', 'metrics_test.cpp', 'server_limits_test.cpp',
         'server_test.cpp', 'shard_routes_test.cpp', 'target_test.cpp', 'set_tls_test.cpp', 'token_files_test.cpp', '../tls/pki.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_management, muster_sim, boost_json, openssl, gtest, gmock, threads])
+  objects: library_objects + [muster_management_objects], cpp_args: test_args, override_options: test_units,
+  dependencies: [muster_management, muster_runtime, muster_sim, boost_json, openssl, gtest, gmock, threads])
 test('management', management_tests, protocol: 'gtest', timeout: 300)
 if toml.found()
   executable('status-page-application', files('status_page/application.cpp'), cpp_args: test_args,
-    dependencies: [muster_config, muster_sharding, muster_store, threads])
+    dependencies: [pch['tools'], muster_config, muster_sharding, muster_store, threads])
 endif

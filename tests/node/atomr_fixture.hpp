@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Two members and a mock atomr-cluster node in a simulated world. Node 0 has the atomr-cluster links.
+#include "../support/source_path.hpp"
 #include "node_pair.hpp"
 #include <boost/json.hpp>
 #include <fstream>
@@ -146,7 +147,7 @@ public:
     /// The rows of a file of bytes recorded from the crate.
     static boost::json::array recorded(const std::string& file, std::string_view key) {
         std::ostringstream text;
-        text << std::ifstream{MUSTER_GOLDEN_DIR "/" + file}.rdbuf();
+        text << std::ifstream{test::source_path("tests/wire/golden/" + file)}.rdbuf();
         return boost::json::parse(text.str()).at(key).as_array();
     }
     static std::string string_of(const boost::json::value& value) { return std::string{value.as_string()}; }

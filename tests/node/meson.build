@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of node: whole nodes over the real transport in the simulated world.
 node_tests = executable('muster-node-tests',
-  files('actor_watches_test.cpp', 'forwarding_test.cpp', 'handlers_test.cpp', 'typed_test.cpp',
+  files('actor_watches_test.cpp', 'forwarding_test.cpp', 'handlers_test.cpp',
         'asks_test.cpp', 'bootstrap_test.cpp',
         'cluster_test.cpp', 'coordinated_shutdown_test.cpp', 'daemon_config_test.cpp', 'daemon_test.cpp',
         'dispatcher_test.cpp', 'downing_test.cpp', 'event_bus_test.cpp', 'file_lease_test.cpp',
@@ -10,16 +10,21 @@ node_tests = executable('muster-node-tests',
         'discovery_test.cpp', 'broken_link_test.cpp', 'removed_sides_test.cpp',
         'atomr_receive_test.cpp', 'atomr_send_test.cpp', 'workers_test.cpp', 'futures_test.cpp', 'responder_test.cpp', 'sink_test.cpp',
         'metadata_test.cpp', 'copies_test.cpp'),
-  cpp_args: test_args + ['-DMUSTER_GOLDEN_DIR="@0@"'.format(meson.project_source_root() / 'tests/wire/golden')],
-  override_options: test_units, dependencies: [muster_sharding, muster_runtime, muster_sim, boost_json, gtest, gmock, threads])
+  objects: library_objects, cpp_args: test_args, override_options: test_units,
+  dependencies: [muster_sharding, muster_runtime, muster_sim, boost_json, source_path, gtest, gmock, threads])
+has_asan = get_option('sanitize_layers') or get_option('b_sanitize').contains('address')
+test('typed', executable('muster-typed-tests', files('typed_test.cpp'), objects: library_objects,
+    cpp_args: test_args + (has_asan ? ['-DMUSTER_ADDRESS_SANITIZER'] : []),
+    dependencies: [muster_sharding, muster_runtime, muster_sim, instrumented_gtest, gmock, threads]),
+  protocol: 'gtest', suite: 'node')
 # Counts what operator new gives, for the whole program.
 ask_allocation_tests = executable('muster-ask-allocation-tests',
   files('../../bench/allocations.cpp', 'ask_allocations_test.cpp', 'tell_allocations_test.cpp', 'typed_allocations_test.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_node, muster_runtime, gtest, threads])
+  objects: muster_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_node, muster_runtime, gtest, threads])
 test('ask-allocations', ask_allocation_tests, protocol: 'gtest', suite: 'node')
 test('node', node_tests, protocol: 'gtest', timeout: 300, priority: 10)
 # Tests of the ownership lease: its values, and whole nodes in the simulated world.
 ownership_tests = executable('muster-ownership-tests',
   files('ownership/fallback_test.cpp', 'ownership/lease_test.cpp', 'ownership/values_test.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, threads])
+  objects: world_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, muster_runtime, gtest, threads])
 test('ownership', ownership_tests, protocol: 'gtest', suite: 'node', timeout: 120)

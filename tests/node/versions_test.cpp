@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Nodes of different wire versions in one cluster: an earlier one, played from its recorded bytes, and a
 /// later one with a message and a field of its own.
+#include "../support/source_path.hpp"
 #include "../wire/newer_version.hpp"
 #include "replay.hpp"
 #include "transport/association/association.hpp"
@@ -65,7 +66,7 @@ private:
 class AcrossVersions : public testing::Test {
 protected:
     AcrossVersions() {
-        std::ifstream file(MUSTER_GOLDEN_DIR "/transcript_v1.json");
+        std::ifstream file(test::source_path("tests/wire/golden/transcript_v1.json"));
         std::stringstream text;
         text << file.rdbuf();
         transcript_ = boost::json::parse(text.str());

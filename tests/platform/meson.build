@@ -3,5 +3,6 @@
 platform_tests = executable('muster-platform-tests',
   files('client_key_test.cpp', 'clients_test.cpp', 'codec_test.cpp', 'discovery_sources_test.cpp', 'lease_contract_test.cpp',
         'lease_protocol_test.cpp', '../tls/pki.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_platform, openssl, gtest, gmock, threads])
-test('platform', platform_tests, protocol: 'gtest', timeout: 120)
+  objects: muster_objects + [muster_platform_objects], cpp_args: test_args, override_options: test_units,
+  dependencies: [muster_platform, muster_runtime, openssl, gtest, gmock, threads])
+test('platform', platform_tests, protocol: 'gtest', suite: 'waits', timeout: 120)

@@ -2,7 +2,7 @@
 # A user's program with Protocol Buffers. It finds muster through pkg-config.
 #   make BUILD=DIR all lint
 BUILD ?= .
-CLANG_TIDY ?= $(shell command -v clang-tidy-16 || echo clang-tidy)
+CLANG_TIDY ?= $(shell command -v clang-tidy-22 || command -v clang-tidy-16 || echo clang-tidy)
 GUIDE = ../../src/doc/guide/evolution.md
 
 CXXFLAGS += -std=c++20 -Wall -Wextra -Werror -isystem $(BUILD) $(shell pkg-config --cflags muster protobuf gtest_main)

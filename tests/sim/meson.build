@@ -3,7 +3,7 @@
 test('sim', executable('muster-sim-tests',
   files('busy_process_test.cpp', 'determinism_test.cpp', 'faults_test.cpp', 'network_test.cpp', 'process_test.cpp',
         'shared_cpu_test.cpp', 'stream_test.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_sim, gtest, threads]),
+  objects: net_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_sim, muster_runtime, gtest, threads]),
   protocol: 'gtest', timeout: 300)
 
 # Tests of whole nodes in a simulated world: one executable.
@@ -33,26 +33,20 @@ sim_world_test_sources = files(
   'workers_test.cpp',
   'world_test.cpp',
 )
-test('entity-kit', executable('muster-entity-kit-tests', files('entity_kit_test.cpp'),
-  cpp_args: test_args, dependencies: [muster_sim_world, gtest, gmock, threads]), protocol: 'gtest', timeout: 300)
-test('activation', executable('muster-activation-tests',
-    files('activation/first_state_test.cpp', 'activation/generated_programs_test.cpp', 'activation/kit_passivation_test.cpp',
+world_test_kwargs = {'objects': world_objects, 'override_options': test_units,
+                     'dependencies': [muster_sim_world, muster_runtime, openssl, gtest, gmock, threads]}
+test('sim-actors', executable('muster-sim-actor-tests',
+    files('actor_history_test.cpp', 'actors_test.cpp', 'non_voting_test.cpp', 'entity_kit_test.cpp',
+          'activation/first_state_test.cpp', 'activation/generated_programs_test.cpp', 'activation/kit_passivation_test.cpp',
           'activation/stored_messages_test.cpp'),
-    cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, threads]),
-  protocol: 'gtest', timeout: 600)
-is_optimised = get_option('optimization') != '0'
-# Sanitizers slow optimised code down by five, and other code by fifty: tests/run --full simulates worlds with them in an optimised build.
-if is_optimised or not is_sanitized
-  sim_world_tests = executable('muster-sim-world-tests', sim_world_test_sources,
-    cpp_args: is_optimised and not is_sanitized ? test_args + ['-DMUSTER_MANY_WORLDS'] : test_args,
-    override_options: test_units, dependencies: [muster_sim_world, openssl, gtest, gmock, threads])
-  # In halves, and before all others: together they take longer than any other program.
-  foreach half : ['0', '1']
-    test('sim-world-' + half, sim_world_tests, protocol: 'gtest', timeout: 900, priority: 20,
-      env: ['GTEST_TOTAL_SHARDS=2', 'GTEST_SHARD_INDEX=' + half])
-  endforeach
-  test('sim-actors', executable('muster-sim-actor-tests', files('actor_history_test.cpp', 'actors_test.cpp', 'non_voting_test.cpp'),
-    cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, gtest, gmock, threads]),
-    protocol: 'gtest', timeout: 600)
-endif
+    cpp_args: test_args, kwargs: world_test_kwargs),
+  protocol: 'gtest', timeout: 900, priority: 10)
+has_many_worlds = get_option('optimization') != '0' and not is_sanitized
+sim_world_tests = executable('muster-sim-world-tests', sim_world_test_sources,
+  cpp_args: test_args + (has_many_worlds ? ['-DMUSTER_MANY_WORLDS'] : []), kwargs: world_test_kwargs)
+# In halves, and before all others: together they take longer than any other program.
+foreach half : ['0', '1']
+  test('sim-world-' + half, sim_world_tests, protocol: 'gtest', timeout: 900, priority: 20,
+    env: ['GTEST_TOTAL_SHARDS=2', 'GTEST_SHARD_INDEX=' + half])
+endforeach
 subdir('timeline_browser')

@@ -228,23 +228,23 @@ consumer_fetched() {
     fi
 }
 
-# What a newcomer does: the README's program and the commands below it, in a fresh copy of the tree. This is CI's only build of
-# the library with g++. To save time it is not optimised as the demo's is; fresh_root.sh runs the same commands after the real demo.
-copy_quick_start() {
-    local copy=$root/build-quick-start
+# What a newcomer does, in a fresh copy of the tree: the demo, then the README's program and the commands below it.
+# The default build has compiled the same library, so ccache must have all its objects.
+stage_quick-start() {
+    local copy=$root/build-quick-start log=$logs/quick-start
+    need default || return
     rm -rf "$copy" && mkdir -p "$copy"
     cp -r src include subprojects meson.build meson_options.txt README.md "$copy/"
     readme_program >"$copy/program.cpp"
-    echo 'meson setup build-demo --buildtype=plain' >"$copy/commands"
-    sed -n '/^    ninja -C build-demo /,/^$/p' README.md >>"$copy/commands"
-}
-ahead_quick-start() { # fills the compiler cache
-    command -v ccache && copy_quick_start && grep -v program.cpp build-quick-start/commands | CXX=$gxx env -C build-quick-start bash -e
-}
-stage_quick-start() {
-    local copy=$root/build-quick-start log=$logs/quick-start
-    copy_quick_start
+    { echo src/tools/demo; sed -n '/^    ninja -C build-demo /,/^$/p' README.md; } >"$copy/commands"
     # shellcheck disable=SC2016 # expanded by the inner shell
-    check "the README's quick start ends with its answer" "$log" \
-        sh -c 'cd "$1" && CXX=$2 bash -e ./commands | tee /dev/stderr | grep -qx "answer: hello, and welcome"' _ "$copy" "$gxx"
+    check "the README's quick start ends with its answer" "$log" env MUSTER_SETUP=skip CCACHE_STATSLOG="$copy/ccache.log" \
+        sh -c 'cd "$1" && bash -e ./commands | tee /dev/stderr | grep -x "answer: hello, and welcome"' _ "$copy" || return
+    command -v ccache >/dev/null || return 0
+    # shellcheck disable=SC2016 # awk's fields
+    check "the demo shares the library's objects with the tests" "$log.shared" awk '
+        /^# / { source = $2 }
+        source ~ /muster_.*-unity/ && /_cache_hit$/ { hits++ }
+        source ~ /muster_.*-unity/ && /^(cache_miss|could_not_use_precompiled_header)$/ { print "compiled again: " source; misses++ }
+        END { exit misses || !hits }' "$copy/ccache.log"
 }

@@ -37,6 +37,10 @@ suites() { # LABEL BUILD [ARG..]: every test program of a build directory
 wait_for_core() {
     while [ "$(jobs -rp | wc -l)" -ge "$jobs" ]; do wait -n; done
 }
+counted_beside() { # NAME COMMAND..: `counted` in the background, once a core is free. The caller must `wait`.
+    wait_for_core
+    counted "$@" &
+}
 
 summarize() { # "STAGE SECONDS"..: prints the totals, and fails if a check failed or none ran
     local passed failed not_run

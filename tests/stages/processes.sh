@@ -2,14 +2,19 @@
 # Stages that run clusters of real processes. Sourced by tests/run.
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
-# For tests that mostly wait. The back ends run side by side if each can have its own ports, in a network namespace.
-on_both_backends() { # NAME COMMAND..
-    local backend isolated=(unshare --net sh -c 'ip link set lo up && exec "$@"' _)
-    if [ "$tier" = full ] || [ "$jobs" = 1 ] || ! "${isolated[@]}" true 2>/dev/null; then isolated=(); fi
+# For tests that mostly wait. The back ends, and the shards of each, run side by side if each can have its own ports, in a
+# network namespace. With several shards, the command gets `--shard I/N`.
+on_both_backends() { # NAME SHARDS COMMAND..
+    local backend index shard shards=$2 isolated=(unshare --net sh -c 'ip link set lo up && exec "$@"' _)
+    if [ "$tier" = full ] || [ "$jobs" = 1 ] || ! "${isolated[@]}" true 2>/dev/null; then isolated=() shards=1; fi
     for backend in epoll uring; do
-        python3 "$checks/run_tests.py" --record "$record" --label "$1-$backend" --timeout 900 --echo -- \
-            "${isolated[@]}" "${@:2}" --backend "$backend" &
-        [ ${#isolated[@]} -gt 0 ] || wait
+        for ((index = 0; index < shards; index++)); do
+            shard=()
+            [ "$shards" = 1 ] || shard=(--shard "$index/$shards")
+            python3 "$checks/run_tests.py" --record "$record" --label "$1-$backend${shard[1]:+-$index}" --timeout 900 --echo -- \
+                "${isolated[@]}" "${@:3}" --backend "$backend" "${shard[@]}" &
+            [ ${#isolated[@]} -gt 0 ] || wait
+        done
     done
     wait
 }
@@ -20,7 +25,7 @@ stage_processes() {
     need "$kind" || return
     # The tests download promtool on first use, which they cannot do from inside a namespace.
     PYTHONPATH=tests/processes:src/tools python3 -B -c 'import management; management.promtool()' >"$logs/promtool" 2>&1
-    on_both_backends processes tests/processes/run "${options[@]}"
+    on_both_backends processes 3 tests/processes/run "${options[@]}"
 }
 
 fault_suite=(tests/faults/run.py --build "$root/build-test")
@@ -33,7 +38,7 @@ stage_faults() {
     for backend in epoll uring; do
         counted "faults-$backend" "${fault_suite[@]}" --part cluster --backend "$backend"
     done
-    on_both_backends actor-faults "${fault_suite[@]}" --part actors
+    on_both_backends actor-faults 1 "${fault_suite[@]}" --part actors
     counted bench-hosts "$checks/bench_hosts_test.py" "$root/build-test"
 }
 

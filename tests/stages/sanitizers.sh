@@ -2,28 +2,12 @@
 # Stages that run sanitizers and fuzz targets. Sourced by tests/run.
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
-# The tests of these layers take most of the time of the stage sanitizers, so CI runs only every fifth of them.
-# Many tests have two to four variants, such as one for each back end. A stride of five favours none of those variants.
-sampled_layers='cluster|node|sharding|sim|management'
-sample_stride=5
-
 ahead_sanitizers() { make_asan; }
 stage_sanitizers() {
     need asan || return
-    # Allocation counts hold for optimised layers only: the stages unit and sanitizers-O1 check them.
-    # shard-moves takes eight minutes without optimisation, so sanitizers-O1 runs it. So it does these tests of volume.
-    local volume='Overload.AtTheMemoryBound*:Overload.AKeyAnswersAtItsCapacity*:Moves.AThousandAccounts*'
-    volume+=':Pass.NeedsFarFewerReads*:Pass.LeavesTheSendersBeyond*:Pass.ReadsALongBacklog*'
-    local -x GTEST_FILTER=-$volume
-    local skipped='timeline-browser|wire-refused|actors-refused.*|allocations|ask-allocations|shard-moves'
-    if [ "$tier" = ci ] && [ -z "$layers" ]; then
-        suites asan build-asan --skip "$skipped" --layers "(?!($sampled_layers)/)[^/]*"
-        GTEST_TOTAL_SHARDS=$sample_stride GTEST_SHARD_INDEX=0 suites asan-sample build-asan --skip "$skipped" --layers "$sampled_layers"
-    else
-        suites asan build-asan --skip "$skipped" --layers "$layers"
-    fi
-    [ -n "$layers" ] ||
-        counted asan/without-memory build-asan/tests/transport/muster-allocation-tests '--gtest_filter=ATellWithoutMemory.*'
+    # What is left out runs no code of the library, or runs it in a browser's page.
+    suites asan build-asan --skip 'timeline-browser|.*-refused.*|faults-checker' --layers "$layers"
+    [ -n "$layers" ] || counted asan/postgres tests/store/postgres.py "$root/build-asan/tests/store/muster-postgres-tests"
 }
 
 stage_sanitizers-O1() {
@@ -31,19 +15,19 @@ stage_sanitizers-O1() {
     suites asan-O1 build-asan-O1
 }
 
-# Simulated worlds with sanitizers: in build-asan, without optimisation, they would take ten times as long.
+# Simulated worlds with all of UBSan's checks, and with instrumented tests.
 stage_worlds() {
     local tests=tests/sim/muster-sim-world-tests half
     need fuzz || return
     for half in 0 1; do
-        wait_for_core
-        counted asan/sim-world-$half env GTEST_TOTAL_SHARDS=2 GTEST_SHARD_INDEX=$half build-fuzz/$tests &
+        counted_beside asan/sim-world-$half env GTEST_TOTAL_SHARDS=2 GTEST_SHARD_INDEX=$half build-fuzz/$tests
     done
     wait
 }
 
 # ThreadSanitizer of older compilers cannot map its memory where the kernel randomises addresses by more bits than they knew;
-# without randomisation (setarch -R) it can. Prints the compiler and the wrapper that work here.
+# without randomisation (setarch -R) it can. Prints the compiler and the wrapper that work here. g++ comes first, because
+# this is CI's only build of the library with it.
 pick_tsan() {
     local dir=$logs/tsan-probe cxx wrapper
     mkdir -p "$dir"
@@ -57,7 +41,7 @@ int main() {
     return n == 1 ? 0 : 1;
 }
 PROBE
-    for cxx in "${clangxx##* }" g++; do
+    for cxx in g++ "${clangxx##* }"; do
         "$cxx" -std=c++20 -fsanitize=thread -O1 "$dir/probe.cpp" -o "$dir/probe-$cxx" -pthread >"$dir/$cxx.log" 2>&1 || continue
         for wrapper in '' 'setarch -R'; do
             # Three runs: an unlucky layout is a matter of chance.
@@ -71,22 +55,25 @@ PROBE
     return 1
 }
 
-ahead_threads() {
+# Sets tsan_cxx and tsan_wrapper. Where ThreadSanitizer cannot run, it fails and chooses g++, whose build other stages still use.
+choose_tsan() {
     local picked
-    picked=$(pick_tsan) && tsan_cxx=$(with_ccache "${picked%%|*}") make_tsan
+    tsan_cxx=$gxx tsan_wrapper=''
+    picked=$(pick_tsan) || return
+    [ "${picked%%|*}" = g++ ] || tsan_cxx=$clangxx
+    tsan_wrapper=${picked#*|}
 }
+
+ahead_threads() { choose_tsan; make_tsan; }
 stage_threads() {
-    local picked cxx wrapper
-    if ! picked=$(pick_tsan); then
+    if ! choose_tsan; then
         counted threads echo "not run: threads (ThreadSanitizer cannot map its memory here; sysctl vm.mmap_rnd_bits=28)"
         return
     fi
-    cxx=${picked%%|*}
-    wrapper=${picked#*|}
-    echo "  with $cxx${wrapper:+, run by $wrapper}"
-    tsan_cxx=$(with_ccache "$cxx") need tsan || return
+    echo "  with ${tsan_cxx##* }${tsan_wrapper:+, run by $tsan_wrapper}"
+    need tsan || return
     # shellcheck disable=SC2086 # a wrapper with its option
-    counted tsan/threads env TSAN_OPTIONS="${TSAN_OPTIONS:-} suppressions=$root/tests/threads/tsan.supp" $wrapper build-tsan/tests/threads/muster-threads-tests
+    counted tsan/threads env TSAN_OPTIONS="${TSAN_OPTIONS:-} suppressions=$root/tests/threads/tsan.supp" $tsan_wrapper build-tsan/tests/threads/muster-threads-tests
 }
 
 # Each target starts from the golden frames, with a fixed random seed.

@@ -3,29 +3,37 @@
 # shellcheck shell=bash disable=SC2154 # tests/run and its other parts set the variables
 
 stage_checks() {
-    counted include-layers-self-test "$checks/include_layers.py" --self-test
-    counted include-layers "$checks/include_layers.py" "$root"
-    counted tidy-self-test "$checks/tidy.py" --self-test
+    counted_beside include-layers-self-test "$checks/include_layers.py" --self-test
+    counted_beside include-layers "$checks/include_layers.py" "$root"
+    counted_beside tidy-self-test "$checks/tidy.py" --self-test
     if command -v clang-format-16 >/dev/null || [[ $(src/tools/setup --list unit) == *clang-format-16* ]]; then
-        counted tidy "$checks/tidy.py" "$root"
+        counted_beside tidy "$checks/tidy.py" "$root"
     else
-        counted tidy echo "not run: tidy (this distribution has no clang-format-16; use Debian 12)"
+        counted_beside tidy echo "not run: tidy (this distribution has no clang-format-16; use Debian 12)"
     fi
-    counted citations-self-test "$checks/citations.py" --self-test
-    counted citations "$checks/citations.py" "$root"
-    counted documented-names "$checks/documented_names.py" "$root"
-    counted settings-self-test "$checks/settings.py" --self-test
-    counted settings "$checks/settings.py" "$root"
-    counted reference-names-self-test "$checks/reference_names.py" --self-test
-    counted reference-names "$checks/reference_names.py" "$root"
-    counted mutations-have-a-place tests/conformance/mutate.py --check
-    counted run-tests-self-test "$checks/run_tests_test.py"
-    counted stages-self-test "$checks/stages_test.py"
-    counted bench-actors-self-test "$checks/bench_actors_test.py"
-    counted bench-clusters-self-test "$checks/bench_clusters_test.py"
-    counted deployment "$checks/deployment_test.py"
-    counted setup-script "$checks/setup_test.sh"
-    counted liburing-wrap "$checks/liburing_wrap_test.sh"
+    counted_beside citations-self-test "$checks/citations.py" --self-test
+    counted_beside citations "$checks/citations.py" "$root"
+    counted_beside documented-names "$checks/documented_names.py" "$root"
+    counted_beside settings-self-test "$checks/settings.py" --self-test
+    counted_beside settings "$checks/settings.py" "$root"
+    counted_beside reference-names-self-test "$checks/reference_names.py" --self-test
+    counted_beside reference-names "$checks/reference_names.py" "$root"
+    counted_beside mutations-have-a-place tests/conformance/mutate.py --check
+    counted_beside run-tests-self-test "$checks/run_tests_test.py"
+    counted_beside stages-self-test "$checks/stages_test.py"
+    counted_beside bench-actors-self-test "$checks/bench_actors_test.py"
+    counted_beside bench-clusters-self-test "$checks/bench_clusters_test.py"
+    counted_beside deployment "$checks/deployment_test.py"
+    counted_beside setup-script "$checks/setup_test.sh"
+    counted_beside liburing-wrap "$checks/liburing_wrap_test.sh"
+    wait
+}
+
+# The default build has precompiled headers, which hide missing includes. The build of the stage threads has none.
+stage_includes() {
+    choose_tsan
+    need tsan || return
+    counted includes "$checks/includes.py" "$root" build-tsan
 }
 
 # Every header that is installed compiles alone and twice in one file. (Objects, not -fsyntax-only: those ccache keeps.)

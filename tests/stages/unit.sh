@@ -9,6 +9,10 @@ long_suites='core-schedules|vote-model|.*-enumeration|.*-refused.*|threads'
 
 stage_unit() {
     local skipped=timeline-browser
+    if [ "$edit" = yes ]; then
+        need edit && suites unit build-edit --skip "$skipped|$long_suites" --layers "$layers"
+        return
+    fi
     need default || return
     [ -n "$layers" ] || skipped+="|$long_suites"
     suites unit build-test --skip "$skipped" --layers "$layers"

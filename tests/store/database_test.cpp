@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Batches, unknown outcomes and the schema, on SQLite and on PostgreSQL.
+#include "../support/source_path.hpp"
 #include "support.hpp"
 
 #include "base/split_mix64.hpp"
@@ -273,7 +274,7 @@ TEST_P(OnDatabase, RowsOfSchemaOneAreReadAndWrittenAsDocumented) {
 }
 
 TEST_P(OnDatabase, TheManualsDeleteRemovesTheTombstonesOfOneClusterWhileNoneOfItsSendsWaits) {
-    std::ifstream manual{MUSTER_STORE_MANUAL};
+    std::ifstream manual{muster::test::source_path("src/doc/operations/entity-store.md")};
     std::string statement;
     for (std::string line; !statement.ends_with(';') && std::getline(manual, line);)
         if (!statement.empty() || line.starts_with("    DELETE FROM muster_entities")) statement += line;

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the entity stores. Both programs run the common tests, each on its own engines.
-store_test_dependencies = [muster_store, gtest, gmock, threads]
+store_test_dependencies = [muster_store, source_path, gtest, gmock, threads]
 common_store_tests = static_library('common_store_tests',
   files('contract_test.cpp', 'database_test.cpp', 'queue_calls.cpp', 'queue_contract_test.cpp', 'queue_model_test.cpp',
         'support.cpp'),
-  cpp_args: test_args + ['-DMUSTER_STORE_MANUAL="@0@"'.format(meson.project_source_root() / 'src/doc/operations/entity-store.md')],
-  override_options: test_units, dependencies: store_test_dependencies)
+  cpp_args: test_args, override_options: test_units, dependencies: store_test_dependencies)
 test('store', executable('muster-store-tests',
     files('commit_model_test.cpp',
           'location_test.cpp', 'memory_test.cpp', 'postgres_arrays_test.cpp', 'queue_test.cpp', 'sqlite_test.cpp'),
-    link_whole: common_store_tests, cpp_args: test_args, override_options: test_units, dependencies: store_test_dependencies),
+    objects: store_objects, link_whole: common_store_tests, cpp_args: test_args, override_options: test_units,
+    dependencies: store_test_dependencies),
   protocol: 'gtest', timeout: 120)
 # postgres.py runs it.
 executable('muster-postgres-tests', files('postgres_queue_test.cpp', 'postgres_test.cpp', 'postgres_upgrade_test.cpp'),
-  link_whole: common_store_tests, cpp_args: test_args, override_options: test_units, dependencies: store_test_dependencies)
+  objects: store_objects, link_whole: common_store_tests, cpp_args: test_args, override_options: test_units,
+    dependencies: store_test_dependencies)

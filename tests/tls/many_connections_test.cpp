@@ -5,6 +5,7 @@
 #include <array>
 #include <atomic>
 #include <cstdlib>
+#include <dlfcn.h>
 #include <fstream>
 #include <gtest/gtest.h>
 #include <openssl/crypto.h>
@@ -121,9 +122,10 @@ TEST(ManyConnections, LeaveNothingBehind) {
     const long grown = resident_bytes() - resident_before;
     RecordProperty("resident_bytes_grown", std::to_string(grown));
     std::cout << connections << " connections: " << grown / 1024 << " KiB more are resident\n";
-#if !defined(MUSTER_ADDRESS_SANITIZER) // whose quarantine grows
-    EXPECT_LT(grown, 8L * 1024 * 1024);
-#endif
+    const bool has_asan = ::dlsym(RTLD_DEFAULT, "__asan_init") != nullptr; // its quarantine grows
+    if (!has_asan) {
+        EXPECT_LT(grown, 8L * 1024 * 1024);
+    }
 }
 
 } // namespace muster::test

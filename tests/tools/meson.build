@@ -10,5 +10,5 @@ tools_tests = executable('muster-tools-tests',
         '../../src/tools/muster/client.cpp', '../../src/tools/muster/options.cpp', '../../src/tools/muster/table.cpp',
         '../../src/tools/muster/views.cpp', '../../src/tools/muster/waiting.cpp',
         '../../src/tools/muster_sim/options.cpp'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_config_text, muster_platform, boost_json, cli11, gtest, gmock, threads])
+  cpp_args: test_args, override_options: test_units, dependencies: [muster_config_text, muster_platform, boost_json, cli11, instrumented_gtest, gmock, threads])
 test('tools', tools_tests, protocol: 'gtest', timeout: 60)

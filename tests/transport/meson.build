@@ -4,26 +4,19 @@ transport_test_kwargs = {
   'include_directories': include_directories('../../src/transport'), 'cpp_args': test_args, 'override_options': test_units,
   'dependencies': [muster_transport, muster_uring, muster_sim, gtest, gmock, threads]}
 transport_harness = static_library('transport-harness', files('harness.cpp', 'raw_peer.cpp'), kwargs: transport_test_kwargs)
-# These tests mostly wait, so they are four programs that take about equally long and run side by side.
-transport_programs = {
-  'association': files('agreement_test.cpp', 'association_test.cpp', 'congestion_test.cpp', 'decorator_test.cpp',
-    'link_end_test.cpp', 'parting_test.cpp'),
-  'bad-input': files('bad_input_test.cpp', 'flood_test.cpp', 'proxy_test.cpp', 'session/session_bad_input_test.cpp',
-    'shortage_test.cpp', 'stranger_test.cpp'),
-  'delivery': files('compact_tells_test.cpp', 'drops_test.cpp', 'inprocess_test.cpp', 'large_tells_test.cpp', 'order_test.cpp',
-    'outbox_interning_test.cpp', 'outbox_test.cpp', 'reference_names_test.cpp', 'session/session_test.cpp', 'tells_test.cpp',
-    'traces_test.cpp'),
-  'handshake': files('../tls/pki.cpp', 'both_ways_test.cpp', 'claim_check_test.cpp', 'credential_rights_test.cpp',
-    'renewal_test.cpp', 'same_host_test.cpp', 'silent_handshake_test.cpp', 'tls_test.cpp'),
-}
-foreach part, part_sources : transport_programs
-  test('transport-' + part,
-    executable('muster-transport-@0@-tests'.format(part), part_sources, link_with: transport_harness, kwargs: transport_test_kwargs),
-    protocol: 'gtest', suite: 'transport', timeout: 300, priority: 30)
-endforeach
+transport_tests = executable('muster-transport-tests',
+  files('agreement_test.cpp', 'association_test.cpp', 'congestion_test.cpp', 'decorator_test.cpp', 'link_end_test.cpp',
+        'parting_test.cpp', 'bad_input_test.cpp', 'flood_test.cpp', 'proxy_test.cpp', 'session/session_bad_input_test.cpp',
+        'shortage_test.cpp', 'stranger_test.cpp', 'compact_tells_test.cpp', 'drops_test.cpp', 'inprocess_test.cpp',
+        'large_tells_test.cpp', 'order_test.cpp', 'outbox_interning_test.cpp', 'outbox_test.cpp', 'reference_names_test.cpp',
+        'session/session_test.cpp', 'tells_test.cpp', 'traces_test.cpp', '../tls/pki.cpp', 'both_ways_test.cpp',
+        'claim_check_test.cpp', 'credential_rights_test.cpp', 'renewal_test.cpp', 'same_host_test.cpp',
+        'silent_handshake_test.cpp', 'tls_test.cpp'),
+  objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
+test('transport', transport_tests, protocol: 'gtest', suite: ['transport', 'waits'], timeout: 600, priority: 30)
 # Counts what operator new gives, for the whole program.
 allocation_tests = executable('muster-allocation-tests',
-  files('../../bench/allocations.cpp', 'allocations_test.cpp'), link_with: transport_harness, kwargs: transport_test_kwargs)
+  files('../../bench/allocations.cpp', 'allocations_test.cpp'), objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
 # The room of values: no Runtime, no sockets, no real time.
 link_tests = executable('muster-link-tests',
   files('link/accepted_link_test.cpp', 'link/both_ways_test.cpp', 'link/claims_test.cpp', 'link/credit_test.cpp', 'link/dialled_link_test.cpp',
@@ -32,6 +25,7 @@ link_tests = executable('muster-link-tests',
         'link/pair_test.cpp', 'link/parts_test.cpp', 'link/quarantine_list_test.cpp', 'link/same_host_test.cpp', 'link/speaker_test.cpp', 'link/vouching_test.cpp',
         'session/session_values_test.cpp'),
   include_directories: include_directories('../../src/transport'),
-  cpp_args: test_args, override_options: test_units, dependencies: [muster_transport, gtest, gmock, rapidcheck])
+  objects: transport_objects, cpp_args: test_args, override_options: test_units,
+  dependencies: [muster_transport, muster_uring, gtest, gmock, rapidcheck])
 test('link', link_tests, protocol: 'gtest', suite: 'transport', env: ['RC_PARAMS=max_success=2000'])
 test('allocations', allocation_tests, protocol: 'gtest', suite: 'transport')

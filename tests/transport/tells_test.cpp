@@ -18,7 +18,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::string numbered(int i) { return "number " + std::to_string(i); }
+std::string numbered_text(int i) { return "number " + std::to_string(i); }
 
 std::span<const std::byte> chars_as_bytes(std::string_view text) { return std::as_bytes(std::span{text}); }
 
@@ -52,7 +52,7 @@ TEST_P(Tells, OfABatchReachTheSinkThoughOneOfThemThrows) {
     struct PickySink final : RemoteMessageSink {
         void deliver(std::string_view, std::string_view, const Slice& payload,
                      std::optional<std::string_view>) override {
-            if (payload.text() == numbered(3)) throw std::runtime_error("not the third");
+            if (payload.text() == numbered_text(3)) throw std::runtime_error("not the third");
             got.emplace_back(payload.text());
         }
         std::vector<std::string> got;
@@ -63,7 +63,7 @@ TEST_P(Tells, OfABatchReachTheSinkThoughOneOfThemThrows) {
     RecordingHandler handler;
     listening.value()->start(handler, picky);
     for (int i = 0; i < 10; ++i)
-        a->transport->tell(listening.value()->self().address(), Told{.text = numbered(i)}.tell());
+        a->transport->tell(listening.value()->self().address(), Told{.text = numbered_text(i)}.tell());
     ASSERT_TRUE(run_until([&] { return picky->got.size() == 9; })) << "the others come";
     EXPECT_EQ(metric("transport.tells.dropped.sink_failed"), 1);
     EXPECT_EQ(metric("transport.tells.delivered"), 9);
@@ -80,20 +80,20 @@ TEST_P(Tells, ThatArriveTogetherReachTheSinkTogether) {
     listening.value()->start(handler, sink);
     const Address there = listening.value()->self().address();
     const TellRoute route = a->transport->route(there);
-    route.tell(Told{.text = numbered(0)}.tell());
+    route.tell(Told{.text = numbered_text(0)}.tell());
     ASSERT_TRUE(run_until([&] { return sink->texts.size() == 1; }));
     std::vector<Told> told;
     std::vector<Tell> tells;
     for (int i = 1; i <= 200; ++i)
-        told.push_back(Told{.path = i % 2 ? "/user/odd" : "/user/even", .text = numbered(i)});
+        told.push_back(Told{.path = i % 2 ? "/user/odd" : "/user/even", .text = numbered_text(i)});
     for (const Told& t : told) tells.push_back(t.tell());
     const TellBatchResult done = route.tell_batch(tells);
     EXPECT_EQ(done.queued, 200U);
     EXPECT_EQ(done.last, TellResult::Queued);
     ASSERT_TRUE(run_until([&] { return sink->texts.size() == 201; }));
     for (int i = 0; i <= 200; ++i) {
-        EXPECT_EQ(sink->texts[static_cast<std::size_t>(i)], numbered(i));
-        EXPECT_EQ(sink->kept[static_cast<std::size_t>(i)].text(), numbered(i));
+        EXPECT_EQ(sink->texts[static_cast<std::size_t>(i)], numbered_text(i));
+        EXPECT_EQ(sink->kept[static_cast<std::size_t>(i)].text(), numbered_text(i));
         EXPECT_EQ(sink->from[static_cast<std::size_t>(i)], a->self());
         if (i > 0) EXPECT_EQ(sink->paths[static_cast<std::size_t>(i)], i % 2 ? "/user/odd" : "/user/even");
     }
@@ -195,16 +195,16 @@ TEST_P(Tells, MeanOnTheNextConnectionWhatTheyMeantBefore) {
     for (int round = 1; round <= 5; ++round) {
         a->transport->renew_incarnation(Uid{100 + round}); // ends the connection and begins another
         for (int i = 0; i < 50; ++i)
-            route.tell(Told{.path = i % 3 ? "/user/first" : "/user/other" + numbered(round),
-                            .text = numbered(round * 1000 + i)}
+            route.tell(Told{.path = i % 3 ? "/user/first" : "/user/other" + numbered_text(round),
+                            .text = numbered_text(round * 1000 + i)}
                            .tell());
         ASSERT_TRUE(run_until([&] { return b->sink->count() == static_cast<std::size_t>(1 + 50 * round); }));
     }
     const auto records = b->sink->records();
     for (std::size_t k = 1; k < records.size(); ++k) {
         const int round = static_cast<int>((k - 1) / 50 + 1), i = static_cast<int>((k - 1) % 50);
-        EXPECT_EQ(records[k].payload.text(), numbered(round * 1000 + i));
-        EXPECT_EQ(records[k].target_path, i % 3 ? "/user/first" : "/user/other" + numbered(round));
+        EXPECT_EQ(records[k].payload.text(), numbered_text(round * 1000 + i));
+        EXPECT_EQ(records[k].target_path, i % 3 ? "/user/first" : "/user/other" + numbered_text(round));
     }
     EXPECT_EQ(metric("transport.frames.malformed"), 0);
     stop(*a);
@@ -240,7 +240,7 @@ TEST_P(Tells, ArePlainToAPeerWithoutMemoryForTexts) {
     listening.value()->start(handler, sink);
     const TellRoute route = a->transport->route(listening.value()->self().address());
     for (int i = 0; i < 3; ++i) {
-        route.tell(Told{.text = numbered(i)}.tell());
+        route.tell(Told{.text = numbered_text(i)}.tell());
         ASSERT_TRUE(run_until([&] { return sink->texts.size() == static_cast<std::size_t>(i + 1); }));
     }
     EXPECT_EQ(sink->noted, 0U);
@@ -259,7 +259,7 @@ TEST_P(Tells, OfATellerArriveInOrderWithThoseThatGoByThemselves) {
     int told = 0;
     const auto tell_some = [&](int until) {
         for (; told < until; ++told) {
-            const Told one{.path = "/user/" + std::to_string(told % 3), .text = numbered(told)};
+            const Told one{.path = "/user/" + std::to_string(told % 3), .text = numbered_text(told)};
             TellResult result = TellResult::Queued;
             if (told % 3 == 0) {
                 result =
@@ -291,7 +291,7 @@ TEST_P(Tells, OfATellerArriveInOrderWithThoseThatGoByThemselves) {
     const std::vector<RemoteTellRecord> records = b->sink->records();
     for (int i = 0; i < all; ++i) {
         const std::string text{records[static_cast<std::size_t>(i)].payload.text()};
-        ASSERT_EQ(text.substr(0, text.find_last_not_of(' ') + 1), numbered(i));
+        ASSERT_EQ(text.substr(0, text.find_last_not_of(' ') + 1), numbered_text(i));
     }
     stop(*a);
     stop(*b);
@@ -345,7 +345,7 @@ TEST_P(Tells, ToAllReachEachRecipientOnceAndInOrder) {
     listening.value()->start(handler, sink);
     const TellRoute route = a->transport->route(listening.value()->self().address());
     std::vector<std::string> paths;
-    for (int i = 0; i < 600; ++i) paths.push_back("/user/" + numbered(i));
+    for (int i = 0; i < 600; ++i) paths.push_back("/user/" + numbered_text(i));
     const std::vector<std::string_view> targets{paths.begin(), paths.end()};
     char letter = 'a';
     for (const std::size_t size : {10U, 10U, 6'000U, 60'000U}) {

@@ -234,7 +234,7 @@ namespace muster::wire {
 namespace {
 
 template <class T>
-void expect_bytes(const T& value, std::string_view expected) {
+void expect_class_bytes(const T& value, std::string_view expected) {
     const auto bytes = encode(value);
     ASSERT_TRUE(bytes) << bytes.error().message();
     EXPECT_EQ(hex(bytes->bytes()), expected);
@@ -244,31 +244,31 @@ void expect_bytes(const T& value, std::string_view expected) {
 }
 
 TEST(ArchiveClasses, MemberFreeAndPrivateSerializeWriteTheirFields) {
-    expect_bytes(app::Point{1, 2}, "0204");
-    expect_bytes(app::Private{3}, "06");
-    expect_bytes(app::Free{4}, "08");
-    expect_bytes(app::InBoost{5}, "0a");
+    expect_class_bytes(app::Point{1, 2}, "0204");
+    expect_class_bytes(app::Private{3}, "06");
+    expect_class_bytes(app::Free{4}, "08");
+    expect_class_bytes(app::InBoost{5}, "0a");
 }
 
 TEST(ArchiveClasses, ABaseIsItsFieldsBeforeThoseOfTheClass) {
-    expect_bytes(app::Named{{1, 2}, "n"}, "0204016e");
+    expect_class_bytes(app::Named{{1, 2}, "n"}, "0204016e");
 }
 
 TEST(ArchiveClasses, SplitSaveAndLoadMayDiffer) {
-    expect_bytes(app::Split{60}, "03363073");
-    expect_bytes(app::SplitFree{1}, "02");
+    expect_class_bytes(app::Split{60}, "03363073");
+    expect_class_bytes(app::SplitFree{1}, "02");
 }
 
 TEST(ArchiveClasses, AClassVersionIsPassedAndWritesNoByte) {
-    expect_bytes(app::Versioned{.value = 1}, "02");
+    expect_class_bytes(app::Versioned{.value = 1}, "02");
     EXPECT_EQ(decode<app::Versioned>(unhex("02"))->seen_version, 7U);
 }
 
 TEST(ArchiveClasses, AClassWithoutDefaultConstructorIsMadeByLoadConstructData) {
-    expect_bytes(std::vector<app::NoDefault>{app::NoDefault{1}, app::NoDefault{2}}, "020204");
-    expect_bytes(std::optional<app::NoDefault>{app::NoDefault{1}}, "0102");
-    expect_bytes(std::map<int, app::NoDefault>{{1, app::NoDefault{2}}}, "010204");
-    expect_bytes(std::vector<app::PrivateDefault>{app::PrivateDefault::of(1)}, "0102");
+    expect_class_bytes(std::vector<app::NoDefault>{app::NoDefault{1}, app::NoDefault{2}}, "020204");
+    expect_class_bytes(std::optional<app::NoDefault>{app::NoDefault{1}}, "0102");
+    expect_class_bytes(std::map<int, app::NoDefault>{{1, app::NoDefault{2}}}, "010204");
+    expect_class_bytes(std::vector<app::PrivateDefault>{app::PrivateDefault::of(1)}, "0102");
 }
 
 TEST(ArchiveClasses, APolymorphicBaseIsSavedThroughAPlainCast) {

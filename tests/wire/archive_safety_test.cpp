@@ -40,13 +40,13 @@ TEST(ArchiveSafety, ATagThatIsNotZeroOrOneIsRefused) {
     expect_refused<std::unique_ptr<int>>("0202", "0 or 1");
 }
 
-enum class Color : std::uint8_t { Red, Green };
+enum class TwoColors : std::uint8_t { Red, Green };
 TEST(ArchiveSafety, AnIndexWithoutVariantIsRefused) {
-    expect_refused<Color>("02", "no variant of that index");
+    expect_refused<TwoColors>("02", "no variant of that index");
     enum class Gapped { Zero, Five = 5 };
     expect_refused<Gapped>("01", "no variant of that index");
-    expect_refused<Color>("fb0001", "no variant of that index");
-    expect_refused<Color>("fd0000000000000000", "wider");
+    expect_refused<TwoColors>("fb0001", "no variant of that index");
+    expect_refused<TwoColors>("fd0000000000000000", "wider");
     using V = std::variant<int, std::string>;
     expect_refused<V>("0200", "no alternative");
     using B = boost::variant<int, std::string>;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Frames: round trips of every kind, refusals with their words, and golden files.
+#include "../support/source_path.hpp"
 #include "golden_case.hpp"
 #include "hex.hpp"
 #include "samples.hpp"
@@ -256,7 +257,7 @@ TEST(Frame, ASeenSetHasNoBitsBehindItsMembers) {
 
 TEST(Golden, EveryFrameAndDecodeCaseOfTheReference) {
     for (const char* file : {"frames.json", "decode_cases.json"})
-        for (const auto& outcome : golden::run_file(std::string{MUSTER_GOLDEN_DIR "/"} + file))
+        for (const auto& outcome : golden::run_file(test::source_path("tests/wire/golden/") + file))
             EXPECT_TRUE(outcome.passed) << outcome.name << ": " << outcome.note;
 }
 

@@ -2,6 +2,7 @@
 /// Mutations of good bytes, the same in every run. They look for the same as the fuzz targets, in seconds and
 /// without clang.
 #include "../fuzz/check.hpp"
+#include "../support/source_path.hpp"
 #include "base/split_mix64.hpp"
 #include "golden_case.hpp"
 #include "samples.hpp"
@@ -88,7 +89,7 @@ TEST(Mutation, NoBytesMakeTheFrameDecoderFailOtherThanWithAnError) {
     constexpr std::size_t long_frame =
         2000; // mutating each of its bytes would only repeat what shorter frames show
     std::vector<Bytes> seeds;
-    std::ifstream in{MUSTER_GOLDEN_DIR "/frames.json"};
+    std::ifstream in{test::source_path("tests/wire/golden/frames.json")};
     std::stringstream text;
     text << in.rdbuf();
     const auto golden_file = boost::json::parse(text.str());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What may change between versions: the table of frames, reasons, how an older and a newer peer understand
 /// each other, and the recorded frames of every earlier version.
+#include "../support/source_path.hpp"
 #include "hex.hpp"
 #include "newer_version.hpp"
 #include "samples.hpp"
@@ -19,7 +20,7 @@ Slice body_in(const Slice& frame) { return frame.sub(frame_header_bytes, frame.s
 constexpr Agreement version_1{1, features_known};
 
 boost::json::array frames_of_version_1() {
-    std::ifstream file(MUSTER_GOLDEN_DIR "/frames_v1.json");
+    std::ifstream file(test::source_path("tests/wire/golden/frames_v1.json"));
     std::stringstream text;
     text << file.rdbuf();
     return boost::json::parse(text.str()).at("own_frames").as_array();

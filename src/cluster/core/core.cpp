@@ -10,10 +10,10 @@
 namespace muster {
 namespace {
 
-#if defined(__OPTIMIZE__)
-constexpr bool check_by_default = false;
-#else
+#if defined(MUSTER_CHECK_INVARIANTS) // the build option `invariants`
 constexpr bool check_by_default = true;
+#else
+constexpr bool check_by_default = false;
 #endif
 
 } // namespace

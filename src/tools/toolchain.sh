@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+# Chooses the compilers and configures build directories. Sourced by src/tools/demo and tests/run, which set `root`.
+# Both compile the library with the same commands, so ccache gives the second one the objects of the first.
+# shellcheck shell=bash disable=SC2034,SC2154 # the scripts that source this one set and use the variables
+
+# Tuned for compile time: -O1 for the library, -O0 for the rest, and no debug information.
+quick_build=(-Dwhole_layers=true -Dprecompiled=true -Doptimization=0 -Doptimize_layers=true -Ddebug=false)
+
+# Sets gxx, clangxx and lld. Without clang 16 or later, clangxx is g++. Must run after src/tools/setup.
+choose_tools() {
+    local suffix version
+    gxx="$root/src/tools/compile g++"
+    clangxx=$gxx
+    lld=''
+    for suffix in -16 ''; do
+        version=$("clang++$suffix" -dumpversion 2>/dev/null) || continue
+        [ "${version%%.*}" -ge 16 ] || continue
+        clangxx="$root/src/tools/compile clang++$suffix"
+        if command -v "ld.lld$suffix" >/dev/null; then lld=lld$suffix; fi
+        return
+    done
+}
+
+set_up_build() { # BUILD LOG CXX OPTION..: a build directory with exactly these options, recreated when they change
+    local build=$1 log=$2 tools=("CXX=$3")
+    if [[ ${3##* } == clang* && -n $lld ]]; then tools+=("CXX_LD=$lld"); fi
+    shift 3
+    # Unity units include their sources by absolute path. Without the map, checkouts could not share ccache entries.
+    local flags="'-fmacro-prefix-map=$root=.'"
+    if [[ $* == *b_sanitize* ]]; then flags+=' -g1'; fi
+    local wanted="${tools[*]} $* $flags"
+    [ -f "$build/build.ninja" ] && [ "$(cat "$build/options" 2>/dev/null)" = "$wanted" ] && return
+    rm -rf "$build"
+    env "${tools[@]}" meson setup "$build" "$@" -Dcpp_args="$flags" >"$log" 2>&1 || return
+    echo "$wanted" >"$build/options"
+}
