@@ -69,7 +69,7 @@ bool Daemon::pass_to_resolver(const ClusterMessage& message) {
 }
 
 void Daemon::on_features_missing(const UniqueAddress& peer, std::uint64_t features) {
-    if ((features & wire::feature_release_0_5) != 0) core_.note_older_release(peer);
+    if ((features & wire::feature_release_0_6) != 0) core_.note_older_release(peer);
     if ((features & wire::feature_sessions) == 0) return;
     constexpr std::size_t non_members_max = 1024;
     if (without_sessions_.size() >= core_.state()->member_count() + non_members_max)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// A node with Shards for shards_upgrade.py, which builds it against 0.5.0 and against this tree. A shard's
+/// A node with Shards for shards_upgrade.py, which builds it against 0.6.0 and against this tree. A shard's
 /// state is the number of its begins. It prints "begin|end SHARD NUMBER NAME", and leaves at the end of
 /// input.
 ///

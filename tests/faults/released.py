@@ -37,7 +37,7 @@ def load_program(build, version=releases.PREVIOUS, folder="load"):
     if not program.exists() or any(path.stat().st_mtime > program.stat().st_mtime for path in inputs):
         objects = {source: f"{program}-{source.stem}.o" for source in sorted((HERE / folder).glob("*.cpp"))}
         for source, target in objects.items():
-            compiler("--cflags", "-std=c++20", "-DLOAD_ON_PREVIOUS_RELEASE", "-c", source, "-o", target)
+            compiler("--cflags", "-std=c++20", "-c", source, "-o", target)
         # Unlike RUNPATH, RPATH also serves the libraries that the program's libraries need.
         compiler("--libs", *objects.values(), "-o", f"{program}.new", "-lboost_json",
                  f"-Wl,--disable-new-dtags,-rpath,{package.parents[1]}")

@@ -276,7 +276,7 @@ void ShardGroup::Impl::on_control(const Delivery& delivery) {
     const auto theirs = sharding::decode_profile(delivery.text());
     const bool is_greeting = delivery.manifest() == sharding::greeting_manifest ||
                              delivery.manifest() == sharding::early_greeting_manifest;
-    // A node outside the upgrade window never becomes ready without this reply, and so gets no shard.
+    // A node of 0.4.0 or earlier never becomes ready without this reply, and so gets no shard.
     if (!is_greeting || !theirs)
         return delivery.fail("this is no greeting of a shard group of 0.5.0 or later");
     update_members();

@@ -187,7 +187,7 @@ std::string encode(const Profile& profile);
 std::string encode(const Message& message);
 std::string encode(const Segment& segment);
 // Nothing for malformed bytes. Bytes after the last known field are ignored.
-/// The profile of a node outside the upgrade window is too short.
+/// The profile of a node of 0.4.0 or earlier is too short.
 std::optional<Profile> decode_profile(std::string_view bytes);
 /// Also refuses shards that are not below `count`.
 std::optional<Message> decode_message(std::string_view bytes, std::uint32_t count);

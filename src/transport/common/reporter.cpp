@@ -9,7 +9,7 @@ void Reporter::link(const UniqueAddress& peer, LinkEvent event) {
     if (handler_) handler_->on_link(peer, event);
 }
 void Reporter::features(const UniqueAddress& peer, std::uint64_t agreed) {
-    const std::uint64_t missing = (wire::feature_sessions | wire::feature_release_0_5) & ~agreed;
+    const std::uint64_t missing = (wire::feature_sessions | wire::feature_release_0_6) & ~agreed;
     if (handler_ && missing != 0) handler_->on_features_missing(peer, missing);
 }
 void Reporter::connect_refused(const Address& peer) {

@@ -68,7 +68,6 @@ public:
         store_->take_due(std::move(scope), now, retry_at, count_max, std::move(done));
     }
 
-#ifndef LOAD_ON_PREVIOUS_RELEASE
     void load_entity_row(muster::KeyClaim claim, std::uint64_t shard,
                          Done<muster::StoredEntityRow> done) override {
         if (!is_entity(claim)) return store_->load_entity_row(std::move(claim), shard, std::move(done));
@@ -113,7 +112,6 @@ public:
                             Done<std::vector<muster::OverdueEntityType>> done) override {
         store_->list_overdue_types(std::move(scope), wake_by, std::move(done));
     }
-#endif
 
 private:
     using Ended = muster::UniqueFunction<void()>;
