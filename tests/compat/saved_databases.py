@@ -12,10 +12,10 @@ pg = importlib.import_module('postgres_server')
 
 
 @contextlib.contextmanager
-def sqlite(folder):
-    with contextlib.closing(sqlite3.connect(folder / 'saved.db')) as database:
+def sqlite(folder, name='saved.db'):
+    with contextlib.closing(sqlite3.connect(folder / name)) as database:
         database.executescript((folder / 'sqlite.sql').read_text())
-    yield f'sqlite:{folder}/saved.db'
+    yield f'sqlite:{folder}/{name}'
 
 
 @contextlib.contextmanager
