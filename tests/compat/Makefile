@@ -12,7 +12,8 @@ all: $(basename $(objects))
 
 # Only on demand.
 objects += $(OUT)/window_node.o
-$(OUT)/window_node: modules = muster
+# These also link a release from install_release, which has no simulator.
+$(OUT)/window_node $(OUT)/shards_node: modules = muster
 
 $(objects): $(OUT)/%.o: %.cpp check.hpp
 	$(CXX) -std=c++20 -Wall -Wno-deprecated-declarations $(CXXFLAGS) $(shell pkg-config --cflags $(modules)) -c $< -o $@
