@@ -90,7 +90,7 @@ def shards(out, old, new):
 
 
 def upgrade_from(version, report, new, out):
-    old = releases.installation(version, out.parent / 'build-releases')
+    old = releases.installation(version, out.parent / 'build-releases', with_node=True)
     secrets = shutil.copy(HERE / 'fafd130' / 'secrets.txt', out)
     os.chmod(secrets, 0o600)
     for name, flags in (('defaults', []),

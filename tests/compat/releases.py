@@ -15,7 +15,7 @@ class Unavailable(Exception):
     """The release is neither installed nor in the git history."""
 
 
-def installation(version, folder):
+def installation(version, folder, with_node=False):
     """The prefix of a release: the one that its variable names, or else one in `folder`, built on first use."""
     variable = 'MUSTER_RELEASED_PREFIX_' + version.replace('.', '_')
     given = os.environ.get(variable)
@@ -26,5 +26,6 @@ def installation(version, folder):
     if not shutil.which('git') or subprocess.run(lookup, capture_output=True).returncode != 0:
         raise Unavailable(f'the git history lacks release {version}; run git fetch --unshallow, or set {variable}')
     prefix = folder / f'prefix-{commit}'
-    subprocess.run([HERE / 'install_release', commit, prefix], check=True)
+    options = ['--with-node'] if with_node else []
+    subprocess.run([HERE / 'install_release', *options, commit, prefix], check=True)
     return prefix
