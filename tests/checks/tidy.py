@@ -25,6 +25,7 @@ COLUMNS = 110
 CPP = {'.cpp', '.hpp', '.ipp'}
 TESTS_AND_BENCHES = ('tests', 'bench')
 FORWARDING = 'Moved: this path keeps working in every release'
+PRECOMPILED = 'pch'  # the folders whose headers the compiler's command line includes
 SPDX = 'SPDX-License-Identifier: Apache-2.0'
 
 # Names that are called, specialised or required by somebody else's code, each with who that is.
@@ -138,13 +139,15 @@ def build_lists(tree):
         made = set(re.findall(r"output: *'([^']+)'", text))
         literals = [m for m in LITERAL.findall(text) if m and m not in made]
         folders = [folder] + [f for f in (tree.within(folder / m) for m in literals) if f and (tree.root / f).is_dir()]
+        if folder.name == PRECOMPILED:  # it names headers as an #include does
+            folders.append(folder.parent)
         for literal in literals:
             places = [tree.within(f / literal) for f in folders]
             found = [p for p in places if p in tree.known]
             if not found and "'.cpp'" in text:
                 found = [p for p in (tree.within(folder / (literal + '.cpp')),) if p in tree.known]
             named.update(found)
-            if not found and literal.endswith(('.cpp', '.hpp', '.json')) and literal != '.cpp':
+            if not found and re.fullmatch(r'[^@]+\.(cpp|hpp|json)', literal):
                 yield 'missing', f'{path}: {literal}'
     for path in tree.cpp:
         if path.suffix == '.cpp' and path not in named:
@@ -172,7 +175,7 @@ def unincluded(tree):
         return not (own and header.parts[0] == 'include')
 
     for path in tree.cpp:
-        if path.suffix == '.cpp' or FORWARDING in tree.texts[path]:
+        if path.suffix == '.cpp' or FORWARDING in tree.texts[path] or path.parent.name == PRECOMPILED:
             continue
         if not any(counts(user, path) for user in users[path]):
             yield f'{path}: {"only its own source includes it" if users[path] else "nobody includes it"}'

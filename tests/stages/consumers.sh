@@ -19,7 +19,7 @@ check_readme() { # PREFIX OUT: the README's program, with both compilers and str
     flags=$(PKG_CONFIG_PATH="$1/lib/pkgconfig" pkg-config --cflags --libs muster)
     for compiler in "$gxx" "$clangxx"; do
         # shellcheck disable=SC2086 # flags are words
-        check "the README's program compiles with $compiler" "$logs/readme.build" $compiler -std=c++20 \
+        check "the README's program compiles with ${compiler##* }" "$logs/readme.build" $compiler -std=c++20 \
             -Wall -Wextra -Wpedantic -Wconversion -Werror "$2/readme.cpp" $flags -o "$2/readme" || return
     done
     check "the README's program gets its answer and reports no loss" "$logs/readme.run" env LD_LIBRARY_PATH="$1/lib" \
