@@ -8,16 +8,27 @@ quick_build=(-Dwhole_layers=true -Dprecompiled=true -Doptimization=0 -Doptimize_
 
 # Sets gxx, clangxx and lld. Without clang 16 or later, clangxx is g++. Must run after src/tools/setup.
 choose_tools() {
-    local suffix version
-    gxx="$root/src/tools/compile g++"
+    local suffix version launcher
+    printf -v launcher %q "$root/src/tools/compile" # Meson splits CXX as a shell does
+    gxx="$launcher g++"
     clangxx=$gxx
     lld=''
     for suffix in -16 ''; do
         version=$("clang++$suffix" -dumpversion 2>/dev/null) || continue
         [ "${version%%.*}" -ge 16 ] || continue
-        clangxx="$root/src/tools/compile clang++$suffix"
+        clangxx="$launcher clang++$suffix"
         if command -v "ld.lld$suffix" >/dev/null; then lld=lld$suffix; fi
         return
+    done
+}
+
+# An upgraded package keeps the old dates of its files, so ninja would keep a precompiled header that the compiler then refuses.
+drop_stale_headers() { # BUILD
+    local stub packages
+    for stub in "$1"/src/pch/*.hpp; do
+        for packages in /var/lib/dpkg/status /usr/lib/sysimage/rpm/rpmdb.sqlite; do
+            if [ "$packages" -nt "$stub" ]; then rm -f "$stub"; fi
+        done
     done
 }
 
@@ -29,7 +40,10 @@ set_up_build() { # BUILD LOG CXX OPTION..: a build directory with exactly these 
     local flags="'-fmacro-prefix-map=$root=.'"
     if [[ $* == *b_sanitize* ]]; then flags+=' -g1'; fi
     local wanted="${tools[*]} $* $flags"
-    [ -f "$build/build.ninja" ] && [ "$(cat "$build/options" 2>/dev/null)" = "$wanted" ] && return
+    if [ -f "$build/build.ninja" ] && [ "$(cat "$build/options" 2>/dev/null)" = "$wanted" ]; then
+        drop_stale_headers "$build"
+        return
+    fi
     rm -rf "$build"
     env "${tools[@]}" meson setup "$build" "$@" -Dcpp_args="$flags" >"$log" 2>&1 || return
     echo "$wanted" >"$build/options"

@@ -4,8 +4,8 @@
 
     includes.py ROOT BUILD
 
-BUILD is a build directory with unity units and without precompiled headers. Each unit of src/ that has no current object there
-is parsed with its own flags. So is each test of the archive alone, because it shows what a user must include.
+BUILD is a build directory with unity units and without precompiled headers. Each unit of src/ that has no current
+object there is parsed with its own flags. So is each test of the archive alone: it shows what a user must include.
 """
 import concurrent.futures
 import json
@@ -57,7 +57,8 @@ def main():
     make_generated_sources(build)
 
     def parse(work):
-        return subprocess.run([*work[1], work[0]], cwd=build, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        return subprocess.run([*work[1], work[0]], cwd=build, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True)
 
     work, failed = list(sources_of(build)), 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:

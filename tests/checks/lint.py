@@ -27,6 +27,8 @@ CLANG_TIDY = shutil.which('clang-tidy-22') or shutil.which('clang-tidy-16') or '
 TOGETHER = 8
 # What only means something where a source is the main file.
 LEFT_OUT = '-clang-analyzer-*,-bugprone-suspicious-include,-misc-unused-using-decls'
+# Checks of later versions that find what is meant, such as an entity's on_start.
+LEFT_OUT += ',-bugprone-derived-method-shadowing-base-method'
 FINDING = re.compile(r'^(?P<file>[^\s:][^:]*):(?P<rest>\d+:\d+: (?:warning|error): .*)$', re.MULTILINE)
 CONFIGS = threading.Lock()
 

@@ -17,6 +17,7 @@ divided into shards. Where network namespaces are allowed, every shard has its o
 """
 import argparse
 import concurrent.futures
+import contextlib
 import json
 import os
 import re
@@ -47,7 +48,12 @@ ALLOWED_CAUSES = {
 }
 
 WAITING_SHARDS_PER_CORE = 6
-IN_NAMESPACE = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', '_']
+WAITING_SHARDS_MAX = 24
+# Ways to give a command its own network. The second needs no root, and takes the namespace's capabilities away again.
+NAMESPACE_WRAPPERS = (
+    ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', '_'],
+    ['unshare', '--user', '--map-current-user', '--keep-caps', '--net', 'sh', '-c',
+     'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec setpriv --inh-caps=-all --ambient-caps=-all "$@"', '_'])
 
 NOT_RUN = re.compile(r'^\s*not run: (?P<name>.+?) \((?P<why>.*)\)\s*$')
 GTEST_START = re.compile(r'^\[==========\] Running \d+ test')
@@ -246,25 +252,27 @@ def is_selected(test, options):
     return re.fullmatch(options.only or '.*', test['name']) and not re.fullmatch(options.skip, test['name'])
 
 
-def has_namespaces():
-    try:
-        return subprocess.run([*IN_NAMESPACE, 'true'], capture_output=True, check=False).returncode == 0
-    except OSError:
-        return False
+def namespace_wrapper():
+    for wrapper in NAMESPACE_WRAPPERS:
+        with contextlib.suppress(OSError):
+            if subprocess.run([*wrapper, 'true'], capture_output=True, check=False).returncode == 0:
+                return wrapper
+    return []
 
 
 def run_programs(programs, timeout, required):
     """Yields (name, the results of its shards). `programs` are (name, command, directory, environment, waits)."""
-    cores = os.cpu_count()
+    cores = len(os.sched_getaffinity(0))
     waiting = [program for program in programs if program[4]]
-    wrapper = IN_NAMESPACE if waiting and has_namespaces() else []
-    shards = cores * WAITING_SHARDS_PER_CORE if wrapper else cores
-    phases = (waiting, shards, shards, wrapper), ([program for program in programs if not program[4]], 1, cores, [])
-    for chosen, count, at_once, prefix in phases:
+    others = [program for program in programs if not program[4]]
+    wrapper = namespace_wrapper() if waiting else []
+    shards = min(cores * WAITING_SHARDS_PER_CORE if wrapper else cores, WAITING_SHARDS_MAX)
+    phases = [(waiting, shards, wrapper), (others, cores, [])] if wrapper else [(waiting + others, cores, [])]
+    for chosen, at_once, prefix in phases:
         with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
             started = []
-            for name, command, directory, environment, _ in chosen:
-                futures = []
+            for name, command, directory, environment, waits in chosen:
+                count, futures = shards if waits else 1, []
                 for index in range(count):
                     shard = {'GTEST_TOTAL_SHARDS': str(count), 'GTEST_SHARD_INDEX': str(index)} if count > 1 else {}
                     # What the caller's environment says wins over the build's.
@@ -306,7 +314,7 @@ def main():
             record.write(f'failed {options.label}: there is no test to run\n')
             all_passed = False
         # A filter may leave nothing of one program, but not of all.
-        is_filtered, has_cases = 'GTEST_FILTER' in os.environ, False
+        is_filtered, has_cases = bool(options.build) and 'GTEST_FILTER' in os.environ, False
         for index, (name, shards) in enumerate(run_programs(work, options.timeout, required)):
             tally, seconds = Tally(required), max(shard[2] for shard in shards)
             for shard, output, _ in shards:

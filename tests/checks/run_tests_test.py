@@ -142,7 +142,8 @@ class Shards(unittest.TestCase):
 
     def setUp(self):
         self.WRAPPED = 'shift 5; exec "$@"'  # an unshare that is allowed, and does nothing
-        self.count = 6 * os.cpu_count()
+        self.cores = len(os.sched_getaffinity(0))
+        self.count = min(6 * self.cores, 24)
 
     def test_every_shard_runs_once_and_an_empty_one_counts_for_nothing(self):
         lines, shards = self.run_build(self.WRAPPED)
@@ -154,9 +155,9 @@ class Shards(unittest.TestCase):
         self.assertEqual(lines, ['failed unit/it: Suite.Case3: died (signal SIGSEGV)', f'passed {self.count - 2}'])
 
     def test_without_namespaces_a_core_has_one_shard(self):
-        if os.cpu_count() > 1:
+        if 1 < self.cores <= 24:
             lines, shards = self.run_build('exit 1')
-            self.assertEqual((lines, len(shards)), ([f'passed {os.cpu_count() - 1}'], os.cpu_count()))
+            self.assertEqual((lines, len(shards)), ([f'passed {self.cores - 1}'], self.cores))
 
     def test_no_shard_uses_the_callers_network_where_namespaces_are_allowed(self):
         _, shards = self.run_build()

@@ -122,8 +122,23 @@ class Stages(unittest.TestCase):
                     'processes quick-start clang-tests sanitizers-O1 lint')
         self.assertLessEqual(set(released.split()), set(self.output('--list').split()))
 
+    def test_the_edit_loop_splits_its_layers_and_builds_only_their_tests(self):
+        self.script('src/topics/meson.build', '')
+        self.script('tests/sharding/meson.build', 'test()')
+        self.script('bin/meson', 'mkdir "$2"; echo "$*" >options')
+        self.script('bin/ninja', '''case $* in
+            *'-t targets'*) printf '%s: cpp_LINKER\\n' tests/sharding/one tests/node/other src/tools/muster ;;
+            *-k*) echo "$*" >built ;;
+            esac''')
+        self.stages('stage_unit() { need edit; }')
+        self.output('--edit', 'topics,sharding')
+        self.assertIn(' -Dsplit=topics,sharding ', (self.root / 'options').read_text())
+        self.assertRegex((self.root / 'built').read_text(), r'^-C build-edit .*-k 0 tests/sharding/one$')
+        self.output('--edit', 'topics', status=2)
+
     def test_bad_arguments_are_refused(self):
-        for arguments in (['--only', 'nothing'], ['--layer', 'nothing'], ['--edit', 'nothing'], ['--nothing'], ['nothing']):
+        for arguments in (['--only', 'nothing'], ['--layer', 'nothing'], ['--edit', 'nothing'], ['--nothing'],
+                          ['nothing']):
             self.output(*arguments, status=2)
 
 

@@ -8,6 +8,6 @@ management_tests = executable('muster-management-tests',
   dependencies: [muster_management, muster_runtime, muster_sim, boost_json, openssl, gtest, gmock, threads])
 test('management', management_tests, protocol: 'gtest', timeout: 300)
 if toml.found()
-  executable('status-page-application', files('status_page/application.cpp'), cpp_args: test_args,
+  executable('status-page-application', files('status_page/application.cpp'), cpp_args: test_args + layer_sanitizers,
     dependencies: [pch['tools'], muster_config, muster_sharding, muster_store, threads])
 endif

@@ -240,11 +240,11 @@ stage_quick-start() {
     # shellcheck disable=SC2016 # expanded by the inner shell
     check "the README's quick start ends with its answer" "$log" env MUSTER_SETUP=skip CCACHE_STATSLOG="$copy/ccache.log" \
         sh -c 'cd "$1" && bash -e ./commands | tee /dev/stderr | grep -x "answer: hello, and welcome"' _ "$copy" || return
-    command -v ccache >/dev/null || return 0
+    command -v ccache >/dev/null && [ -z "${CCACHE_DISABLE:-}" ] || return 0
     # shellcheck disable=SC2016 # awk's fields
     check "the demo shares the library's objects with the tests" "$log.shared" awk '
         /^# / { source = $2 }
         source ~ /muster_.*-unity/ && /_cache_hit$/ { hits++ }
-        source ~ /muster_.*-unity/ && /^(cache_miss|could_not_use_precompiled_header)$/ { print "compiled again: " source; misses++ }
+        source ~ /muster_.*-unity/ && /^(cache_miss|could_not_use_precompiled_header)$/ { print "compiled again, or evicted from ccache: " source; misses++ }
         END { exit misses || !hits }' "$copy/ccache.log"
 }

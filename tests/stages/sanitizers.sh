@@ -5,7 +5,7 @@
 ahead_sanitizers() { make_asan; }
 stage_sanitizers() {
     need asan || return
-    # What is left out runs no code of the library, or runs it in a browser's page.
+    # What is left out tests a web page, the compiler's messages and a Python script.
     suites asan build-asan --skip 'timeline-browser|.*-refused.*|faults-checker' --layers "$layers"
     [ -n "$layers" ] || counted asan/postgres tests/store/postgres.py "$root/build-asan/tests/store/muster-postgres-tests"
 }
