@@ -80,6 +80,17 @@ struct Activity : testing::Test {
     std::shared_ptr<sharding::TypeMeter> meter() {
         return sharding::TypeMeter::of(NodeServices{world[0].daemon()}, "mills");
     }
+    /// The simulator times every turn, so this adds what a busy loop records: one turn that stands for many.
+    void add_sample(const std::string& key, Duration took, int turns) {
+        const Instant now = sharding::time_of(NodeServices{world[0].daemon()});
+        sharding::LoopActivity& loop = meter()->loop(0);
+        const std::scoped_lock lock{loop.mutex};
+        loop.recent.at(now)[0].add_sample(
+            std::hash<std::string>{}(key), key, "toil",
+            {.turns = static_cast<std::uint64_t>(turns), .total = took * turns, .longest = took});
+    }
+    /// The first row of a table of keys.
+    boost::json::object first_key(std::string_view table) { return report().at(table).at(0).as_object(); }
 
     ManagedWorld world{2, ManagedWorld::with_writes(), 2};
     std::shared_ptr<MemoryEntityStore> store = std::make_shared<MemoryEntityStore>();
@@ -122,6 +133,34 @@ TEST_F(Activity, NamesTheSlowAndTheBusyKeyOfAllHostsAndThenForgetsThem) {
                 testing::AnyOf(1U, 2U));
     pass(12s);
     EXPECT_EQ(problems(), "");
+}
+
+TEST_F(Activity, CountsOnePreemptedSampleOnceAndStillScalesTheSamplesOfASlowKey) {
+    pass(3s);
+    for (int i = 0; i < 21; ++i) {
+        add_sample("quick", i == 10 ? 11'000us : 2us, 500);
+        add_sample("slow", 100us, 100);
+    }
+    add_sample("rare", 11ms, 500);
+    const auto slowest = report().at("slowest").as_array();
+    ASSERT_EQ(slowest.size(), 3U);
+    EXPECT_EQ(slowest[0].at("key"), "\"slow\"");
+    EXPECT_NEAR(slowest[0].at("totalMs").to_number<double>(), 20 * 10 + 0.1, 0.01);
+    EXPECT_EQ(slowest[1].at("key"), "\"quick\"");
+    EXPECT_NEAR(slowest[1].at("totalMs").to_number<double>(), 20 * 1 + 11, 0.01);
+    EXPECT_NEAR(slowest[1].at("turnMsMax").to_number<double>(), 11, 0.01);
+    EXPECT_NEAR(slowest[2].at("totalMs").to_number<double>(), 11, 0.01);
+    EXPECT_EQ(first_key("busiest").at("totalMs"), slowest[1].at("totalMs"));
+}
+
+TEST_F(Activity, CountsThePreemptedSampleOnceAlsoForAKeyThatReplacesAnotherInTheSketch) {
+    pass(3s);
+    for (std::size_t i = 0; i < sharding::KeySketch::entries_max; ++i)
+        add_sample(std::to_string(i), 10ms, 500);
+    add_sample("newcomer", 11ms, 400);
+    const auto slowest = first_key("slowest");
+    EXPECT_EQ(slowest.at("key"), "\"newcomer\"");
+    EXPECT_NEAR(slowest.at("totalMs").to_number<double>(), 11, 0.01);
 }
 
 TEST_F(Activity, NamesAHangingTurnButOnlyToAClientWithAToken) {

@@ -32,12 +32,23 @@ struct KeySketch {
             if (more.longest >= times.longest) message = during;
             times.add(more);
         }
+        /// `sample` is one timed turn, whose total includes an estimate for the untimed turns that it stands
+        /// for. The key's largest estimate is left out, since its turn may only have been pre-empted.
+        void add_sample(std::string_view during, TurnTimes sample) {
+            const Duration estimate = sample.total - std::min(sample.total, sample.longest);
+            if (estimate > largest_estimate) {
+                sample.total -= estimate - largest_estimate; // the former largest one counts instead
+                largest_estimate = estimate;
+            }
+            add(during, sample);
+        }
 
         std::size_t hash = 0;
         std::uint64_t weight = 0; ///< includes that of the keys which it has replaced
         std::string key;
         std::string message; ///< of the longest turn
         TurnTimes times;     ///< since it has entered
+        Duration largest_estimate{};
     };
 
     Entry& add(std::size_t hash, std::string_view key, std::uint64_t weight) {
@@ -48,6 +59,7 @@ struct KeySketch {
             entry->hash = hash;
             entry->key = key;
             entry->times = {};
+            entry->largest_estimate = {};
         }
         entry->weight += weight;
         return *entry;

@@ -23,6 +23,17 @@ Instant time_of(const NodeServices& node) {
     return now;
 }
 
+KeySketch::Entry& LoopActivity::Period::add_sample(std::size_t hash, std::string_view key,
+                                                   std::string_view manifest, const TurnTimes& sample) {
+    all.add(sample);
+    if (sample.turns > 0) by_turns.add(hash, key, sample.turns).add_sample(manifest, sample);
+    // The weight has the whole estimate, so that a slow key stays in the sketch until its next sample.
+    const auto weight = static_cast<std::uint64_t>(std::max(sample.total, sample.longest).count());
+    KeySketch::Entry& entry = by_time.add(hash, key, weight);
+    entry.add_sample(manifest, sample);
+    return entry;
+}
+
 std::shared_ptr<TypeMeter> TypeMeter::of(const NodeServices& node, const std::string& type) {
     return node.shared<TypeMeter>("meter of " + type, [&node] { return std::make_shared<TypeMeter>(node); });
 }

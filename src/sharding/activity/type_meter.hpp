@@ -23,6 +23,11 @@ private:
 /// The part that only one loop writes.
 struct alignas(64) LoopActivity {
     struct Period {
+        /// Adds one timed turn, which stands for `sample.turns`: none if it has not ended. Returns the key's
+        /// entry in `by_time`.
+        KeySketch::Entry& add_sample(std::size_t hash, std::string_view key, std::string_view manifest,
+                                     const TurnTimes& sample);
+
         TurnTimes all;
         KeySketch by_turns;
         KeySketch by_time;

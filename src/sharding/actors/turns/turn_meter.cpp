@@ -62,11 +62,7 @@ void TurnMeter::record(const TurnTiming& timing, const Call& call, bool has_ende
     activity.turn_us.add(took, turns);
     activity.wait_us.add(waited, turns);
     LoopActivity::Period& period = activity.recent.at(now)[0];
-    period.all.add(times);
-    if (has_ended) period.by_turns.add(hash, key, turns).add(call.manifest(), times);
-    KeySketch::Entry& entry =
-        period.by_time.add(hash, key, static_cast<std::uint64_t>(std::max(times.total, took).count()));
-    entry.add(call.manifest(), times);
+    KeySketch::Entry& entry = period.add_sample(hash, key, call.manifest(), times);
     const Duration spent = std::max(entry.times.total, took);
     if (!is_late || spent < slow_key_time_min) return;
     entry.times.is_slow = true;
