@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Serves the status page with the replies of a made-up cluster of 300 members, whose names contain markup."""
+import contextlib
 import http.server
 import json
 import threading
@@ -8,6 +9,8 @@ MARKUP = '<img src=x onerror=alert(1)>'
 NODES = [f'akka.tcp://shop@shop-{i}.shop.production.svc.cluster.local:2551' for i in range(300)]
 LOST = NODES[40], NODES[217]
 JOINING = NODES[298:]
+STORE = ('postgresql://shop@' + ','.join(f'shop-{i}.postgres.production.svc.cluster.local:5432' for i in range(3))
+         + '/shop?sslmode=verify-full&sslrootcert=/etc/shop/certificates/ca.pem')
 
 
 def shard_node(node):
@@ -27,7 +30,11 @@ REPLIES = {
                                       for node in NODES]},
     '/cluster/metadata': {'members': [{'node': node, 'nodeUid': '1', 'metadata': {'zone': 'eu-1a', 'note': MARKUP}}
                                       for node in NODES[:5]]},
-    '/cluster/activity': dict.fromkeys(['problems', 'types', 'slowest', 'busiest', 'stores', 'unanswered'], []),
+    '/cluster/activity': {
+        **dict.fromkeys(['types', 'slowest', 'busiest', 'unanswered'], []),
+        'problems': [{'cause': 'Slow store', 'name': STORE, 'node': NODES[1], 'text': 'commits take up to 1250 ms'}],
+        'stores': [{'name': STORE, 'hosts': 299, 'connected': 299, 'commitRate': 4200, 'commitMsMax': 1250,
+                    'batchMax': 1024, 'waitingCalls': 77}]},
     '/cluster/workers': {'workers': []},
     '/cluster/decisions': {'decisions': [{
         'when_ms': 1_800_000_000_000, 'strategy': MARKUP, 'trigger': 'stable', 'decision': 'DownUnreachable',
@@ -46,6 +53,10 @@ class LargeCluster:
         self.closed = closed = threading.Event()
 
         class Handler(http.server.BaseHTTPRequestHandler):
+            def handle(self):
+                with contextlib.suppress(ConnectionError):  # a test may close its page during a request
+                    super().handle()
+
             def do_GET(self):
                 self.send_response(200)
                 self.send_header('Content-Type', 'text/html' if self.path == '/' else 'application/json')
