@@ -162,7 +162,7 @@ const std::vector<net::Endpoint>* Fabric::find_name(const std::string& name) con
     return name == "localhost" ? &localhost : nullptr;
 }
 
-bool Fabric::step() {
+bool Fabric::step(Instant limit) {
     MUSTER_ENSURE(!stepping_, "the Network is not run from inside itself");
     struct Stepping {
         bool& flag;
@@ -175,7 +175,7 @@ bool Fabric::step() {
         runnable_.pop_front();
         process.queued_ = false;
         if (process.paused() || process.closing()) continue;
-        if (process.defer_turn()) return true; // the next event may lie beyond the caller's time limit
+        if (process.defer_turn()) return true;
         MUSTER_ENSURE(++turns_ <= options_.turns_per_instant_max,
                       "simulated code must not spin without letting virtual time advance");
         trace(TraceEvent::Kind::Turn,
@@ -184,6 +184,7 @@ bool Fabric::step() {
         if (turn_observer_ && process.runtime()) turn_observer_(*process.runtime());
         return true;
     }
+    if (events_.next() > limit) return false;
     auto due = events_.take_any();
     if (!due) return false;
     if (due->when > now_) {
@@ -198,8 +199,7 @@ void Fabric::run_while(const std::function<bool()>& go_on, Instant limit, bool a
     stop_ = false;
     while (!stop_) {
         if (!go_on()) return;
-        const bool due = !runnable_.empty() || events_.next() <= limit;
-        if (due && step()) continue;
+        if (step(limit)) continue;
         if (advance_to_limit && now_ < limit) {
             now_ = limit;
             turns_ = 0;

@@ -50,7 +50,8 @@ public:
     /// Null when unknown.
     const std::vector<net::Endpoint>* find_name(const std::string& name) const;
 
-    bool step();
+    /// One turn, or else the next event. False if there is neither by `limit`.
+    bool step(Instant limit = Instant::max());
     void run_while(const std::function<bool()>& go_on, Instant limit, bool advance_to_limit);
     void stop() noexcept { stop_ = true; }
     bool idle() const noexcept { return runnable_.empty() && events_.empty(); }

@@ -47,6 +47,22 @@ TEST(SimTime, RunUntilStopsAtItsTime) {
     EXPECT_FALSE(network.run_until([&] { return false; }, start + 17s));
 }
 
+TEST(SimTime, RunForStopsAtItsTimeAlthoughAPausedProcessHasWork) {
+    Network network;
+    Node paused(network, "paused");
+    const Instant start = network.now();
+    bool has_run = false;
+    network.at(start + 1s, [&] { has_run = true; });
+    paused.runtime->post([] {});
+    paused.runtime->pause();
+    network.run_for(1ms);
+    EXPECT_EQ(network.now() - start, 1ms);
+    EXPECT_FALSE(has_run);
+    paused.runtime->resume();
+    network.run_until_idle();
+    EXPECT_TRUE(has_run);
+}
+
 TEST(SimTime, StepTellsWhenNothingIsLeft) {
     Network network;
     Node node(network, "a");
