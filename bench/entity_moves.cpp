@@ -108,7 +108,7 @@ void measure_failover(EntityCluster& cluster, std::size_t hosts, int signal,
     const auto wait_for_replies_to_asks_after = [&](double time) {
         while (std::ranges::any_of(client.asked_at, [&](const auto& at) { return at <= time; })) usleep(1000);
     };
-    wait_for_replies_to_asks_after(seconds_now() + 7); // a takeover waits longer after a join
+    wait_for_replies_to_asks_after(seconds_now());
     const double died = seconds_now();
     kill(victim, signal);
     siginfo_t ignored{};

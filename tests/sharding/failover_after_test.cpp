@@ -11,7 +11,6 @@ protected:
     void start(std::size_t nodes) {
         failover_after = 1500ms;
         form(nodes);
-        world->run_for(7s); // a takeover waits longer after a join
     }
     sim::World::Node& at(std::size_t node) { return (*world)[node]; }
     bool is_accused(std::size_t node) {

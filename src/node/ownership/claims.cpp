@@ -43,7 +43,7 @@ void Claims::on_released() noexcept {
     for (Call& call : calls_) call.not_before = Instant::min();
 }
 
-void Claims::on_members_changed(bool has_removals, const View& view, const Ledger& ledger, Instant now,
+void Claims::on_members_changed(bool has_removals, const View& view, Ledger& ledger, Instant now,
                                 Outbox& out) {
     std::erase_if(accepted_, [&](const auto& claim) { return view.find(claim.first) == nullptr; });
     answer_waiting(view, ledger, now, out);
@@ -53,7 +53,7 @@ void Claims::on_members_changed(bool has_removals, const View& view, const Ledge
     round_->repeat_after = renewal_interval;
 }
 
-void Claims::on_claim(const UniqueAddress& from, const Message& claim, const View& view, const Ledger& ledger,
+void Claims::on_claim(const UniqueAddress& from, const Message& claim, const View& view, Ledger& ledger,
                       Instant now, Outbox& out) {
     Accepted& accepted = accepted_[from];
     if (claim.epoch <= epoch_max_ && claim.epoch != accepted.epoch)
@@ -67,7 +67,7 @@ void Claims::on_claim(const UniqueAddress& from, const Message& claim, const Vie
 }
 
 /// A member that has not seen a removal may still grant to that node, and has no record of it.
-void Claims::answer_waiting(const View& view, const Ledger& ledger, Instant now, Outbox& out) {
+void Claims::answer_waiting(const View& view, Ledger& ledger, Instant now, Outbox& out) {
     std::uint64_t digest = 0;
     for (auto& [claimant, claim] : accepted_) {
         if (claim.members == 0) continue;
@@ -103,7 +103,7 @@ void Claims::start_round(const Call& call, std::uint64_t spread, const View& vie
         if (has_joined(peer)) round_->missing.insert(peer.unique_address());
 }
 
-std::optional<Claims::Progress> Claims::advance(const View& view, const Ledger& ledger, const Now& now,
+std::optional<Claims::Progress> Claims::advance(const View& view, Ledger& ledger, const Now& now,
                                                 Outbox& out) {
     if (calls_.empty() || !view.has_self_joined()) return std::nullopt;
     const auto call = std::ranges::find_if(calls_, [&](const Call& one) {

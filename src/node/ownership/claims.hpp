@@ -27,13 +27,12 @@ public:
     void note_epoch(std::uint64_t epoch) noexcept { epoch_max_ = std::max(epoch_max_, epoch); }
     /// A wait may have become shorter.
     void on_released() noexcept;
-    void on_members_changed(bool has_removals, const View& view, const Ledger& ledger, Instant now,
-                            Outbox& out);
-    void on_claim(const UniqueAddress& from, const Message& claim, const View& view, const Ledger& ledger,
+    void on_members_changed(bool has_removals, const View& view, Ledger& ledger, Instant now, Outbox& out);
+    void on_claim(const UniqueAddress& from, const Message& claim, const View& view, Ledger& ledger,
                   Instant now, Outbox& out);
     void on_answer(const UniqueAddress& from, const Message& answer);
     /// Starts, repeats and ends rounds. Call it after every input, until it returns nothing.
-    std::optional<Progress> advance(const View& view, const Ledger& ledger, const Now& now, Outbox& out);
+    std::optional<Progress> advance(const View& view, Ledger& ledger, const Now& now, Outbox& out);
 
     std::uint64_t epoch_max() const noexcept { return epoch_max_; }
     /// When advance() has work without another input; Instant::max() if never.
@@ -60,7 +59,7 @@ private:
         std::uint64_t members = 0; ///< not 0: the answer waits for this digest
     };
     void start_round(const Call& call, std::uint64_t spread, const View& view, WallTime now);
-    void answer_waiting(const View& view, const Ledger& ledger, Instant now, Outbox& out);
+    void answer_waiting(const View& view, Ledger& ledger, Instant now, Outbox& out);
 
     std::uint64_t epoch_max_ = 0;
     unsigned refusals_ = 0; ///< of rounds in a row

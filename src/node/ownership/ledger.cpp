@@ -4,90 +4,218 @@
 #include "base/sorted_vector.hpp"
 #include <algorithm>
 #include <muster/cluster/state/questions.hpp>
+#include <ranges>
 
 namespace muster::ownership {
+namespace {
+
+/// Once a change has converged, nobody grants to the members that it removed.
+Instant last_grant_until(std::optional<Instant> converged_at, Instant now) noexcept {
+    return converged_at.value_or(now) + grant_length;
+}
+
+Duration time_left(Instant until, Instant now) noexcept { return until > now ? until - now : Duration{}; }
+
+} // namespace
+
+std::uint64_t youngest_up(const MembershipState& state, std::span<const ClusterEvent> events) {
+    const Member* youngest = nullptr;
+    for (const ClusterEvent& event : events) {
+        const auto* const up = std::get_if<MemberUp>(&event);
+        if (up == nullptr || !takes_part(state, up->member)) continue;
+        if (youngest == nullptr || youngest->is_older_than(up->member)) youngest = &up->member;
+    }
+    return youngest == nullptr ? 0 : youngest->unique_address().key().low | 1U;
+}
 
 void Ledger::on_granted(const UniqueAddress& holder, Duration length, Instant now) {
-    Instant& until = granted_until_.try_emplace(holder, now).first->second;
+    Instant& until = members_[holder].granted_until;
     until = std::max(until, now + grant_length_of(length));
 }
 
-bool Ledger::on_released(const UniqueAddress& node, const View& view) {
-    if (const auto former = formers_.find(node); former != formers_.end())
-        former->second.is_over = true;
-    else if (view.find(node) != nullptr)
-        released_.insert(node);
+bool Ledger::on_handed_over(const UniqueAddress& from, const Message& message, const View& view,
+                            Instant now) {
+    const auto removed = formers_.find(from);
+    if (removed == formers_.end() && view.find(from) == nullptr) return false;
+    Account& sender = removed != formers_.end() ? removed->second : members_[from];
+    const bool is_release = message.kind == Message::Kind::Release;
+    sender.is_over = sender.is_over || is_release;
+
+    std::map<Hash128, Instant> records;
+    for (const FormerLease& record : message.formers) records[record.node] = now + record.remaining;
+    const auto of_others = records.find(Hash128{});
+    if (of_others == records.end()) return true; // the Release of 0.6.0 has no records
+
+    inherited_until_ = std::max(inherited_until_, of_others->second);
+    for (auto& [node, former] : formers_) {
+        const auto record = records.find(node.key());
+        former.granted_until =
+            std::max(former.granted_until, (record != records.end() ? record : of_others)->second);
+    }
+    if (is_release)
+        sender.has_handed_over_all = true;
     else
-        return false;
+        sender.handed_over_at_up = message.members;
+    forget_coverage();
     return true;
+}
+
+std::vector<FormerLease> Ledger::records(Instant own_lease_until, Instant now) const {
+    std::vector<FormerLease> records;
+    Duration longest = grant_length_of(time_left(own_lease_until, now));
+    for (const auto& [node, member] : members_)
+        longest = std::max(longest, time_left(member.granted_until, now));
+    for (const auto& [node, former] : formers_) {
+        records.push_back({node.key(), time_left(former.granted_until, now)});
+        longest = std::max(longest, records.back().remaining); // the receiver may not know of this removal
+    }
+    records.push_back({{}, longest});
+    return records;
 }
 
 void Ledger::on_events(const View& before, const MembershipState& after, std::span<const ClusterEvent> events,
                        Instant now) {
-    std::vector<const MemberRemoved*> removals;
-    bool has_changed = false;
+    Change change{.before = before.shared_state(), .at = now, .up = youngest_up(after, events)};
+    bool has_exits = false;
     for (const ClusterEvent& event : events) {
         const Member* const member = member_of(event);
         if (member == nullptr || !takes_part(after, *member)) continue;
-        if (const auto* const removed = std::get_if<MemberRemoved>(&event)) removals.push_back(removed);
-        const bool is_up = std::holds_alternative<MemberUp>(event);
-        has_changed = has_changed || is_up || std::holds_alternative<MemberExited>(event);
-        if (is_up && member->unique_address() == after.self && !after.latest().tombstones().empty())
-            unknown_until_ =
-                now + std::max(grant_length, before.is_margin_rule() ? removal_margin_ : Duration{});
+        if (const auto* const removal = std::get_if<MemberRemoved>(&event)) {
+            on_removed(*removal, before, now);
+            sorted_insert(change.removed, member->unique_address());
+        }
+        has_exits = has_exits || std::holds_alternative<MemberExited>(event);
+        if (std::holds_alternative<MemberUp>(event) && member->unique_address() == after.self)
+            change.is_own_up = true;
     }
-    if (!removals.empty()) on_removed(before, removals, now);
-    if (has_changed || !removals.empty()) changed_at_ = now;
+    if (change.is_own_up && !after.latest().tombstones().empty())
+        unknown_until_ = now + std::max(grant_length, before.is_margin_rule() ? removal_margin_ : Duration{});
+    if (change.up != 0 || has_exits || !change.removed.empty()) add_change(std::move(change), before, now);
 }
 
-void Ledger::on_removed(const View& before, std::span<const MemberRemoved* const> removals, Instant now) {
-    // These members may have made the last grants to those removed earlier, and can no longer tell.
-    for (auto& [node, former] : formers_)
-        former.until = std::max(former.until, former.converged_at.value_or(now) + grant_length);
+void Ledger::on_removed(const MemberRemoved& removal, const View& before, Instant now) {
+    const UniqueAddress& node = removal.member.unique_address();
+    Former former;
+    if (const auto member = members_.extract(node)) static_cast<Account&>(former) = member.mapped();
+    former.granted_until = std::max(former.granted_until, inherited_until_);
+    former.is_over = former.is_over || removal.process_ended;
+    former.margin_until =
+        now + std::max<Duration>(removal.removal_margin, before.is_margin_rule() ? Duration{} : grant_length);
+    const Member* const self = before.find(before.self());
+    former.is_older = self == nullptr || removal.member.is_older_than(*self);
+    formers_.insert_or_assign(node, former);
+}
 
-    std::vector<UniqueAddress> removed;
-    for (const MemberRemoved* const removal : removals) removed.push_back(removal->member.unique_address());
-    removed = sorted_unique(std::move(removed));
-    // A lease from before the last change may rest on a quorum that no longer exists. A relayed one ends with
-    // the lease of its relay, which may be any member that goes.
-    Instant granted_until = changed_at_ + grant_length;
-    for (const auto& [holder, until] : granted_until_)
-        if (sorted_contains(removed, holder)) granted_until = std::max(granted_until, until);
-    const bool is_margin_rule = before.is_margin_rule();
-    const bool keeps_quorum = !is_margin_rule && before.keeps_quorum_without(removed);
-    if (!is_margin_rule && !keeps_quorum) granted_until = now + grant_length;
-
-    for (const MemberRemoved* const removal : removals) {
-        const UniqueAddress& node = removal->member.unique_address();
-        Former former{.until = granted_until};
-        if (!keeps_quorum) former.until = std::max<Instant>(former.until, now + removal->removal_margin);
-        former.is_over = released_.erase(node) != 0 || removal->process_ended;
-        formers_.insert_or_assign(node, former);
-        granted_until_.erase(node);
+void Ledger::add_change(Change change, const View& view, Instant now) {
+    if (!change.removed.empty()) forget_coverage();
+    if (changes_.size() == changes_max) {
+        check_margin(changes_.front(), view, now);
+        forgotten_until_ = last_grant_until(changes_.front().converged_at, now);
+        changes_.erase(changes_.begin());
     }
+    changes_.push_back(std::move(change));
+}
+
+void Ledger::forget_coverage() noexcept {
+    for (Change& change : changes_) change.is_covered.reset();
 }
 
 void Ledger::on_converged(Instant now) {
     for (auto& [node, former] : formers_)
         if (!former.converged_at) former.converged_at = now;
     std::erase_if(formers_, [now](const auto& entry) {
-        return now > std::max(entry.second.until, *entry.second.converged_at + grant_length);
+        return now > std::max(entry.second.margin_until, last_grant_until(entry.second.converged_at, now));
+    });
+    for (Change& change : changes_)
+        if (!change.converged_at) change.converged_at = now;
+    std::erase_if(changes_, [&](const Change& change) {
+        return now > last_grant_until(change.converged_at, now) &&
+               (change.is_margin_checked || !has_holders(change));
     });
 }
 
-std::vector<FormerLease> Ledger::former_leases(const View& view, Instant now) const {
+/// Whether a member that `change` removed may still hold a lease.
+bool Ledger::has_holders(const Change& change) const {
+    return std::ranges::any_of(change.removed, [this](const UniqueAddress& node) {
+        const auto former = formers_.find(node);
+        return former != formers_.end() && !former->second.is_over;
+    });
+}
+
+/// Removed members that were no quorum cannot renew their leases, so nobody waits for their margin.
+void Ledger::check_margin(Change& change, const View& view, Instant now) {
+    if (change.is_margin_checked || !has_holders(change)) return;
+    change.is_margin_checked = true;
+    if (!view.keeps_quorum_without(*change.before, change.removed)) return;
+    for (const UniqueAddress& node : change.removed)
+        if (const auto former = formers_.find(node); former != formers_.end())
+            former->second.margin_until = std::min(former->second.margin_until, now);
+}
+
+/// A relayed lease ends with the lease of its relay, which may be any member whose records are lost.
+Instant Ledger::recorded_until(Instant now) const {
+    Instant until = Instant::min();
+    for (const auto& [node, former] : formers_)
+        if (!former.has_handed_over_all)
+            until =
+                std::max(until, std::min(former.granted_until, last_grant_until(former.converged_at, now)));
+    return until;
+}
+
+/// The end of the leases that may be in nobody's records.
+Instant Ledger::unrecorded_until(const View& view, bool is_oldest, Instant now) {
+    std::vector<UniqueAddress> lost;
+    for (const auto& [node, former] : formers_)
+        if (!former.has_handed_over_all) lost.push_back(node);
+    const auto is_older = [this](const UniqueAddress& node) { return formers_.at(node).is_older; };
+
+    Instant until = forgotten_until_;
+    // Without quorums no view is covered, and the margin stands in for that of the latest removal.
+    bool is_left_to_margin = view.is_margin_rule();
+    for (Change& change : changes_ | std::views::reverse) {
+        // Records that were handed over when a member became Up are complete for all views before that.
+        std::erase_if(lost, [&](const UniqueAddress& node) {
+            return change.up != 0 && formers_.at(node).handed_over_at_up == change.up;
+        });
+        if (change.is_own_up && is_oldest && std::ranges::any_of(lost, is_older))
+            until = std::max(until, change.at + grant_length); // the views before this node joined
+        if (!change.removed.empty() && std::exchange(is_left_to_margin, false)) continue;
+
+        // A removed member learns of no later view, and counts grants in its own for as long as they come.
+        const Instant end =
+            has_holders(change) ? last_grant_until(change.converged_at, now) : change.at + grant_length;
+        if (end <= std::max(until, now)) continue;
+        const auto was_member = [&](const UniqueAddress& node) {
+            return change.before->latest().has_member(node);
+        };
+        if (!change.is_covered)
+            change.is_covered =
+                std::ranges::none_of(lost, was_member) || view.keeps_quorum_without(*change.before, lost);
+        if (!*change.is_covered) until = end;
+    }
+    return until;
+}
+
+std::vector<FormerLease> Ledger::former_leases(const View& view, Instant now) {
+    const std::optional<Member> oldest = oldest_with_role(view.state());
+    const bool is_oldest = oldest && oldest->unique_address() == view.self();
+    Instant any_until = Instant::min();
+    if (!std::ranges::all_of(formers_, [](const auto& entry) { return entry.second.is_over; })) {
+        for (Change& change : changes_) check_margin(change, view, now);
+        any_until = std::max(recorded_until(now), unrecorded_until(view, is_oldest, now));
+    }
+
     std::vector<FormerLease> leases;
     for (const auto& [node, former] : formers_) {
+        const Instant until =
+            std::max(former.margin_until, std::min(any_until, last_grant_until(former.converged_at, now)));
         if (former.is_over)
             leases.push_back({node.key(), {}, true});
-        else if (former.until > now)
-            leases.push_back({node.key(), former.until - now});
+        else if (until > now)
+            leases.push_back({node.key(), until - now});
     }
     // An older member answers for the time before this node joined, as long as there is one.
-    if (unknown_until_ > now) {
-        const std::optional<Member> oldest = oldest_with_role(view.state());
-        if (oldest && oldest->unique_address() == view.self()) leases.push_back({{}, unknown_until_ - now});
-    }
+    if (is_oldest && unknown_until_ > now) leases.push_back({{}, unknown_until_ - now});
     return leases;
 }
 

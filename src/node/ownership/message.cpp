@@ -45,7 +45,7 @@ std::optional<Message> Message::decode(std::span<const std::byte> bytes) {
     if (words < head_words) return std::nullopt;
     const auto word = [&](std::size_t i) { return wire::get_question(bytes.data() + i * word_bytes); };
     const bool is_known = word(0) >= static_cast<std::uint64_t>(Kind::Renew) &&
-                          word(0) <= static_cast<std::uint64_t>(Kind::ClaimRefused);
+                          word(0) <= static_cast<std::uint64_t>(Kind::Records);
     if (!is_known || word(2) >= epoch_limit || word(4) > word_of(lease_length) || word(5) >= epoch_limit ||
         word(7) > (words - head_words) / former_words)
         return std::nullopt;

@@ -26,10 +26,11 @@ struct Message {
         Grant = 2,        ///< answers Renew
         RelayRenew = 3,   ///< asks a relay for a lease within the relay's own
         RelayGrant = 4,   ///< answers RelayRenew
-        Release = 5,      ///< the sender never uses its lease again
+        Release = 5,      ///< the sender holds and grants no more, and hands over its records
         Claim = 6,        ///< asks a member to record an epoch
         ClaimGranted = 7, ///< answers Claim
         ClaimRefused = 8, ///< answers Claim: the epoch is not above all that the sender knew
+        Records = 9,      ///< hands over the sender's records of grants, when a member has become Up
     };
     Kind kind{};
     Uid to{};                           ///< a restarted process must not use its predecessor's grants
@@ -37,8 +38,8 @@ struct Message {
     Instant asked_at{};                 ///< of a renewal, by the holder's clock; a grant echoes it
     Duration length{};                  ///< of the lease, from `asked_at`; 0 in Renew and Grant: 5 s
     std::uint64_t epoch = 0;            ///< of a claim and its answer
-    std::uint64_t members = 0;          ///< Claim: View::digest() to wait for; 0: answer at once
-    std::vector<FormerLease> formers{}; ///< ClaimGranted
+    std::uint64_t members = 0;          ///< Claim: View::digest() to wait for, or 0; Records: youngest_up()
+    std::vector<FormerLease> formers{}; ///< ClaimGranted; in Release and Records: Ledger::records()
     bool is_failing = false;            ///< Renew: the sender's rounds find no quorum, so it cannot relay
 
     bool operator==(const Message&) const = default;

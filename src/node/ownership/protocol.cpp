@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "protocol.hpp"
 
+#include "base/failover_role.hpp"
 #include "cluster/sbr/early_verdict.hpp"
 #include <algorithm>
 #include <utility>
@@ -13,13 +14,27 @@ Duration granted_length(const Message& grant) noexcept {
     return grant.length == Duration{} ? lease_length : grant.length;
 }
 
+/// With fewer members that are Up, the failure of one may lose all records of a quorum.
+constexpr std::size_t members_for_coverage_min = 3;
+
+/// Also if they are too few for an early verdict: the next join may allow one, which would then wait for the
+/// longer leases.
+bool have_all_failover_after(const SbrModel& model) {
+    return std::ranges::all_of(model.all_members(),
+                               [](const Member& member) { return member.has_role(detail::failover_role); });
+}
+
 } // namespace
 
 void Protocol::release() {
     holder_.release();
-    if (!is_in_use_ || !view_.is_live(view_.self())) return;
-    for (const Member& peer : view_.peers())
-        out_.push_back({peer.unique_address(), {.kind = Message::Kind::Release}});
+    is_released_ = true;
+    if (is_in_use_) send_to_all({.kind = Message::Kind::Release});
+}
+
+void Protocol::send_to_all(const Message& message) {
+    if (!view_.is_live(view_.self())) return;
+    for (const Member& peer : view_.peers()) out_.push_back({peer.unique_address(), message});
 }
 
 bool Protocol::on_published(std::shared_ptr<const MembershipState> state,
@@ -30,6 +45,8 @@ bool Protocol::on_published(std::shared_ptr<const MembershipState> state,
         is_member && may_be_downed_early_ && holder_.has_expired(now) && view_.loses_majority(events);
     if (is_forfeited) holder_.release();
     if (is_member) ledger_.on_events(view_, *state, events, now);
+    if (const std::uint64_t up = youngest_up(*state, events); up != 0 && owes_records_at_up())
+        owed_at_up_ = up;
     if (has_converged) ledger_.on_converged(now);
     view_.set(std::move(state), model);
     bool has_changed = false;
@@ -45,11 +62,16 @@ bool Protocol::on_published(std::shared_ptr<const MembershipState> state,
     const Member* const self = view_.find(view_.self());
     may_be_downed_early_ =
         model != nullptr && self != nullptr && EarlyVerdict::may_have_downed(*model, *self);
-    holder_.set_length(model != nullptr && EarlyVerdict::why_inactive(*model).empty() ? short_length_
-                                                                                      : lease_length);
+    holder_.set_length(model != nullptr && have_all_failover_after(*model) ? short_length_ : lease_length);
     holder_.on_members_changed(view_, now, out_);
     claims_.on_members_changed(has_removals, view_, ledger_, now, out_);
     return !is_forfeited;
+}
+
+/// Only leases that failover-after has shortened end before the longest grant does.
+bool Protocol::owes_records_at_up() const noexcept {
+    return short_length_ < lease_length && view_.has_self_joined() &&
+           view_.up_members() < members_for_coverage_min;
 }
 
 bool Protocol::on_message(const UniqueAddress& from, const Message& message, Instant now) {
@@ -57,11 +79,12 @@ bool Protocol::on_message(const UniqueAddress& from, const Message& message, Ins
     if (message.to != view_.self().uid() || !view_.is_live(view_.self()) || from == view_.self())
         return false;
     // The removal of a member that leaves may overtake its release.
-    if (message.kind == Kind::Release ? !ledger_.on_released(from, view_) : !view_.is_live(from))
-        return false;
+    const bool has_records = message.kind == Kind::Release || message.kind == Kind::Records;
+    if (has_records ? !ledger_.on_handed_over(from, message, view_, now) : !view_.is_live(from)) return false;
     is_in_use_ = true;
     switch (message.kind) {
     case Kind::Renew:
+        if (is_released_) break; // the records that it has handed over must stay complete
         out_.push_back({from, {.kind = Kind::Grant, .asked_at = message.asked_at, .length = message.length}});
         holder_.on_round_of(from, message.is_failing, view_, now, out_);
         break;
@@ -70,7 +93,8 @@ bool Protocol::on_message(const UniqueAddress& from, const Message& message, Ins
         break;
     case Kind::RelayRenew: holder_.on_relay_renew(from, message.asked_at, view_, now, out_); break;
     case Kind::RelayGrant: holder_.on_relay_grant(from, message.asked_at, message.length, view_, now); break;
-    case Kind::Release: claims_.on_released(); break;
+    case Kind::Release:
+    case Kind::Records: claims_.on_released(); break;
     case Kind::Claim: claims_.on_claim(from, message, view_, ledger_, now, out_); break;
     case Kind::ClaimGranted:
     case Kind::ClaimRefused: claims_.on_answer(from, message); break;
@@ -85,12 +109,19 @@ std::optional<Claims::Progress> Protocol::advance(const Now& now) {
 }
 
 Outbox Protocol::take_outbox(Instant now) {
+    const bool is_in_use = is_in_use_ || holder_.valid_until() != Instant::min();
+    if (owed_at_up_ != 0 && is_in_use)
+        send_to_all({.kind = Message::Kind::Records, .members = std::exchange(owed_at_up_, 0)});
+    std::vector<FormerLease> records;
     for (auto& [to, message] : out_) {
         is_in_use_ = true;
         message.to = to.uid();
         message.epoch_max = claims_.epoch_max();
         if (message.kind == Message::Kind::Grant || message.kind == Message::Kind::RelayGrant)
             ledger_.on_granted(to, granted_length(message), now);
+        if (message.kind != Message::Kind::Release && message.kind != Message::Kind::Records) continue;
+        if (records.empty()) records = ledger_.records(holder_.valid_until(), now);
+        message.formers = records;
     }
     return std::exchange(out_, {});
 }

@@ -12,13 +12,14 @@ namespace muster::ownership {
 class Protocol {
 public:
     /// `strategy` defines the quorums. Null: the margin rule applies. `short_length` is that of this node's
-    /// lease while failover-after is in effect.
+    /// lease while all members have failover-after.
     Protocol(std::shared_ptr<const DowningStrategy> strategy, Duration removal_margin,
              Duration short_length = lease_length)
         : view_(std::move(strategy)), ledger_(removal_margin), short_length_(short_length) {}
 
     void set_wanted(bool is_wanted, Instant now) { holder_.set_wanted(is_wanted, view_, now, out_); }
-    /// Ends the lease for good, and tells the members, so that no successor waits for it.
+    /// Ends the lease for good, and tells the members, so that no successor waits for it. The node grants no
+    /// more leases.
     void release();
     void add_call(Claims::Call call) { claims_.add(call); }
     void cancel_call(std::uint64_t call) { claims_.cancel(call); }
@@ -38,13 +39,18 @@ public:
     Instant due() const noexcept { return std::min(holder_.due(), claims_.due(view_)); }
 
 private:
+    bool owes_records_at_up() const noexcept;
+    void send_to_all(const Message& message);
+
     View view_;
     Holder holder_;
     Ledger ledger_;
     Duration short_length_;
     Claims claims_;
     Outbox out_;
+    std::uint64_t owed_at_up_ = 0; ///< not 0: the Records to send, as soon as leases are in use
     bool may_be_downed_early_ = false;
+    bool is_released_ = false;
     bool is_in_use_ = false; ///< in this data center; otherwise a leave sends nothing
 };
 

@@ -34,6 +34,13 @@ bool View::is_live(const UniqueAddress& node) const noexcept {
 
 bool View::has_self_joined() const noexcept { return is_live(self()) && has_joined(*find(self())); }
 
+std::size_t View::up_members() const noexcept {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(state_->latest().members(), [this](const Member& member) {
+            return member.status() == MemberStatus::Up && takes_part(*state_, member);
+        }));
+}
+
 std::vector<Member> View::peers() const {
     std::vector<Member> peers;
     for (const Member& member : state_->latest().members())
@@ -88,12 +95,13 @@ bool View::suffice(std::span<const UniqueAddress> grantors) const {
     return is_everybody || is_quorum(*strategy_, *model_, grantors);
 }
 
-bool View::keeps_quorum_without(std::span<const UniqueAddress> removed) const {
+bool View::keeps_quorum_without(const MembershipState& state, std::span<const UniqueAddress> removed) const {
+    if (!strategy_) return false;
     std::vector<Member> members;
     std::vector<UniqueAddress> staying;
     std::optional<UniqueAddress> judge; // a joiner has no quorum, so any other member judges
-    for (const Member& member : state_->latest().members()) {
-        if (!takes_part(*state_, member)) continue;
+    for (const Member& member : state.latest().members()) {
+        if (!takes_part(state, member)) continue;
         const UniqueAddress& node = member.unique_address();
         const bool goes = member.status() == MemberStatus::Down || sorted_contains(removed, node);
         const bool is_downed = goes && member.status() != MemberStatus::Exiting;
@@ -102,8 +110,8 @@ bool View::keeps_quorum_without(std::span<const UniqueAddress> removed) const {
         if (!goes) staying.push_back(node);
         if (!goes && !judge && has_joined(member)) judge = node;
     }
-    if (!strategy_ || !judge) return false;
-    SbrModel model{*judge, state_->self_data_center};
+    if (!judge) return false;
+    SbrModel model{*judge, state.self_data_center};
     model.count_downed();
     model.add_new(members);
     return is_quorum(*strategy_, model, staying);
@@ -125,7 +133,7 @@ bool View::loses_majority(std::span<const ClusterEvent> events) const {
     }
     return has_any_ended &&
            2 * std::ssize(removed) > std::ranges::count_if(state_->latest().members(), counts) &&
-           !keeps_quorum_without(sorted_unique(removed));
+           !keeps_quorum_without(*state_, sorted_unique(removed));
 }
 
 } // namespace muster::ownership

@@ -43,6 +43,7 @@ public:
     void set(std::shared_ptr<const MembershipState> state, const SbrModel* model) noexcept;
 
     const MembershipState& state() const noexcept { return *state_; }
+    const std::shared_ptr<const MembershipState>& shared_state() const noexcept { return state_; }
     const UniqueAddress& self() const noexcept { return state_->self; }
     /// Null unless `node` is a voting member of this data center.
     const Member* find(const UniqueAddress& node) const noexcept;
@@ -50,6 +51,7 @@ public:
     bool is_live(const UniqueAddress& node) const noexcept;
     bool has_self_joined() const noexcept;
     std::size_t voters() const noexcept { return voters_; }
+    std::size_t up_members() const noexcept;
     /// The members of this data center, in order, without this node.
     std::vector<Member> peers() const;
     /// The two members that renew at a quorum on behalf of the others; fewer if fewer are Up and reachable.
@@ -65,8 +67,9 @@ public:
     bool suffice(std::span<const UniqueAddress> grantors) const;
     /// Whether a member may have renewed its lease without a quorum.
     bool is_margin_rule() const noexcept { return !strategy_; }
-    /// Whether the members that stay after these removals intersect every quorum of this view.
-    bool keeps_quorum_without(std::span<const UniqueAddress> removed) const;
+    /// Whether the members of `state` other than `removed` (sorted) intersect every quorum of it. `state` may
+    /// be an earlier one.
+    bool keeps_quorum_without(const MembershipState& state, std::span<const UniqueAddress> removed) const;
     /// Whether `events` remove a majority without a vote, because processes have ended. A decision of that
     /// majority is then known to nobody.
     bool loses_majority(std::span<const ClusterEvent> events) const;

@@ -10,7 +10,7 @@ from load_node import require
 from scenarios import entities, outages, overload
 
 SETTING = {"failover_after_ms": 1500}
-SETTLE_SECONDS = 7  # after a join or a stall, in which a failover takes longer
+SETTLE_SECONDS = 7  # after a stall, in which a failover takes longer
 
 
 def replace_leader(c, fault):
@@ -18,7 +18,6 @@ def replace_leader(c, fault):
     c.settings = SETTING
     hosts = entities.Entities(c, 3, per_second=1000)
     victim, *others = c.nodes
-    time.sleep(SETTLE_SECONDS)
     began, mark = time.monotonic(), others[0].mark()
     fault(victim)
     others[0].wait_event("UnreachableMember", victim.address, since=mark)

@@ -44,7 +44,7 @@ public:
         }
         EXPECT_TRUE(run_until([&] { return are_valid(nodes); }, 100ms));
     }
-    /// Also outlasts the wait that follows the joins.
+    /// Also outlasts every lease from before the last join.
     void hold_all() {
         hold(world.running());
         run_for(7s);
@@ -345,6 +345,74 @@ TEST(Takeover, IsSafeFromAFrozenNodeThatIsAQuorumByItself) {
     EXPECT_TRUE(cluster.run_until([&] { return !cluster.world[0].running(); }));
 }
 
+void with_failover_after(std::size_t node, RemoteAdapterConfig& config) {
+    with_slow_resolver(node, config);
+    config.daemon.sbr->failover_after = 1500ms;
+}
+
+/// Each member in turn fails right after `change`, in a cluster of its own. The takeover may wait only for
+/// the removal, and for a grant of 2.25 s.
+void expect_early_takeovers(std::size_t nodes, const std::function<void(LeaseCluster&)>& change) {
+    for (std::size_t place = 0, members = 1; place < members; ++place) {
+        LeaseCluster cluster{nodes, with_failover_after};
+        cluster.hold_all();
+        change(cluster);
+        const Nodes running = cluster.world.running();
+        members = running.size();
+        const std::size_t victim = running[place];
+        const std::size_t successor = running[(place + 1) % members];
+        const Instant failed = cluster.world.now();
+        cluster.world.partition({victim});
+        ASSERT_TRUE(cluster.run_until_removed(successor, victim));
+        const Instant due = std::max(cluster.world.now(), failed + 2250ms);
+        cluster.take_over(successor);
+        EXPECT_LT((cluster.world.now() - due) / 1ms, 50) << "node " << victim << " of " << nodes;
+        cluster.run_for(4s);
+    }
+}
+
+void leave_and_agree(LeaseCluster& cluster, std::size_t node) {
+    cluster.world.leave(node);
+    ASSERT_TRUE(cluster.run_until([&] { return !cluster.world[node].running() && cluster.world.agreed(); }));
+}
+
+TEST(EarlyTakeover, IsNotDelayedByAJoin) {
+    for (const std::size_t nodes : {2, 3, 4})
+        expect_early_takeovers(nodes, [](LeaseCluster& cluster) { cluster.add_holder(); });
+}
+
+TEST(EarlyTakeover, IsNotDelayedByTheBootstrap) {
+    expect_early_takeovers(1, [](LeaseCluster& cluster) {
+        cluster.add_holder();
+        cluster.add_holder();
+    });
+}
+
+TEST(EarlyTakeover, IsNotDelayedByALeave) {
+    for (const std::size_t leaver : {0, 3})
+        expect_early_takeovers(4, [leaver](LeaseCluster& cluster) { leave_and_agree(cluster, leaver); });
+}
+
+TEST(EarlyTakeover, IsNotDelayedByTheReplacementOfOneOfThree) {
+    for (const std::size_t leaver : {0, 2}) {
+        expect_early_takeovers(3, [leaver](LeaseCluster& cluster) {
+            leave_and_agree(cluster, leaver);
+            cluster.add_holder();
+        });
+        expect_early_takeovers(3, [leaver](LeaseCluster& cluster) {
+            cluster.add_holder();
+            leave_and_agree(cluster, leaver);
+        });
+    }
+}
+
+TEST(EarlyTakeover, IsNotDelayedByAnEarlierCrash) {
+    expect_early_takeovers(5, [](LeaseCluster& cluster) {
+        cluster.world.crash(0);
+        ASSERT_TRUE(cluster.run_until([&] { return cluster.world.agreed(); }));
+    });
+}
+
 TEST(Epochs, AreUniqueAndRiseAcrossNodesAndCrashes) {
     LeaseCluster cluster{4};
     cluster.hold_all();
@@ -380,11 +448,14 @@ TEST(Epochs, ComeWithoutAWaitFromRaiseEpochAndNotToAnEndedCall) {
     EXPECT_EQ(calls, 1);
 }
 
+std::uint64_t seed_count(std::uint64_t usual) {
+    const char* const given = std::getenv("MUSTER_OWNERSHIP_SEEDS");
+    return given != nullptr ? std::stoull(given) : usual;
+}
+
 /// Joins and leaves race with the isolation and the Down of one member. MUSTER_OWNERSHIP_SEEDS runs more.
 TEST(Takeover, NeverOverlapsALeaseWhileTheQuorumChanges) {
-    const char* const given = std::getenv("MUSTER_OWNERSHIP_SEEDS");
-    const std::uint64_t seeds = given != nullptr ? std::stoull(given) : 10;
-    for (std::uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
+    for (std::uint64_t seed = 1; seed <= seed_count(10) && !HasFailure(); ++seed) {
         SCOPED_TRACE(seed);
         sim::Random random{seed};
         const std::size_t nodes = 4 + random.below(3);
@@ -406,6 +477,45 @@ TEST(Takeover, NeverOverlapsALeaseWhileTheQuorumChanges) {
         cluster.start_takeover(successor);
         EXPECT_TRUE(cluster.run_until([&] { return has_ended() || !cluster.epochs.empty(); }));
         cluster.run_for(10s);
+    }
+}
+
+/// New members outnumber the first ones, which are cut off and downed at once. So the quorums that granted
+/// their leases are gone. MUSTER_OWNERSHIP_SEEDS runs more.
+TEST(Takeover, NeverOverlapsALeaseOfAQuorumThatIsGone) {
+    for (std::uint64_t seed = 1; seed <= seed_count(30) && !HasFailure(); ++seed) {
+        SCOPED_TRACE(seed);
+        sim::Random random{seed};
+        const std::size_t first = 1 + random.below(3);
+        const bool has_short_leases = random.chance(3, 4);
+        LeaseCluster cluster{first,
+                             [&](std::size_t node, RemoteAdapterConfig& config) {
+                                 with_slow_resolver(node, config);
+                                 if (has_short_leases) config.daemon.sbr->failover_after = 1500ms;
+                             },
+                             seed};
+        sim::World& world = cluster.world;
+        Nodes victims = world.running();
+        cluster.hold(victims);
+        // Grants that come late lengthen the leases, which outlast those that the new members are asked for.
+        if (first > 1 && random.chance(1, 2)) world.pause(1, 1ms * random.between(500, 1200));
+        cluster.run_for(1ms * random.between(1200, 1600));
+
+        for (std::size_t i = 0; i <= first; ++i) world.start(world.add_node());
+        ASSERT_TRUE(world.run_until_agreed(10s));
+        if (random.chance(1, 3)) {
+            const auto leaver = victims.begin() + random.between(0, std::ssize(victims) - 1);
+            world.leave(*leaver);
+            ASSERT_TRUE(cluster.run_until_removed(first, *leaver));
+            victims.erase(leaver);
+        }
+        if (random.chance(1, 3)) cluster.run_for(1ms * random.between(0, 500));
+        if (!victims.empty()) world.partition(victims);
+        for (const std::size_t victim : victims) world[first].daemon().down(world[victim].address);
+        for (const std::size_t victim : victims) ASSERT_TRUE(cluster.run_until_removed(first, victim));
+        cluster.hold({first});
+        EXPECT_LT(cluster.take_over(first), 5700ms);
+        cluster.run_for(5s);
     }
 }
 

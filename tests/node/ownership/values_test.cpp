@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The rules of the ownership lease that need an exact order of events, and its messages.
+#include "base/failover_role.hpp"
 #include "node/ownership/protocol.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
@@ -10,24 +11,26 @@ namespace {
 using namespace std::chrono_literals;
 using Kind = Message::Kind;
 
-/// The protocol of member 0 of five, which have been Up for an hour.
+/// The protocol of member 0. The members have been Up for an hour.
 class OwnershipProtocol : public testing::Test {
 protected:
     static constexpr auto margin = 20s;
 
     explicit OwnershipProtocol(
-        std::shared_ptr<const DowningStrategy> strategy = std::make_shared<KeepMajorityStrategy>())
-        : protocol(std::move(strategy), margin) {
-        for (std::size_t i = 0; i < 5; ++i) members_.push_back(member(i, MemberStatus::Up));
-        publish({MemberUp{members_.front()}});
+        std::shared_ptr<const DowningStrategy> strategy = std::make_shared<KeepMajorityStrategy>(),
+        std::size_t members = 5, Duration short_length = lease_length)
+        : protocol(std::move(strategy), margin, short_length) {
+        for (std::size_t i = 0; i < members; ++i) members_.push_back(member(i, MemberStatus::Up));
+        if (members != 0) publish({MemberUp{members_.front()}});
         now += 1h;
     }
     static UniqueAddress node(std::size_t i) {
         return {Address::remote("akka.tcp", "test", "h" + std::to_string(i), 2551),
                 Uid{static_cast<std::int64_t>(i) + 1}};
     }
-    static Member member(std::size_t i, MemberStatus status) {
-        return {node(i), status, {}, static_cast<std::int32_t>(i) + 1};
+    Member member(std::size_t i, MemberStatus status) const {
+        const auto age = static_cast<std::int32_t>(std::ranges::count(elders, i) != 0 ? i : 100 + i);
+        return {node(i), status, {std::string{detail::failover_role}}, age};
     }
     void publish(const std::vector<ClusterEvent>& events) {
         auto gossip = Gossip::from_parts(members_, {}, {}, {}, {});
@@ -35,11 +38,26 @@ protected:
             node(0), "default", std::make_shared<const Gossip>(std::move(gossip).value()));
         model_ = SbrModel::from_state(*state);
         model_.count_downed();
-        protocol.on_published(std::move(state), events, true, &model_, now);
+        protocol.on_published(std::move(state), events, converges, &model_, now);
     }
     void down(std::size_t i) {
         std::ranges::replace(members_, member(i, MemberStatus::Up), member(i, MemberStatus::Down));
         publish({MemberDowned{member(i, MemberStatus::Down)}});
+    }
+    /// Returns the name of the change in a Records.
+    std::uint64_t join(const std::vector<std::size_t>& joiners) {
+        std::vector<ClusterEvent> events;
+        events.reserve(joiners.size());
+        for (const std::size_t i : joiners)
+            events.emplace_back(MemberUp{members_.emplace_back(member(i, MemberStatus::Up))});
+        std::ranges::sort(members_, {}, &Member::unique_address);
+        publish(events);
+        return youngest_up(protocol.view().state(), events);
+    }
+    /// `records` are those of its Release; 0.6.0 sends none.
+    void leave(std::size_t i, std::vector<FormerLease> records) {
+        receive(i, {.kind = Kind::Release, .formers = std::move(records)});
+        remove({i});
     }
     /// In one change. The process of `ended` is proven dead.
     void remove(const std::vector<std::size_t>& removed, std::optional<std::size_t> ended = {}) {
@@ -67,9 +85,9 @@ protected:
         return protocol.take_outbox(now);
     }
     /// The wait that this member imposes on a successor.
-    Duration wait() {
+    Duration wait(std::size_t successor = 1) {
         const Outbox answers =
-            receive(1, {.kind = Kind::Claim, .epoch = ++epoch_, .members = protocol.view().digest()});
+            receive(successor, {.kind = Kind::Claim, .epoch = ++epoch_, .members = protocol.view().digest()});
         Duration longest{};
         for (const FormerLease& former : answers.at(0).message.formers)
             longest = std::max(longest, former.remaining);
@@ -77,6 +95,8 @@ protected:
     }
 
     Instant now{};
+    bool converges = true;
+    std::vector<std::size_t> elders; ///< older than member 0
     Protocol protocol;
 
 private:
@@ -105,7 +125,8 @@ TEST_F(OwnershipUnderKeepOldest, AMajorityIsNotLostWhileAQuorumRemains) {
 
 TEST_F(OwnershipUnderKeepOldest, HalfOfTheMembersAreNoLostMajorityEvenWithTheQuorum) {
     remove({4});
-    ASSERT_FALSE(protocol.view().keeps_quorum_without(std::vector{node(0), node(1)}));
+    ASSERT_FALSE(
+        protocol.view().keeps_quorum_without(protocol.view().state(), std::vector{node(0), node(1)}));
     EXPECT_FALSE(loses_majority({0, 1}));
 }
 
@@ -162,22 +183,207 @@ TEST_F(OwnershipProtocol, WaitsForALeaseThatADeadRelayMayHavePassedOn) {
     EXPECT_EQ(wait(), grant_length);
 }
 
-TEST_F(OwnershipProtocol, AssumesThatAMemberThatGoesHasGrantedToTheLast) {
-    remove({4});
+TEST_F(OwnershipProtocol, WaitsForALeaseThatARelayRemovedEarlierOrLaterMayHavePassedOn) {
+    receive(4, {.kind = Kind::Renew, .length = 4s});
+    remove({4}, 4);
+    now += 1s;
+    remove({3});
+    EXPECT_EQ(wait(), 3500ms);
+    join({5, 6});
+    now += 1h;
+    remove({6});
     EXPECT_EQ(wait(), 0s);
+    receive(5, {.kind = Kind::Renew, .length = 2s});
+    remove({5}, 5);
+    EXPECT_EQ(wait(), 2250ms);
+}
+
+TEST_F(OwnershipProtocol, AssumesThatAMemberThatGoesHasGrantedToTheLastIfNoQuorumRemainsOfTheirView) {
+    remove({4});
     now += 1s;
     remove({3}, 3);
-    EXPECT_EQ(wait(), grant_length - 1s) << "member 3 may have granted to member 4";
-    now += 1h;
+    EXPECT_EQ(wait(), 0s) << "one of the members 0 to 2 has recorded every lease";
+    now += 1s;
     remove({2}, 2);
+    EXPECT_EQ(wait(), grant_length - 2s) << "the members 2 and 3 may have granted to member 4";
+}
+
+TEST_F(OwnershipProtocol, AssumesGrantsToARemovedMemberUntilItsRemovalHasConverged) {
+    converges = false;
+    remove({4});
+    now += 1s;
+    converges = true;
+    publish({});
+    remove({3}, 3);
+    remove({2}, 2);
+    EXPECT_EQ(wait(), grant_length);
+}
+
+TEST_F(OwnershipProtocol, WaitsOnlyForTheRecordedGrantAfterAJoin) {
+    receive(4, {.kind = Kind::Renew, .length = 2s});
+    join({5});
+    now += 1s;
+    remove({4});
+    EXPECT_EQ(wait(), 1250ms);
+}
+
+TEST_F(OwnershipProtocol, WaitsForTheLongestGrantIfAQuorumFromBeforeAChangeIsGone) {
+    join({5, 6, 7});
+    now += 2s;
+    remove({2, 3, 4});
+    EXPECT_EQ(wait(), grant_length - 2s);
+}
+
+TEST_F(OwnershipProtocol, WaitsForTheLongestGrantOfAViewThatItHasForgotten) {
+    join({5, 6, 7});
+    for (std::size_t i = 0; i < Ledger::changes_max; ++i) join({8 + i});
+    now += 2s;
+    remove({2, 3, 4});
+    EXPECT_EQ(wait(), grant_length - 2s);
+}
+
+TEST_F(OwnershipProtocol, InheritsTheRecordsOfMembersThatLeave) {
+    leave(4, {{{}, 3s}});
+    leave(3, {{{}, 1s}});
+    now += 1s;
+    remove({2});
+    EXPECT_EQ(wait(), 2s);
+}
+
+TEST_F(OwnershipProtocol, WaitsForTheLongestGrantAfterLeavesOfTheLastRelease) {
+    leave(4, {});
+    leave(3, {});
+    now += 1s;
+    remove({2});
+    EXPECT_EQ(wait(), grant_length - 1s);
+}
+
+TEST_F(OwnershipProtocol, TakesRecordsThatTheRemovalOfTheirSenderHasOvertaken) {
+    remove({4});
+    remove({3});
+    remove({2});
+    ASSERT_EQ(wait(), grant_length);
+    receive(4, {.kind = Kind::Release, .formers = {{{}, 1s}}});
+    EXPECT_EQ(wait(), 1s);
+}
+
+TEST_F(OwnershipProtocol, ALeaveDoesNotProlongTheLeaseOfAMemberRemovedBefore) {
+    remove({4});
+    leave(3, {{node(4).key(), 100ms}, {{}, 2s}});
+    EXPECT_EQ(wait(), 100ms);
+}
+
+TEST_F(OwnershipProtocol, HandsOverItsRecordsWithItsReleaseAndThenGrantsNoMore) {
+    receive(4, {.kind = Kind::Renew, .length = 2s});
+    remove({4});
+    receive(3, {.kind = Kind::Renew, .length = 4s});
+    now += 1s;
+    protocol.release();
+    const Outbox releases = protocol.take_outbox(now);
+    ASSERT_EQ(releases.size(), 3U);
+    EXPECT_EQ(releases[2].message.formers, (std::vector<FormerLease>{{node(4).key(), 1250ms}, {{}, 3500ms}}));
+    EXPECT_TRUE(receive(3, {.kind = Kind::Renew}).empty());
+}
+
+class OwnershipOfTwoWithFailoverAfter : public OwnershipProtocol {
+protected:
+    OwnershipOfTwoWithFailoverAfter() : OwnershipProtocol(std::make_shared<KeepMajorityStrategy>(), 2, 2s) {}
+};
+
+TEST_F(OwnershipOfTwoWithFailoverAfter, HandsOverItsRecordsAndItsOwnLeaseWhenAThirdIsUp) {
+    protocol.set_wanted(true, now);
+    ASSERT_EQ(protocol.valid_until(), now + 2s) << "short, although no early verdict is possible yet";
+    protocol.take_outbox(now);
+    const auto records_sent = [this] {
+        Outbox out = protocol.take_outbox(now);
+        std::erase_if(out, [](const Outgoing& one) { return one.message.kind != Kind::Records; });
+        return out;
+    };
+    const std::uint64_t up = join({2});
+    const Outbox records = records_sent();
+    ASSERT_EQ(records.size(), 2U);
+    EXPECT_EQ(records[0].message.members, up);
+    EXPECT_EQ(records[0].message.formers, (std::vector<FormerLease>{{{}, 2250ms}}));
+    join({3});
+    EXPECT_TRUE(records_sent().empty()) << "any two of three are a quorum";
+}
+
+TEST_F(OwnershipOfTwoWithFailoverAfter, SendsNoRecordsUntilALeaseIsInUse) {
+    join({2});
+    EXPECT_TRUE(protocol.take_outbox(now).empty());
+    EXPECT_EQ(receive(1, {.kind = Kind::Renew}).back().message.kind, Kind::Records);
+}
+
+/// Member 0 has just become Up beside the older members 1 to 3, and the younger 4 to 8.
+class OwnershipOfAJoiner : public OwnershipProtocol {
+protected:
+    OwnershipOfAJoiner() : OwnershipProtocol(std::make_shared<KeepMajorityStrategy>(), 0) {
+        elders = {1, 2, 3};
+        join({0, 1, 2, 3, 4, 5, 6, 7, 8});
+    }
+};
+
+TEST_F(OwnershipOfAJoiner, AssumesTheLongestGrantInTheViewsBeforeItsJoinOnceItIsTheOldest) {
+    now += 1s;
+    remove({1, 2});
+    EXPECT_EQ(wait(4), 0s) << "member 3 has seen those views";
+    leave(3, {{{}, 0s}});
+    EXPECT_EQ(wait(4), grant_length - 1s);
+}
+
+TEST_F(OwnershipProtocol, RecordsFromAJoinAreCompleteOnlyForTheViewsBeforeIt) {
+    const std::uint64_t first = join({5});
+    const std::uint64_t second = join({6, 7, 8, 9});
+    receive(5, {.kind = Kind::Records, .members = first, .formers = {{{}, 1s}}});
+    receive(4, {.kind = Kind::Records, .members = first, .formers = {{{}, 1s}}});
+    remove({2, 3, 4, 5});
+    EXPECT_EQ(wait(), grant_length);
+    receive(4, {.kind = Kind::Records, .members = second, .formers = {{{}, 2s}}});
+    receive(5, {.kind = Kind::Records, .members = second, .formers = {{{}, 1s}}});
+    EXPECT_EQ(wait(), 2s);
+}
+
+struct CountedStrategy : KeepMajorityStrategy {
+    DowningVerdict decide(const SbrModel& model) const override {
+        ++decisions;
+        return KeepMajorityStrategy::decide(model);
+    }
+    mutable int decisions = 0;
+};
+
+class OwnershipQuorumTests : public OwnershipProtocol {
+protected:
+    explicit OwnershipQuorumTests(
+        std::shared_ptr<CountedStrategy> given = std::make_shared<CountedStrategy>())
+        : OwnershipProtocol(given), strategy(std::move(given)) {}
+    std::shared_ptr<CountedStrategy> strategy;
+};
+
+TEST_F(OwnershipQuorumTests, WaitForTheFirstTakeoverWhichStillKeepsTheMargin) {
+    remove({2, 3, 4});
+    now += 10s;
+    join({5});
+    remove({5});
+    EXPECT_EQ(strategy->decisions, 0);
+    EXPECT_EQ(wait(), margin - 10s);
+    const int decisions = strategy->decisions;
+    EXPECT_GT(decisions, 0);
+    wait();
+    EXPECT_EQ(strategy->decisions, decisions);
+}
+
+TEST_F(OwnershipQuorumTests, KeepTheirViewForTheLengthOfTheMargin) {
+    remove({4});
+    now += 10s;
+    publish({});
     EXPECT_EQ(wait(), 0s);
 }
 
-TEST_F(OwnershipProtocol, WaitsForALeaseFromTheQuorumBeforeAChange) {
-    remove({4}, 4);
-    now += 2s;
-    remove({3});
-    EXPECT_EQ(wait(), grant_length - 2s);
+TEST_F(OwnershipQuorumTests, AreMadeBeforeTheirViewIsForgotten) {
+    remove({4});
+    now += 10s;
+    for (std::size_t i = 0; i < Ledger::changes_max; ++i) join({5 + i});
+    EXPECT_EQ(wait(), 0s);
 }
 
 TEST_F(OwnershipProtocol, WaitsForTheMarginIfTheSurvivorsAreNoQuorum) {
@@ -240,6 +446,8 @@ TEST(OwnershipMessage, IsReadBackAndRefusedIfTruncatedOrOutOfRange) {
     EXPECT_EQ(decode(failing.encode()), failing);
     EXPECT_TRUE(failing.encode().starts_with(Message{.kind = Kind::Renew}.encode()))
         << "0.5.0 reads that much";
+    const Message records{.kind = Kind::Records, .members = 7, .formers = {{{}, grant_length}}};
+    EXPECT_EQ(decode(records.encode()), records);
     EXPECT_FALSE(decode(Message{}.encode()));
     EXPECT_FALSE(decode(Message{.kind = Kind::RelayGrant, .length = lease_length + 1ns}.encode()));
     EXPECT_FALSE(decode(Message{.kind = Kind::Claim, .epoch = ~std::uint64_t{0}}.encode()));
