@@ -65,7 +65,7 @@ void Process::pay_for(const Segment& segment) {
 }
 
 void Process::owe_for(const Segment& segment) {
-    if (cpu_ != nullptr) account_.unpaid += cpu_->cost_of(segment, host_);
+    if (cpu_ != nullptr) account_.unpaid += cpu_->cost_of(segment);
 }
 
 bool Process::defer_turn() {

@@ -18,12 +18,10 @@ constexpr std::int64_t bytes_per_segment = 4096;
 SharedCpu::SharedCpu(std::size_t cores, Duration segment_cost) noexcept
     : cores_(static_cast<std::int64_t>(cores)), segment_cost_(segment_cost) {}
 
-Duration SharedCpu::cost_of(const Segment& segment, HostId at) const {
-    const auto slowdown = slowdowns_.find(at);
-    const Duration cost = segment_cost_ * (slowdown == slowdowns_.end() ? 1 : slowdown->second);
-    if (segment.kind == Segment::Kind::Connect) return segments_per_connection * cost;
+Duration SharedCpu::cost_of(const Segment& segment) const {
+    if (segment.kind == Segment::Kind::Connect) return segments_per_connection * segment_cost_;
     if (segment.kind != Segment::Kind::Data) return {};
-    return cost + cost * static_cast<std::int64_t>(segment.bytes) / bytes_per_segment;
+    return segment_cost_ + segment_cost_ * static_cast<std::int64_t>(segment.bytes) / bytes_per_segment;
 }
 
 Duration SharedCpu::begin_turn(Account& account, Instant now) {
@@ -38,17 +36,30 @@ Duration SharedCpu::begin_turn(Account& account, Instant now) {
 Duration SharedCpu::send(Account& account, const Segment& segment, Instant now) {
     if (segment.kind == Segment::Kind::Connect) segments_ += segments_per_connection;
     if (segment.kind == Segment::Kind::Data) segments_ += 1 + segment.bytes / bytes_per_segment;
-    return run(account, cost_of(segment, account.host), now);
+    return run(account, cost_of(segment), now);
 }
 
 Duration SharedCpu::run(Account& account, Duration work, Instant now) {
-    idle_at_ = std::max(idle_at_, now) + work / cores_;
-    Duration occupied = work;
-    for (account.slice_left -= work; account.slice_left <= Duration{}; account.slice_left += time_slice)
-        occupied += account.wait;
-    account.busy_until = std::max(account.busy_until, now) + occupied;
-    busy_until_[account.host] = account.busy_until;
-    return occupied;
+    const Slowdown slowdown = slowdowns_[account.host];
+    const Instant began = std::max(account.busy_until, now);
+    Instant at = began;
+    Duration used{};
+    for (;;) {
+        if (account.slice_left <= Duration{}) {
+            at += account.wait;
+            account.slice_left += time_slice;
+        }
+        const std::int64_t factor = at < slowdown.until ? slowdown.factor : 1;
+        if (work <= Duration{} || factor == 0) break;
+        const Duration part = std::min(work * factor, account.slice_left);
+        work -= (part + Duration{factor - 1}) / factor;
+        account.slice_left -= part;
+        used += part;
+        at += part;
+    }
+    idle_at_ = std::max(idle_at_, now) + used / cores_;
+    busy_until_[account.host] = account.busy_until = at;
+    return at - began;
 }
 
 } // namespace muster::sim

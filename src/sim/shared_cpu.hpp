@@ -24,10 +24,13 @@ public:
     /// A small data segment costs its sender and its receiver `segment_cost` each.
     SharedCpu(std::size_t cores, Duration segment_cost) noexcept;
 
-    /// The work at one end of a segment.
-    Duration cost_of(const Segment& segment, HostId at) const;
-    /// From now on the work of this machine takes `factor` times as long.
-    void set_slowdown(HostId host, std::int64_t factor) { slowdowns_[host] = factor; }
+    /// The work at one end of a segment, without a slowdown.
+    Duration cost_of(const Segment& segment) const;
+    /// Work that this machine does before `until` takes `factor` times as long. The time at which the work
+    /// has arrived, or at which its turn has begun, does not matter.
+    void set_slowdown(HostId host, std::int64_t factor, Instant until = Instant::max()) {
+        slowdowns_[host] = {factor, until};
+    }
 
     /// Each returns the time for which the process is occupied, waits included.
     Duration begin_turn(Account& account, Instant now);
@@ -38,11 +41,16 @@ public:
     std::uint64_t segments() const noexcept { return segments_; }
 
 private:
+    struct Slowdown {
+        std::int64_t factor = 1;
+        Instant until = Instant::min();
+    };
+
     Duration run(Account& account, Duration work, Instant now);
 
     std::int64_t cores_;
     Duration segment_cost_;
-    std::map<HostId, std::int64_t> slowdowns_;
+    std::map<HostId, Slowdown> slowdowns_;
     std::map<HostId, Instant> busy_until_; ///< of the processes that run or wait for a core
     Instant idle_at_ = Instant::min();     ///< when the cores have done all work so far
     std::uint64_t segments_ = 0;

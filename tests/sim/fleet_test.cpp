@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// The scenario `fleet` as data. The stage `seeds` runs it, and tests/mutants shows that it can fail.
+/// The scenario `fleet` as data. The stage `seeds` runs it.
 #include <gtest/gtest.h>
 #include <muster/sim/world/scenario.hpp>
 #include <set>

@@ -82,6 +82,22 @@ TEST(SimShards, DrawnMovesAimAtEveryStepAndSurviveJson) {
     EXPECT_EQ(steps.size(), 7U);
 }
 
+TEST(SimShards, RollingFailoverDrawsEveryFailureRightAfterAJoinAndALeave) {
+    using enum Fault::Kind;
+    std::set<std::pair<Fault::Kind, Fault::Kind>> drawn;
+    for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+        const Scenario scenario = Scenario::named("rolling-failover", 7, seed).value();
+        ASSERT_EQ(Scenario::from_json(scenario.to_json()).value(), scenario) << seed;
+        ASSERT_NE(scenario.failover_after, 0s);
+        for (std::size_t i = 1; i < scenario.faults.size(); ++i)
+            if (scenario.faults[i].at < scenario.faults[i - 1].at + 200ms)
+                drawn.emplace(scenario.faults[i - 1].kind, scenario.faults[i].kind);
+    }
+    for (const Fault::Kind change : {Start, Leave})
+        for (const Fault::Kind failure : {Crash, PowerOff, Partition, Pause})
+            EXPECT_TRUE(drawn.contains({change, failure})) << to_string(change) << ", " << to_string(failure);
+}
+
 TEST(SimShards, ALeaverWhoseHeirsAllFailIsTheLastHost) {
     for (const std::uint64_t seed : {3234U, 4896U}) {
         const Outcome outcome = run(Scenario::named("shard-moves", 7, seed).value());

@@ -45,4 +45,13 @@ TEST(SharedCpu, AProcessWaitsOneSliceOfEachBusyOnePerSliceOfItsOwn) {
     EXPECT_EQ(cpu.begin_turn(light, now + 5ms), 0ms) << "its slice has not ended";
 }
 
+TEST(SharedCpu, ASlowdownEndsAtItsTimeAlsoWithinATurn) {
+    SharedCpu cpu{1, 1ms};
+    const Instant now{1h};
+    SharedCpu::Account slow{.host = HostId{0}, .unpaid = 1s};
+    cpu.set_slowdown(slow.host, 30, now + 3s);
+    EXPECT_EQ(cpu.begin_turn(slow, now), 3s + 900ms) << "a tenth of the work is done in the first 3 s";
+    EXPECT_EQ(cpu.send(slow, {.kind = Segment::Kind::Data}, now), 1ms) << "it is sent after the slowdown";
+}
+
 } // namespace muster::sim::test

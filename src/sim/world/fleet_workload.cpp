@@ -47,9 +47,8 @@ public:
     }
 
     void meet(const Fault& fault) override {
-        if (fault.kind != Fault::Kind::SlowCpu) return;
-        set_slowdown(fault.nodes, fault.amount);
-        world_.after(fault.length, [this, &fault] { set_slowdown(fault.nodes, 1); });
+        if (fault.kind == Fault::Kind::SlowCpu)
+            set_slowdown(fault.nodes, fault.amount, world_.now() + fault.length);
     }
 
     void finish() override {
@@ -58,7 +57,7 @@ public:
         world_.checker().healed();
         ask_every_type();
         // The final checks connect every pair of nodes, which is not the fleet's own traffic.
-        set_slowdown(world_.running(), 0);
+        set_slowdown(world_.running(), 0, Instant::max());
     }
 
     // A fleet has no application traffic that a leave could lose, and no fault aimed at a hand-over.
@@ -66,8 +65,8 @@ public:
     void on_next_end(std::function<void()> /*callback*/) override {}
 
 private:
-    void set_slowdown(const std::vector<std::size_t>& nodes, std::int64_t factor) {
-        for (const std::size_t node : nodes) cpu_.set_slowdown(world_.host(node), factor);
+    void set_slowdown(const std::vector<std::size_t>& nodes, std::int64_t factor, Instant until) {
+        for (const std::size_t node : nodes) cpu_.set_slowdown(world_.host(node), factor, until);
     }
 
     /// Per node and second, over the next window.

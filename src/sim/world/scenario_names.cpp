@@ -146,6 +146,7 @@ constexpr std::array named_scenarios = {
           }},
     Named{"actors", draw_actors},
     Named{"fleet", draw_fleet},
+    Named{"rolling-failover", draw_rolling_failover},
 };
 
 // --- faults in words

@@ -85,6 +85,31 @@ public:
         s_.actors->has_drills = random_.chance(1, 3);
     }
 
+    void draw_rolling_failover() {
+        draw_settings();
+        s_.strategy =
+            one_of({"keep-majority", "keep-majority", "keep-majority", "static-quorum", "keep-oldest"});
+        s_.fast_failover = false;
+        s_.entity_state_bytes = 0;
+        s_.failover_after = one_of<Duration>({1s, 1500ms, 1500ms});
+        s_.failover_mixed = random_.chance(1, 6);
+        const Nodes victims = random_.chance(1, 2) ? minority() : some_nodes(1);
+        // Slow links lengthen the leases of the members that will fail.
+        if (random_.chance(1, 3))
+            add(at_ - 2s, Kind::Slow, victims, between(2s, 5s)).amount = between(50ms, 300ms).count();
+        add_rolling_changes();
+        const auto kind = random_.below(10);
+        s_.faults.push_back(
+            kind < 4
+                ? death(victims)
+                : Fault{at_, kind < 8 ? Kind::Partition : Kind::Pause, victims, {}, between(3s, 12s), 0});
+        if (random_.chance(1, 4)) {
+            at_ += between(1s, 4s);
+            s_.faults.push_back(death(some_nodes(1)));
+        }
+        finish();
+    }
+
 private:
     void finish() {
         std::ranges::stable_sort(s_.faults, {}, &Fault::at);
@@ -156,6 +181,22 @@ private:
     void add_join(Duration at) {
         if (std::ranges::count(s_.faults, Kind::Start, &Fault::kind) == 0)
             add(at, Kind::Start, {s_.nodes - 1});
+    }
+
+    /// Joins and leaves in quick succession. The joiners may outnumber the earlier members.
+    void add_rolling_changes() {
+        std::size_t started = s_.nodes - random_.below(s_.nodes);
+        std::size_t leaves = random_.below(2) + (started == s_.nodes ? 1 : 0);
+        while (started < s_.nodes || leaves > 0) {
+            if (leaves > 0 && (started == s_.nodes || (started > 1 && random_.chance(1, 2)))) {
+                const std::size_t leaver = random_.below(started);
+                add(at_, Kind::Leave, {leaver}, between(100ms, 2s));
+                --leaves;
+            } else {
+                add(at_, Kind::Start, {started++});
+            }
+            at_ += between(0ms, one_of<Duration>({10ms, 200ms, 1500ms}));
+        }
     }
 
     void draw_graceful_changes() {
@@ -378,6 +419,8 @@ private:
 void draw_shards(Scenario& scenario) { ShardDrawing(scenario).draw(); }
 
 void draw_shard_moves(Scenario& scenario) { ShardDrawing(scenario).draw_moves(); }
+
+void draw_rolling_failover(Scenario& scenario) { ShardDrawing(scenario).draw_rolling_failover(); }
 
 void draw_actors(Scenario& scenario) { ShardDrawing(scenario).draw_actors(); }
 

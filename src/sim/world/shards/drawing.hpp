@@ -9,6 +9,8 @@ namespace muster::sim {
 void draw_shards(Scenario& scenario);
 /// The same for "shard-moves", which has at least five nodes in the runs that check availability.
 void draw_shard_moves(Scenario& scenario);
+/// The same for "rolling-failover": with failover-after, members fail right after joins and leaves.
+void draw_rolling_failover(Scenario& scenario);
 /// The same for "actors".
 void draw_actors(Scenario& scenario);
 
