@@ -25,7 +25,8 @@ constexpr std::size_t early_asker_bytes_max = 16 * 1024;
 constexpr Duration expected_within = std::chrono::milliseconds{500};
 constexpr Duration gathered_within = std::chrono::seconds{1};
 /// Each batch costs every member two versions and some new neighbours, however few nodes it admits.
-constexpr Duration batch_delay_per_level = std::chrono::milliseconds{500};
+constexpr Duration batch_delay_per_node = std::chrono::milliseconds{5};
+constexpr Duration batch_delay_per_level_max = std::chrono::milliseconds{500};
 /// Whoever shakes hands encrypted may not have asked when the one before joins.
 constexpr Duration next_follows_within = std::chrono::milliseconds{20};
 /// Where no transport says what its frames hold: a quarter of 16 MiB.
@@ -277,8 +278,24 @@ std::vector<Join> Admission::those_with_room(std::vector<Join> joins, Effects& o
     return fitting;
 }
 
+void Admission::tick() noexcept {
+    if (health_ != nullptr && health_->score() == 0) late_timers_when_healthy_ = health_->late_timers();
+}
+
+unsigned Admission::own_lateness() const noexcept {
+    if (health_ == nullptr) return 0;
+    // Late heartbeats of others raise the score too, but say nothing about the CPU that a join needs.
+    const std::uint64_t late_timers = health_->late_timers() - late_timers_when_healthy_;
+    if (late_timers == 0) return 0;
+    return static_cast<unsigned>(std::min<std::uint64_t>(health_->level(), late_timers - 1));
+}
+
 Duration Admission::batch_interval() const noexcept {
-    return core_.settings().eager.join_batch + batch_delay_per_level * (health_ ? health_->level() : 0);
+    // In a mass start the cluster is small, and the load comes from those that are about to join.
+    const std::size_t nodes = core_.gossip().members().size() + waiting_joins_.size() + expected_.size();
+    const Duration per_level =
+        std::min(batch_delay_per_node * static_cast<Duration::rep>(nodes), batch_delay_per_level_max);
+    return core_.settings().eager.join_batch + per_level * own_lateness();
 }
 
 bool Admission::is_due(const Join& m, const Now& now, Effects& out) {

@@ -31,6 +31,8 @@ public:
     void expect_proofs() noexcept { proofs_expected_ = true; }
     /// From now on the batches of a node that is late are further apart. `health` must live as long as this.
     void follow(const LocalHealth& health) noexcept { health_ = &health; }
+    /// At each leader tick: forgets the late timers that the node has recovered from.
+    void tick() noexcept;
     void on_init_join(const InitJoin& m, Instant now, Effects& out);
     /// This node has founded the cluster: answers those who asked before.
     void answer_early_askers(Instant now, Effects& out);
@@ -89,6 +91,8 @@ private:
 
     /// False: each Join is a change of its own.
     bool gathers_joins() const noexcept { return core_.settings().eager.join_batch.count() > 0; }
+    /// The level of local health, as far as this node's own late timers explain it.
+    unsigned own_lateness() const noexcept;
     /// The least time between two batches.
     Duration batch_interval() const noexcept;
     /// Whether somebody has been told that it may join, and is about to.
@@ -99,6 +103,7 @@ private:
     GossipSender& sender_;
     const ConfigCompat& config_;
     const LocalHealth* health_ = nullptr;
+    std::uint64_t late_timers_when_healthy_ = 0;
     bool proofs_expected_ = false;
     UnprovenJoins unproven_;
     GossipSize gossip_size_;

@@ -27,6 +27,7 @@ ConvergenceReport ClusterCore::Impl::report() const {
 }
 
 void ClusterCore::Impl::tick_leader_actions(const Now& now, Effects& out) {
+    admission.tick();
     admission.expire_unproven(now, out);
     if (!is_initialized()) return;
     tombstones.tick(gossip(), now, out);

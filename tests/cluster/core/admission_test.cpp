@@ -118,13 +118,66 @@ TEST_F(AdmissionTest, TheFirstJoinIsDueAtOnceThoseThatFollowTogether) {
     EXPECT_TRUE(admission.take_batch(at(seconds{1})).empty());
 }
 
-TEST_F(AdmissionTest, ANodeThatIsLateLeavesMoreTimeBetweenBatches) {
+/// A seed whose local health has had three events, so that its level is 2.
+struct StrainedAdmission : AdmissionTest {
+    StrainedAdmission() { admission.follow(health); }
+    void be_late(seconds from = {}) {
+        for (seconds due = from; due < from + seconds{3}; ++due)
+            health.on_timer(at(due).monotonic, at(due + milliseconds{200}).monotonic, out);
+    }
+    void hear_late_heartbeats(seconds from = {}) {
+        for (seconds when = from; when < from + seconds{3}; ++when)
+            health.on_refuted(at(when).monotonic, out);
+    }
+    void grow_to(std::size_t size) {
+        std::vector members{a, b};
+        while (members.size() < size) members.push_back(node("n" + std::to_string(members.size())));
+        core.held().install(all_up(members));
+    }
+    Duration batch_interval() {
+        EXPECT_EQ(health.level(), 2U);
+        EXPECT_TRUE(admission.is_due({c, {}, {}}, at(seconds{100}), out));
+        EXPECT_FALSE(admission.is_due({d, {}, {}}, at(seconds{100}), out));
+        return of_type<effect::SetTimer>(out).at(0).delay;
+    }
+
     LocalHealth health{core.settings().failure_detector};
-    admission.follow(health);
-    for (int event = 0; event < 3; ++event) health.on_refuted(at(seconds{event}).monotonic, out);
+};
+
+TEST_F(StrainedAdmission, ALateSeedOfASmallClusterSpacesItsBatchesALittle) {
+    be_late();
+    grow_to(10);
+    EXPECT_EQ(batch_interval(), milliseconds{10 + 2 * 50});
+}
+
+TEST_F(StrainedAdmission, ALateSeedOfALargeClusterSpacesThemByHalfASecondPerLevel) {
+    be_late();
+    grow_to(200);
+    EXPECT_EQ(batch_interval(), milliseconds{10 + 2 * 500});
+}
+
+TEST_F(StrainedAdmission, NodesThatAreAboutToJoinCountForTheSize) {
+    be_late();
+    core.expect_links(LinkCost::Plain, {});
     EXPECT_TRUE(admission.is_due({c, {}, {}}, at(seconds{3}), out));
-    EXPECT_FALSE(admission.is_due({d, {}, {}}, at(milliseconds{3100}), out));
-    EXPECT_EQ(of_type<effect::SetTimer>(out).at(0).delay, milliseconds{10 + 2 * 500 - 100});
+    for (int i = 0; i < 48; ++i)
+        admission.on_init_join({node("n" + std::to_string(i)).address(), {}}, at(seconds{3}).monotonic, out);
+    EXPECT_FALSE(admission.is_due({d, {}, {}}, at(seconds{3}), out));
+    EXPECT_EQ(of_type<effect::SetTimer>(out).at(0).delay, milliseconds{10 + 2 * 250});
+}
+
+TEST_F(StrainedAdmission, LateHeartbeatsOfOthersDelayNoJoin) {
+    hear_late_heartbeats();
+    grow_to(200);
+    EXPECT_EQ(batch_interval(), milliseconds{10});
+}
+
+TEST_F(StrainedAdmission, LatenessFromWhichTheSeedHasRecoveredDelaysNoJoin) {
+    be_late();
+    health.on_timer(at(seconds{60}).monotonic, at(seconds{60}).monotonic, out);
+    admission.tick();
+    hear_late_heartbeats(seconds{61});
+    EXPECT_EQ(batch_interval(), milliseconds{10});
 }
 
 TEST_F(AdmissionTest, WhereLinksHaveToBeMadeAJoinerWaitsForThoseWhoHaveAsked) {
