@@ -44,6 +44,11 @@ void ClusterCore::Impl::publish(const Now& now, Effects& out) {
                !std::holds_alternative<ReachabilityChanged>(event);
     };
     if (std::ranges::any_of(published->events, is_news)) eager.note_news();
+    const auto changes_member = [](const ClusterEvent& event) {
+        return member_of(event) != nullptr && !std::holds_alternative<UnreachableMember>(event) &&
+               !std::holds_alternative<ReachableMember>(event);
+    };
+    if (std::ranges::any_of(published->events, changes_member)) eager.note_member_change();
     follow_events(published->events, now, out);
     out.emplace_back(effect::Publish{state, std::move(published->events)});
 }
@@ -249,7 +254,9 @@ void ClusterCore::note_tick(Instant due, const Now& now, Effects& out) {
 bool ClusterCore::may_dial_extra(DialPriority priority, const Now& now, Effects& out) {
     return impl_->dials.take(priority, now.monotonic, out);
 }
-void ClusterCore::tick_gossip(const Now& now, Effects& out) { MUSTER_CORE_INPUT(exchange.tick(out)); }
+void ClusterCore::tick_gossip(const Now& now, Effects& out) {
+    MUSTER_CORE_INPUT(exchange.tick(out, impl_->reach_of_rounds(now)));
+}
 void ClusterCore::tick_leader_actions(const Now& now, Effects& out) {
     impl_->exit_grace.tick(now.monotonic);
     MUSTER_CORE_INPUT(tick_leader_actions(now, out));
@@ -273,7 +280,7 @@ void ClusterCore::on_timer(TimerKey key, const Now& now, Effects& out) {
 void ClusterCore::Impl::on_timer(TimerKey key, const Now& now, Effects& out) {
     switch (key.timer) {
     case CoreTimer::GossipSpeedUp:
-        if (is_initialized() && exchange.is_speedup_needed()) exchange.round(out);
+        if (is_initialized() && exchange.is_speedup_needed()) exchange.round(out, reach_of_rounds(now));
         break;
     case CoreTimer::ExpectFirstHeartbeat:
     case CoreTimer::ExpectFirstCrossDcHeartbeat: heartbeats.on_timer(key, now); break;
@@ -285,6 +292,8 @@ void ClusterCore::Impl::on_timer(TimerKey key, const Now& now, Effects& out) {
     case CoreTimer::Evidence:
         if (key.number == Prober::timer_number)
             prober.on_timer(now.monotonic, out); // finish() sends what is due
+        else if (key.number == RecordBatch::timer_number)
+            on_record_batch_timer(now, out);
         else
             write_rows(evidence.on_timer(now, out), now, out);
         break;

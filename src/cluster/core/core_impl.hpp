@@ -21,6 +21,7 @@
 #include "prober.hpp"
 #include "quarantine.hpp"
 #include "reaper.hpp"
+#include "record_batch.hpp"
 #include "settling.hpp"
 #include "split_watch.hpp"
 #include "tombstones.hpp"
@@ -146,8 +147,9 @@ struct ClusterCore::Impl {
     void on(const SilenceCheck& m, const Now& now, Effects& out);
     void on(const SilenceVote& m, const Now& now, Effects& out);
     void on_beat_timer(const Now& now, Effects& out);
-    /// The rows that the detectors ask for, without waiting for the reaper.
+    /// The rows that the detectors ask for, without waiting for the reaper: at once, or with the next batch.
     void say_who_is_silent(const Now& now, Effects& out);
+    void on_record_batch_timer(const Now& now, Effects& out);
     bool may_accuse() const;
     /// Lets heartbeats, quarantines and bookkeeping follow what was just published.
     void follow_events(const std::vector<ClusterEvent>& events, const Now& now, Effects& out);
@@ -168,6 +170,7 @@ struct ClusterCore::Impl {
     void down_non_voting(const Now& now, Effects& out);
 
     // --- core/wiring_eager.cpp
+    GossipExchange::Reach reach_of_rounds(const Now& now) const;
     void finish_eager(const Now& now, Effects& out);
     void look_and_forward(const Now& now, Effects& out);
     /// What is settled may be what a delta begins from.
@@ -190,6 +193,7 @@ struct ClusterCore::Impl {
     DialBudget dials{*health};
     HeartbeatMonitor heartbeats;
     ReaperGrace reaper_grace;
+    RecordBatch record_batch{core, *health};
     Tombstones tombstones{settings};
     Quarantine quarantine{settings.quarantine_removed_node_after};
     PeerLinks links{core};

@@ -7,6 +7,7 @@
 #include "emit.hpp"
 #include "unseen_targets.hpp"
 #include <algorithm>
+#include <iterator>
 #include <muster/cluster/core/gossip_targets.hpp>
 #include <muster/ensure.hpp>
 #include <set>
@@ -24,6 +25,10 @@ constexpr std::size_t members_per_repair_after = 20;
 constexpr Duration unhurried_interval = std::chrono::milliseconds{200};
 /// For as many handshakes of TLS as there are members in members_per_repair_after, one after the other.
 constexpr Duration link_time = std::chrono::milliseconds{50};
+/// How long a follower leaves its rounds to the leader after news from there: so long per member, and at
+/// most so many gossip intervals. That covers a relay, its acks and the leader's next tick.
+constexpr Duration rounds_pause_per_member = std::chrono::milliseconds{10};
+constexpr int rounds_paused_max = 3;
 /// Acks kept for nodes whose membership has not arrived yet.
 constexpr std::size_t unknown_acks_max = 4096;
 /// Numbers of the EagerRepair timer.
@@ -50,7 +55,8 @@ std::optional<Gossip> EagerGossip::acknowledged() const {
 
 bool EagerGossip::is_work_left() const noexcept {
     const bool same_state = looked_at_ == core_.membership() && acks_done_for_ == core_.membership();
-    return !same_state || look_again_ || ack_again_ || forward_due_ || books_.is_anybody_owed();
+    return !same_state || look_again_ || ack_again_ || forward_due_ || pace_.has_slices_left() ||
+           books_.is_anybody_owed();
 }
 
 bool EagerGossip::begin_look() {
@@ -86,13 +92,15 @@ void EagerGossip::follow_version(std::span<const UniqueAddress> excused, Instant
     const Hash128 id = gossip().version_id();
     if (version_ == id) return;
     version_ = id;
-    led_before_ = std::exchange(led_, leader());
+    const bool is_own_change = core_.held().is_made_here() && !core_.held().is_merged();
+    is_author_ = (is_author_ || is_own_change) && leader() && !gossip().seen_by(*leader());
     books_.begin_term();
     repairs_ = 0;
     last_awaited_ack_.reset();
     settling_.on_new_version();
     hurries_ = is_urgent(excused) || (forward_due_ && hurries_);
     forward_due_ = core_.held().is_made_here() || is_leader();
+    if (!forward_due_) change_kind_ = ChangeKind::Records;
     books_.await(is_leader() ? state().convergence_unseen(excused) : std::vector<UniqueAddress>{});
     if (is_repair_needed()) set_timer(out, CoreTimer::EagerRepair, repair_timer, repair_patience(now));
 }
@@ -145,7 +153,7 @@ bool EagerGossip::on_ack(const SeenAck& m, Instant now, Effects& out) {
     count(out, "cluster.seen_ack.received");
     const bool is_current = gossip().version_id() == m.version_id || MUSTER_MUTANT(ack_of_any_version);
     if (is_stranger && books_.unknown_acks() >= unknown_acks_max && !books_.has_acked(m.from)) return false;
-    books_.note_ack(m.from, m.version_id);
+    if (books_.note_ack(m.from, m.version_id)) pace_.on_ack(m.version_id, now);
     if (is_current && !is_stranger) {
         if (gossip().seen_by(m.from)) return false;
         books_.await_no_more(m.from);
@@ -177,6 +185,13 @@ std::vector<std::pair<UniqueAddress, Hash128>> EagerGossip::take_unknown_acks() 
 Duration EagerGossip::interval(Instant now) const {
     const Duration least = health_.stretch(core_.settings().eager.interval_min) + 2 * health_.lag(now);
     return hurries_ ? least : std::max(least, unhurried_interval);
+}
+
+Instant EagerGossip::forward_allowed_at(Instant now) const {
+    const Instant allowed = last_forward_ ? *last_forward_ + interval(now) : now;
+    if (!forward_due_ || !is_leader()) return allowed;
+    // Records that only confirm others wait for news to go with, or they would keep that news waiting.
+    return std::max(allowed, hurries_ ? pace_.next(change_kind_) : pace_.hold_end());
 }
 
 std::vector<UniqueAddress> EagerGossip::sample(std::vector<UniqueAddress> nodes, std::size_t n, Instant now,
@@ -215,25 +230,29 @@ std::vector<UniqueAddress> EagerGossip::forward_targets(Instant now, Effects& ou
     if (!leader() || std::erase(unseen, *leader()) == 0) return sample(std::move(unseen), fanout, now, out);
     // Who made the changes has told others than the leader, and they may be nothing to hurry with.
     const bool leader_alone = core_.held().is_merged() || !hurries_;
-    const std::size_t more = leader_alone && repairs_ == 0 ? 0 : fanout - 1;
-    std::vector<UniqueAddress> targets = sample(std::move(unseen), more, now, out);
+    std::vector<UniqueAddress> targets = sample(std::move(unseen), leader_alone ? 0 : fanout - 1, now, out);
     targets.push_back(*leader());
     return targets;
 }
 
+void EagerGossip::set_forward_timer(Instant due, Instant now, Effects& out) {
+    if (forward_at_ && *forward_at_ <= due) return;
+    forward_at_ = due;
+    set_timer(out, CoreTimer::EagerForward, 0, due - now);
+}
+
 void EagerGossip::forward_when_allowed(const Now& now, Effects& out) {
-    if (!forward_due_ && !books_.is_anybody_owed()) return;
-    const Instant allowed = last_forward_ ? *last_forward_ + interval(now.monotonic) : now.monotonic;
-    if (now.monotonic < allowed) {
-        if (forward_at_ && *forward_at_ <= allowed) return;
-        forward_at_ = allowed;
-        return set_timer(out, CoreTimer::EagerForward, 0, allowed - now.monotonic);
-    }
+    continue_relay(now.monotonic, out);
+    if (pace_.has_slices_left() || (!forward_due_ && !books_.is_anybody_owed())) return;
+    const Instant allowed = forward_allowed_at(now.monotonic);
+    if (now.monotonic < allowed) return set_forward_timer(allowed, now.monotonic, out);
+
     std::vector<UniqueAddress> targets = books_.take_owed();
     for (const UniqueAddress& node : targets)
         if (!core_.gossip().has_member(node))
             books_.forget(node); // the change that it was owed has removed it
     const bool is_for_all = std::exchange(forward_due_, false);
+    const ChangeKind kind = std::exchange(change_kind_, ChangeKind::Records);
     if (is_for_all) {
         for (const UniqueAddress& node : forward_targets(now.monotonic, out))
             if (!books_.was_sent(node, gossip().version_id())) targets.push_back(node);
@@ -242,8 +261,30 @@ void EagerGossip::forward_when_allowed(const Now& now, Effects& out) {
     targets = sorted_unique(std::move(targets));
     last_forward_ = now.monotonic;
     count(out, "cluster.eager.forwarded", targets.size());
-    for (const UniqueAddress& node : targets) sender_.send_gossip(node, out);
-    if (is_for_all && is_leader()) sender_.note_relayed();
+    if (!is_for_all || !is_leader()) {
+        for (const UniqueAddress& node : targets) sender_.send_gossip(node, out);
+        return;
+    }
+    count(out, "cluster.eager.relays");
+    pace_.begin({gossip().version_id(), kind, gossip().members().size(), is_short_of_cpu()},
+                std::move(targets), now.monotonic);
+    continue_relay(now.monotonic, out);
+}
+
+void EagerGossip::continue_relay(Instant now, Effects& out) {
+    if (!pace_.has_slices_left()) return;
+    if (!is_leader()) return pace_.abandon();
+    // A later slice carries what has changed since the first, so the next relay need not reach it again.
+    for (const UniqueAddress& node : pace_.take_slice(now)) sender_.send_gossip(node, out);
+    if (pace_.has_slices_left()) return set_forward_timer(pace_.next_slice(), now, out);
+    if (pace_.version() == gossip().version_id()) sender_.note_relayed();
+}
+
+bool EagerGossip::leaves_rounds_to_leader(Instant now) const {
+    if (!heard_leader_ || heard_leader_->leader != leader() || settling_.is_settled()) return false;
+    const auto members = static_cast<Duration::rep>(gossip().members().size());
+    return now - heard_leader_->at < std::min<Duration>(rounds_pause_per_member * members,
+                                                        rounds_paused_max * core_.settings().gossip_interval);
 }
 
 void EagerGossip::reply(const UniqueAddress& to, GossipOutcome outcome, const Gossip& remote, Effects& out) {
@@ -272,26 +313,34 @@ void EagerGossip::reply(const UniqueAddress& to, GossipOutcome outcome, const Go
 
 // --- repair
 
+/// If all who hold a version repaired it, a leader that is only late would make them flood each other.
 bool EagerGossip::is_repair_needed() const {
     if (is_leader()) return has_unseen_target(state());
-    return leader() && gossip().seen_by(core_.self()) && !is_leader_told() && has_unseen_target(state());
+    if (!leader() || gossip().seen_by(*leader()) || !gossip().seen_by(core_.self())) return false;
+    return (is_author_ || successor() == core_.self()) && has_unseen_target(state());
 }
 
-/// Or is about to be. Hundreds that join at once would bury a leader who has yet to hear of them.
-bool EagerGossip::is_leader_told() const {
-    if (gossip().seen_by(*leader())) return true;
-    if (core_.held().is_made_here()) return false;
-    const Member* self = gossip().find(core_.self());
-    if (self != nullptr && self->status() == MemberStatus::Joining) return true;
-    // Who led until now tells everybody, its successor too.
-    return led_before_ && led_before_ != leader() && gossip().seen_by(*led_before_);
+std::optional<UniqueAddress> EagerGossip::successor() const {
+    const auto members = gossip().members();
+    std::vector<UniqueAddress> first_two = leaders_in_turn(state(), {members.begin(), members.end()}, 2);
+    if (first_two.size() < 2) return std::nullopt;
+    return std::move(first_two.back());
+}
+
+bool EagerGossip::is_stand_in_due() const {
+    return repairs_ + 1 == repairs_max && successor() == core_.self();
 }
 
 /// A leader may have to connect to all whom it tells. And an answer takes two turns of the loops at least.
 Duration EagerGossip::repair_patience(Instant now) const {
-    const auto links = static_cast<Duration::rep>(1 + gossip().members().size() / members_per_repair_after);
+    const std::size_t members = gossip().members().size();
+    const auto links = static_cast<Duration::rep>(1 + members / members_per_repair_after);
     const Duration answer = health_.stretch(core_.settings().eager.repair_after) + 4 * health_.lag(now);
-    return (is_leader() ? links * answer : answer) + (is_link_missing() ? links * link_time : Duration{}) +
+    // The only answer to a follower is the relay, which the leader may be holding back.
+    const Duration held_back =
+        !hurries_ || is_stand_in_due() ? pace_.hold_max(members) : pace_.batch_window(members);
+    return links * answer + (is_leader() ? Duration{} : held_back) +
+           (is_link_missing() ? links * link_time : Duration{}) +
            (hurries_ ? Duration{} : 2 * unhurried_interval);
 }
 
@@ -312,22 +361,46 @@ EagerGossip::Due EagerGossip::on_repair_timer(std::uint64_t number) noexcept {
 
 void EagerGossip::repair(Instant now, Effects& out) {
     if (repairs_ >= repairs_max || !is_repair_needed()) return;
-    // While acks go on arriving the members are busy, not deaf: a repair would only add to their work.
     const Duration patience = repair_patience(now);
-    if (last_awaited_ack_ && now - *last_awaited_ack_ < patience)
-        return set_timer(out, CoreTimer::EagerRepair, repair_timer, *last_awaited_ack_ + patience - now);
+    // While acks go on arriving the members are busy, not deaf: a repair would only add to their work.
+    Instant due = last_awaited_ack_ ? *last_awaited_ack_ + patience : now;
+    // A repair goes to all that lack the version, so it must not overtake a relay that is held back.
+    const bool is_relay_due = forward_due_ || pace_.has_slices_left();
+    if (is_leader()) due = std::max(due, is_relay_due ? now + patience : pace_.flight_end());
+    if (now < due) return set_timer(out, CoreTimer::EagerRepair, repair_timer, due - now);
+    const std::vector<UniqueAddress> targets = repair_targets(now, out);
     ++repairs_;
-    std::vector<UniqueAddress> targets = unseen_gossip_targets(state());
-    if (!is_leader()) {
-        if (core_.held().is_made_here()) {
-            targets = forward_targets(now, out);
-        } else {
-            targets = sample(std::move(targets), core_.settings().eager.fanout, now, out);
-        }
-    }
     count(out, "cluster.eager.repaired", targets.size());
     for (const UniqueAddress& node : targets) sender_.send_gossip(node, out);
-    if (repairs_ < repairs_max) set_timer(out, CoreTimer::EagerRepair, repair_timer, patience);
+    if (repairs_ < repairs_max) set_timer(out, CoreTimer::EagerRepair, repair_timer, repair_patience(now));
+}
+
+std::vector<UniqueAddress> EagerGossip::repair_targets(Instant now, Effects& out) {
+    std::vector<UniqueAddress> unseen = unseen_gossip_targets(state());
+    if (is_leader()) {
+        // When this many are missing, their acks are most likely late, not lost.
+        if (is_short_of_cpu() && unseen.size() > RelayPace::slice_size) {
+            shuffle_front(unseen, RelayPace::slice_size, core_.random());
+            unseen.resize(RelayPace::slice_size);
+        }
+        return unseen;
+    }
+    std::vector<UniqueAddress> targets;
+    if (is_stand_in_due()) {
+        count(out, "cluster.eager.stand_ins");
+        // A leader that is late for lack of CPU is not helped by a dial to every member.
+        std::ranges::copy_if(unseen, std::back_inserter(targets), [this](const UniqueAddress& node) {
+            return !links_ || links_->peers.is_linked(node);
+        });
+    } else if (is_author_) {
+        std::erase(unseen, *leader());
+        if (const auto next = successor(); next && std::erase(unseen, *next) != 0) targets.push_back(*next);
+        const std::size_t others = core_.settings().eager.fanout - 1;
+        for (UniqueAddress& node : sample(std::move(unseen), others, now, out))
+            targets.push_back(std::move(node));
+    }
+    targets.push_back(*leader());
+    return sorted_unique(std::move(targets));
 }
 
 void EagerGossip::check() const {
@@ -339,7 +412,7 @@ void EagerGossip::check() const {
                   "an installed state is processed and acknowledged before the input ends");
     MUSTER_ENSURE(version_ == gossip().version_id(), "forwarding and repair are about the installed version");
     MUSTER_ENSURE(is_leader() || !books_.is_anybody_awaited(), "only a leader waits for acks");
-    MUSTER_ENSURE(forward_at_ || (!forward_due_ && !books_.is_anybody_owed()),
+    MUSTER_ENSURE(forward_at_ || (!forward_due_ && !pace_.has_slices_left() && !books_.is_anybody_owed()),
                   "gossip that is due has been sent or has a timer");
     MUSTER_ENSURE(repairs_ <= repairs_max, "a version is repaired a few times");
 }

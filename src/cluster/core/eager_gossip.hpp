@@ -8,6 +8,7 @@
 #include "leader_links.hpp"
 #include "peer_books.hpp"
 #include "peer_links.hpp"
+#include "relay_pace.hpp"
 #include "settling.hpp"
 #include <cstdint>
 #include <memory>
@@ -59,6 +60,12 @@ public:
     /// Sends, or owes, the reply of §6.3 to the sender of `remote`.
     void reply(const UniqueAddress& to, GossipOutcome outcome, const Gossip& remote, Effects& out);
 
+    /// The leader has sent a version that this node lacked.
+    void on_news_from_leader(Instant now) { heard_leader_ = HeardLeader{*leader(), now}; }
+    /// Whether the leader is at work on a change, so that this node's rounds within its data center would
+    /// only repeat what the leader sends.
+    bool leaves_rounds_to_leader(Instant now) const;
+
     // --- timers
     void on_forward_timer(Instant now, Effects& out) {
         if (const auto due = std::exchange(forward_at_, std::nullopt)) health_.on_timer(*due, now, out);
@@ -75,10 +82,13 @@ public:
     bool is_leader() const { return leader() == core_.self(); }
     /// The new state says more than further rows about members that were unreachable already.
     void note_news() noexcept { has_news_ = true; }
+    /// The new state adds or removes a member, or changes a status.
+    void note_member_change() noexcept { change_kind_ = ChangeKind::Members; }
     /// Whether `node` was sent the installed version, or is about to be.
     bool tells(const UniqueAddress& node) const {
         return books_.was_sent(node, gossip().version_id()) ||
-               (forward_due_ && is_leader() && gossip().reachability().is_reachable(node));
+               ((forward_due_ || pace_.has_slices_left()) && is_leader() &&
+                gossip().reachability().is_reachable(node));
     }
     /// The state is the same, but something changed that convergence may have waited for.
     void look_again() noexcept { look_again_ = true; }
@@ -93,6 +103,10 @@ private:
         LeaderLinks leaders;
         DialBudget& dials;
     };
+    struct HeardLeader {
+        UniqueAddress leader;
+        Instant at;
+    };
 
     const MembershipState& state() const noexcept { return *core_.membership(); }
     const Gossip& gossip() const noexcept { return core_.gossip(); }
@@ -103,8 +117,17 @@ private:
     std::vector<UniqueAddress> sample(std::vector<UniqueAddress> nodes, std::size_t n, Instant now,
                                       Effects& out);
     bool is_repair_needed() const;
-    bool is_leader_told() const;
+    /// Who would lead if the leader failed.
+    std::optional<UniqueAddress> successor() const;
+    /// Whether the next repair is the successor's relay in place of a leader that hangs.
+    bool is_stand_in_due() const;
+    std::vector<UniqueAddress> repair_targets(Instant now, Effects& out);
     Duration interval(Instant now) const;
+    Instant forward_allowed_at(Instant now) const;
+    void set_forward_timer(Instant due, Instant now, Effects& out);
+    /// Sends the slice of the leader's relay that is due, if any, and sets the timer for the next one.
+    void continue_relay(Instant now, Effects& out);
+    bool is_short_of_cpu() const noexcept { return health_.score() > 0; }
     /// Whether convergence may wait for others to have this version, or they for what it says.
     bool is_urgent(std::span<const UniqueAddress> excused);
     Duration repair_patience(Instant now) const;
@@ -116,14 +139,14 @@ private:
     Settling& settling_;
     LocalHealth& health_;
     std::optional<Links> links_; ///< empty: a link is made in no time
+    RelayPace pace_{core_.settings().gossip_interval};
 
     std::shared_ptr<const MembershipState> looked_at_; ///< by look()
     bool look_again_ = false;
     Hash128 version_;                             ///< which forwarding and repair below are about
     mutable std::optional<UniqueAddress> leader_; ///< of the own data center, in
     mutable Hash128 leader_of_version_;           ///< this version
-    std::optional<UniqueAddress> led_;            ///< the leader of version_
-    std::optional<UniqueAddress> led_before_;     ///< and of the one before
+    std::optional<HeardLeader> heard_leader_;
 
     std::shared_ptr<const MembershipState> acks_done_for_;
     Hash128
@@ -135,6 +158,8 @@ private:
     bool hurries_ = true;               ///< with version_, or one before it that was not forwarded
     std::optional<Instant> forward_at_; ///< when the forward timer is due
     std::optional<Instant> last_forward_;
+    ChangeKind change_kind_ = ChangeKind::Records; ///< of what has not been forwarded
+    bool is_author_ = false;                       ///< of a change that the leader is not known to have
     unsigned repairs_ = 0;
     std::optional<Instant> last_awaited_ack_; ///< of this version
 };

@@ -227,9 +227,9 @@ GossipExchange::Answer GossipExchange::judge(const GossipStatus& m) const {
 
 // --- rounds
 
-void GossipExchange::tick(Effects& out) {
+void GossipExchange::tick(Effects& out, Reach reach) {
     if (!core_.is_initialized() || core_.gossip().is_singleton()) return;
-    round(out);
+    round(out, reach);
     if (!is_speedup_needed()) return;
     set_timer(out, CoreTimer::GossipSpeedUp, 1, Duration(core_.settings().gossip_interval) / 3);
     set_timer(out, CoreTimer::GossipSpeedUp, 2, Duration(core_.settings().gossip_interval) * 2 / 3);
@@ -246,10 +246,12 @@ std::optional<UniqueAddress> GossipExchange::choose_target() const {
     return select_gossip_target(*core_.membership(), core_.settings(), core_.random(), linked);
 }
 
-void GossipExchange::round(Effects& out) {
+void GossipExchange::round(Effects& out, Reach reach) {
     if (core_.gossip().is_singleton()) return;
     const auto target = choose_target();
     if (!target) return;
+    if (reach == Reach::OtherDcs && is_own_dc_member(*core_.membership(), *target))
+        return count(out, "cluster.gossip.rounds_skipped");
     if (is_non_voting(core_.gossip(), *target)) send_to_a_voter(out);
     // A peer that has seen this version, or is far away, gets the digest; it asks when it needs more.
     if (core_.gossip().seen_by(*target)) {

@@ -42,8 +42,10 @@ public:
     Answer judge(const GossipStatus& m) const;
 
     // --- rounds
-    void tick(Effects& out);
-    void round(Effects& out);
+    /// OtherDcs: a round that picks a target in the own data center sends nothing.
+    enum class Reach : std::uint8_t { All, OtherDcs };
+    void tick(Effects& out, Reach reach = Reach::All);
+    void round(Effects& out, Reach reach = Reach::All);
     const LeaderLinks& leader_links() const noexcept { return leader_links_; }
     /// Extra rounds are due while less than half of the members have seen, or somebody is Down (§6.5).
     bool is_speedup_needed() const;

@@ -46,11 +46,11 @@ void PeerBooks::forget_held() noexcept {
 
 // --- acks that came
 
-void PeerBooks::note_ack(const UniqueAddress& from, const Hash128& version) {
+bool PeerBooks::note_ack(const UniqueAddress& from, const Hash128& version) {
     PeerBook& book = books_[from];
     if (!book.acked) ++acks_;
-    book.acked = version;
     note_held(book, version);
+    return std::exchange(book.acked, version) != version;
 }
 
 bool PeerBooks::has_acked(const UniqueAddress& from) const noexcept {

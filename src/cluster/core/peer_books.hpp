@@ -56,7 +56,8 @@ public:
     void forget_held() noexcept;
 
     // --- acks that came
-    void note_ack(const UniqueAddress& from, const Hash128& version);
+    /// False: its last ack was the same.
+    bool note_ack(const UniqueAddress& from, const Hash128& version);
     bool has_acked(const UniqueAddress& from) const noexcept;
     /// Which members of `gossip` acknowledged exactly it. nullopt: none.
     std::optional<SeenSet> acked_in(const Gossip& gossip) const;

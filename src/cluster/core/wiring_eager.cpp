@@ -11,6 +11,11 @@ void ClusterCore::Impl::remember_settled() {
     if (is_news) books.forget_held();
 }
 
+GossipExchange::Reach ClusterCore::Impl::reach_of_rounds(const Now& now) const {
+    using enum GossipExchange::Reach;
+    return eager.leaves_rounds_to_leader(now.monotonic) ? OtherDcs : All;
+}
+
 void ClusterCore::Impl::finish_eager(const Now& now, Effects& out) {
     if (!settings.eager.eager_gossip || !is_member(self)) return;
     if (eager.is_work_left()) look_and_forward(now, out);

@@ -35,7 +35,11 @@ void ClusterCore::Impl::on_envelope(const GossipEnvelope& m, Instant received, c
         eager.leader() == m.from ? versions.remember_leaders(m.gossip) : versions.remember(m.gossip);
         books.note_held(m.from, m.gossip->version_id());
     }
-    if (may_take(m.from, *m.gossip, now, out)) take(m.from, m.gossip, now, out);
+    if (!may_take(m.from, *m.gossip, now, out)) return;
+    const Hash128 before = gossip().version_id();
+    take(m.from, m.gossip, now, out);
+    if (settings.eager.eager_gossip && gossip().version_id() != before && eager.leader() == m.from)
+        eager.on_news_from_leader(now.monotonic);
 }
 
 void ClusterCore::Impl::on_delta(const DeltaEnvelope& m, Instant received, const Now& now, Effects& out) {

@@ -61,9 +61,8 @@ void ClusterCore::Impl::on(const Beat& m, const Now& now, Effects& out) {
         return;
     }
     mutual->on_beat(m, now, out);
-    // Who is heard again is taken back at once.
-    if (!gossip().reachability().is_reachable(self, m.from) && may_accuse())
-        write_rows(reap(core, heartbeats, now, out), now, out);
+    // The withdrawal of a record does not wait for the reaper.
+    if (!gossip().reachability().is_reachable(self, m.from)) say_who_is_silent(now, out);
 }
 
 void ClusterCore::Impl::on(const SilenceCheck& m, const Now& now, Effects& out) {
@@ -84,7 +83,14 @@ void ClusterCore::Impl::on_beat_timer(const Now& now, Effects& out) {
 }
 
 void ClusterCore::Impl::say_who_is_silent(const Now& now, Effects& out) {
-    if (may_accuse()) write_rows(reap(core, heartbeats, now, out), now, out);
+    // On a ring a timer must not read the detectors: after a stall they all say "unavailable".
+    if (!may_accuse() || (heartbeats.mutual() != nullptr && record_batch.defers(now.monotonic, out))) return;
+    write_rows(reap(core, heartbeats, now, out), now, out);
+}
+
+void ClusterCore::Impl::on_record_batch_timer(const Now& now, Effects& out) {
+    record_batch.on_timer();
+    say_who_is_silent(now, out);
 }
 
 void ClusterCore::Impl::on_link(const UniqueAddress& peer, LinkEvent event, const Now& now, Effects& out) {
@@ -140,6 +146,7 @@ void ClusterCore::Impl::on(const FailureReport& m, const Now&, Effects& out) { r
 
 void ClusterCore::Impl::write_rows(std::optional<Reachability> table, const Now& now, Effects& out) {
     if (!table) return;
+    record_batch.on_written(now.monotonic);
     change(gossip().with_reachability(*std::move(table)), now, out);
 }
 

@@ -214,6 +214,44 @@ TEST(EagerGossipSubject, TheLeaderGathersRowsThatOnlyConfirmAndHurriesWithNews) 
     EXPECT_EQ(targets<GossipEnvelope>(node.out), (std::vector{b.address(), c.address()}));
 }
 
+/// a to d and others, 200 in all.
+std::vector<UniqueAddress> two_hundred() {
+    std::vector members{a, b, c, d};
+    while (members.size() < 200)
+        members.push_back(muster::testing::node("n" + std::to_string(members.size())));
+    return members;
+}
+
+TEST(EagerGossipSubject, ALateLeaderRelaysInSlicesAndRepairsOneSliceAtATime) {
+    EagerOf node(a, all_up(two_hundred()));
+    node.health.on_timer(at().monotonic, at(milliseconds{200}).monotonic, node.out);
+    node.change(node.core.gossip().increment(a));
+    std::vector<std::size_t> slices;
+    for (int ms = 1000; ms < 2000; ms += 200) {
+        node.out.clear();
+        node.eager.on_forward_timer(at(milliseconds{ms}).monotonic, node.out);
+        node.finish(milliseconds{ms});
+        slices.push_back(targets<GossipEnvelope>(node.out).size());
+    }
+    EXPECT_EQ(slices, (std::vector<std::size_t>{64, 64, 64, 7, 0}));
+    node.eager.repair(at(seconds{2}).monotonic, node.out);
+    EXPECT_EQ(targets<GossipEnvelope>(node.out).size(), 64U);
+}
+
+TEST(EagerGossipSubject, InALargeClusterRowsThatOnlyConfirmWaitForTheHoldLimit) {
+    const std::vector members = two_hundred();
+    EagerOf node(a, all_up(members));
+    node.change(Confirming::with_row(node.core.gossip(), b));
+    node.eager.note_news();
+    node.finish(seconds{1});
+    for (const UniqueAddress& from : members)
+        node.eager.on_ack(node.ack(from, node.core.gossip().version_id()), at(seconds{1}).monotonic,
+                          node.out);
+    node.change(Confirming::with_row(node.core.gossip(), c));
+    node.finish(seconds{1});
+    EXPECT_EQ(of_type<effect::SetTimer>(node.out).back().delay, milliseconds{800});
+}
+
 TEST(EagerGossipSubject, RowsAreUrgentWhileAMemberThatIsCalledUnreachableHasSomeItself) {
     Confirming node(a);
     const Reachability& rows = node.core.gossip().reachability();
@@ -291,36 +329,64 @@ TEST(EagerGossipSubject, RepeatsItsAckOnceForAllPeersButForEachRepairOfTheLeader
     EXPECT_EQ(acks_after({a, a}), 2U);
 }
 
-/// Whether a node with this status, which got a change that the leader lacks, will repair.
-bool repairs_for_the_leader(MemberStatus status) {
-    EagerOf node(d, gossip_of({up(a, 1), up(b, 2), up(c, 3), member(d, status)}, {a, b, c, d}));
-    node.core.held().install(node.core.gossip().increment(b).clear_seen().seen(b).seen(d), Origin::Elsewhere);
+// --- who repairs for a leader that does not answer
+
+/// Whom the node sends gossip to at each of its repairs.
+std::vector<std::vector<Address>> repairs_of(EagerOf& node) {
+    std::vector<std::vector<Address>> all;
+    for (int second = 2; second < 10; ++second) {
+        node.out.clear();
+        node.eager.repair(at(seconds{second}).monotonic, node.out);
+        if (auto told = targets<GossipEnvelope>(node.out); !told.empty()) all.push_back(std::move(told));
+    }
+    return all;
+}
+
+/// Installs a change of c that the leader has not seen.
+void hold_change_of_c(EagerOf& node, Origin origin) {
+    node.core.held().install(node.core.gossip().increment(c).only_seen(node.core.self()), origin);
     node.core.held().publish();
     node.finish(seconds{1});
-    return !of_type<effect::SetTimer>(node.out).empty();
 }
 
-TEST(EagerGossipSubject, AJoiningNodeDoesNotRepairForALeaderThatHasYetToHear) {
-    EXPECT_TRUE(repairs_for_the_leader(MemberStatus::Up));
-    EXPECT_FALSE(repairs_for_the_leader(MemberStatus::Joining));
+TEST(EagerGossipSubject, AFollowerDoesNotRepairTheChangesOfOthers) {
+    for (const Origin origin : {Origin::Elsewhere, Origin::Merged}) {
+        EagerOf node(d);
+        hold_change_of_c(node, origin);
+        EXPECT_TRUE(repairs_of(node).empty());
+    }
 }
 
-TEST(EagerGossipSubject, NobodyRepairsForANewLeaderWhomTheFormerOneTells) {
-    // b leads until a is Up.
-    const auto with_a = [](MemberStatus status) {
-        return gossip_of({member(a, status, status == MemberStatus::Up ? 4 : Member::never_up), up(b, 1),
-                          up(c, 2), up(d, 3)},
-                         {b, d});
-    };
-    const auto repairs = [&](const Gossip& changed) {
-        EagerOf node(d, with_a(MemberStatus::Joining));
-        node.core.held().install(changed, Origin::Elsewhere);
-        node.core.held().publish();
-        node.finish(seconds{1});
-        return !of_type<effect::SetTimer>(node.out).empty();
-    };
-    EXPECT_FALSE(repairs(with_a(MemberStatus::Up)));
-    EXPECT_TRUE(repairs(with_a(MemberStatus::Up).clear_seen().seen(c).seen(d))) << "b lacks it, too";
+TEST(EagerGossipSubject, AnAuthorRepairsToTheLeaderAndItsSuccessorAlsoAfterAMerge) {
+    EagerOf node(d);
+    const PeerLinks no_links{node.core};
+    node.eager.expect_links(no_links, node.dials);
+    node.change(node.core.gossip().increment(d));
+    node.finish(seconds{1});
+    hold_change_of_c(node, Origin::Merged);
+    const auto repairs = repairs_of(node);
+    EXPECT_EQ(repairs, std::vector(3, std::vector{a.address(), b.address(), c.address()}));
+}
+
+TEST(EagerGossipSubject, AnAuthorStopsRepairingOnceTheLeaderHasItsChange) {
+    EagerOf node(d);
+    node.change(node.core.gossip().increment(d));
+    node.finish(seconds{1});
+    node.core.held().install(node.core.gossip().increment(a).seen(a), Origin::Elsewhere);
+    node.core.held().publish();
+    node.finish(seconds{1});
+    hold_change_of_c(node, Origin::Elsewhere);
+    EXPECT_TRUE(repairs_of(node).empty());
+}
+
+TEST(EagerGossipSubject, TheSuccessorTriesTheLeaderTwiceAndThenRelaysOnceOverItsOpenLinks) {
+    EagerOf node(b);
+    PeerLinks links{node.core};
+    links.on_event(d, LinkEvent::Established);
+    node.eager.expect_links(links, node.dials);
+    hold_change_of_c(node, Origin::Elsewhere);
+    EXPECT_EQ(repairs_of(node),
+              (std::vector<std::vector<Address>>{{a.address()}, {a.address()}, {a.address(), d.address()}}));
 }
 
 } // namespace

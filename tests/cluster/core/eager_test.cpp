@@ -461,6 +461,8 @@ TEST(EagerRules, WhatComesTooSoonIsSentTogetherALittleLater) {
     Effects out;
     core.leave(host('d').address(), at({}), out);
     EXPECT_EQ(told<GossipEnvelope>(out), "bcd");
+    const Hash128 relayed = core.state()->latest().version_id();
+    for (const char name : {'b', 'c'}) tell(core, SeenAck{host(name), host('a'), relayed});
     out.clear();
     core.leave(host('c').address(), at(milliseconds{1}), out);
     EXPECT_EQ(told<GossipEnvelope>(out), "");
