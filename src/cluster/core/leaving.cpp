@@ -124,6 +124,10 @@ void Leaving::answer_farewell(const UniqueAddress& to, Effects& out) const {
 
 // --- Down
 
+void Leaving::on_down_alone() noexcept {
+    if (core_.settings().eager.eager_gossip) self_down_checks_failed_ = self_down_checks_max;
+}
+
 bool Leaving::is_down_known() {
     if (core_.is_stopped() || core_.membership()->self_status() != MemberStatus::Down ||
         MUSTER_MUTANT(self_downing_skipped))

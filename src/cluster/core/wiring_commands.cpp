@@ -46,6 +46,7 @@ void ClusterCore::Impl::down(const std::vector<Member>& incarnations, const Now&
     }
     for (const UniqueAddress& n : downed) log(out, LogLevel::Warning, "cluster.down", n.to_string());
     count(out, "cluster.down", downed.size());
+    if (downed == std::vector{self}) leaving.on_down_alone();
     change(gossip().mark_down(downed), now, out);
     for (const UniqueAddress& n : downed) {
         if (n == self) {

@@ -653,6 +653,19 @@ TEST(SelfDown, StopsAtTheFifthCheckEvenIfOthersDoNotKnowYet) {
     EXPECT_EQ(shutdown_of(out), ShutdownReason::Downed);
 }
 
+TEST(SelfDown, WaitsForOthersOnlyIfItHasDownedThemTooOrGossipIsNotEager) {
+    const auto stops_at_once = [](const ClusterSettings& settings, const std::vector<UniqueAddress>& downed) {
+        ClusterCore core =
+            core_with(a, gossip_of({up(a, 1), up(b, 2), member(c, MemberStatus::Down, 3)}, {a, b}), settings);
+        Effects out;
+        core.down(downed, at(), out);
+        return core.is_stopped();
+    };
+    EXPECT_TRUE(stops_at_once({}, {a}));
+    EXPECT_FALSE(stops_at_once({}, {b, a}));
+    EXPECT_FALSE(stops_at_once(ClusterSettings::classic(), {a}));
+}
+
 TEST(SelfDown, DoesNotRunCoordinatedShutdownWhenThatIsOff) {
     ClusterSettings settings = ClusterSettings::classic();
     settings.run_coordinated_shutdown_when_down = false;
