@@ -94,14 +94,17 @@ std::vector<UniqueAddress> ends_of(std::span<const Suspicion> suspicions,
 
 /// Whether the members who certainly stay without these are more than half of all.
 bool is_majority_without(const SbrModel& model, std::span<const UniqueAddress> sick,
-                         std::span<const UniqueAddress> lost) {
+                         std::span<const UniqueAddress> lost, SbrJoiners joiners) {
     const auto certain = model.members({.not_possibly_exiting = true});
     const auto left = std::ranges::count_if(certain, [&](const Member& m) {
         const UniqueAddress& node = m.unique_address();
         return m.status() != MemberStatus::Down && !sorted_contains(sick, node) &&
                !sorted_contains(lost, node);
     });
-    return 2 * static_cast<std::size_t>(left) > model.downable().size() + model.downed();
+    const auto neutral = std::ranges::count_if(model.joining(), [&](const Member& m) {
+        return joiners == SbrJoiners::Neutral && !sorted_contains(lost, m.unique_address());
+    });
+    return static_cast<std::size_t>(2 * left + neutral) > model.downable().size() + model.downed();
 }
 
 } // namespace
@@ -188,7 +191,7 @@ std::vector<UniqueAddress> unheard(const SbrModel& model) {
 }
 
 Blame blame(const SbrModel& model, std::vector<UniqueAddress> lost, std::span<const Suspicion> explain,
-            std::span<const Suspicion> also, std::span<const Suspicion> before) {
+            std::span<const Suspicion> also, std::span<const Suspicion> before, SbrJoiners joiners) {
     const std::vector<UniqueAddress> downable = model.downable();
     Blame result;
     result.lost = std::move(lost);
@@ -236,7 +239,7 @@ Blame blame(const SbrModel& model, std::vector<UniqueAddress> lost, std::span<co
         return missed;
     };
     std::vector<UniqueAddress> missed = missed_by_others_than(sick);
-    result.leaves_majority = is_majority_without(model, sick, missed);
+    result.leaves_majority = is_majority_without(model, sick, missed, joiners);
     if (result.leaves_majority && !sick.empty()) {
         result.sick = std::move(sick);
         result.lost = std::move(missed);
@@ -299,15 +302,16 @@ DowningVerdict verdict_on(const DowningStrategy& strategy, const SbrModel& model
 
 DowningVerdict verdict_of(const DowningStrategy& strategy, const SbrModel& model,
                           SbrSettings::Indirect indirect, std::span<const Suspicion> withdrawn,
-                          std::span<const Suspicion> before) {
+                          std::span<const Suspicion> before, SbrJoiners joiners) {
     if (indirect == SbrSettings::Indirect::All) return strategy.decide(model);
     SbrModel by_seen = model;
     by_seen.require_seen();
     DowningVerdict verdict = strategy.decide(by_seen);
     if (!is_indirect(verdict.decision)) return verdict;
-    return verdict_on(strategy, model,
-                      blame(model, unheard(model), suspicions_of(model.reachability()), withdrawn, before),
-                      std::move(verdict));
+    return verdict_on(
+        strategy, model,
+        blame(model, unheard(model), suspicions_of(model.reachability()), withdrawn, before, joiners),
+        std::move(verdict));
 }
 
 std::optional<std::vector<UniqueAddress>> blamed(const SbrModel& model, std::span<const Suspicion> explain,

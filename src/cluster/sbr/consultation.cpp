@@ -31,7 +31,7 @@ SbrResolution downing(std::vector<UniqueAddress> nodes, DowningDecision decision
 
 bool Consultation::poll(const SbrModel& model, bool accusers_only, Duration patience, Instant now,
                         Effects& out) {
-    if (now < listens_until_ && !MUSTER_MUTANT(decided_on_waking)) return false;
+    if (is_listening(now) && !MUSTER_MUTANT(decided_on_waking)) return false;
     const bool is_first_tick = !poll_.started();
     poll_.ask(model, accusers_only, now, out);
     if (MUSTER_MUTANT(decided_on_waking)) return true;
@@ -83,7 +83,9 @@ std::optional<SbrResolution> Consultation::on_early_timer(const EarlyVerdict::Si
 
 bool Consultation::on_request(const VoteRequest& request, const SbrModel& model, Effects& out) {
     if (!is_from_voter(request, model, out)) return false;
-    if (request.phase == VotePhase::Poll) {
+    if (request.phase == VotePhase::Poll && RollCall::owns(request.ballot)) {
+        out.emplace_back(effect::Send{request.from, roll_call_.reply_to(request)});
+    } else if (request.phase == VotePhase::Poll) {
         VoteReply reply{request.to, request.from, VotePhase::Poll, request.ballot, {}, {}, failed_probes_};
         reply.accepted.round = early_.unreplaced();
         out.emplace_back(effect::Send{request.from, std::move(reply)});
@@ -111,14 +113,16 @@ std::vector<UniqueAddress> Consultation::stop(std::span<const UniqueAddress> nod
 }
 
 std::optional<SbrResolution> Consultation::on_reply(const VoteReply& reply, const DowningStrategy& strategy,
-                                                    SbrModel& model, Effects& out) {
+                                                    SbrModel& model, Instant now, Effects& out) {
     if (!is_from_voter(reply, model, out)) return std::nullopt;
     if (reply.phase != VotePhase::Poll)
         return resolve(updated_vote().on_reply(reply, {strategy, model}, out), {strategy, model});
-    if (poll_.on_reply(reply))
+    if (poll_.on_reply(reply) || roll_call_.on_reply(reply)) {
         model.note_informed(reply.from);
-    else if (!early_.on_reply(reply))
+        history_.on_heard(reply.from, now);
+    } else if (!early_.on_reply(reply)) {
         out.emplace_back(effect::Count{sbr_code::votes_ignored});
+    }
     return std::nullopt;
 }
 

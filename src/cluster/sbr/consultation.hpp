@@ -3,7 +3,9 @@
 /// The path from a resolver's verdict to a decision that may be carried out: poll, then vote
 /// (protocol.md §15.1, §15.10). SbrRuntime says when a verdict is due, and carries out the result.
 #include "early_verdict.hpp"
+#include "failure_history.hpp"
 #include "poll.hpp"
+#include "roll_call.hpp"
 #include "vote.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/record.hpp>
@@ -24,6 +26,10 @@ public:
 
     EarlyVerdict& early() noexcept { return early_; }
     const EarlyVerdict& early() const noexcept { return early_; }
+    FailureHistory& history() noexcept { return history_; }
+    const FailureHistory& history() const noexcept { return history_; }
+    RollCall& roll_call() noexcept { return roll_call_; }
+    const RollCall& roll_call() const noexcept { return roll_call_; }
     void set_failed_probes(std::vector<UniqueAddress> nodes) noexcept { failed_probes_ = std::move(nodes); }
 
     /// Polls, once per tick. Returns whether the evidence permits a decision; never on the poll's first tick.
@@ -31,6 +37,7 @@ public:
     bool poll(const SbrModel& model, bool accusers_only, Duration patience, Instant now, Effects& out);
     /// No poll starts before `time`, and so no decision.
     void listen_until(Instant time) noexcept { listens_until_ = std::max(listens_until_, time); }
+    bool is_listening(Instant now) const noexcept { return now < listens_until_; }
     void cancel_poll() noexcept { poll_.cancel(); }
     /// How long the poll has run.
     Duration polled_for(Instant now) const noexcept { return now - poll_.started().value_or(now); }
@@ -52,7 +59,7 @@ public:
                                                 Effects& out);
     /// A member that answers a poll is noted in `model` as informed.
     std::optional<SbrResolution> on_reply(const VoteReply& reply, const DowningStrategy& strategy,
-                                          SbrModel& model, Effects& out);
+                                          SbrModel& model, Instant now, Effects& out);
     /// Returns whether this node must down itself.
     bool on_request(const VoteRequest& request, const SbrModel& model, Effects& out);
 
@@ -70,6 +77,8 @@ private:
     Poll poll_;
     Vote vote_;
     EarlyVerdict early_;
+    FailureHistory history_;
+    RollCall roll_call_;
     std::vector<UniqueAddress> failed_probes_; ///< sorted
     std::optional<SbrResolution> proposed_;
     Instant proposed_at_{}; ///< first

@@ -32,10 +32,10 @@ void assume_changes_are_unknown(SbrModel& partition) {
             assume(partition, joiner, MemberStatus::Exiting);
 }
 
-/// Only the leader knows that no joining member has been moved to Up.
-void assume_absent_joiners_are_up(SbrModel& partition) {
+/// Only the leader knows that no joining member has been moved to Up. It may be one of `proposers`.
+void assume_absent_joiners_are_up(SbrModel& partition, std::span<const UniqueAddress> proposers) {
     const std::vector<Member> counted = partition.members();
-    if (!counted.empty() && counted.front().unique_address() == partition.self()) return;
+    if (!counted.empty() && sorted_contains(proposers, counted.front().unique_address())) return;
     for (const Member& joiner : partition.joining())
         if (partition.is_unreachable(joiner.unique_address())) assume(partition, joiner, MemberStatus::Up);
 }
@@ -46,6 +46,20 @@ bool could_absent_reach(const FailoverCount& count, const SbrModel& partition) {
     for (const Member& member : partition.unreachable_members({.possibly_up = true}))
         if (count.role.empty() || member.has_role(count.role)) weight += count.weights.weight_of(member);
     return weight >= count.quorum_size;
+}
+
+/// Whether `voters` are a quorum for one of `proposers`. Both are sorted.
+bool is_quorum_for(const DowningStrategy& strategy, const SbrModel& model,
+                   std::span<const UniqueAddress> voters, std::span<const UniqueAddress> proposers) {
+    SbrModel partition = partition_of(model, voters);
+    assume_changes_are_unknown(partition);
+    if (const auto count = strategy.failover_count()) {
+        if (count->quorum_size == 0)
+            assume_absent_joiners_are_up(partition, proposers);
+        else if (could_absent_reach(*count, partition))
+            return false;
+    }
+    return strategy.decide(partition).decision == DowningDecision::DownUnreachable;
 }
 
 } // namespace
@@ -63,15 +77,12 @@ bool is_quorum(const DowningStrategy& strategy, const SbrModel& model,
     if (self == nullptr || self->status() == MemberStatus::Joining ||
         self->status() == MemberStatus::WeaklyUp)
         return false;
-    SbrModel partition = partition_of(model, voters);
-    assume_changes_are_unknown(partition);
-    if (const auto count = strategy.failover_count()) {
-        if (count->quorum_size == 0)
-            assume_absent_joiners_are_up(partition);
-        else if (could_absent_reach(*count, partition))
-            return false;
-    }
-    return strategy.decide(partition).decision == DowningDecision::DownUnreachable;
+    return is_quorum_for(strategy, model, voters, std::span(&model.self(), 1));
+}
+
+bool is_answering_quorum(const DowningStrategy& strategy, const SbrModel& model,
+                         std::span<const UniqueAddress> answered) {
+    return is_quorum_for(strategy, model, answered, answered);
 }
 
 bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes) {

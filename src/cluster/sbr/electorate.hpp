@@ -17,6 +17,11 @@ bool is_decided_by_vote(const DowningStrategy& strategy) noexcept;
 /// side of a partition, whatever status changes the other members know of.
 bool is_quorum(const DowningStrategy& strategy, const SbrModel& model, std::span<const UniqueAddress> voters);
 
+/// Whether `answered` (sorted) would be a quorum for a proposal of one of them. Unlike is_quorum() it can
+/// hold for a joiner, which must not stop beside a quorum although it cannot win a vote.
+bool is_answering_quorum(const DowningStrategy& strategy, const SbrModel& model,
+                         std::span<const UniqueAddress> answered);
+
 /// Whether downing `nodes` (sorted) leaves a member of this side running. Only such a decision needs a vote.
 bool keeps_this_side(const SbrModel& model, std::span<const UniqueAddress> nodes);
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/sbr/runtime.hpp>
 
-#include "base/milliseconds.hpp"
 #include "base/mutants.hpp"
 #include "base/sorted_vector.hpp"
 #include "consultation.hpp"
@@ -71,11 +70,16 @@ void SbrRuntime::consult_members() {
 
 Consultation* SbrRuntime::consultation() noexcept { return std::any_cast<Consultation>(&consultation_); }
 
+const Consultation* SbrRuntime::consultation() const noexcept {
+    return std::any_cast<Consultation>(&consultation_);
+}
+
 void SbrRuntime::set_health(SbrHealth health, const Now& now) {
     degradation_ = std::clamp(health.degradation, 0.0, 1.0);
     const Duration stall = health.stalled - std::exchange(stalled_, health.stalled);
     if (Consultation* const members = consultation()) {
         members->set_failed_probes(std::move(health.failed_probes));
+        members->roll_call().expire_vouching(now.monotonic);
         members->early().forget_old_downs(now.monotonic);
         if (stall > Duration::zero()) members->early().on_stall(now.monotonic);
         // The members may have stalled too, and resume a little later. The limit keeps a loser within the
@@ -102,7 +106,7 @@ SbrAction SbrRuntime::on_message(const VoteReply& reply, const Now& now, Effects
     Consultation* const members = consultation();
     if (members != nullptr && !stopped_ && !is_self_down_) {
         members->withdraw_if_before(now.monotonic - 2 * SbrSettings::tick_interval);
-        return carry_out(members->on_reply(reply, *strategy_, model_, out), now, out);
+        return carry_out(members->on_reply(reply, *strategy_, model_, now.monotonic, out), now, out);
     }
     out.push_back(effect::Count{sbr_code::votes_ignored});
     return sbr_action::None{};
@@ -117,7 +121,7 @@ SbrAction SbrRuntime::on_early_timer(const Now& now, Effects& out) {
 }
 
 std::string SbrRuntime::early_obstacle() const {
-    return decides_early() ? std::any_cast<const Consultation&>(consultation_).early().obstacle() : "";
+    return decides_early() ? consultation()->early().obstacle() : "";
 }
 
 std::chrono::milliseconds SbrRuntime::margin_extension(const Member& member, Instant now) const {
@@ -159,6 +163,10 @@ void SbrRuntime::on_events(std::span<const ClusterEvent> events, const Now& now,
     if (converged_) model_.settle_removals();
     // Work on the whole model is done once for all events that were published together.
     reset_changes_if_settled(now);
+    if (spares_quorum()) {
+        consultation()->history().observe(model_, now.monotonic);
+        consultation()->roll_call().observe(model_, converged_, now.monotonic);
+    }
     report_unreachable(unreachable_before, out);
     warn_of_strategy(out);
     update_quorum(now, out);
@@ -426,15 +434,6 @@ void SbrRuntime::overslept(const Now& now) {
     }
 }
 
-bool SbrRuntime::is_anybody_lost(const Now& now) const {
-    return std::ranges::any_of(absent_, [&](const auto& item) {
-        const Member* member = model_.find(item.first);
-        const bool is_going = member == nullptr || member->status() == MemberStatus::Down ||
-                              member->status() == MemberStatus::Exiting;
-        return !is_going && now.monotonic - item.second.since > settings_.stable_after;
-    });
-}
-
 SbrAction SbrRuntime::tick(const Now& now, Effects& out) {
     if (stopped_) return sbr_action::None{};
     if (model_.unreachable().empty()) excuses_ = 0;
@@ -451,13 +450,16 @@ SbrAction SbrRuntime::tick(const Now& now, Effects& out) {
         action = decide(*trigger, now, out);
     else if (members != nullptr)
         members->withdraw();
-    if (votes_ && !settings_.dry_run && std::holds_alternative<sbr_action::None>(action)) {
-        // Within detection_max_, members that do not answer become unreachable and change the verdict.
-        const Duration timeout = std::max<Duration>(detection_max_, settings_.stable_after / 2);
-        action = carry_out(members->tick(*strategy_, model_, timeout, now, out), now, out);
-    }
+    if (votes_ && !settings_.dry_run && std::holds_alternative<sbr_action::None>(action))
+        action = carry_out(members->tick(*strategy_, model_, quorum_timeout(), now, out), now, out);
+    if (spares_quorum() && std::holds_alternative<sbr_action::None>(action)) action = call_roll(now, out);
     if (!wait_) release_lease_when_due(now, out);
     return action;
+}
+
+Duration SbrRuntime::quorum_timeout() const {
+    // Within detection_max_, members that do not answer become unreachable and change the verdict.
+    return std::max<Duration>(detection_max_, settings_.stable_after / 2);
 }
 
 Duration SbrRuntime::patience() const {
@@ -476,13 +478,20 @@ std::optional<SbrTrigger> SbrRuntime::due_trigger(const Now& now, Effects& out) 
             members->cancel_poll();
             return std::nullopt;
         }
-        const Duration for_all_lost = unstable ? Duration::zero() : Duration{detection_max_};
+        const Duration for_all_lost =
+            unstable && !spares_quorum() ? Duration::zero() : Duration{detection_max_};
         if (!members->poll(model_, !may_decide, for_all_lost, now.monotonic, out)) return std::nullopt;
     }
-    if (unstable) return SbrTrigger::Unstable;
-    if (may_decide && overdue > Duration::zero() && (votes_ || !is_view_in_doubt(now)))
-        return SbrTrigger::Stable;
-    return std::nullopt;
+    if (unstable && !spares_quorum()) return SbrTrigger::Unstable;
+    const bool is_stable = may_decide && overdue > Duration::zero() && (votes_ || !is_view_in_doubt(now));
+    if (is_stable && !spares_quorum()) return SbrTrigger::Stable;
+    if (is_stable) {
+        if (const DowningGrounds found = grounds(now); found.are_complete()) {
+            found.inform(model_);
+            return SbrTrigger::Stable;
+        }
+    }
+    return unstable ? std::optional(SbrTrigger::Unstable) : std::nullopt;
 }
 
 bool SbrRuntime::is_view_in_doubt(const Now& now) const {
@@ -493,94 +502,16 @@ bool SbrRuntime::is_view_in_doubt(const Now& now) const {
     return may_wait && !model_.are_reachable_informed();
 }
 
-Duration SbrRuntime::unstable_after(const Now& now) const {
-    const bool is_quiet = now.monotonic - stable_since_ > settings_.stable_after;
-    if (settings_.indirect != SbrSettings::Indirect::Blamed || !is_quiet) return settings_.stable_after;
-    return patience() + (model_.seen_by().empty() ? Duration{0} : Duration{detection_max_});
-}
-
 DowningVerdict SbrRuntime::verdict() const {
     return verdict_of(*strategy_, model_, settings_.indirect, withdrawn_.since(changes_.first),
-                      withdrawn_.since(Instant::min()));
+                      withdrawn_.since(Instant::min()), votes_ ? SbrJoiners::Neutral : SbrJoiners::Against);
 }
 
-std::vector<UniqueAddress> SbrRuntime::lost_when_unstable(const Now& now) const {
-    // Who was called unreachable only just now has had no time to hear of it.
-    const Duration least = std::max<Duration>(listen_min, settings_.stable_after / 2);
-    const std::vector<UniqueAddress> doubtful = model_.accused_by_silent_only();
-    std::vector<UniqueAddress> lost = unheard(model_);
-    std::erase_if(lost, [&](const UniqueAddress& node) {
-        const auto absence = absent_.find(node);
-        return absence == absent_.end() || absence->second.is_heard || sorted_contains(doubtful, node) ||
-               now.monotonic - absence->second.since < least;
-    });
-    return lost;
-}
-
-/// Instability downs everybody, unless a few members explain every recent change and the strategy keeps those
-/// who remain: then the few are downed, if they are not Down already.
-DowningVerdict SbrRuntime::verdict_when_unstable(const Now& now) const {
-    DowningVerdict verdict = strategy_->decide(model_);
-    verdict.acquire_delay = {};
-    std::vector<Suspicion> lately = suspicions_of(model_.reachability());
-    const auto withdrawn = withdrawn_.since(std::max(changes_.first, now.monotonic - settings_.stable_after));
-    lately.insert(lately.end(), withdrawn.begin(), withdrawn.end());
-    const bool may_single_out = settings_.indirect == SbrSettings::Indirect::Blamed &&
-                                verdict.decision != DowningDecision::DownAll && !lately.empty();
-    if (may_single_out) {
-        Blame few = blame(model_, lost_when_unstable(now), lately, {}, withdrawn_.since(Instant::min()));
-        const bool is_safe = few.leaves_majority;
-        verdict.decision = needs_lease(verdict.decision)
-                               ? DowningDecision::AcquireLeaseAndDownIndirectlyConnected
-                               : DowningDecision::DownIndirectlyConnected;
-        DowningVerdict without_them = verdict_on(*strategy_, model_, std::move(few), verdict);
-        const bool stays = without_them.decision == DowningDecision::Stay ||
-                           without_them.decision == DowningDecision::DownUnreachable ||
-                           without_them.decision == DowningDecision::DownIndirectlyConnected ||
-                           needs_lease(without_them.decision);
-        if (is_safe && stays) {
-            without_them.rule =
-                "reachability kept changing, and every change involves a few members, so they are downed";
-            return without_them;
-        }
-    }
-    verdict.decision = DowningDecision::DownAll;
-    verdict.rule = "reachability kept changing beyond stable-after and down-all-when-unstable, so all "
-                   "members are downed";
-    return verdict;
-}
-
-bool SbrRuntime::is_unstable(const Now& now) {
-    if (changes_.count == 0) return false;
-    const auto limit = settings_.down_all_when_unstable.limit(settings_.stable_after);
-    if (!limit) {
-        // Keeps old changes out of later records.
-        if (now.monotonic - changes_.latest > 2 * settings_.stable_after) reset_changes(now);
-        return false;
-    }
-    const bool is_quiet = now.monotonic - stable_since_ > settings_.stable_after;
-    if (settings_.dry_run && is_quiet) {
-        // By now the leader would have acted, and its Downs would have ended the instability: the remaining
-        // unreachable members change no more.
-        reset_changes(now);
-        return false;
-    }
-    if (now.monotonic - changes_.first <= unstable_after(now) + *limit) return false;
-    // A quiet side's leader may be waiting for a lease grant to expire. A local stall is no instability.
-    const bool is_excused =
-        (is_quiet && needs_lease(verdict().decision)) ||
-        (overslept_ && now.monotonic - *overslept_ < settings_.stable_after && !is_anybody_lost(now));
-    if (is_excused) reset_changes(now);
-    return !is_excused;
-}
-
-void SbrRuntime::report_unstable(const Now& now, Effects& out) const {
-    const auto limit = settings_.down_all_when_unstable.limit(settings_.stable_after);
-    const Duration allowed = unstable_after(now) + limit.value_or(std::chrono::milliseconds{0});
-    out.push_back(log(LogLevel::Warning, sbr_code::unstable, {},
-                      about_decision({{"changes", std::to_string(changes_.count)},
-                                      {"since_first_change_ms", ms_text(now.monotonic - changes_.first)},
-                                      {"limit_ms", ms_text(allowed)}})));
+DowningGrounds SbrRuntime::grounds(const Now& now) const {
+    const Consultation& members = *consultation();
+    return members.history().grounds(model_,
+                                     {now.monotonic, settings_.stable_after, settings_.scaled_tick_interval(),
+                                      members.polled_for(now.monotonic) >= detection_max_});
 }
 
 SbrAction SbrRuntime::decide(SbrTrigger trigger, const Now& now, Effects& out) {
@@ -588,7 +519,7 @@ SbrAction SbrRuntime::decide(SbrTrigger trigger, const Now& now, Effects& out) {
     const bool unstable = trigger == SbrTrigger::Unstable;
     DowningVerdict verdict = unstable ? verdict_when_unstable(now) : this->verdict();
     std::vector<UniqueAddress> nodes = nodes_to_down(*strategy_, model_, verdict).nodes;
-    const bool keeps = keeps_this_side(model_, nodes);
+    const bool keeps = (unstable && spares_quorum()) || keeps_this_side(model_, nodes);
     // Every member runs the instability guard, but the leader gets the first chance to save this side.
     const bool is_left_to_leader =
         members != nullptr && keeps && !is_deciding() && members->polled_for(now.monotonic) < detection_max_;
@@ -654,6 +585,8 @@ SbrAction SbrRuntime::carry_out(SbrDecisionRecord decision, bool is_chosen, cons
     ++decision_number_;
     reset_changes(now);
     restart_stable(now);
+    // A real decision may leave members unreachable, and then the guard's deadline must hold for them.
+    if (settings_.dry_run && spares_quorum()) consultation()->roll_call().restart(now.monotonic);
     if (settings_.dry_run) return sbr_action::None{};
     out.push_back(effect::Down{votes_ && !is_chosen ? consultation()->stop(nodes, self_, out) : nodes});
     out.push_back(effect::Count{sbr_code::downed, nodes.size()});

@@ -2,6 +2,8 @@
 // protocol.md §19, item 7, by enumeration: at most one side of a partition stays, even if a leader has just
 // changed statuses and only its own side knows. Every status, age direction, role subset, partition and
 // transition for 2 to MUSTER_ENUMERATION_NODES_MAX nodes.
+#include "cluster/sbr/electorate.hpp"
+#include "cluster/sbr/failure_history.hpp"
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -14,6 +16,7 @@
 #include <muster/cluster/sbr/strategy.hpp>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #ifndef MUSTER_ENUMERATION_NODES_MAX
@@ -458,6 +461,71 @@ TEST(ThreeWaySplit, MajorityByRoleAndWeightLeavesAtMostOneSide) {
 }
 
 /// Weights and the role filter are two ways to count only one role, and give the same verdict.
+/// What the leader, node 0, knows when its guard fires. Each bit of `links` breaks the link of one pair.
+std::pair<SbrModel, DowningGrounds> unrest_of(const std::vector<S>& statuses, Mask lost, Mask links) {
+    SbrModel model(nth(0), "default");
+    model.count_downed();
+    DowningGrounds grounds;
+    Reachability table;
+    std::vector<UniqueAddress> seen;
+    for (std::size_t i = 0; i < statuses.size(); ++i) {
+        model.add(Member(nth(i), statuses[i], {},
+                         statuses[i] == S::Joining ? Member::never_up : static_cast<std::int32_t>(i + 1)));
+        const bool is_lost = (lost >> i & 1U) != 0;
+        (is_lost ? grounds.lost : seen).push_back(nth(i));
+        for (std::size_t k = 0; k < i; ++k, links >>= 1U) {
+            if ((lost >> k & 1U) != 0 || (!is_lost && (links & 1U) == 0)) continue;
+            table = table.unreachable(nth(k), nth(i));
+            model.add_unreachable(Member(*model.find(nth(i))));
+            if (!is_lost) grounds.broken_links.push_back({nth(k), nth(i)});
+        }
+    }
+    model.set_reachability(table);
+    model.set_seen_by(std::move(seen));
+    return {std::move(model), std::move(grounds)};
+}
+
+void expect_guard_spares_quorum(const DowningStrategy& strategy, const SbrModel& model,
+                                const DowningGrounds& grounds) {
+    const auto is_quorum_without = [&](const std::vector<UniqueAddress>& nodes) {
+        std::vector<UniqueAddress> rest;
+        std::ranges::set_difference(model.downable(), nodes, std::back_inserter(rest));
+        return is_quorum(strategy, model, rest);
+    };
+    const std::vector<UniqueAddress> downed =
+        nodes_to_down(strategy, model, verdict_sparing_quorum(strategy, model, grounds, {}, {})).nodes;
+    ASSERT_TRUE(downed.empty() || is_quorum_without(downed)) << strategy.describe();
+    for (const UniqueAddress& node : downed) {
+        const auto has_end = [&](const Suspicion& link) {
+            return link.observer == node || link.subject == node;
+        };
+        ASSERT_TRUE(std::ranges::binary_search(grounds.lost, node) ||
+                    std::ranges::any_of(grounds.broken_links, has_end));
+    }
+    if (grounds.broken_links.empty() && is_quorum_without(grounds.lost)) {
+        ASSERT_EQ(downed, grounds.lost) << strategy.describe();
+    }
+}
+
+TEST(GuardWithAVote, LeavesAQuorumAndDownsOnlyFailedMembersWhateverIsLostOrBroken) {
+    const std::array<std::shared_ptr<const DowningStrategy>, 4> strategies = {
+        std::make_shared<KeepMajorityStrategy>(), std::make_shared<StaticQuorumStrategy>(nodes_max / 2 + 1),
+        std::make_shared<KeepOldestStrategy>(), std::make_shared<KeepReferee>(nth(1).address())};
+    for (const S last : first_statuses) {
+        std::vector statuses(nodes_max, S::Up);
+        statuses.back() = last;
+        for (Mask lost = 0; lost < 1U << nodes_max; lost += 2)
+            for (Mask links = 0; links < 1U << (nodes_max * (nodes_max - 1) / 2); ++links) {
+                const auto [model, grounds] = unrest_of(statuses, lost, links);
+                if (std::cmp_not_equal(grounds.broken_links.size(), std::popcount(links)))
+                    continue; // a repeat
+                for (const auto& strategy : strategies)
+                    ASSERT_NO_FATAL_FAILURE(expect_guard_spares_quorum(*strategy, model, grounds))
+                        << "lost " << lost << ", links " << links << ", last " << to_string(last);
+            }
+    }
+}
+
 TEST(Weights, OneForARoleAndNoneForOthersEqualTheRoleFilter) {
     const RoleWeights only_r{{{"r", 1}}, 0};
     const KeepMajorityStrategy by_role("r");

@@ -65,6 +65,7 @@ inline constexpr std::string_view side_lost = "cluster.sbr.side_lost";
 inline constexpr std::string_view votes_started = "cluster.sbr.votes.started";
 inline constexpr std::string_view votes_preempted = "cluster.sbr.votes.preempted";
 inline constexpr std::string_view votes_ignored = "cluster.sbr.votes.ignored";
+inline constexpr std::string_view roll_call_requests = "cluster.sbr.roll_call.requests";
 } // namespace sbr_code
 
 /// What the node's failure detection currently knows, for SbrRuntime::set_health.
@@ -76,6 +77,7 @@ struct SbrHealth {
 };
 
 class Consultation;
+struct DowningGrounds;
 struct SbrResolution;
 
 /// The resolver of one node. Feed it every ClusterEvent in published order (from the empty state on:
@@ -225,6 +227,7 @@ private:
     void stash(Stashed item, const Now& now, Effects& out);
     SbrAction unstash(SbrAction action, const Now& now, Effects& out);
     Consultation* consultation() noexcept;
+    const Consultation* consultation() const noexcept;
     bool decides_early() const noexcept { return votes_ && settings_.failover_after.count() > 0; }
     std::string early_obstacle() const;
     SbrAction on_early_timer(const Now& now, Effects& out);
@@ -246,6 +249,18 @@ private:
     /// Who is certainly gone although others keep changing.
     std::vector<UniqueAddress> lost_when_unstable(const Now& now) const;
     bool is_unstable(const Now& now);
+    /// Whether the guard spares a quorum that answers, in place of downing all members (protocol.md §15.5).
+    bool spares_quorum() const noexcept {
+        return votes_ && settings_.indirect == SbrSettings::Indirect::Blamed;
+    }
+    /// The time from the first change to the guard's deadline; nullopt: the guard is off.
+    std::optional<Duration> guard_time(const Now& now) const;
+    /// When the guard's time began to run.
+    Instant guard_start(const Now& now) const;
+    DowningGrounds grounds(const Now& now) const;
+    /// For how long a node waits for a quorum before it downs itself.
+    Duration quorum_timeout() const;
+    SbrAction call_roll(const Now& now, Effects& out);
     /// The trigger of the decision that is due and has its evidence, if there is one.
     std::optional<SbrTrigger> due_trigger(const Now& now, Effects& out);
     SbrAction decide(SbrTrigger trigger, const Now& now, Effects& out);

@@ -131,6 +131,10 @@ bool Rules::AtNode::is_quorum(Mask voters) {
     return *known;
 }
 
+bool Rules::AtNode::is_answering_quorum(Mask answered) const {
+    return muster::is_answering_quorum(*rules_.deployment_.strategy, model_, addresses_of(answered));
+}
+
 Mask Rules::AtNode::value_to_propose(Mask found, Mask wanted) {
     const bool is_complete = not_yet_downed(found) == 0;
     if (rules_.drops(is_complete ? Dropped::RepeatFoundValue : Dropped::CompleteFoundValue)) found = 0;

@@ -65,6 +65,8 @@ public:
     public:
         AtNode(const Rules& rules, View view, std::size_t self);
         bool is_quorum(Mask voters);
+        /// Whether the node keeps running if `answered` answer its roll call.
+        bool is_answering_quorum(Mask answered) const;
         Mask value_to_propose(Mask found, Mask wanted);
         Mask not_yet_downed(Mask value);
 

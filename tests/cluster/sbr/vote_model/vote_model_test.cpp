@@ -321,6 +321,36 @@ TEST(Quorum, IsTheSideThatTheStrategyKeepsUnlessMembersJoinOrLeave) {
         }
 }
 
+/// No member of `side` stops if one of them could win a vote there, and none goes on if the rest could.
+void expect_roll_call_follows_vote(Rules& rules, View view, Mask side) {
+    const auto wins_a_vote = [&](Mask voters) {
+        bool wins = false;
+        for (std::size_t proposer = 0; proposer < nodes_max; ++proposer)
+            wins = wins || (has(voters, proposer) && rules.at(view, proposer).is_quorum(voters));
+        return wins;
+    };
+    const bool wins = wins_a_vote(side);
+    const bool loses = wins_a_vote(static_cast<Mask>(downable(view) & ~side));
+    for (std::size_t self = 0; self < nodes_max; ++self) {
+        if (!has(side, self)) continue;
+        const bool goes_on = rules.at(view, self).is_answering_quorum(side);
+        EXPECT_TRUE(goes_on ? !loses : !wins)
+            << rules.deployment().strategy->describe() << ", view " << view << ", side " << int{side};
+    }
+}
+
+TEST(Quorum, AnswersTheRollCallOfAllItsMembersAndOfNobodyWhomItCanDown) {
+    for (std::size_t size = 2; size <= nodes_max; ++size)
+        for (const Deployment& deployment : deployments_of(size)) {
+            Rules rules(deployment);
+            for (const std::string& members : memberships_of(deployment, 2)) {
+                const View view = view_of(members);
+                for_each_subset(downable(view),
+                                [&](Mask side) { expect_roll_call_follows_vote(rules, view, side); });
+            }
+        }
+}
+
 TEST(Quorum, IsTheSameWithAndWithoutANonVotingMember) {
     for (const Deployment& deployment : deployments_of(nodes_max - 1)) {
         Deployment extended = deployment;

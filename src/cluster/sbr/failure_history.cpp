@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "failure_history.hpp"
+
+#include "base/sorted_vector.hpp"
+#include "electorate.hpp"
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace muster {
+namespace {
+
+/// A member that is heard again gets this long to reconnect, and its accusers to withdraw their records.
+constexpr Duration return_time = std::chrono::seconds{3};
+
+bool is_quorum_without(const DowningStrategy& strategy, const SbrModel& model, const Blame& downed,
+                       std::span<const UniqueAddress> undecided) {
+    std::vector<UniqueAddress> rest = model.downable();
+    std::erase_if(rest, [&](const UniqueAddress& node) {
+        return sorted_contains(downed.lost, node) || sorted_contains(downed.sick, node) ||
+               sorted_contains(undecided, node);
+    });
+    return is_quorum(strategy, model, rest);
+}
+
+} // namespace
+
+void DowningGrounds::inform(SbrModel& model) const {
+    model.forget_informed();
+    for (const UniqueAddress& node : heard) model.note_informed(node);
+}
+
+void FailureHistory::observe(const SbrModel& model, Instant now) {
+    std::erase_if(absences_,
+                  [&](const auto& item) { return !sorted_contains(model.unreachable(), item.first); });
+    for (const UniqueAddress& node : model.unreachable()) {
+        absences_.try_emplace(node, Absence{now});
+        if (sorted_contains(model.seen_by(), node)) on_heard(node, now);
+    }
+    observe_records(model.reachability(), now);
+    if (ages_.size() > records_max || model.all_unreachable_down_or_exiting()) forget_withdrawn();
+}
+
+void FailureHistory::on_heard(const UniqueAddress& member, Instant now) {
+    const auto found = absences_.find(member);
+    if (found == absences_.end()) return;
+    found->second.first_heard = found->second.first_heard.value_or(now);
+    found->second.last_heard = now;
+}
+
+void FailureHistory::observe_records(const Reachability& table, Instant now) {
+    if (table == table_) return;
+    table_ = table;
+    const std::vector<Suspicion> before = std::exchange(standing_, suspicions_of(table));
+    std::vector<Suspicion> changed;
+    std::ranges::set_symmetric_difference(before, standing_, std::back_inserter(changed));
+    for (const Suspicion& record : changed) {
+        RecordAge& age = ages_[record];
+        if (sorted_contains(before, record))
+            age.earlier += now - age.changed;
+        else if (now - age.changed > WithdrawnSuspicions::remembered)
+            age.earlier = {};
+        age.changed = now;
+    }
+}
+
+void FailureHistory::forget_withdrawn() {
+    std::erase_if(ages_, [this](const auto& item) { return !sorted_contains(standing_, item.first); });
+    for (auto& [record, age] : ages_) age.earlier = {};
+}
+
+bool FailureHistory::is_lasting(const Suspicion& standing, const Times& times) const {
+    const RecordAge& age = ages_.at(standing);
+    return age.earlier + (times.now - age.changed) >= times.stable_after;
+}
+
+FailureHistory::Contact FailureHistory::contact_with(const Absence& absence, Instant last_accused,
+                                                     bool is_informed, const Times& times) {
+    if (!absence.first_heard) return Contact::Silent;
+    const bool is_recent = times.now - absence.last_heard < times.stable_after;
+    // It may have died since it was heard. Then new records are all that shows it.
+    if (absence.last_heard < last_accused) return is_recent ? Contact::Uncertain : Contact::Silent;
+    // While the gossip does not change, a member that this node cannot poll has no way to be heard again.
+    if (!is_recent && !is_informed) return Contact::Silent;
+    const bool is_returning =
+        *absence.first_heard - absence.since > std::min(return_time, times.stable_after / 2) &&
+        times.now - *absence.first_heard < return_time;
+    return is_returning ? Contact::Uncertain : Contact::Heard;
+}
+
+bool FailureHistory::is_lost(const Absence& absence, Testimony testimony, const Times& times) {
+    const Duration absent = times.now - absence.since;
+    if (absent >= times.stable_after) return testimony.is_lasting || times.has_polled_long;
+    // It keeps failing, and has missed a poll. A single witness may be the one at fault.
+    return testimony.is_lasting && testimony.witnesses >= 2 && absent > times.tick;
+}
+
+DowningGrounds FailureHistory::grounds(const SbrModel& model, const Times& times) const {
+    const std::vector<UniqueAddress> downable = model.downable();
+    const std::vector<UniqueAddress> informed = model.informed();
+    std::map<UniqueAddress, Instant> last_accused;
+    for (const Suspicion& record : standing_) {
+        Instant& last = last_accused.try_emplace(record.subject, Instant::min()).first->second;
+        last = std::max(last, ages_.at(record).changed);
+    }
+    DowningGrounds grounds;
+    std::vector<UniqueAddress> silent;
+    for (const auto& [node, absence] : absences_) {
+        const auto accused = last_accused.find(node);
+        const Contact contact =
+            contact_with(absence, accused == last_accused.end() ? absence.since : accused->second,
+                         sorted_contains(informed, node), times);
+        if (contact == Contact::Silent || model.is_departed(node))
+            silent.push_back(node);
+        else if (sorted_contains(downable, node))
+            (contact == Contact::Heard ? grounds.heard : grounds.undecided).push_back(node);
+    }
+
+    const auto takes_part = [&](const UniqueAddress& node) {
+        const Member* const member = model.find(node);
+        return member != nullptr && member->status() != MemberStatus::Down &&
+               !sorted_contains(silent, node) && !sorted_contains(grounds.undecided, node);
+    };
+    std::map<UniqueAddress, Testimony> against;
+    for (const Suspicion& record : standing_) {
+        if (!takes_part(record.observer)) continue;
+        const bool lasts = is_lasting(record, times);
+        Testimony& testimony = against[record.subject];
+        ++testimony.witnesses;
+        testimony.is_lasting = testimony.is_lasting || lasts;
+        if (!takes_part(record.subject) || !sorted_contains(downable, record.subject)) continue;
+        if (lasts)
+            grounds.broken_links.push_back(record);
+        else
+            grounds.has_new_links = true;
+    }
+
+    for (const UniqueAddress& node : silent) {
+        if (!sorted_contains(downable, node)) continue;
+        const bool may_go = model.is_departed(node) || is_lost(absences_.at(node), against[node], times);
+        sorted_insert(may_go ? grounds.lost : grounds.undecided, node);
+    }
+    return grounds;
+}
+
+DowningVerdict verdict_sparing_quorum(const DowningStrategy& strategy, SbrModel model,
+                                      const DowningGrounds& grounds, std::span<const Suspicion> withdrawn,
+                                      std::span<const Suspicion> before) {
+    if (grounds.lost.empty() && grounds.broken_links.empty()) return {};
+    grounds.inform(model);
+
+    // The other records need no explanation, but they show which end of a broken link is at fault.
+    std::vector<Suspicion> explain = grounds.broken_links;
+    std::vector<Suspicion> hints(withdrawn.begin(), withdrawn.end());
+    for (const Suspicion& record : suspicions_of(model.reachability()))
+        (sorted_contains(grounds.lost, record.subject) ? explain : hints).push_back(record);
+    Blame downed = blame(model, grounds.lost, explain, hints, before, SbrJoiners::Neutral);
+    if (!downed.leaves_majority || !is_quorum_without(strategy, model, downed, grounds.undecided))
+        downed.sick.clear();
+    if (!is_quorum_without(strategy, model, downed, grounds.undecided)) return {};
+
+    DowningVerdict indirect = strategy.decide(model);
+    indirect.decision = DowningDecision::DownIndirectlyConnected;
+    DowningVerdict verdict = verdict_on(strategy, model, std::move(downed), std::move(indirect));
+    if (verdict.decision != DowningDecision::DownUnreachable && !is_indirect(verdict.decision)) return {};
+    verdict.rule = "reachability kept changing, so the members that have failed for stable-after are downed";
+    return verdict;
+}
+
+} // namespace muster

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Who may be downed, with a strategy that votes and `indirectly-connected = blamed` (protocol.md §15.5). The
+/// stable timer and the instability guard both follow this rule.
+///
+/// An unreachable member is *heard* when it answers a poll or has seen the gossip. A reachability record is
+/// *lasting* once it has stood for stable-after in total, since all members were last reachable. A *witness*
+/// is an observer that is not Down, and is reachable or heard. The records of other observers may be stale,
+/// and cost no member that answers.
+#include <cstdint>
+#include <map>
+#include <muster/cluster/sbr/blame.hpp>
+#include <optional>
+#include <vector>
+
+namespace muster {
+
+/// What speaks against the unreachable members at one moment. The lists are sorted.
+struct DowningGrounds {
+    std::vector<UniqueAddress> lost;  ///< silent for stable-after, or silent now and failing for that long
+    std::vector<UniqueAddress> heard; ///< unreachable, but information still flows
+    std::vector<UniqueAddress> undecided; ///< silent, or heard again, for too short a time
+    std::vector<Suspicion>
+        broken_links;           ///< the lasting records of witnesses about members that are not silent
+    bool has_new_links = false; ///< there are other such records, which are not lasting yet
+
+    /// Whether a verdict on all unreachable members and all records follows the rule.
+    bool are_complete() const noexcept {
+        return undecided.empty() && (!has_new_links || !broken_links.empty());
+    }
+    /// Makes `heard` the members that `model` remembers as informed, so that a verdict takes the others for
+    /// lost.
+    void inform(SbrModel& model) const;
+};
+
+class FailureHistory {
+public:
+    struct Times {
+        Instant now;
+        Duration stable_after;
+        Duration tick;
+        /// Whether this node has polled all members for the detection time, so that silence needs no witness.
+        bool has_polled_long = false;
+    };
+
+    /// With more records than this, the withdrawn ones are forgotten. That can only delay a decision.
+    static constexpr std::size_t records_max = WithdrawnSuspicions::rows_max;
+
+    /// To be called after each change of `model`.
+    void observe(const SbrModel& model, Instant now);
+    void on_heard(const UniqueAddress& member, Instant now);
+
+    DowningGrounds grounds(const SbrModel& model, const Times& times) const;
+
+private:
+    struct Absence {
+        Instant since;
+        std::optional<Instant> first_heard{};
+        Instant last_heard{};
+    };
+    enum class Contact : std::uint8_t { Silent, Uncertain, Heard };
+    struct RecordAge {
+        Duration earlier{}; ///< for which it stood before `changed`
+        Instant changed{};  ///< when it was last written or withdrawn
+    };
+    /// The standing records of witnesses about one member.
+    struct Testimony {
+        std::size_t witnesses = 0;
+        bool is_lasting = false;
+    };
+
+    void observe_records(const Reachability& table, Instant now);
+    void forget_withdrawn();
+    bool is_lasting(const Suspicion& standing, const Times& times) const;
+    static Contact contact_with(const Absence& absence, Instant last_accused, bool is_informed,
+                                const Times& times);
+    static bool is_lost(const Absence& absence, Testimony testimony, const Times& times);
+
+    std::map<UniqueAddress, Absence> absences_; ///< of the unreachable members
+    Reachability table_;
+    std::vector<Suspicion> standing_; ///< the records of table_, sorted
+    std::map<Suspicion, RecordAge> ages_;
+};
+
+/// The verdict of the instability guard: it downs the lost members, and the fewest that explain the broken
+/// links, as far as a quorum remains. Otherwise it is Stay. `withdrawn` and `before` are as for verdict_of().
+DowningVerdict verdict_sparing_quorum(const DowningStrategy& strategy, SbrModel model,
+                                      const DowningGrounds& grounds, std::span<const Suspicion> withdrawn,
+                                      std::span<const Suspicion> before);
+
+} // namespace muster

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Stops a node that may have been removed, although its view never becomes stable (protocol.md §15.5).
+///
+/// *Unrest* lasts from the first reachability record until the members have converged again. When it nears
+/// the guard's deadline, the node calls the roll: it checks at every tick that a quorum still answers.
+/// Members ignore a node that they know to be Down, so no quorum answers a removed one.
+///
+/// To keep the traffic linear, only the first few members, the *deputies*, ask everybody. The others ask the
+/// deputies, who *vouch* for a quorum that has lately answered them directly. A node for which nobody vouches
+/// asks everybody itself.
+#include <cstdint>
+#include <map>
+#include <muster/cluster/protocol/effects.hpp>
+#include <muster/cluster/sbr/model.hpp>
+#include <muster/cluster/sbr/strategy.hpp>
+#include <optional>
+#include <vector>
+
+namespace muster {
+
+class RollCall {
+public:
+    struct Limits {
+        Duration unrest;  ///< from its start to the deadline
+        Duration silence; ///< for which no quorum may answer; a deputy vouches for half of it
+        Duration calm;    ///< ends the unrest, if convergence has not done so
+        Duration tick;
+    };
+
+    static constexpr std::size_t deputies = 3;
+    /// Replies to older rounds are ignored.
+    static constexpr std::size_t rounds_max = 64;
+
+    /// To be called after each change of `model`.
+    void observe(const SbrModel& model, bool has_converged, Instant now);
+    /// Counts the present unrest from `now`.
+    void restart(Instant now);
+    std::optional<Instant> unrest_since() const noexcept { return unrest_since_; }
+
+    /// Calls the roll if that is due. Returns whether the deadline has passed, and no quorum answers.
+    bool tick(const DowningStrategy& strategy, const SbrModel& model, const Limits& limits, Instant now,
+              Effects& out);
+
+    /// Whether the ballot of a poll is that of a roll call.
+    static bool owns(const Ballot& ballot) noexcept;
+    /// To be called before reply_to(), because the node may have stalled since its last tick.
+    void expire_vouching(Instant now) noexcept;
+    VoteReply reply_to(const VoteRequest& request) const;
+    /// False if the reply belongs to no round that is still open.
+    bool on_reply(const VoteReply& reply);
+
+private:
+    /// The state while the roll is being called. An answer counts from the time of its request.
+    struct Call {
+        Instant quorum_at;                              ///< the last answer of a quorum, or else the start
+        std::map<std::uint64_t, Instant> rounds{};      ///< when each was sent
+        std::map<UniqueAddress, std::uint64_t> heard{}; ///< the last round that each member has answered
+        std::uint64_t counted = 0;  ///< the last round that a quorum has answered directly
+        unsigned rounds_to_all = 0; ///< in a row, for want of an answer
+    };
+
+    void count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
+                       Duration vouches_for);
+    void ask(Call& call, const SbrModel& model, Instant now, Effects& out);
+
+    std::optional<Instant> unrest_since_;
+    std::optional<Instant> calm_since_;
+    std::optional<Call> call_;
+    std::optional<Instant> vouches_until_;
+    std::uint64_t round_ = 0;
+};
+
+} // namespace muster
