@@ -28,6 +28,7 @@ sim_world_test_sources = files(
   'split_brain_test.cpp',
   'starved_cluster_test.cpp',
   'stopped_nodes_test.cpp',
+  'survival_test.cpp',
   'timeline_test.cpp',
   'tls_test.cpp',
   '../tls/pki.cpp',

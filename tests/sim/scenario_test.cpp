@@ -215,10 +215,11 @@ TEST(Expectation, WithoutAResolverNobodyIsDownedWhateverHappens) {
     EXPECT_EQ(s.protected_nodes(), (std::vector<std::size_t>{0}));
 }
 
-TEST(Expectation, APartitionThatEndsWhileTheResolversDecidePromisesNothing) {
-    EXPECT_TRUE(with({{.at = 30s, .kind = Kind::Partition, .nodes = {4}, .others = {}, .length = 9s}})
-                    .protected_nodes()
-                    .empty());
+TEST(Expectation, APartitionThatEndsWhileTheResolversDecidePromisesNothingInClassicClusters) {
+    Scenario s = with({{.at = 30s, .kind = Kind::Partition, .nodes = {4}, .others = {}, .length = 9s}});
+    EXPECT_EQ(s.protected_nodes(), (std::vector<std::size_t>{0, 1, 2, 3}));
+    s.classic = true;
+    EXPECT_TRUE(s.protected_nodes().empty());
     EXPECT_FALSE(with({{.at = 30s, .kind = Kind::Partition, .nodes = {4}, .others = {}, .length = 60s}})
                      .protected_nodes()
                      .empty());

@@ -35,6 +35,7 @@ stage_browser() {
 stage_seeds() {
     need default || return
     counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 --out "$logs"
+    counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 --out "$logs"
     counted shard-seeds build-test/src/tools/muster-sim --scenario shards --seeds 1..24 --shrink 0 --out "$logs"
     counted move-seeds build-test/src/tools/muster-sim --scenario shard-moves --seeds 1..24 --shrink 0 --out "$logs"
     counted failover-seeds build-test/src/tools/muster-sim --scenario rolling-failover --seeds 1..24 --shrink 0 --out "$logs"
@@ -65,6 +66,8 @@ stage_simulation() {
     need release || return
     local sim=build-release/src/tools/muster-sim name seeds=1..5
     counted sim-seeds "$sim" --seeds 1..160 --shrink 60 --out "$logs"
+    counted sim-survival-seeds "$sim" --scenario survival --nodes 30 --seeds 1..2000 --shrink 60 --out "$logs"
+    counted sim-flapping-seeds "$sim" --scenario flapping-minority --nodes 30 --seeds 1..300 --shrink 60 --out "$logs"
     counted sim-shard-seeds "$sim" --scenario shards --seeds 1..3000 --shrink 60 --out "$logs"
     counted sim-move-seeds "$sim" --scenario shard-moves --seeds 1..3000 --shrink 60 --out "$logs"
     counted sim-failover-seeds "$sim" --scenario rolling-failover --seeds 1..3000 --shrink 60 --out "$logs"

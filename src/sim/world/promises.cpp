@@ -11,8 +11,6 @@ namespace {
 using namespace std::chrono_literals;
 using Kind = Fault::Kind;
 
-/// By this time the nodes that start at once have formed their cluster.
-constexpr Duration formed_by = 15s;
 /// The time that a node needs to leave, restart and join, if its name resolves.
 constexpr Duration replaced_within = 25s;
 
@@ -31,6 +29,27 @@ bool losers_stop_in_time(const Scenario& s) {
                return fault.kind == Kind::Stutter && Duration(fault.amount) <= 1s &&
                       fault.at + fault.length <= cut.at;
            });
+}
+
+/// With the guard, a removed node stops in time whatever the links do. It must notice a failure within a
+/// quarter of stable-after, which the default allows for, and its process must run.
+bool guard_stops_losers_in_time(const Scenario& s) {
+    if (!spares_quorum(s) || !s.unstable_guard || s.stable_after < SbrSettings{}.stable_after) return false;
+    return std::ranges::all_of(s.faults, [](const Fault& fault) {
+        switch (fault.kind) {
+        case Kind::Start:
+        case Kind::Crash:
+        case Kind::PowerOff:
+        case Kind::Leave:
+        case Kind::Reset:
+        case Kind::Partition:
+        case Kind::OneWay:
+        case Kind::FlipFlop:
+        case Kind::Blackout:
+        case Kind::Heal: return true;
+        default: return is_brief_outage(fault);
+        }
+    });
 }
 
 /// Whether nodes only start, or are replaced one at a time. Another seed then always answers.
@@ -59,6 +78,15 @@ bool restarts_are_too_few(const Scenario& s) {
 
 bool votes(const Scenario& s) {
     return s.strategy != "none" && s.strategy != "down-all" && s.strategy != "lease-majority";
+}
+
+bool spares_quorum(const Scenario& s) { return votes(s) && !s.classic; }
+
+bool has_down_all_guard(const Scenario& s) { return s.unstable_guard && !spares_quorum(s); }
+
+bool is_brief_outage(const Fault& fault) {
+    return (fault.kind == Kind::Pause || fault.kind == Kind::Partition) && fault.nodes.size() == 1 &&
+           fault.others.empty() && fault.length <= brief_outage_max;
 }
 
 bool is_aimed(const Scenario& s) {
@@ -96,7 +124,7 @@ bool is_one_survivable_outage(const Scenario& s) {
 void expect_split_brain_promises(const Scenario& s, Checker& checker) {
     if (s.corrupts()) return;
     if (votes(s) && !has_kind(s, Kind::Down)) checker.expect_one_survivor();
-    if (losers_stop_in_time(s)) checker.expect_removal_margin();
+    if (losers_stop_in_time(s) || guard_stops_losers_in_time(s)) checker.expect_removal_margin();
     if (s.supervisor == 0s) return;
     checker.expect_merge();
     if (is_rolling_update(s) || restarts_are_too_few(s)) checker.expect_one_bootstrap();

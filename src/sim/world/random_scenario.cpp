@@ -6,6 +6,7 @@
 #include "load_scenario.hpp"
 #include "non_voting_scenario.hpp"
 #include "split_brain_scenario.hpp"
+#include "survival_scenario.hpp"
 #include "worker_scenario.hpp"
 #include <algorithm>
 #include <array>
@@ -767,8 +768,10 @@ private:
 } // namespace
 
 Scenario Scenario::draw(std::uint64_t seed) {
-    return with_drawn_failover_after(with_drawn_non_voting(with_drawn_workers(with_drawn_hiccup(
+    Scenario scenario = with_drawn_failover_after(with_drawn_non_voting(with_drawn_workers(with_drawn_hiccup(
         with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw())))))));
+    draw_default_guard(scenario);
+    return scenario;
 }
 
 } // namespace muster::sim

@@ -12,6 +12,7 @@
 #include "shards/move_steps.hpp"
 #include "shards/workload.hpp"
 #include "strangers.hpp"
+#include "survival_scenario.hpp"
 #include "text.hpp"
 #include "tls/authority.hpp"
 #include <algorithm>
@@ -145,6 +146,10 @@ public:
         for (const Fault& m : s_.faults) world_->after(m.at, [this, &m] { begin_when_due(m); });
         if (const Fault* const link = the_broken_link(s_))
             world_->after(link->at + broken_link_decided_within(s_), [this, link] { check_decided(*link); });
+        if (is_survivable_unrest(s_))
+            world_->after(s_.fault_time + dead_removed_within, [this] {
+                if (operating_) check_dead_are_removed(*world_);
+            });
         every(operator_interval, [this] { operate(); });
         if (s_.tells_per_second > 0) every(1s, [this] { tell_some(); });
     }
@@ -332,8 +337,17 @@ private:
         planned_.erase(node);
         set_wall_clock(node, 0ms); // or its certificate would not let it start
         hosts_->starting(node);
+        if (is_survivable_unrest(s_)) protect_all_that_stay();
         world_->start(node);
         seeds_instead_.clear();
+    }
+
+    /// That includes the successor of a process that was killed or has left.
+    void protect_all_that_stay() {
+        std::vector<std::size_t> nodes;
+        for (std::size_t n = 0; n < s_.nodes; ++n)
+            if (!gone_.contains(n)) nodes.push_back(n);
+        world_->checker().protect(nodes);
     }
 
     void start_after(std::size_t node, Duration delay) { planned_[node] = world_->now() + delay; }

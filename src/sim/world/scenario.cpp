@@ -8,6 +8,7 @@
 #include "non_voting_scenario.hpp"
 #include "promises.hpp"
 #include "shards/expectations.hpp"
+#include "survival_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
@@ -68,7 +69,7 @@ constexpr std::array kind_names = {
 /// notice it, and take back what they said before a resolver acts, unless that is quick or counts changes.
 Duration harmless_max(const Scenario& s) {
     const bool is_noticed = s.detection != "classic";
-    const bool is_quick = s.stable_after < seconds(3) || s.unstable_guard;
+    const bool is_quick = s.stable_after < seconds(3) || has_down_all_guard(s);
     const milliseconds patient{!is_noticed || !is_quick ? 1500 : s.detection == "local" ? 50 : 300};
     return std::min<Duration>(patient, spared_by_early_verdicts(s));
 }
@@ -110,7 +111,7 @@ bool is_harmless(const Scenario& s, const Fault& m) {
     case Kind::ForgedReset:
         return Duration(m.amount) >= resets_apart_min && !m.others.empty() && 2 * m.others.size() < s.nodes;
     case Kind::Stuck: // dialled anew before anybody but its ends notices (protocol.md §12.8)
-        return s.detection != "classic" && s.stable_after >= seconds(3) && !s.unstable_guard;
+        return s.detection != "classic" && s.stable_after >= seconds(3) && !has_down_all_guard(s);
     case Kind::ClockDrift: return std::abs(m.amount) <= 1'000'000;
     case Kind::Slow: return m.amount <= 300'000'000;
     case Kind::Overload: return m.amount * static_cast<std::int64_t>(s.nodes) <= Duration(busy_max).count();
@@ -146,6 +147,20 @@ bool is_clean(const Scenario& s, const Fault& m) {
     }
 }
 
+/// Whether the fault cuts the links between two named groups, and no others.
+bool is_partial_cut(const Fault& m) {
+    return !m.others.empty() && (m.kind == Kind::Partition || m.kind == Kind::Reject ||
+                                 m.kind == Kind::OneWay || m.kind == Kind::FlipFlop);
+}
+
+/// Whether the fault can cost only nodes that it names. A resolver that spares a quorum gives a returning
+/// member the time to reconnect, so with it an outage may end at any time (protocol.md §15.5).
+bool costs_only_its_nodes(const Scenario& s, const Fault& m) {
+    const bool is_outage = m.kind == Kind::Pause || m.kind == Kind::Partition || m.kind == Kind::Reject ||
+                           m.kind == Kind::Blackout || m.kind == Kind::Foreign;
+    return is_clean(s, m) || (spares_quorum(s) && (is_outage || is_partial_cut(m)));
+}
+
 /// The earliest time at which a silent death is noticed: the detectors accept three seconds, and a heartbeat
 /// may just have been answered.
 constexpr Duration noticed_min = seconds(3);
@@ -170,7 +185,7 @@ bool loses_witnesses(const Scenario& s) {
     return false;
 }
 
-/// At most one death, and otherwise only nodes that leave for good: nothing that down-all-when-unstable could
+/// At most one death, and otherwise only nodes that leave for good: nothing that Pekko's guard could
 /// take for instability (protocol.md §15.5).
 bool is_one_death(const Scenario& s) {
     std::size_t deaths = 0;
@@ -249,6 +264,8 @@ bool untouched_win(const Scenario& s, const std::vector<bool>& touched) {
     for (const Fault& m : s.faults) {
         const bool for_good = m.kind == Kind::Leave && m.length == Duration::zero();
         for (const std::size_t n : m.nodes) (for_good ? leaves : lost)[n] = true;
+        if (is_partial_cut(m))
+            for (const std::size_t n : m.others) lost[n] = true;
     }
     for (std::size_t i = 0; i < s.nodes; ++i) {
         lost[i] = lost[i] && touched[i];
@@ -280,6 +297,7 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
     if (fleet) return staying_nodes(*this);
     if (corrupts() || is_aimed(*this)) return {};
     if (non_voting != 0) return voters_only(*this).protected_nodes();
+    if (is_survivable_unrest(*this)) return spared_nodes(*this);
     if (is_one_survivable_outage(*this)) {
         std::vector<std::size_t> all(nodes);
         std::iota(all.begin(), all.end(), std::size_t{0});
@@ -298,7 +316,7 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
     Duration complete = seconds(15);
     for (const Fault& m : faults) {
         harmless = harmless && (is_harmless(*this, m) || m.kind == Kind::Leave);
-        clean = clean && is_clean(*this, m);
+        clean = clean && costs_only_its_nodes(*this, m);
         if (m.kind == Kind::Flood || m.kind == Kind::Reset || m.kind == Kind::Stuck ||
             m.kind == Kind::Claimant || m.kind == Kind::WrongAddress || m.kind == Kind::Expiry ||
             m.kind == Kind::ClockOff || m.kind == Kind::ForgedReset || m.kind == Kind::Saturate ||
@@ -307,6 +325,8 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
             continue;
         const bool first_is_actor = m.kind == Kind::Down;
         for (std::size_t i = first_is_actor ? 1 : 0; i < m.nodes.size(); ++i) touched[m.nodes[i]] = true;
+        if (is_partial_cut(m) && !is_harmless(*this, m))
+            for (const std::size_t n : m.others) touched[n] = true;
         const bool founder = std::ranges::find(m.nodes, 0U) != m.nodes.end();
         if (m.kind == Kind::Start && founder) complete = std::max<Duration>(complete, m.at + seconds(20));
     }
@@ -320,7 +340,7 @@ std::vector<std::size_t> Scenario::protected_nodes() const {
     // Without a resolver nodes are downed only by command and by a new process at their address.
     const bool promised =
         strategy == "none" || harmless || (is_one_sick(*this) && !is_early) ||
-        (clean && (!unstable_guard || is_one_death(*this)) && untouched_win(*this, touched));
+        (clean && (!has_down_all_guard(*this) || is_one_death(*this)) && untouched_win(*this, touched));
     std::vector<std::size_t> result;
     if (!promised) return result;
     for (std::size_t i = 0; i < nodes; ++i)

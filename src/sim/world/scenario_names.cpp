@@ -8,6 +8,7 @@
 #include "non_voting_scenario.hpp"
 #include "shards/drawing.hpp"
 #include "split_brain_scenario.hpp"
+#include "survival_scenario.hpp"
 #include "text.hpp"
 #include "worker_scenario.hpp"
 #include <algorithm>
@@ -132,6 +133,8 @@ constexpr std::array named_scenarios = {
     Named{"supervised-restart", make_supervised_restart},
     Named{"bad-discovery", make_bad_discovery},
     Named{"stale-dns", make_stale_dns},
+    Named{"survival", draw_survival},
+    Named{"flapping-minority", draw_flapping_minority},
     Named{"broken-link", make_broken_link},
     Named{"paused-leave", make_paused_leave},
     Named{"shard-moves", draw_shard_moves},

@@ -33,6 +33,7 @@ namespace muster::sim {
 /// - downed-lives: a node that knows itself Down did not begin to stop within its leader ticks [8]
 /// - exiting-cut-short: an Exiting node was removed before its exiting tasks ended, though reachable [14]
 /// - healthy-downed: a protected node was downed, removed, or stopped
+/// - dead-not-removed: a quorum has survived its faults, and a dead member is still not removed 40 s later
 /// - both-sides-live: after a clean partition the resolvers acted, and both sides run [7]
 /// - link-undecided: both ends of one broken link that tells need still run, or both have stopped (§12.11)
 /// - two-survivors: two running nodes have removed each other, and neither is Down [7]

@@ -33,6 +33,7 @@ struct Viewer {
     std::string data_center;
     Instant started;
     Instant ended;
+    Duration outside_for{}; ///< from its start until it was a member
     GossipPtr last;
     std::map<UniqueAddress, Removal> removed;
     std::map<UniqueAddress, Instant> takes_for_alive; ///< gone ones, since when

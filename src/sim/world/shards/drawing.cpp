@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "drawing.hpp"
 
+#include "../survival_scenario.hpp"
 #include "../worker_scenario.hpp"
 #include "move_steps.hpp"
 #include <algorithm>
@@ -112,6 +113,7 @@ public:
 
 private:
     void finish() {
+        draw_default_guard(s_);
         std::ranges::stable_sort(s_.faults, {}, &Fault::at);
         s_.fault_time = at_ + 3s;
         for (const Fault& fault : s_.faults)

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "survival_scenario.hpp"
+
+#include "promises.hpp"
+#include <algorithm>
+#include <fmt/format.h>
+#include <muster/cluster/sbr/settings.hpp>
+#include <muster/sim/random.hpp>
+#include <muster/sim/world/checker.hpp>
+#include <numeric>
+#include <utility>
+
+namespace muster::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::uint64_t survival_salt = 0x7375727669766500ULL;
+
+constexpr Duration unrest_from = 20s;
+constexpr Duration unrest_until = unrest_from + 60s;
+constexpr Duration restart_delay_max = 20s;
+/// Brief outages come one at a time, and together stay below stable-after.
+constexpr Duration between_outages_min = 1s;
+constexpr Duration all_outages_max = 15s;
+
+bool ends_process(const Fault& fault) {
+    using enum Fault::Kind;
+    return fault.kind == Crash || fault.kind == PowerOff || fault.kind == Leave;
+}
+
+bool has_default_resolver(const Scenario& s) {
+    return s.strategy == SbrSettings{}.strategy && s.stable_after == SbrSettings{}.stable_after &&
+           s.unstable_guard && !s.classic && s.detection == "lan" && s.role.empty() && !s.fast_failover &&
+           s.failover_after == 0s;
+}
+
+/// Whether the first members that are spared outnumber all processes that end, joiners included. Node 0 has
+/// the lowest address, which wins a tie.
+bool spared_are_quorum(const Scenario& s) {
+    std::vector<std::size_t> spared = spared_nodes(s);
+    std::size_t ended = 0;
+    for (const Fault& fault : s.faults) {
+        if (ends_process(fault)) ended += fault.nodes.size();
+        if (fault.kind == Fault::Kind::Start)
+            for (const std::size_t joiner : fault.nodes) std::erase(spared, joiner);
+    }
+    return spared.size() > ended || (spared.size() == ended && !spared.empty() && spared.front() == 0);
+}
+
+class GuardDrawing {
+public:
+    explicit GuardDrawing(Scenario& scenario) : s_(scenario), random_(scenario.seed ^ survival_salt) {
+        // Small clusters have the least to spare, so half of the runs have at most seven members.
+        const std::size_t most = random_.chance(1, 2) ? std::min<std::size_t>(s_.nodes, 7) : s_.nodes;
+        s_.nodes = 3 + random_.below(most - 2);
+        s_.seed_nodes = 3;
+        s_.stable_after = SbrSettings{}.stable_after;
+        s_.unstable_guard = true;
+        s_.tells_per_second = random_.chance(1, 2) ? 0 : 1;
+    }
+
+    void draw_survival() {
+        s_.fault_time = unrest_until + restart_delay_max;
+        s_.quiet = dead_removed_within + 1s;
+        const std::size_t members = s_.nodes;
+        for (auto joins = random_.below(4); joins > 0; --joins)
+            add_if_survivable(
+                {between(unrest_from, unrest_until), Fault::Kind::Start, {s_.nodes++}, {}, {}, 0});
+        // An early death leaves the other faults the time to hold up its removal.
+        const std::size_t first = random_.below(members);
+        add_end(first, between(unrest_from, unrest_from + 20s), false);
+        for (auto outages = random_.below(7); outages > 0; --outages) add_brief_outage();
+        for (auto ends = random_.below(s_.nodes); ends > 0; --ends) {
+            const std::size_t node = random_.below(s_.nodes);
+            add_end(node, between(unrest_from, unrest_until), true);
+        }
+    }
+
+    void draw_flapping_minority() {
+        const std::vector<std::size_t> minority = draw_minority();
+        const Duration cut_at = random_.chance(1, 2) ? unrest_from : add_outages_in_turn(minority);
+        const Duration length = 70s;
+        s_.faults.push_back({cut_at, Fault::Kind::Partition, minority, {}, length, 0});
+        for (std::size_t i = 1; i < minority.size() && i <= 2; ++i) {
+            const Duration delay = between(0s, 10s);
+            const Duration half_period = between(1500ms, 9s);
+            s_.faults.push_back({cut_at + delay,
+                                 Fault::Kind::FlipFlop,
+                                 {minority[i]},
+                                 minority,
+                                 length - delay,
+                                 half_period.count()});
+            std::erase(s_.faults.back().others, minority[i]);
+        }
+        s_.fault_time = cut_at + length;
+        s_.quiet = 20s;
+    }
+
+private:
+    Duration between(Duration low, Duration high) { return 1ms * random_.between(low / 1ms, high / 1ms); }
+
+    void add_if_survivable(Fault fault) {
+        Scenario with_it = s_;
+        with_it.faults.push_back(std::move(fault));
+        std::ranges::stable_sort(with_it.faults, {}, &Fault::at);
+        if (is_survivable_unrest(with_it)) s_ = std::move(with_it);
+    }
+
+    /// A death or a leave, and in a third of the cases a restart. Each machine has at most one, after its
+    /// start.
+    void add_end(std::size_t node, Duration at, bool may_leave) {
+        const auto rules_out = [&](const Fault& other) {
+            return other.nodes.front() == node &&
+                   (ends_process(other) || (other.kind == Fault::Kind::Start && other.at >= at));
+        };
+        if (std::ranges::any_of(s_.faults, rules_out)) return;
+        Fault end{at, random_.chance(1, 2) ? Fault::Kind::Crash : Fault::Kind::PowerOff, {node}, {}, {}, 0};
+        if (may_leave && random_.chance(1, 3)) end.kind = Fault::Kind::Leave;
+        if (random_.chance(1, 3)) end.length = between(100ms, restart_delay_max);
+        add_if_survivable(std::move(end));
+    }
+
+    void add_brief_outage() {
+        const std::size_t node = random_.below(s_.nodes);
+        const Duration at = between(unrest_from, unrest_until);
+        const Duration length = between(1s, brief_outage_max);
+        const Fault::Kind kind = random_.chance(1, 2) ? Fault::Kind::Pause : Fault::Kind::Partition;
+        add_if_survivable({at, kind, {node}, {}, length, 0});
+        // A node that dies just then may leave records behind that nobody withdraws.
+        if (!random_.chance(1, 4)) return;
+        const std::size_t victim = random_.chance(1, 2) ? node : random_.below(s_.nodes);
+        add_end(victim, std::min(at + between(0s, length + 1s), unrest_until), false);
+    }
+
+    /// In index order; often as large as can be.
+    std::vector<std::size_t> draw_minority() {
+        std::vector<std::size_t> nodes(s_.nodes);
+        std::iota(nodes.begin(), nodes.end(), std::size_t{0});
+        const std::size_t largest = (s_.nodes - 1) / 2;
+        const std::size_t size = random_.chance(1, 2) ? largest : 1 + random_.below(largest);
+        while (nodes.size() > size)
+            nodes.erase(nodes.begin() + static_cast<std::ptrdiff_t>(random_.below(nodes.size())));
+        return nodes;
+    }
+
+    /// Cuts off two of `nodes` in turn, so that one of them is unreachable nearly always. Returns the last
+    /// end.
+    Duration add_outages_in_turn(const std::vector<std::size_t>& nodes) {
+        const Duration until = unrest_from + between(10s, 70s);
+        Duration at = unrest_from;
+        for (std::size_t turn = 0; at < until; ++turn) {
+            const Duration length = between(3s, 12s);
+            const std::size_t node = nodes[turn % std::min<std::size_t>(nodes.size(), 2)];
+            s_.faults.push_back({at, Fault::Kind::Partition, {node}, {}, length, 0});
+            at += length + between(-2s, 1s);
+        }
+        return at;
+    }
+
+    Scenario& s_;
+    Random random_;
+};
+
+} // namespace
+
+void draw_survival(Scenario& scenario) { GuardDrawing(scenario).draw_survival(); }
+
+void draw_flapping_minority(Scenario& scenario) { GuardDrawing(scenario).draw_flapping_minority(); }
+
+bool is_survivable_unrest(const Scenario& s) {
+    const bool is_plain = s.data_centers == 1 && s.non_voting == 0 && s.distance == Scenario::Distance::Lan &&
+                          s.supervisor == 0s && s.shards == 0 && !s.fleet && !is_aimed(s);
+    if (!is_plain || !has_default_resolver(s)) return false;
+    Duration next_outage{};
+    Duration all_outages{};
+    for (const Fault& fault : s.faults) {
+        if (fault.at < formed_by) return false;
+        if (ends_process(fault)) continue;
+        if (fault.kind == Fault::Kind::Start) {
+            if (std::ranges::min(fault.nodes) < s.seed_nodes) return false;
+            continue;
+        }
+        if (!is_brief_outage(fault) || fault.at < next_outage) return false;
+        next_outage = fault.at + fault.length + between_outages_min;
+        all_outages += fault.length;
+    }
+    return all_outages <= all_outages_max && spared_are_quorum(s);
+}
+
+std::vector<std::size_t> spared_nodes(const Scenario& s) {
+    std::vector<std::size_t> nodes(s.nodes);
+    std::iota(nodes.begin(), nodes.end(), std::size_t{0});
+    for (const Fault& fault : s.faults)
+        if (ends_process(fault))
+            for (const std::size_t node : fault.nodes) std::erase(nodes, node);
+    return nodes;
+}
+
+void check_dead_are_removed(World& world) {
+    for (const std::size_t node : world.running()) {
+        const auto snapshot = world[node].snapshot();
+        for (const Member& member : snapshot.members()) {
+            const auto machine = world.find(member.address());
+            if (machine && world[*machine].running() &&
+                world[*machine].daemon().unique_address() == member.unique_address())
+                continue;
+            world.checker().report("dead-not-removed",
+                                   fmt::format("node {} still has {} as {}, although its process has ended",
+                                               node, member.unique_address().to_string(),
+                                               to_string(member.status())));
+        }
+    }
+}
+
+void draw_default_guard(Scenario& s) {
+    if (Random random(s.seed ^ (survival_salt + 1)); spares_quorum(s) && random.chance(9, 10))
+        s.unstable_guard = true;
+}
+
+} // namespace muster::sim
