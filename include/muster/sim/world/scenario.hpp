@@ -144,6 +144,15 @@ struct Scenario {
         bool operator==(const Fleet&) const = default;
     };
 
+    /// Every process updates its metadata until the faults end.
+    struct MetadataUpdates {
+        std::uint32_t per_second = 5; ///< of each process, on average; 1 to 1000
+        std::uint32_t burst_max = 1;  ///< they come in bursts of up to this many; 1 to 100
+        /// The chance that a process exchanges metadata as release 0.6.0 does; at most 1000.
+        std::uint32_t previous_release_permille = 0;
+        bool operator==(const MetadataUpdates&) const = default;
+    };
+
     std::string name; ///< of a named one
     std::uint64_t seed = 1;
     std::size_t nodes = 3;                  ///< 1 to nodes_max machines
@@ -195,6 +204,8 @@ struct Scenario {
     bool failover_mixed = false; ///< one process in five runs without it
     /// If set, no node may be lost, and the traffic must return to its idle level (muster-sim.md, Fleets).
     std::optional<Fleet> fleet{};
+    /// If set, the guarantees of member metadata are checked (muster-sim.md, Metadata).
+    std::optional<MetadataUpdates> metadata_updates{};
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
