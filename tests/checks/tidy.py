@@ -147,7 +147,7 @@ def build_lists(tree):
             if not found and "'.cpp'" in text:
                 found = [p for p in (tree.within(folder / (literal + '.cpp')),) if p in tree.known]
             named.update(found)
-            if not found and re.fullmatch(r'[^@]+\.(cpp|hpp|json)', literal):
+            if not found and re.fullmatch(r'(?!boost/)[^@]+\.(cpp|hpp|json)', literal):
                 yield 'missing', f'{path}: {literal}'
     for path in tree.cpp:
         if path.suffix == '.cpp' and path not in named:

@@ -292,11 +292,10 @@ void ClusterCore::Impl::on_timer(TimerKey key, const Now& now, Effects& out) {
     case CoreTimer::Evidence:
         if (key.number == Prober::timer_number)
             prober.on_timer(now.monotonic, out); // finish() sends what is due
-        else if (key.number == RecordBatch::timer_number)
-            on_record_batch_timer(now, out);
         else
             write_rows(evidence.on_timer(now, out), now, out);
         break;
+    case CoreTimer::RecordWindow: on_record_batch_timer(now, out); break;
     case CoreTimer::Beat: on_beat_timer(now, out); break;
     case CoreTimer::QuarantineRemoved: quarantine.on_timer(key.number, out); break;
     case CoreTimer::Farewell:

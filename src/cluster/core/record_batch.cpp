@@ -24,7 +24,7 @@ bool RecordBatch::defers(Instant now, Effects& out) {
     if (now >= window_end_) return false;
     if (!std::exchange(is_timer_set_, true)) {
         count(out, "cluster.reaper.batched");
-        set_timer(out, CoreTimer::Evidence, timer_number, window_end_ - now);
+        set_timer(out, CoreTimer::RecordWindow, 0, window_end_ - now);
     }
     return true;
 }

@@ -2,7 +2,6 @@
 #pragma once
 /// Batches the accusations and withdrawals of one monitor, as Rapid batches its alerts (protocol.md §12.4).
 #include "core_state.hpp"
-#include <cstdint>
 #include <muster/cluster/failure/local_health.hpp>
 #include <muster/cluster/protocol/effects.hpp>
 
@@ -13,9 +12,6 @@ namespace muster {
 /// accusation that is refuted by then is never written. Reads no clock.
 class RecordBatch {
 public:
-    /// Of CoreTimer::Evidence.
-    static constexpr std::uint64_t timer_number = 2;
-
     RecordBatch(const CoreState& core, const LocalHealth& health) noexcept : core_(core), health_(health) {}
 
     /// This node has changed its records.

@@ -2,6 +2,7 @@
 #include <muster/cluster/sbr/blame.hpp>
 
 #include "base/sorted_vector.hpp"
+#include "joiner_count.hpp"
 #include "vertex_cover.hpp"
 #include <algorithm>
 #include <cstdint>
@@ -191,7 +192,13 @@ std::vector<UniqueAddress> unheard(const SbrModel& model) {
 }
 
 Blame blame(const SbrModel& model, std::vector<UniqueAddress> lost, std::span<const Suspicion> explain,
-            std::span<const Suspicion> also, std::span<const Suspicion> before, SbrJoiners joiners) {
+            std::span<const Suspicion> also, std::span<const Suspicion> before) {
+    return blame_counting(SbrJoiners::Against, model, std::move(lost), explain, also, before);
+}
+
+Blame blame_counting(SbrJoiners joiners, const SbrModel& model, std::vector<UniqueAddress> lost,
+                     std::span<const Suspicion> explain, std::span<const Suspicion> also,
+                     std::span<const Suspicion> before) {
     const std::vector<UniqueAddress> downable = model.downable();
     Blame result;
     result.lost = std::move(lost);
@@ -302,16 +309,22 @@ DowningVerdict verdict_on(const DowningStrategy& strategy, const SbrModel& model
 
 DowningVerdict verdict_of(const DowningStrategy& strategy, const SbrModel& model,
                           SbrSettings::Indirect indirect, std::span<const Suspicion> withdrawn,
-                          std::span<const Suspicion> before, SbrJoiners joiners) {
+                          std::span<const Suspicion> before) {
+    return verdict_counting(SbrJoiners::Against, strategy, model, indirect, withdrawn, before);
+}
+
+DowningVerdict verdict_counting(SbrJoiners joiners, const DowningStrategy& strategy, const SbrModel& model,
+                                SbrSettings::Indirect indirect, std::span<const Suspicion> withdrawn,
+                                std::span<const Suspicion> before) {
     if (indirect == SbrSettings::Indirect::All) return strategy.decide(model);
     SbrModel by_seen = model;
     by_seen.require_seen();
     DowningVerdict verdict = strategy.decide(by_seen);
     if (!is_indirect(verdict.decision)) return verdict;
-    return verdict_on(
-        strategy, model,
-        blame(model, unheard(model), suspicions_of(model.reachability()), withdrawn, before, joiners),
-        std::move(verdict));
+    return verdict_on(strategy, model,
+                      blame_counting(joiners, model, unheard(model), suspicions_of(model.reachability()),
+                                     withdrawn, before),
+                      std::move(verdict));
 }
 
 std::optional<std::vector<UniqueAddress>> blamed(const SbrModel& model, std::span<const Suspicion> explain,

@@ -3,6 +3,7 @@
 
 #include "base/sorted_vector.hpp"
 #include "electorate.hpp"
+#include "joiner_count.hpp"
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -154,7 +155,7 @@ DowningVerdict verdict_sparing_quorum(const DowningStrategy& strategy, SbrModel 
     std::vector<Suspicion> hints(withdrawn.begin(), withdrawn.end());
     for (const Suspicion& record : suspicions_of(model.reachability()))
         (sorted_contains(grounds.lost, record.subject) ? explain : hints).push_back(record);
-    Blame downed = blame(model, grounds.lost, explain, hints, before, SbrJoiners::Neutral);
+    Blame downed = blame_counting(SbrJoiners::Neutral, model, grounds.lost, explain, hints, before);
     if (!downed.leaves_majority || !is_quorum_without(strategy, model, downed, grounds.undecided))
         downed.sick.clear();
     if (!is_quorum_without(strategy, model, downed, grounds.undecided)) return {};

@@ -5,6 +5,7 @@
 #include "base/sorted_vector.hpp"
 #include "consultation.hpp"
 #include "electorate.hpp"
+#include "joiner_count.hpp"
 #include <algorithm>
 #include <muster/cluster/sbr/failover.hpp>
 #include <muster/ensure.hpp>
@@ -503,8 +504,9 @@ bool SbrRuntime::is_view_in_doubt(const Now& now) const {
 }
 
 DowningVerdict SbrRuntime::verdict() const {
-    return verdict_of(*strategy_, model_, settings_.indirect, withdrawn_.since(changes_.first),
-                      withdrawn_.since(Instant::min()), votes_ ? SbrJoiners::Neutral : SbrJoiners::Against);
+    return verdict_counting(votes_ ? SbrJoiners::Neutral : SbrJoiners::Against, *strategy_, model_,
+                            settings_.indirect, withdrawn_.since(changes_.first),
+                            withdrawn_.since(Instant::min()));
 }
 
 DowningGrounds SbrRuntime::grounds(const Now& now) const {

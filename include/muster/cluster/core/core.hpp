@@ -230,8 +230,8 @@ public:
     /// Which members have not seen, which are unreachable and by whom, what the leader waits for.
     ConvergenceReport not_converged_report() const;
 
-    /// Checks the invariants of the whole core after every change (ENSURE). On by default in builds without
-    /// optimisation; the simulation switches it on.
+    /// Checks the invariants of the whole core after every change (ENSURE). The build option `invariants`
+    /// sets the default; the simulation switches it on.
     void check_invariants(bool on) noexcept;
 
 private:

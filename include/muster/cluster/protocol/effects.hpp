@@ -34,6 +34,7 @@ enum class CoreTimer : std::uint8_t {
     LeaseRelease, ///< deprecated: never set
     SeedContact,  ///< §5.7
     EarlyVerdict, ///< the resolver's, §15.11
+    RecordWindow, ///< §12.4: the end of a monitor's batch of records
 };
 struct TimerKey {
     CoreTimer timer{};

@@ -6,7 +6,6 @@
 /// most of its packets calls everybody it watches unreachable and is called so by all its watchers. It is an
 /// end of every row, while each other node is an end of one or two.
 #include <cstddef>
-#include <cstdint>
 #include <map>
 #include <muster/address.hpp>
 #include <muster/cluster/sbr/model.hpp>
@@ -60,12 +59,6 @@ private:
     std::map<Suspicion, Instant> at_;
 };
 
-/// How the Joining and WeaklyUp members that are not lost count for Blame::leaves_majority.
-enum class SbrJoiners : std::uint8_t {
-    Against, ///< another side may have moved them to Up, and count them as its own
-    Neutral, ///< for neither side, because a vote makes the decision safe (protocol.md §15.10)
-};
-
 /// Whom the suspicions among the members speak against (protocol.md §15.4).
 struct Blame {
     /// The members that still receive gossip but are to be downed: as few as have an end of every suspicion,
@@ -89,8 +82,7 @@ std::vector<UniqueAddress> unheard(const SbrModel& model);
 /// which need no explanation and help to find it. `before`: earlier ones, which decide between tied members.
 /// Both lists are empty when Down members explain everything.
 Blame blame(const SbrModel& model, std::vector<UniqueAddress> lost, std::span<const Suspicion> explain,
-            std::span<const Suspicion> also = {}, std::span<const Suspicion> before = {},
-            SbrJoiners joiners = SbrJoiners::Against);
+            std::span<const Suspicion> also = {}, std::span<const Suspicion> before = {});
 
 /// What follows from `blame`: the strategy decides about the lost alone, as every other side will, and where
 /// this side stays the sick go, too. `indirect`: the strategy's verdict on the whole model, which such
@@ -110,7 +102,7 @@ bool is_lone_pair(const SbrModel& model);
 /// suspicions withdrawn since the unrest began; `before`: earlier ones.
 DowningVerdict verdict_of(const DowningStrategy& strategy, const SbrModel& model,
                           SbrSettings::Indirect indirect, std::span<const Suspicion> withdrawn = {},
-                          std::span<const Suspicion> before = {}, SbrJoiners joiners = SbrJoiners::Against);
+                          std::span<const Suspicion> before = {});
 
 /// Blame::sick when no member is lost; nullopt if `explain` is empty or no majority would remain.
 [[deprecated("use blame")]] std::optional<std::vector<UniqueAddress>>
