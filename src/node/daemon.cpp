@@ -73,7 +73,8 @@ Daemon::Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transpor
     if (config_.cluster.patient_leave)
         core_.expect_hand_overs(resolver_ ? Duration{resolver_->settings().stable_after} : exiting_time_min);
     ownership_ = std::make_shared<ownership::Service>(runtime_, gate_, *transport_, config_);
-    metadata_ = std::make_shared<metadata::Service>(runtime_, gate_, *transport_, config_.metadata);
+    metadata_ = std::make_shared<metadata::Service>(runtime_, gate_, *transport_,
+                                                    config_.cluster.failure_detector, config_.metadata);
     snapshot_.state = core_.state();
     messaging_.set_state(core_.state());
 }

@@ -2,7 +2,7 @@
 /// DaemonConfig: its ranges, and the time that a leave needs.
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
-#include "metadata/message.hpp"
+#include "metadata/pairs.hpp"
 #include "node/common/downing.hpp"
 #include <algorithm>
 #include <array>

@@ -10,6 +10,7 @@
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
+#include "wire/metadata_channel.hpp"
 #include <deque>
 #include <exception>
 #include <list>
@@ -43,6 +44,7 @@ result<void> validate_discovery(const DaemonConfig& config);
 
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public LocalLoad,
+                                          public wire::MetadataEndpoint,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -145,6 +147,11 @@ public:
     // --- LocalLoad
     unsigned patience() const noexcept override { return core_.local_health().patience(); }
     bool may_dial_extra(DialPriority priority) override;
+
+    // --- wire::MetadataEndpoint, in daemon_metadata.cpp
+    bool attach_metadata(wire::MetadataChannel& channel) override;
+    void on_metadata_link(const UniqueAddress& peer, bool has_feature) override;
+    void on_metadata_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The start and the end of a daemon: it connects the lease and the shutdown to the core and the transport.
 #include "daemon_impl.hpp"
+#include "metadata/service.hpp"
 #include "node/common/downing.hpp"
 #include "ownership/service.hpp"
 #include <algorithm>
@@ -80,7 +81,13 @@ std::shared_ptr<ShutdownRunner> Daemon::make_shutdown() {
 
 void Daemon::add_own_shutdown_tasks() {
     using TaskDone = UniqueFunction<void()>;
-    leave_->add_tasks(*shutdown_, [this] { ownership_->release(); });
+    leave_->add_tasks(*shutdown_, [this](TaskDone confirm_exit) {
+        ownership_->release();
+        if (core_.is_stopped() || core_.state()->self_status() != MemberStatus::Exiting)
+            confirm_exit();
+        else
+            metadata_->before_exit(std::move(confirm_exit));
+    });
     if (config_.workers != 0)
         shutdown_->add_task(ShutdownPhase::BeforeActorSystemTerminate, "workers",
                             [this](TaskDone done) { messaging_.drain_workers(std::move(done)); });

@@ -138,7 +138,7 @@ void Daemon::deliver_publications() {
         auto next = std::move(publications_.front());
         publications_.pop_front();
         bus_.publish(next.state, std::move(next.events));
-        metadata_->on_published(std::move(next.state));
+        metadata_->on_published(std::move(next.state), monitored_);
     }
     complete_up_waiters();
 }

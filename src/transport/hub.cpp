@@ -82,6 +82,11 @@ Hub::~Hub() = default;
 
 void Hub::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> s) {
     reporter.start(handler);
+    if (wire::MetadataEndpoint* const node = reporter.metadata(); node && node->attach_metadata(routes_)) {
+        wire::Offer offer = identity.offer();
+        offer.features |= wire::feature_metadata_gossip;
+        identity.set_offer(offer);
+    }
     sink = std::move(s);
     started = true;
     neighbours_ = LoopNeighbours::of(runtime);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/metadata.hpp>
 
+#include "node/common/previous_release.hpp"
 #include "node/metadata/service.hpp"
 #include "world.hpp"
 #include <deque>
@@ -10,7 +11,6 @@ namespace muster::test {
 namespace {
 
 using metadata::Message;
-using metadata::Table;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
@@ -89,7 +89,7 @@ TEST_F(MetadataOfMembers, AnEndedObserverReleasesItsCapturesInAQuietCluster) {
 }
 
 TEST_F(MetadataOfMembers, CostsNothingWhileNothingChanges) {
-    world.network.run_for(5s);
+    world.network.run_for(15s); // until each pair has compared its tables
     const std::int64_t sent = metric(0, "node.metadata.messages.sent");
     ASSERT_TRUE(world[0].daemon().set_metadata(zone_a));
     world.network.run_for(30s);
@@ -131,14 +131,15 @@ TEST_F(MetadataOfMembers, EndsWithItsIncarnation) {
     EXPECT_THAT(heard.of[old], ElementsAre(before, MemberMetadata{}));
 }
 
-TEST_F(MetadataOfMembers, CoalescesAFloodOfUpdates) {
+TEST_F(MetadataOfMembers, SendsAFloodOfUpdatesInBatches) {
     const std::int64_t sent = metric(0, "node.metadata.messages.sent");
     for (int i = 1; i <= 10'000; ++i) {
         ASSERT_TRUE(world[0].daemon().set_metadata({{"load", std::to_string(i)}}));
         if (i % 10 == 0) world.network.run_for(1ms);
     }
     EXPECT_TRUE(knows(2, 0, {{"http", "8080"}, {"load", "10000"}, {"zone", "a"}}));
-    EXPECT_LE(metric(0, "node.metadata.messages.sent") - sent, 2 * 12);
+    // Two links have a batch every 10 ms for a second. A window may cut a batch in two.
+    EXPECT_LE(metric(0, "node.metadata.messages.sent") - sent, 2 * 2 * 110);
     EXPECT_TRUE(world.agree(world.all()));
 }
 
@@ -189,70 +190,99 @@ TEST_F(MetadataOfMembers, CannotBeSetOnceTheNodeHasStopped) {
     EXPECT_TRUE(knows(1, 0, {}));
 }
 
-UniqueAddress table_node(int number) {
-    return {Address::parse("akka.tcp://test@h:" + std::to_string(number)).value(), Uid{number}};
+class MetadataInALargerCluster : public testing::Test {
+protected:
+    static constexpr std::size_t size = 24;
+
+    /// `previous`: these nodes exchange metadata as release 0.6.0 does.
+    void start(const std::set<std::size_t>& previous = {}) {
+        for (std::size_t node = 0; node < size; ++node) world.add_host();
+        for (std::size_t node = 0; node < size; ++node) {
+            ClusterDaemonHandle& daemon = world.start(node).daemon();
+            if (previous.contains(node)) disable_metadata_gossip(daemon);
+            observers.push_back(daemon.on_metadata([this, node](const MetadataChanged& event) {
+                if (!event.metadata.empty()) heard[{node, event.member}].push_back(event.metadata.at("n"));
+            }));
+        }
+        ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+        for (std::size_t node = 0; node < size; ++node) members.push_back(world[node].unique_address());
+        world.network.run_for(40s); // until only the links of an idle cluster are open
+    }
+    void update(std::size_t node, int n) {
+        ASSERT_TRUE(world[node].daemon().set_metadata({{"n", std::to_string(n)}}));
+    }
+    /// The nodes whose last report of `owner` is not `n`.
+    std::vector<std::size_t> lacking(std::size_t owner, int n) {
+        std::vector<std::size_t> nodes;
+        for (std::size_t node = 0; node < size; ++node) {
+            const std::vector<std::string>& reports = heard[{node, members[owner]}];
+            if (reports.empty() || reports.back() != std::to_string(n)) nodes.push_back(node);
+        }
+        return nodes;
+    }
+    std::int64_t total(std::string_view name) {
+        std::int64_t sum = 0;
+        for (const SimNode* node : world.all()) sum += node->runtime->metrics().value(name);
+        return sum;
+    }
+
+    std::map<std::pair<std::size_t, UniqueAddress>, std::vector<std::string>> heard;
+    std::vector<UniqueAddress> members;
+    World world;
+    std::vector<Registration> observers;
+};
+
+TEST_F(MetadataInALargerCluster, AnUpdateByEachMemberOpensNoConnectionAndIsNoTell) {
+    start();
+    const std::int64_t handshakes = total("transport.handshakes.done");
+    for (std::size_t node = 0; node < size; ++node) update(node, 1);
+    world.network.run_for(50ms);
+    for (std::size_t node = 0; node < size; ++node) EXPECT_THAT(lacking(node, 1), IsEmpty()) << node;
+    // A gossip round of the membership may dial meanwhile.
+    EXPECT_LE(total("transport.handshakes.done") - handshakes, 4);
+    EXPECT_EQ(total("node.metadata.messages.direct"), 0);
 }
 
-TEST(MetadataTable, ConvergesDespiteLossDuplicatesAndReordering) {
-    const std::vector<Table::Listed> members{{table_node(1)}, {table_node(2)}, {table_node(3)}};
-    for (std::uint64_t seed = 0; seed < 50; ++seed) {
-        sim::Random random{seed};
-        std::map<UniqueAddress, Table> tables;
-        for (const auto& member : members) tables[member.node].set_members(member.node, members);
-        std::vector<std::pair<UniqueAddress, Table::Send>> under_way;
-        std::map<std::pair<UniqueAddress, UniqueAddress>, int> last_seen;
-        Instant now{};
-        for (int step = 1; step < 240; ++step, now += 1s) {
-            const bool is_calm = step >= 200;
-            for (auto& [node, table] : tables) {
-                if (!is_calm && random.below(4) == 0) table.set_own({{"step", std::to_string(step)}});
-                for (auto& send : table.take_sends(now)) under_way.emplace_back(node, std::move(send));
-                for (const MetadataChanged& change : table.take_changes()) {
-                    const int seen = std::stoi(change.metadata.at("step"));
-                    ASSERT_GT(seen, std::exchange(last_seen[{node, change.member}], seen)) << "seed " << seed;
-                }
-            }
-            for (auto& [from, send] : std::exchange(under_way, {})) {
-                const auto fate = is_calm ? 0 : random.below(4); // delivered, repeated, delayed or lost
-                if (fate < 2)
-                    tables[send.to].on_message(from, Message::decode(send.message.encode()).value());
-                if (fate == 1 || fate == 2) under_way.emplace_back(from, send);
-            }
-        }
-        for (const auto& [node, table] : tables) {
-            EXPECT_FALSE(table.next_send());
-            for (const auto& [other, its] : tables)
-                ASSERT_EQ(other == node ? table.own() : table.of(other), its.own()) << "seed " << seed;
-        }
+TEST_F(MetadataInALargerCluster, BurstsOfUpdatesArriveUnmerged) {
+    start();
+    for (int n = 1; n <= 200; ++n) {
+        update(size - 1, n);
+        if (n % 10 == 0) world.network.run_for(100ms);
+    }
+    for (std::size_t node = 0; node < size; ++node) {
+        const std::vector<std::string>& reports = heard[{node, members.back()}];
+        EXPECT_EQ(reports.size(), 200U) << node;
     }
 }
 
-TEST(MetadataTable, BacksOffFromAMemberThatNeverAcknowledges) {
-    Table table;
-    table.set_members(table_node(1), {{table_node(1)}, {table_node(2)}, {table_node(3), false}});
-    std::size_t sent = 0;
-    for (Instant now{}; now < Instant{100s}; now += 100ms) {
-        table.set_own({{"at", std::to_string(now.time_since_epoch().count())}});
-        for (const Table::Send& send : table.take_sends(now)) {
-            EXPECT_EQ(send.to, table_node(2));
-            EXPECT_FALSE(table.on_message(send.to, {Message::Kind::Acknowledgement, Uid{77}, 1}));
-            ++sent;
-        }
-    }
-    EXPECT_EQ(sent, 15U);
+TEST_F(MetadataInALargerCluster, AFrozenRootDelaysUpdatesOnlyUntilItIsUnreachable) {
+    start();
+    update(size - 1, 1);
+    world.network.run_for(1s);
+    world.links->cut({world.hosts[0]}, {world.hosts.begin() + 1, world.hosts.end()});
+    update(size - 1, 2);
+    ASSERT_TRUE(world.run_until([&] { return world[size - 1].saw<UnreachableMember>(members[0]); }));
+    world.network.run_for(100ms);
+    EXPECT_THAT(lacking(size - 1, 2), ElementsAre(0));
 }
 
-TEST(MetadataMessage, DecodesOnlyWhatItWouldEncode) {
-    const Message good{Message::Kind::Update, Uid{-7}, 3, {{"a", "x=y"}, {"b/c", "ü, <i>"}}};
-    ASSERT_EQ(Message::decode(good.encode()), good);
-    sim::Random random{1};
-    for (int round = 0; round < 5000; ++round) {
-        std::string bytes = good.encode();
-        bytes[random.below(bytes.size())] = static_cast<char>(random.below(256));
-        if (random.below(2) == 0) bytes.resize(random.below(bytes.size()));
-        const auto decoded = Message::decode(bytes);
-        ASSERT_TRUE(!decoded || (decoded->encode() == bytes && metadata::check(decoded->metadata)));
-    }
+TEST_F(MetadataInALargerCluster, MembersOfThePreviousReleaseSendAndReceive) {
+    start({0, 1, 5, 6, 7, 20});
+    for (std::size_t node = 0; node < size; ++node) update(node, 1);
+    world.network.run_for(2s);
+    for (std::size_t node = 0; node < size; ++node) EXPECT_THAT(lacking(node, 1), IsEmpty()) << node;
+    EXPECT_EQ(total("transport.frames.malformed"), 0);
+}
+
+TEST_F(MetadataInALargerCluster, TheLastUpdateBeforeALeaveArrives) {
+    start({3});
+    update(size - 1, 1);
+    world.network.run_for(2ms);
+    update(size - 1, 2);
+    world[size - 1].daemon().leave();
+    ASSERT_TRUE(world.run_until([&] { return world[size - 1].stopped.has_value(); }));
+    EXPECT_THAT(lacking(size - 1, 2), IsEmpty());
+    EXPECT_EQ(total("node.metadata.leaves.unconfirmed"), 0);
 }
 
 } // namespace

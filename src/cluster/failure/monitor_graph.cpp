@@ -1,17 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/failure/monitor_graph.hpp>
 
-#include "base/split_mix64.hpp"
+#include "monitor_order.hpp"
 #include <algorithm>
 #include <limits>
 #include <muster/ensure.hpp>
 
 namespace muster {
 namespace {
-
-std::uint64_t place_on(std::size_t ring, const UniqueAddress& node) noexcept {
-    return SplitMix64::mix(node.key().low + (ring + 1) * 0x9e3779b97f4a7c15U);
-}
 
 constexpr std::size_t monitors_of_non_voting = 3;
 
@@ -28,13 +24,10 @@ std::vector<const UniqueAddress*> able_monitors(const MonitorGraph::Members& mem
 /// By rendezvous hashing, which spreads the non-voting members evenly over even a few voting ones.
 bool is_monitor_of(const UniqueAddress& non_voting, const UniqueAddress& voter,
                    std::span<const UniqueAddress* const> able) noexcept {
-    const auto score = [&](const UniqueAddress& node) {
-        return SplitMix64::mix(node.key().low ^ non_voting.key().high);
-    };
-    const std::uint64_t own = score(voter);
+    const std::uint64_t own = monitor_score(voter, non_voting);
     std::size_t better = 0;
     for (const UniqueAddress* const other : able)
-        if (score(*other) > own && ++better == monitors_of_non_voting) return false;
+        if (monitor_score(*other, non_voting) > own && ++better == monitors_of_non_voting) return false;
     return true;
 }
 

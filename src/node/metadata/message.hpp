@@ -1,17 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The rules of valid metadata, and the one message that carries it (wire.md, Member metadata).
+/// The tell that carries metadata to and from a member that does not gossip it (wire.md, Member metadata).
 #include <cstdint>
-#include <muster/error.hpp>
 #include <muster/node/metadata.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
 
 namespace muster::metadata {
-
-/// Errors: invalid_argument for a key or value, too_large beyond a limit.
-result<void> check(const MemberMetadata& metadata);
 
 struct Message {
     enum class Kind : std::uint8_t { Update = 1, Acknowledgement = 2 };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service.hpp"
 
+#include "pairs.hpp"
 #include <utility>
 
 namespace muster::metadata {
@@ -11,10 +12,9 @@ constexpr std::string_view metadata_path = "/temp/ask/0";
 } // namespace
 
 Service::Service(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
-                 MemberMetadata own)
-    : runtime_(runtime), gate_(std::move(gate)), transport_(transport) {
-    table_.set_own(std::move(own));
-}
+                 const FailureDetectorSettings& detector, MemberMetadata own)
+    : runtime_(runtime), gate_(std::move(gate)), transport_(transport), protocol_(detector),
+      own_(std::move(own)), own_updates_{own_} {}
 
 void Service::post(std::function<void(Service&)> action) {
     gate_->pass([&](net::Runtime& runtime) {
@@ -28,7 +28,7 @@ result<void> Service::set(const MemberMetadata& changes) {
     if (is_closed_) return Error{Errc::closed, "metadata", "the node has stopped"};
     {
         const std::scoped_lock lock{mutex_};
-        MemberMetadata next = table_.own();
+        MemberMetadata next = own_;
         for (const auto& [key, value] : changes) {
             if (value.empty())
                 next.erase(key);
@@ -36,21 +36,31 @@ result<void> Service::set(const MemberMetadata& changes) {
                 next[key] = value;
         }
         if (auto ok = check(next); !ok) return ok;
-        table_.set_own(std::move(next));
-        if (std::exchange(is_flush_posted_, true)) return {};
+        if (next == own_) return {};
+        own_ = next;
+        if (own_updates_.size() == Table::history_changes_max) own_updates_.pop_back();
+        own_updates_.push_back(std::move(next));
+    }
+    flush_soon();
+    return {};
+}
+
+void Service::flush_soon() {
+    {
+        const std::scoped_lock lock{mutex_};
+        if (std::exchange(is_flush_posted_, true)) return;
     }
     post(&Service::flush);
-    return {};
 }
 
 MemberMetadata Service::own() const {
     const std::scoped_lock lock{mutex_};
-    return table_.own();
+    return own_;
 }
 
 MemberMetadata Service::of(const UniqueAddress& other) const {
     const std::scoped_lock lock{mutex_};
-    return table_.of(other);
+    return protocol_.table().of(other);
 }
 
 void Service::Observer::end() noexcept {
@@ -65,9 +75,10 @@ Registration Service::observe(std::function<void(const MetadataChanged&)> callba
     const auto observer = std::make_shared<Observer>(weak_from_this(), std::move(callback));
     post([observer](Service& self) {
         if (observer->is_over) return;
+        self.flush(); // or changes that are older than the table would follow it
         self.observers_.push_back(observer);
         std::unique_lock lock{self.mutex_};
-        const std::vector<MetadataChanged> current = self.table_.reported();
+        const std::vector<MetadataChanged> current = self.protocol_.table().all();
         lock.unlock();
         for (const MetadataChanged& one : current)
             if (!observer->is_over) observer->callback(one);
@@ -75,22 +86,14 @@ Registration Service::observe(std::function<void(const MetadataChanged&)> callba
     return Registration{observer};
 }
 
-void Service::on_published(std::shared_ptr<const MembershipState> state) {
+void Service::on_published(std::shared_ptr<const MembershipState> state,
+                           std::vector<UniqueAddress> monitored) {
     if (is_closed_) return;
-    unread_state_ = std::move(state);
-    flush();
-}
-
-void Service::update_members() {
-    const auto state = std::exchange(unread_state_, nullptr);
-    if (!state) return;
-    std::vector<Table::Listed> members;
-    for (const Member& member : state->members()) {
-        const UniqueAddress& node = member.unique_address();
-        const bool stays = member.status() != MemberStatus::Exiting && member.status() != MemberStatus::Down;
-        members.push_back({node, stays && state->latest().reachability().is_reachable(node)});
+    {
+        const std::scoped_lock lock{mutex_};
+        protocol_.on_membership(std::move(state), std::move(monitored));
     }
-    table_.set_members(state->self, members);
+    flush();
 }
 
 void Service::on_tell(const ReceivedTell& tell) {
@@ -98,24 +101,83 @@ void Service::on_tell(const ReceivedTell& tell) {
     std::optional<Message> message = Message::decode(Slice{tell.payload}.text());
     if (!message || tell.from == nullptr)
         return runtime_.metrics().counter("node.metadata.messages.malformed").add();
-    std::unique_lock lock{mutex_};
-    update_members();
-    const bool is_accepted = table_.on_message(*tell.from, *std::move(message));
-    lock.unlock();
-    if (!is_accepted) runtime_.metrics().counter("node.metadata.messages.ignored").add();
+    {
+        const std::scoped_lock lock{mutex_};
+        protocol_.on_tell(*tell.from, *std::move(message));
+    }
     flush();
+}
+
+bool Service::attach(wire::MetadataChannel& channel) {
+    if (is_gossip_disabled_) return false;
+    channel_ = &channel;
+    const std::scoped_lock lock{mutex_};
+    protocol_.enable_gossip();
+    return true;
+}
+
+void Service::on_link(const UniqueAddress& peer, bool has_feature) {
+    if (is_closed_) return;
+    {
+        const std::scoped_lock lock{mutex_};
+        if (protocol_.is_dormant()) return;
+        protocol_.on_link(peer, has_feature);
+    }
+    flush_soon();
+}
+
+void Service::on_frame(const UniqueAddress& peer, std::span<const std::byte> fields) {
+    if (is_closed_) return;
+    const std::optional<Frame> frame = Frame::decode(fields);
+    if (!frame) return runtime_.metrics().counter("node.metadata.messages.malformed").add();
+    {
+        const std::scoped_lock lock{mutex_};
+        protocol_.on_frame(peer, *frame, runtime_.monotonic_now());
+    }
+    flush_soon();
+}
+
+void Service::before_exit(UniqueFunction<void()> done) {
+    if (is_closed_) return;
+    on_may_exit_ = std::move(done);
+    {
+        const std::scoped_lock lock{mutex_};
+        feed_own_updates();
+        protocol_.prepare_exit(runtime_.monotonic_now());
+    }
+    flush();
+}
+
+void Service::feed_own_updates() {
+    for (MemberMetadata& update : own_updates_)
+        protocol_.set_own(std::move(update), runtime_.monotonic_now());
+    own_updates_.clear();
 }
 
 void Service::flush() {
     std::unique_lock lock{mutex_};
     is_flush_posted_ = false;
-    if (!table_.is_in_use()) return;
-    update_members();
-    const std::vector<Table::Send> sends = table_.take_sends(runtime_.monotonic_now());
-    const std::vector<MetadataChanged> changes = table_.take_changes();
-    const std::optional<Instant> next = table_.next_send();
+    feed_own_updates();
+    const Protocol::Output out = protocol_.take_output(runtime_.monotonic_now());
     lock.unlock();
-    for (const auto& [to, message] : sends) {
+
+    send(out);
+    count(out.counts);
+    if (out.next_due != timer_.due())
+        timer_.set(runtime_, out.next_due, weak_from_this(), [](Service& self) {
+            if (!self.is_closed_) self.flush();
+        });
+    for (const MetadataChanged& change : out.changes)
+        for (const auto& observer : observers_)
+            if (!observer->is_over) observer->callback(change);
+    if (out.may_exit) std::exchange(on_may_exit_, {})();
+}
+
+void Service::send(const Protocol::Output& out) {
+    for (const auto& [to, frame] : out.frames) channel_->send_metadata(to, frame.encode());
+    if (!out.frames.empty()) runtime_.metrics().counter("node.metadata.messages.sent").add(out.frames.size());
+
+    for (const auto& [to, message] : out.tells) {
         const std::string payload = message.encode();
         const Tell tell{.target_path = metadata_path,
                         .manifest = manifest,
@@ -126,14 +188,24 @@ void Service::flush() {
         runtime_.metrics()
             .counter(is_queued ? "node.metadata.messages.sent" : "node.metadata.messages.dropped")
             .add();
+        if (is_queued) runtime_.metrics().counter("node.metadata.messages.direct").add();
     }
-    if (const Instant due = next.value_or(Instant::max()); due != timer_.due())
-        timer_.set(runtime_, due, weak_from_this(), [](Service& self) {
-            if (!self.is_closed_) self.flush();
-        });
-    for (const MetadataChanged& change : changes)
-        for (const auto& observer : observers_)
-            if (!observer->is_over) observer->callback(change);
+}
+
+void Service::count(const Counts& counts) {
+    const auto add = [this](std::string_view name, std::uint64_t n) {
+        if (n != 0) runtime_.metrics().counter(name).add(n);
+    };
+    add("node.metadata.messages.ignored", counts.messages_ignored);
+    add("node.metadata.entries.sent", counts.entries_sent);
+    add("node.metadata.entries.merged", counts.entries_merged);
+    add("node.metadata.entries.dropped.duplicate", counts.entries_duplicate);
+    add("node.metadata.entries.dropped.out_of_order", counts.entries_out_of_order);
+    add("node.metadata.entries.dropped.unknown_owner", counts.entries_unknown_owner);
+    add("node.metadata.entries.dropped.invalid", counts.entries_invalid);
+    add("node.metadata.digests.sent", counts.digests_sent);
+    add("node.metadata.requests.sent", counts.requests_sent);
+    add("node.metadata.leaves.unconfirmed", counts.leaves_unconfirmed);
 }
 
 void Service::stop() {
@@ -144,6 +216,7 @@ void Service::stop() {
 void Service::close() noexcept {
     is_closed_ = true;
     observers_.clear();
+    on_may_exit_ = {};
 }
 
 } // namespace muster::metadata

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Connects a node's metadata::Table to its clock, transport and application.
+/// Connects a node's metadata::Protocol to its clock, transport and application.
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
-#include "table.hpp"
+#include "protocol.hpp"
+#include "wire/metadata_channel.hpp"
 #include <atomic>
 #include <functional>
 #include <muster/cluster/state/membership.hpp>
@@ -12,7 +13,8 @@
 
 namespace muster::metadata {
 
-/// The manifest of every Message. They go to the ask number 0, which no release passes to the application.
+/// The manifest of the tells between an owner and a member that does not gossip metadata. They go to the ask
+/// number 0, which no release passes to the application.
 inline constexpr std::string_view manifest = "muster.metadata";
 
 /// Every daemon has one.
@@ -20,7 +22,7 @@ class Service : public std::enable_shared_from_this<Service> {
 public:
     /// `runtime` and `transport` must live until close(). `own` has passed check().
     Service(net::Runtime& runtime, std::shared_ptr<RuntimeGate> gate, ClusterTransport& transport,
-            MemberMetadata own);
+            const FailureDetectorSettings& detector, MemberMetadata own);
 
     // Any thread, also after the node. As the functions of ClusterDaemonHandle.
     result<void> set(const MemberMetadata& changes);
@@ -31,8 +33,17 @@ public:
 
     // The Runtime's thread.
     /// Call it when the subscribers of the event bus have seen `state`.
-    void on_published(std::shared_ptr<const MembershipState> state);
+    void on_published(std::shared_ptr<const MembershipState> state, std::vector<UniqueAddress> monitored);
     void on_tell(const ReceivedTell& tell);
+    /// Before attach().
+    void disable_gossip() noexcept { is_gossip_disabled_ = true; }
+    // As the functions of wire::MetadataEndpoint.
+    bool attach(wire::MetadataChannel& channel);
+    void on_link(const UniqueAddress& peer, bool has_feature);
+    void on_frame(const UniqueAddress& peer, std::span<const std::byte> fields);
+    /// Calls `done` when the members have this node's last update, or after Protocol::exit_wait_max. It is
+    /// dropped if the node ends first.
+    void before_exit(UniqueFunction<void()> done);
     /// The node has ended.
     void stop();
     /// As stop(), for a Runtime that is being destroyed.
@@ -49,21 +60,31 @@ private:
     };
 
     void post(std::function<void(Service&)> action);
+    /// Lets the inputs of one loop iteration share a flush().
+    void flush_soon();
     /// Under the mutex.
-    void update_members();
-    /// Carries out the effects of an input.
+    void feed_own_updates();
+    /// Carries out the effects of the inputs.
     void flush();
+    void send(const Protocol::Output& out);
+    void count(const Counts& counts);
 
     net::Runtime& runtime_;
     const std::shared_ptr<RuntimeGate> gate_;
     ClusterTransport& transport_;
+    wire::MetadataChannel* channel_ = nullptr; ///< null if the transport has none
+    bool is_gossip_disabled_ = false;
 
-    mutable std::mutex mutex_; ///< of the next two; no callback runs under it
-    Table table_;
+    mutable std::mutex mutex_; ///< of the next four; no callback runs under it
+    Protocol protocol_;
+    MemberMetadata own_;
+    /// The states that the protocol has not seen yet. Beyond Table::history_changes_max, a new one replaces
+    /// the last.
+    std::vector<MemberMetadata> own_updates_;
     bool is_flush_posted_ = false;
 
     std::atomic<bool> is_closed_{false};
-    std::shared_ptr<const MembershipState> unread_state_; ///< the table gets it when it is in use
+    UniqueFunction<void()> on_may_exit_;
     std::vector<std::shared_ptr<Observer>> observers_;
     net::TimerSlot timer_;
 };

@@ -1,103 +1,160 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "table.hpp"
 
+#include "base/split_mix64.hpp"
+#include "pairs.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::metadata {
+namespace {
 
-MemberMetadata Table::of(const UniqueAddress& node) const {
-    const auto found = peers_.find(node);
-    return found == peers_.end() ? MemberMetadata{} : found->second.metadata;
+/// The table's hash is the sum of these, so an update changes it in constant time.
+std::uint64_t stamp_hash(OwnerId owner, Version version) noexcept {
+    if (version == 0) return 0;
+    return SplitMix64::mix(static_cast<std::uint64_t>(owner) ^ SplitMix64::mix(version));
 }
 
-std::vector<MetadataChanged> Table::reported() const {
+} // namespace
+
+void Table::Entry::forget_oldest() {
+    history_bytes -= history.front().pairs.size();
+    history.pop_front();
+}
+
+void Table::set_members(std::span<const UniqueAddress> members) {
+    auto before = std::exchange(entries_, {});
+    for (const UniqueAddress& node : members) {
+        const auto known = before.find(id_of(node));
+        if (known != before.end() && known->second.node == node)
+            entries_.insert(before.extract(known));
+        else
+            entries_.try_emplace(id_of(node), Entry{.node = node});
+    }
+
+    for (auto& [owner, removed] : before) {
+        set_version(owner, removed, 0);
+        replace(removed, {});
+    }
+}
+
+void Table::set_version(OwnerId owner, Entry& entry, Version version) noexcept {
+    hash_ += stamp_hash(owner, version) - stamp_hash(owner, entry.version);
+    entry.version = version;
+}
+
+void Table::replace(Entry& entry, MemberMetadata metadata) {
+    if (metadata == entry.metadata) return;
+    entry.metadata = std::move(metadata);
+    changes_.push_back({entry.node, entry.metadata});
+}
+
+Table::Outcome Table::apply(const record::Change& change, Instant now) {
+    const auto found = entries_.find(change.stamp.owner);
+    if (found == entries_.end()) return Outcome::UnknownOwner;
+    Entry& entry = found->second;
+    if (change.stamp.version <= entry.version) return Outcome::Stale;
+    if (change.stamp.version != entry.version + 1) return Outcome::Gap;
+    if (!apply_pairs(change.pairs, entry.metadata)) return Outcome::Invalid;
+
+    set_version(found->first, entry, change.stamp.version);
+    changes_.push_back({entry.node, entry.metadata});
+
+    entry.history.push_back({change.pairs, now});
+    entry.history_bytes += change.pairs.size();
+    while (entry.history.size() > history_changes_max || entry.history_bytes > history_bytes_max)
+        entry.forget_oldest();
+    return Outcome::Applied;
+}
+
+Table::Outcome Table::apply(const record::Snapshot& snapshot) {
+    const auto found = entries_.find(snapshot.stamp.owner);
+    if (found == entries_.end()) return Outcome::UnknownOwner;
+    Entry& entry = found->second;
+    if (snapshot.stamp.version <= entry.version) return Outcome::Stale;
+    MemberMetadata metadata;
+    if (!apply_pairs(snapshot.pairs, metadata)) return Outcome::Invalid;
+
+    set_version(found->first, entry, snapshot.stamp.version);
+    if (entry.version != version_direct) replace(entry, std::move(metadata));
+    while (!entry.history.empty()) entry.forget_oldest();
+    return Outcome::Applied;
+}
+
+void Table::apply_direct(OwnerId owner, Version version, MemberMetadata metadata) {
+    Entry& entry = entries_.at(owner);
+    MUSTER_ENSURE(entry.version == version_direct, "an entry has one source");
+    if (version <= entry.direct_version) return;
+    entry.direct_version = version;
+    replace(entry, std::move(metadata));
+}
+
+void Table::forget_old_changes(Instant now) {
+    for (auto& [owner, entry] : entries_)
+        while (!entry.history.empty() && now - entry.history.front().applied_at > history_age_max)
+            entry.forget_oldest();
+}
+
+const UniqueAddress* Table::member(OwnerId owner) const noexcept {
+    const auto found = entries_.find(owner);
+    return found == entries_.end() ? nullptr : &found->second.node;
+}
+
+bool Table::has(const UniqueAddress& node) const noexcept {
+    const UniqueAddress* const listed = member(id_of(node));
+    return listed != nullptr && *listed == node;
+}
+
+Version Table::version(OwnerId owner) const noexcept {
+    const auto found = entries_.find(owner);
+    return found == entries_.end() ? 0 : found->second.version;
+}
+
+MemberMetadata Table::of(const UniqueAddress& node) const {
+    return has(node) ? entries_.at(id_of(node)).metadata : MemberMetadata{};
+}
+
+std::vector<MetadataChanged> Table::all() const {
     std::vector<MetadataChanged> all;
-    if (self_ && !own_reported_.empty()) all.push_back({*self_, own_reported_});
-    for (const auto& [node, peer] : peers_)
-        if (!peer.metadata.empty()) all.push_back({node, peer.metadata});
+    for (const auto& [owner, entry] : entries_)
+        if (!entry.metadata.empty()) all.push_back({entry.node, entry.metadata});
+    std::ranges::sort(all, {}, &MetadataChanged::member);
     return all;
 }
 
-void Table::set_own(MemberMetadata metadata) {
-    if (metadata == own_) return;
-    own_ = std::move(metadata);
-    ++version_;
+std::vector<Stamp> Table::stamps() const {
+    std::vector<Stamp> stamps;
+    for (const auto& [owner, entry] : entries_)
+        if (entry.version != 0) stamps.push_back({owner, entry.version});
+    return stamps;
 }
 
-void Table::set_members(const UniqueAddress& self, const std::vector<Listed>& members) {
-    auto before = std::exchange(peers_, {});
-    for (const Listed& member : members) {
-        if (member.node == self) {
-            self_ = self;
-            continue;
-        }
-        auto known = before.extract(member.node);
-        Peer& peer = known ? peers_.insert(std::move(known)).position->second : peers_[member.node];
-        if (member.takes_updates && !peer.takes_updates) {
-            peer.retry_at = Instant::min();
-            peer.patience = patience_min;
-        }
-        peer.takes_updates = member.takes_updates;
+Record Table::step_after(Stamp known, Instant now) const {
+    const Entry& entry = entries_.at(known.owner);
+    MUSTER_ENSURE(known.version < entry.version, "the peer lacks a version");
+    if (entry.version == version_direct) return record::Snapshot{{known.owner, version_direct}, {}};
+
+    if (const Version lacking = entry.version - known.version; lacking <= entry.history.size()) {
+        const Step& next = entry.history[entry.history.size() - lacking];
+        if (now - next.applied_at <= history_age_max)
+            return record::Change{{known.owner, known.version + 1}, next.pairs};
     }
-    for (const auto& [node, removed] : before)
-        if (!removed.metadata.empty()) changes_.push_back({node, {}});
+    return record::Snapshot{{known.owner, entry.version}, pairs_between({}, entry.metadata)};
 }
 
-bool Table::on_message(const UniqueAddress& from, Message message) {
-    const auto found = peers_.find(from);
-    if (found == peers_.end()) return false;
-    Peer& peer = found->second;
-    if (message.kind == Message::Kind::Acknowledgement) {
-        if (!self_ || message.owner != self_->uid() || message.version > peer.sent) return false;
-        peer.acknowledged = std::max(peer.acknowledged, message.version);
-        if (peer.acknowledged == peer.sent) peer.patience = patience_min;
-        return true;
+std::vector<MetadataChanged> Table::take_changes() { return std::exchange(changes_, {}); }
+
+void Table::check_invariants() const {
+    std::uint64_t hash = 0;
+    for (const auto& [owner, entry] : entries_) {
+        hash += stamp_hash(owner, entry.version);
+        MUSTER_ENSURE(entry.history.size() <= std::min<Version>(entry.version, history_changes_max) &&
+                          entry.history_bytes <= history_bytes_max,
+                      "the history of an entry is bounded");
+        MUSTER_ENSURE(entry.version != 0 || entry.metadata.empty(), "metadata has a version");
     }
-    if (message.owner != from.uid()) return false;
-    has_received_ = true;
-    acknowledgements_.push_back({from, {Message::Kind::Acknowledgement, message.owner, message.version}});
-    if (message.version <= peer.version) return true;
-    peer.version = message.version;
-    if (message.metadata == peer.metadata) return true;
-    peer.metadata = std::move(message.metadata);
-    changes_.push_back({from, peer.metadata});
-    return true;
-}
-
-std::optional<Instant> Table::due(const Peer& peer) const noexcept {
-    if (!self_ || !peer.takes_updates || peer.acknowledged == version_) return std::nullopt;
-    return peer.acknowledged == peer.sent ? peer.pause_ends : std::max(peer.pause_ends, peer.retry_at);
-}
-
-std::vector<Table::Send> Table::take_sends(Instant now) {
-    std::vector<Send> sends = std::exchange(acknowledgements_, {});
-    if (!self_ || version_ == 0) return sends;
-    const auto pause = std::max(pause_min, pause_per_member * static_cast<std::int64_t>(peers_.size() + 1));
-    for (auto& [node, peer] : peers_) {
-        if (const auto when = due(peer); !when || *when > now) continue;
-        peer.sent = version_;
-        peer.pause_ends = now + pause;
-        peer.retry_at = now + peer.patience;
-        peer.patience = std::min(2 * peer.patience, patience_max);
-        sends.push_back({node, {Message::Kind::Update, self_->uid(), version_, own_}});
-    }
-    return sends;
-}
-
-std::optional<Instant> Table::next_send() const {
-    std::optional<Instant> next;
-    for (const auto& [node, peer] : peers_)
-        if (const auto when = due(peer); when && (!next || *when < *next)) next = when;
-    return next;
-}
-
-std::vector<MetadataChanged> Table::take_changes() {
-    if (self_ && own_ != own_reported_) {
-        own_reported_ = own_;
-        changes_.push_back({*self_, own_});
-    }
-    return std::exchange(changes_, {});
+    MUSTER_ENSURE(hash == hash_, "the hash follows the stamps");
 }
 
 } // namespace muster::metadata

@@ -1,77 +1,86 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The metadata of all members, and its replication. No I/O and no clock.
-#include "message.hpp"
+/// The metadata of all members. Only a member, its *owner*, writes its own *entry*, and numbers the versions.
+///
+/// Invariants: only members have an entry, so that of a removed member cannot return. An entry's version
+/// never decreases, and its metadata is exactly what the owner had at that version.
+#include "frame.hpp"
 #include <chrono>
+#include <deque>
+#include <map>
+#include <muster/node/metadata.hpp>
 #include <muster/time.hpp>
 #include <vector>
 
 namespace muster::metadata {
 
-/// Only a member writes its own entry. It numbers the versions, and sends the latest one to every other
-/// member until that acknowledges it. A node that has never had metadata sends none.
-///
-/// After each input, send what take_sends() returns, report take_changes(), and come back at next_send().
 class Table {
 public:
-    struct Send {
-        UniqueAddress to;
-        Message message;
-    };
-    struct Listed {
-        UniqueAddress node;
-        bool takes_updates = true; ///< false while sending is useless, as to an unreachable member
+    /// An entry keeps its latest changes within these limits. A peer that lacks an older one gets a snapshot.
+    static constexpr std::size_t history_changes_max = 128;
+    static constexpr std::size_t history_bytes_max = std::size_t{64} * 1024;
+    static constexpr Duration history_age_max = std::chrono::seconds{1};
+
+    enum class Outcome : std::uint8_t {
+        Applied,
+        Stale,        ///< the entry has this version or a later one
+        Gap,          ///< the entry lacks the version before
+        UnknownOwner, ///< not a member yet, or no longer
+        Invalid,      ///< the result would exceed a limit
     };
 
-    /// Two updates to one member are this far apart, or pause_per_member for each member if that is more.
-    static constexpr std::chrono::milliseconds pause_min{100};
-    static constexpr std::chrono::milliseconds pause_per_member{10};
+    /// Drops the entries of all other nodes.
+    void set_members(std::span<const UniqueAddress> members);
 
-    /// Whether it has metadata of any node, so that it needs to know the members.
-    bool is_in_use() const noexcept { return version_ != 0 || has_received_; }
-    const MemberMetadata& own() const noexcept { return own_; }
-    /// Of another member. Empty if there is none.
+    Outcome apply(const record::Change& change, Instant now);
+    Outcome apply(const record::Snapshot& snapshot);
+    /// From a member whose version() is version_direct. `version` is that of its tells.
+    void apply_direct(OwnerId owner, Version version, MemberMetadata metadata);
+    void forget_old_changes(Instant now);
+
+    /// Null if it is not a member.
+    const UniqueAddress* member(OwnerId owner) const noexcept;
+    bool has(const UniqueAddress& node) const noexcept;
+    std::size_t size() const noexcept { return entries_.size(); }
+    /// 0 if it is not a member.
+    Version version(OwnerId owner) const noexcept;
+    /// Empty if there is none.
     MemberMetadata of(const UniqueAddress& node) const;
-    /// What take_changes() has reported, of every member that has metadata.
-    std::vector<MetadataChanged> reported() const;
+    /// Of every member that has metadata, in member order.
+    std::vector<MetadataChanged> all() const;
+    /// In ascending order, without version 0.
+    std::vector<Stamp> stamps() const;
+    /// Of stamps().
+    std::uint64_t hash() const noexcept { return hash_; }
+    /// The next step for a peer that has `known`, which is below version(): a Change if the history has it,
+    /// and otherwise a Snapshot.
+    Record step_after(Stamp known, Instant now) const;
 
-    /// `metadata` has passed check().
-    void set_own(MemberMetadata metadata);
-    /// `members` includes `self` once that has joined. The entries of all other nodes are dropped.
-    void set_members(const UniqueAddress& self, const std::vector<Listed>& members);
-    /// False if it is ignored: `from` is not a member, or the message is about another incarnation.
-    bool on_message(const UniqueAddress& from, Message message);
-
-    std::vector<Send> take_sends(Instant now);
-    std::optional<Instant> next_send() const;
+    /// For the application, in order.
     std::vector<MetadataChanged> take_changes();
+    void check_invariants() const;
 
 private:
-    static constexpr std::chrono::milliseconds patience_min{250};
-    static constexpr std::chrono::milliseconds patience_max{10'000};
+    struct Step {
+        std::string pairs;
+        Instant applied_at;
+    };
+    struct Entry {
+        UniqueAddress node;
+        Version version = 0;
+        Version direct_version = 0;
+        MemberMetadata metadata{};
+        std::deque<Step> history{}; ///< the last one has led to `version`
+        std::size_t history_bytes = 0;
 
-    struct Peer {
-        // Its metadata.
-        std::uint64_t version = 0;
-        MemberMetadata metadata;
-        // This node's metadata there.
-        bool takes_updates = true;
-        std::uint64_t acknowledged = 0;
-        std::uint64_t sent = 0;
-        Instant pause_ends = Instant::min();
-        Instant retry_at = Instant::min(); ///< counts while `sent` is not acknowledged
-        std::chrono::milliseconds patience = patience_min;
+        void forget_oldest();
     };
 
-    std::optional<Instant> due(const Peer& peer) const noexcept;
+    void set_version(OwnerId owner, Entry& entry, Version version) noexcept;
+    void replace(Entry& entry, MemberMetadata metadata);
 
-    std::optional<UniqueAddress> self_; ///< once it is a member
-    MemberMetadata own_;
-    MemberMetadata own_reported_;
-    std::uint64_t version_ = 0;
-    bool has_received_ = false;
-    std::map<UniqueAddress, Peer> peers_;
-    std::vector<Send> acknowledgements_;
+    std::map<OwnerId, Entry> entries_;
+    std::uint64_t hash_ = 0;
     std::vector<MetadataChanged> changes_;
 };
 

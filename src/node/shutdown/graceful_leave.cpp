@@ -32,18 +32,18 @@ std::chrono::milliseconds DaemonConfig::shutdown_time_max() const {
     return total;
 }
 
-void GracefulLeave::add_tasks(ShutdownRunner& shutdown, std::function<void()> on_exited) {
+void GracefulLeave::add_tasks(ShutdownRunner& shutdown,
+                              std::function<void(UniqueFunction<void()>)> on_exited) {
     using TaskDone = UniqueFunction<void()>;
     const std::string name{membership_task};
     shutdown.add_task(ShutdownPhase::ClusterLeave, name,
                       [this](TaskDone done) { leave_then(std::move(done)); });
     shutdown.add_task(ShutdownPhase::ClusterExiting, name,
                       [this](TaskDone done) { exit_then(std::move(done)); });
-    shutdown.add_task(ShutdownPhase::ClusterExitingDone, name,
-                      [this, on_exited = std::move(on_exited)](TaskDone done) {
-                          on_exited();
-                          confirm_exit_then(std::move(done));
-                      });
+    shutdown.add_task(
+        ShutdownPhase::ClusterExitingDone, name, [this, on_exited = std::move(on_exited)](TaskDone done) {
+            on_exited([this, done = std::move(done)]() mutable { confirm_exit_then(std::move(done)); });
+        });
     shutdown.add_task(ShutdownPhase::ClusterShutdown, name, [this](TaskDone done) {
         if (!core_.is_stopped()) feed_([&](const Now& now, Effects& out) { core_.stop(now, out); });
         done();

@@ -28,8 +28,9 @@ public:
     GracefulLeave(net::Runtime& runtime, const DaemonConfig& config, ClusterCore& core, Feed feed)
         : runtime_(runtime), config_(config), core_(core), feed_(std::move(feed)) {}
 
-    /// `on_exited` is called when the exit tasks are over, before the others learn of that.
-    void add_tasks(ShutdownRunner& shutdown, std::function<void()> on_exited);
+    /// `on_exited` is called when the exit tasks are over, before the others learn of that. They
+    /// learn it when its argument is called.
+    void add_tasks(ShutdownRunner& shutdown, std::function<void(UniqueFunction<void()>)> on_exited);
     /// As ShutdownRunner::Listener::latest_end.
     std::optional<Instant> latest_end(ShutdownPhase phase) const;
     void on_published(const MembershipState& state);

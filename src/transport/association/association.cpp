@@ -136,8 +136,8 @@ net::DialFor Association::purpose_of_dial() const {
         messages.size(MessageLane::Heartbeat) + messages.size(MessageLane::HeartbeatReply);
     if (messages.empty() || outgoing_.session.has_tells()) return net::DialFor::Anything;
     if (beats == messages.size()) return net::DialFor::Heartbeats;
-    return beats + messages.size(MessageLane::Gossip) == messages.size() ? net::DialFor::Gossip
-                                                                         : net::DialFor::Anything;
+    const std::size_t gossip = messages.size(MessageLane::Gossip) + messages.size(MessageLane::Metadata);
+    return beats + gossip == messages.size() ? net::DialFor::Gossip : net::DialFor::Anything;
 }
 
 // --- what the transport tells it

@@ -2,6 +2,7 @@
 #include "message_routes.hpp"
 
 #include "association.hpp"
+#include <array>
 #include <string>
 #include <utility>
 
@@ -131,6 +132,15 @@ void MessageRoutes::send(const Destination& to, MessageLane lane, std::string_vi
                          LateMessage message) {
     if (const auto association = way_to(to, lane, name, nullptr))
         association->send(to.uid, lane, std::move(message));
+}
+
+void MessageRoutes::send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) {
+    std::array<std::byte, wire::frame_header_bytes + 1> head{};
+    *wire::put_frame_length(head.data(), 1 + fields.size()) = wire::metadata_frame_number;
+    wire::EncodedMessage frame{.head = Slice::copy_of(head), .body = Slice::copy_of(fields)};
+    auto encode_late = [frame = std::move(frame)](const wire::Agreement&) { return std::optional{frame}; };
+    send(to, MessageLane::Metadata, "MetadataGossip",
+         LateMessage{{.features = wire::feature_metadata_gossip}, std::move(encode_late)});
 }
 
 } // namespace muster::transport

@@ -11,6 +11,8 @@ void Reporter::link(const UniqueAddress& peer, LinkEvent event) {
 void Reporter::features(const UniqueAddress& peer, std::uint64_t agreed) {
     const std::uint64_t missing = (wire::feature_sessions | wire::feature_release_0_6) & ~agreed;
     if (handler_ && missing != 0) handler_->on_features_missing(peer, missing);
+    if (wire::MetadataEndpoint* const endpoint = metadata())
+        endpoint->on_metadata_link(peer, (agreed & wire::feature_metadata_gossip) != 0);
 }
 void Reporter::connect_refused(const Address& peer) {
     if (handler_) handler_->on_connect_refused(peer);

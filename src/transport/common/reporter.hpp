@@ -2,6 +2,7 @@
 #pragma once
 /// What a transport tells its node about links, and asks it about peers.
 #include "cluster/failure/local_load.hpp"
+#include "wire/metadata_channel.hpp"
 #include <muster/transport/transport.hpp>
 
 namespace muster::transport {
@@ -12,12 +13,15 @@ public:
     void start(TransportHandler& handler) noexcept {
         handler_ = session_handler_ = &handler;
         load_ = dynamic_cast<LocalLoad*>(&handler);
+        metadata_ = dynamic_cast<wire::MetadataEndpoint*>(&handler);
     }
     void stop() noexcept { handler_ = nullptr; }
     /// Ends of sessions are reported beyond stop(), until this call.
     void finish() noexcept { handler_ = session_handler_ = nullptr; }
     /// Null before start() and after stop().
     TransportHandler* handler() const noexcept { return handler_; }
+    /// The same, and null if the handler is none.
+    wire::MetadataEndpoint* metadata() const noexcept { return handler_ ? metadata_ : nullptr; }
 
     void link(const UniqueAddress& peer, LinkEvent event);
     /// Reports a peer outside the upgrade window. It must have answered at its address: the report ends a
@@ -49,7 +53,8 @@ public:
 private:
     TransportHandler* handler_ = nullptr;
     TransportHandler* session_handler_ = nullptr;
-    LocalLoad* load_ = nullptr; ///< the handler, if it is one
+    LocalLoad* load_ = nullptr;                  ///< the handler, if it is one
+    wire::MetadataEndpoint* metadata_ = nullptr; ///< likewise
     std::vector<SessionEnd> ended_;
 };
 

@@ -259,6 +259,15 @@ bool LiveLink::take_frame(FrameReader::Frame& frame) {
         budget_.frame(TurnBudget::Cost::Light, clock);
         return true;
     }
+    if (const auto fields = link_.metadata_frame(frame.body)) {
+        context_.counters.messages_received.add();
+        if (wire::MetadataEndpoint* const node = context_.reporter.metadata())
+            node->on_metadata_frame(peer(), *fields);
+        else
+            context_.counters.messages_shutdown.add();
+        budget_.frame(TurnBudget::Cost::Heavy, clock);
+        return true;
+    }
     bool goes_on = false;
     drive([&](Link& link, LinkActions& out) { goes_on = link.frame(frame, context_.now(), out); });
     budget_.frame(TurnBudget::Cost::Heavy, clock);

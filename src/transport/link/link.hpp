@@ -14,6 +14,7 @@
 #include "quarantine_list.hpp"
 #include "tell_decoder.hpp"
 #include "wire/extensions.hpp"
+#include "wire/metadata_channel.hpp"
 #include "wire/session_frames.hpp"
 #include <cstdint>
 #include <muster/address.hpp>
@@ -66,10 +67,10 @@ struct LinkLimits {
 };
 
 /// How to drive it. dialled() or accepted() first. Then: what the connection brings goes into a FrameReader,
-/// received() says when, and each frame goes to session_frame(), or else to frame(). frames_taken() when the
-/// reader has no more. While phase() is Replying or Claiming nothing is read. written() after each
-/// action::Write, stream_ended() when receiving fails, time() at deadline() and every now and then. over()
-/// once, when nothing is received any more.
+/// received() says when, and each frame goes to session_frame(), metadata_frame() or else to frame().
+/// frames_taken() when the reader has no more. While phase() is Replying or Claiming nothing is read.
+/// written() after each action::Write, stream_ended() when receiving fails, time() at deadline() and every
+/// now and then. over() once, when nothing is received any more.
 ///
 /// Whoever sends anything but the frames of this value does it by its outflow(): the dialler, and the
 /// acceptor behind action::Proven. It says serve() before, send_failed() when that comes to nothing, and
@@ -130,6 +131,14 @@ public:
         if (!wire::is_session_frame(body) || !has_sessions() || !takes_frames()) return std::nullopt;
         outflow_.use().note(Traffic::Needed, about_.last_received);
         return wire::parse_session_frame(body);
+    }
+    /// The fields of the MetadataGossip in `body`, for the node. If empty, `body` goes to frame().
+    std::optional<std::span<const std::byte>> metadata_frame(std::span<const std::byte> body) {
+        const bool is_agreed = about_.agreement.meets({.features = wire::feature_metadata_gossip});
+        if (!wire::is_metadata_frame(body) || !is_agreed || !is_main() || !takes_frames())
+            return std::nullopt;
+        outflow_.use().note(Traffic::Needed, about_.last_received);
+        return body.subspan(1);
     }
     /// The reader has no further frame. `any`: it had one; `incomplete`: it has the beginning of one.
     void frames_taken(bool any, bool incomplete) noexcept {

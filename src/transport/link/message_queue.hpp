@@ -22,8 +22,9 @@ enum class MessageLane : std::uint8_t {
     Membership,     ///< joining, leaving
     Gossip,         ///< gossip, and what is said about it
     Answer,         ///< to whoever asked: InitJoinAck, InitJoinNack, NotMember, JoinDeferred, JoinRefused
+    Metadata,       ///< MetadataGossip
 };
-inline constexpr std::size_t message_lane_count = 5;
+inline constexpr std::size_t message_lane_count = 6;
 MessageLane lane_of(const ClusterMessage& message) noexcept;
 
 /// A message whose bytes depend on what was agreed upon with the peer: encoded once that is known, and
@@ -41,14 +42,16 @@ struct QueuedMessage {
     Instant expires;
 };
 
-/// Heartbeats come out first, their answers next, everything else in the order it came. A full lane drops its
-/// oldest: the newest of periodic messages supersede it. Empty it holds no memory after trim().
+/// Heartbeats come out first, their answers next, metadata last, and the rest in the order it came. A full
+/// lane drops its oldest: the newest of periodic messages supersede it. Empty it holds no memory after
+/// trim().
 class MessageQueue {
 public:
     /// Of this node's heartbeats and of its answers to heartbeats, each: one per heartbeat-interval waits,
     /// and all of them expire soon.
     static constexpr std::size_t heartbeats_max = 64;
     static constexpr std::size_t answers_max = 256;
+    static constexpr std::size_t metadata_max = 256;
 
     explicit MessageQueue(std::size_t membership_max) noexcept : membership_max_(membership_max) {}
 

@@ -161,6 +161,14 @@ struct MessageQueueTest : testing::Test {
     const UniqueAddress node{Address::remote("akka.tcp", "test", "host", 1), Uid{1}};
 };
 
+TEST_F(MessageQueueTest, HeartbeatsAndGossipGoAheadOfMetadata) {
+    MessageQueue queue{8};
+    queue.push(MessageLane::Metadata, message("metadata"));
+    queue.push(MessageLane::Gossip, message("gossip"));
+    queue.push(MessageLane::Heartbeat, message("beat"));
+    for (const char* expected : {"beat", "gossip", "metadata", "nothing"}) EXPECT_EQ(pop(queue), expected);
+}
+
 TEST_F(MessageQueueTest, EachMessageHasItsLane) {
     EXPECT_EQ(lane_of(Heartbeat{node.address(), 1, 1}), MessageLane::Heartbeat);
     EXPECT_EQ(lane_of(HeartbeatReply{node, 1, 1}), MessageLane::HeartbeatReply);

@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Lets the simulator mix releases in one cluster.
+
+namespace muster {
+
+class ClusterDaemonHandle;
+
+/// The node exchanges metadata as release 0.6.0 does: by tells only, and without offering the feature. Call
+/// it on the Runtime's thread, before that has started the node.
+void disable_metadata_gossip(const ClusterDaemonHandle& node);
+
+} // namespace muster

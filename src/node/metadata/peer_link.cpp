@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "peer_link.hpp"
+
+#include <algorithm>
+#include <muster/ensure.hpp>
+#include <utility>
+
+namespace muster::metadata {
+
+/// Cuts records into frames, and charges them to the window.
+class PeerLink::Batch {
+public:
+    Batch(Frame header, SendWindow& window) : header_(std::move(header)), window_(window) {}
+
+    void add(Record record) {
+        const std::size_t bytes = encoded_bytes(record);
+        if (frames_.empty() || bytes_ + bytes > Frame::bytes_max) begin_frame();
+        frames_.back().records.push_back(std::move(record));
+        bytes_ += bytes;
+        window_.on_sent(bytes);
+    }
+
+    std::vector<Frame> finish(bool needs_frame, Instant now) {
+        const std::optional<std::uint64_t> position = window_.take_request(now, !frames_.empty());
+        if (frames_.empty() && (needs_frame || position)) frames_.push_back(header_);
+        if (position) {
+            frames_.back().wants_ack = true;
+            frames_.back().position = *position;
+        }
+        return std::move(frames_);
+    }
+
+private:
+    void begin_frame() {
+        frames_.push_back(header_);
+        bytes_ = Frame::header_bytes_max;
+        window_.on_sent(bytes_);
+    }
+
+    const Frame header_;
+    SendWindow& window_;
+    std::vector<Frame> frames_;
+    std::size_t bytes_ = 0; ///< of the last frame
+};
+
+// --- eager and lazy
+
+void PeerLink::set_in_tree(bool is_in_tree) {
+    if (is_in_tree == is_in_tree_) return;
+    const bool was_eager = is_eager();
+    is_in_tree_ = is_in_tree;
+    owes_header_ = true;
+    on_eagerness(was_eager);
+}
+
+void PeerLink::on_header(const Frame& frame) {
+    const bool was_eager = is_eager();
+    is_in_peers_tree_ = frame.is_tree_link;
+    on_eagerness(was_eager);
+    // The peer has forgotten this link, or never heard of it, and so pushes nothing.
+    if (is_in_tree_ && !frame.is_eager && has_digest_) await_digest();
+    // The peer has missed that the link has left this node's tree.
+    if (frame.is_eager && !is_eager()) owes_header_ = true;
+    if (frame.wants_ack) send_now(record::Ack{frame.position});
+}
+
+void PeerLink::on_eagerness(bool was_eager) {
+    if (is_eager() == was_eager) return;
+    await_digest();
+    if (is_eager()) return;
+    cursors_ = {};
+    queue_ = {};
+}
+
+void PeerLink::await_digest() noexcept {
+    has_digest_ = false;
+    ask_digest_at_ = Instant::min();
+    digest_patience_ = digest_patience_min;
+}
+
+void PeerLink::on_reconnected() {
+    window_.reset();
+    // A request that is still unanswered is about to leave on this connection.
+    if (has_digest_ || digest_patience_ > 2 * digest_patience_min) await_digest();
+}
+
+void PeerLink::on_members_changed() {
+    const auto is_gone = [this](OwnerId owner) { return table_.member(owner) == nullptr; };
+    std::erase_if(queue_, is_gone);
+    std::erase_if(requests_, is_gone);
+    std::erase_if(cursors_, [&](const auto& item) { return is_gone(item.first); });
+    std::erase_if(announced_, [&](const auto& item) { return is_gone(item.first); });
+
+    for (const OwnerId owner : unknown_owners_)
+        if (!is_gone(owner)) requests_.insert(owner);
+    std::erase_if(unknown_owners_, [&](OwnerId owner) { return !is_gone(owner); });
+}
+
+// --- what the peer has
+
+void PeerLink::enqueue(OwnerId owner) {
+    Cursor& cursor = cursors_[owner];
+    if (cursor.version < table_.version(owner) && !std::exchange(cursor.is_queued, true))
+        queue_.push_back(owner);
+}
+
+void PeerLink::set_cursor(Stamp stamp) {
+    if (table_.member(stamp.owner) == nullptr) return;
+    cursors_[stamp.owner].version = stamp.version;
+    enqueue(stamp.owner);
+}
+
+void PeerLink::on_updated(OwnerId owner) {
+    if (is_eager() && has_digest_) enqueue(owner);
+}
+
+void PeerLink::on_entry(Stamp stamp, Table::Outcome outcome) {
+    if (outcome == Table::Outcome::UnknownOwner) {
+        if (std::ranges::find(unknown_owners_, stamp.owner) != unknown_owners_.end()) return;
+        if (unknown_owners_.size() == unknown_owners_max) unknown_owners_.pop_front();
+        unknown_owners_.push_back(stamp.owner);
+        return;
+    }
+    if (outcome == Table::Outcome::Gap) requests_.insert(stamp.owner);
+    Version& known = cursors_[stamp.owner].version;
+    known = std::max(known, stamp.version);
+}
+
+void PeerLink::on_request(const record::Request& request) { set_cursor(request.stamp); }
+
+void PeerLink::on_summary(const record::Summary& summary) {
+    if (summary.hash == table_.hash()) {
+        verified_hash_ = summary.hash;
+        if (!summary.is_reply) send_now(record::Summary{summary.hash, true});
+    } else if (!summary.is_reply) {
+        verified_hash_.reset();
+        owes_digest_ = wants_digest_ = true;
+    }
+}
+
+void PeerLink::on_digest(const record::Digest& digest, Instant now) {
+    if (digest.wants_reply) owes_digest_ = true;
+    if (!is_eager()) {
+        for (const Stamp& stamp : digest.stamps) {
+            if (table_.member(stamp.owner) == nullptr || stamp.version <= table_.version(stamp.owner))
+                continue;
+            if (announced_.empty()) repair_at_ = now + repair_after;
+            announced_.try_emplace(stamp.owner, stamp.version);
+        }
+        return;
+    }
+
+    for (const Stamp& own : table_.stamps()) {
+        const bool is_covered = digest.first <= own.owner && own.owner <= digest.last;
+        if (is_covered && !std::ranges::binary_search(digest.stamps, own.owner, {}, &Stamp::owner))
+            set_cursor({own.owner, 0});
+    }
+    for (const Stamp& stamp : digest.stamps) set_cursor(stamp);
+    if (digest.last != owner_id_max || std::exchange(has_digest_, true)) return;
+    // Versions that came between two parts of the digest have not been queued.
+    for (const Stamp& own : table_.stamps()) enqueue(own.owner);
+}
+
+// --- sending
+
+void PeerLink::add_digest(Batch& batch, bool wants_reply) const {
+    record::Digest part;
+    for (const Stamp& stamp : table_.stamps()) {
+        if (part.stamps.size() == Frame::stamps_max) {
+            part.last = OwnerId{static_cast<std::uint64_t>(stamp.owner) - 1};
+            batch.add(std::exchange(part, record::Digest{.first = stamp.owner}));
+        }
+        part.stamps.push_back(stamp);
+    }
+    part.wants_reply = wants_reply;
+    batch.add(std::move(part));
+}
+
+void PeerLink::add_repairs(Batch& batch, Instant now, Counts& counts) {
+    if (is_eager() && !has_digest_ && now >= ask_digest_at_) {
+        owes_digest_ = wants_digest_ = true;
+        ask_digest_at_ = now + digest_patience_;
+        digest_patience_ = std::min(2 * digest_patience_, digest_patience_max);
+    }
+    if (std::exchange(owes_digest_, false)) {
+        add_digest(batch, std::exchange(wants_digest_, false));
+        ++counts.digests_sent;
+    }
+    if (std::exchange(owes_summary_, false)) batch.add(record::Summary{table_.hash(), false});
+
+    if (!announced_.empty() && now >= repair_at_)
+        for (const auto& [owner, version] : std::exchange(announced_, {}))
+            if (table_.version(owner) < version) requests_.insert(owner);
+    counts.requests_sent += requests_.size();
+    for (const OwnerId owner : std::exchange(requests_, {}))
+        batch.add(record::Request{{owner, table_.version(owner)}});
+}
+
+/// One step for each owner in turn, so that a busy owner does not hold up the others.
+void PeerLink::add_entries(Batch& batch, Instant now, Counts& counts) {
+    while (!queue_.empty() && window_.has_room()) {
+        const OwnerId owner = queue_.front();
+        queue_.pop_front();
+        Cursor& cursor = cursors_.at(owner);
+        cursor.is_queued = false;
+        const Version latest = table_.version(owner);
+        if (cursor.version >= latest) continue;
+
+        Record step = table_.step_after({owner, cursor.version}, now);
+        const Version reached = std::holds_alternative<record::Change>(step) ? cursor.version + 1 : latest;
+        if (cursor.version != 0 && reached != version_direct)
+            counts.entries_merged += reached - cursor.version - 1;
+        ++counts.entries_sent;
+        cursor.version = reached;
+        batch.add(std::move(step));
+        if (reached != latest) enqueue(owner);
+    }
+}
+
+std::vector<Frame> PeerLink::take_frames(Instant now, Instant batch_ends, Counts& counts) {
+    Batch batch{Frame{.is_tree_link = is_in_tree_, .is_eager = is_eager()}, window_};
+    if (window_.has_room()) add_repairs(batch, now, counts);
+
+    if (now >= pause_ends_) {
+        const std::uint64_t sent_before = counts.entries_sent;
+        add_entries(batch, now, counts);
+        // If the window has cut the batch short, its rest follows the Ack.
+        if (counts.entries_sent != sent_before && queue_.empty()) pause_ends_ = batch_ends;
+    }
+
+    for (Record& record : std::exchange(urgent_, {})) batch.add(std::move(record));
+    return batch.finish(std::exchange(owes_header_, false), now);
+}
+
+Instant PeerLink::next_due() const noexcept {
+    Instant next = window_.next_due();
+    if (!window_.has_room()) return next;
+    if (!queue_.empty()) next = std::min(next, pause_ends_);
+    if (is_eager() && !has_digest_) next = std::min(next, ask_digest_at_);
+    if (!announced_.empty()) next = std::min(next, repair_at_);
+    return next;
+}
+
+bool PeerLink::is_unused() const noexcept {
+    const bool owes_record = owes_header_ || owes_summary_ || owes_digest_ || !urgent_.empty();
+    return !is_eager() && !owes_record && queue_.empty() && announced_.empty() && requests_.empty();
+}
+
+void PeerLink::check_invariants() const {
+    MUSTER_ENSURE(std::max({cursors_.size(), requests_.size(), announced_.size()}) <= table_.size(),
+                  "a link knows only members");
+    const auto queued =
+        std::ranges::count_if(cursors_, [](const auto& item) { return item.second.is_queued; });
+    MUSTER_ENSURE(std::cmp_equal(queued, queue_.size()), "an owner is queued at most once");
+    MUSTER_ENSURE(unknown_owners_.size() <= unknown_owners_max, "the unknown owners are bounded");
+}
+
+} // namespace muster::metadata
