@@ -13,6 +13,7 @@ sim_world_test_sources = files(
   'data_centers_test.cpp',
   'failover_test.cpp',
   'fleet_test.cpp',
+  'metadata_scenario_test.cpp',
   'found_test.cpp',
   'hiccups_test.cpp',
   'leak_test.cpp',

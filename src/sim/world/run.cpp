@@ -7,6 +7,7 @@
 #include "hiccup_scenario.hpp"
 #include "host_faults.hpp"
 #include "load.hpp"
+#include "metadata_workload.hpp"
 #include "non_voting_scenario.hpp"
 #include "promises.hpp"
 #include "shards/move_steps.hpp"
@@ -130,6 +131,7 @@ public:
         if (s_.shards != 0)
             shards_ = s_.actors ? make_actor_workload(*world_, s_) : make_counter_workload(*world_, s_);
         if (s_.fleet) shards_ = make_fleet_workload(*world_, s_);
+        if (s_.metadata_updates) metadata_.emplace(*world_, s_);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
         if (s_.large_tells) world_->checker().slow_sinks(kept_for_max);
@@ -167,6 +169,7 @@ public:
         if (!world_->run_until_agreed(patience))
             throw Violation("no-agreement", world_->disagreement(), world_->now());
         if (shards_) shards_->finish();
+        if (metadata_) metadata_->finish();
         telling_ = false;
         operating_ = false;
         world_->run_for(2s);
@@ -203,6 +206,10 @@ private:
         o.make_sink = [this](std::size_t node) { return load_->make_sink(node); };
         if (s_.shards != 0 || s_.fleet)
             o.application = [this](std::size_t node, ClusterRemoteAdapter&) { return shards_->start(node); };
+        if (s_.metadata_updates)
+            o.application = [this](std::size_t node, ClusterRemoteAdapter&) {
+                return metadata_->start(node);
+            };
         return o;
     }
 
@@ -1032,7 +1039,8 @@ private:
     bool can_split_;
     std::shared_ptr<InMemoryLeaseStore> leases_;
     std::optional<Load> load_;
-    std::unique_ptr<ShardWorkload> shards_; // before the World, whose processes refer to it
+    std::unique_ptr<ShardWorkload> shards_;    // before the World, whose processes refer to it
+    std::optional<MetadataWorkload> metadata_; // likewise
     std::optional<World> world_;
     std::optional<Strangers> strangers_;
     std::optional<HostFaults> hosts_;

@@ -5,6 +5,7 @@
 #include "fleet_scenario.hpp"
 #include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
+#include "metadata_scenario.hpp"
 #include "non_voting_scenario.hpp"
 #include "promises.hpp"
 #include "shards/expectations.hpp"
@@ -475,6 +476,7 @@ result<void> Scenario::validate() const {
             return wrong(subject, "use 100000000 ppb at most");
     }
     if (auto ok = validate_fleet(*this); !ok) return ok;
+    if (auto ok = validate_metadata_updates(*this); !ok) return ok;
     return validate_shards(*this);
 }
 

@@ -98,6 +98,11 @@ json::object to_object(const Scenario& s) {
                                   {"shards", s.fleet->shards},
                                   {"cores", s.fleet->cores},
                                   {"segment_cost_us", s.fleet->segment_cost / std::chrono::microseconds(1)}};
+    if (s.metadata_updates)
+        o["metadata_updates"] =
+            json::object{{"per_second", s.metadata_updates->per_second},
+                         {"burst_max", s.metadata_updates->burst_max},
+                         {"previous_release_permille", s.metadata_updates->previous_release_permille}};
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -271,6 +276,16 @@ Scenario::Fleet fleet_from(const json::value& value) {
     return fleet;
 }
 
+Scenario::MetadataUpdates metadata_updates_from(const json::value& value) {
+    Scenario::MetadataUpdates updates;
+    Fields fields(value, "metadata_updates");
+    fields.integer("per_second", updates.per_second);
+    fields.integer("burst_max", updates.burst_max);
+    fields.integer("previous_release_permille", updates.previous_release_permille);
+    fields.done();
+    return updates;
+}
+
 Scenario scenario_from(const json::value& value) {
     Scenario s;
     std::string distance = "lan";
@@ -315,6 +330,8 @@ Scenario scenario_from(const json::value& value) {
     if (const json::value* discovery = fields.take("discovery")) s.discovery = discovery_from(*discovery);
     if (const json::value* actors = fields.take("actors")) s.actors = actors_from(*actors);
     if (const json::value* fleet = fields.take("fleet")) s.fleet = fleet_from(*fleet);
+    if (const json::value* updates = fields.take("metadata_updates"))
+        s.metadata_updates = metadata_updates_from(*updates);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

@@ -5,6 +5,7 @@
 #include "fleet_scenario.hpp"
 #include "hiccup_scenario.hpp"
 #include "load_scenario.hpp"
+#include "metadata_scenario.hpp"
 #include "non_voting_scenario.hpp"
 #include "shards/drawing.hpp"
 #include "split_brain_scenario.hpp"
@@ -147,6 +148,7 @@ constexpr std::array named_scenarios = {
               draw_shards(s);
               add_workers(s);
           }},
+    Named{"metadata", draw_metadata_updates},
     Named{"actors", draw_actors},
     Named{"fleet", draw_fleet},
     Named{"rolling-failover", draw_rolling_failover},

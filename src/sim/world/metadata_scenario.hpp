@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Scenarios in which all nodes update their metadata (muster-sim.md, Metadata).
+#include <muster/sim/world/scenario.hpp>
+
+namespace muster::sim {
+
+/// A generated scenario of at most `s.nodes` nodes, with updates.
+void draw_metadata_updates(Scenario& s);
+result<void> validate_metadata_updates(const Scenario& s);
+
+} // namespace muster::sim

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Makes the updates of Scenario::metadata_updates, and checks what the nodes report. It knows only what
+/// applications observe.
+#include <deque>
+#include <map>
+#include <muster/sim/random.hpp>
+#include <muster/sim/world.hpp>
+#include <muster/sim/world/scenario.hpp>
+
+namespace muster::sim {
+
+/// It must outlive the World, which must not run afterwards.
+class MetadataWorkload {
+public:
+    MetadataWorkload(World& world, const Scenario& scenario);
+
+    /// For WorldOptions::application.
+    std::shared_ptr<void> start(std::size_t node);
+    /// Runs the World until every node has the latest metadata of all. Throws Violation.
+    void finish();
+
+private:
+    struct Heard {
+        std::uint64_t update = 0;
+        bool is_removed = false;
+    };
+    struct Process {
+        std::size_t node = 0;
+        std::uint64_t updates = 0;
+        std::map<UniqueAddress, Heard> heard{};
+    };
+
+    void update(std::size_t process);
+    void check(std::size_t process, const MetadataChanged& change);
+    /// What a running node lacks, in a sentence. Empty: nothing.
+    std::string missing() const;
+
+    World& world_;
+    const Scenario::MetadataUpdates updates_;
+    const Duration updates_end_;
+    Random random_;
+    std::deque<Process> processes_;
+    std::map<std::size_t, std::size_t> latest_process_; ///< by node
+};
+
+} // namespace muster::sim
