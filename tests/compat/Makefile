@@ -11,9 +11,9 @@ $(OUT)/release_ba81c75f $(OUT)/release_7d27a532: modules = muster-sim muster-con
 all: $(basename $(objects))
 
 # Only on demand.
-objects += $(OUT)/window_node.o
+objects += $(OUT)/window_node.o $(OUT)/metadata_node.o
 # These also link a release from install_release, which has no simulator.
-$(OUT)/window_node $(OUT)/shards_node: modules = muster
+$(OUT)/window_node $(OUT)/shards_node $(OUT)/metadata_node: modules = muster
 
 $(objects): $(OUT)/%.o: %.cpp check.hpp
 	$(CXX) -std=c++20 -Wall -Wno-deprecated-declarations $(CXXFLAGS) $(shell pkg-config --cflags $(modules)) -c $< -o $@

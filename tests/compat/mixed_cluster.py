@@ -14,6 +14,7 @@ import sys
 
 import releases
 from harness import HERE, Report, mp, parse_arguments, using
+from metadata_upgrade import NODES, MetadataCluster, upgrade_metadata
 from shards_upgrade import ShardsCluster, upgrade_shards
 
 
@@ -78,15 +79,26 @@ def upgrade(report, name, cluster, old, new):
     mp.stop_all()
 
 
-def shards(out, old, new):
+def build_node(name, out, old, new):
+    """Returns the command of the program for each release."""
     commands = {}
     for release, prefix in (('old', old), ('new', new)):
-        program = out / release / 'shards_node'
+        program = out / release / name
         program.parent.mkdir(exist_ok=True)
         subprocess.check_call([*using(prefix), 'make', '-B', '-C', HERE,
                                f'OUT={program.parent}', program])
         commands[release] = [*using(prefix), str(program)]
+    return commands
+
+
+def shards(out, old, new):
+    commands = build_node('shards_node', out, old, new)
     upgrade_shards(ShardsCluster(out / 'shards.log', mp.free_ports(3), commands))
+
+
+def metadata(out, old, new):
+    commands = build_node('metadata_node', out, old, new)
+    upgrade_metadata(MetadataCluster(out / 'metadata.log', mp.free_ports(NODES), commands))
 
 
 def upgrade_from(version, report, new, out):
@@ -98,6 +110,7 @@ def upgrade_from(version, report, new, out):
                         ('TLS', ['--tls-secret', secrets])):
         upgrade(report, f'{version}, {name}', Cluster(out, flags), old, new)
     report.case(f'{version}, Shards: upgrade and roll back', shards, out, old, new)
+    report.case(f'{version}, metadata: upgrade and roll back', metadata, out, old, new)
 
 
 def main():
