@@ -137,6 +137,7 @@ void Daemon::deliver_publications() {
     while (!publications_.empty()) {
         auto next = std::move(publications_.front());
         publications_.pop_front();
+        metadata_->before_published();
         bus_.publish(next.state, std::move(next.events));
         metadata_->on_published(std::move(next.state), monitored_);
     }

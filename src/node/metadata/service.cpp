@@ -86,6 +86,13 @@ Registration Service::observe(std::function<void(const MetadataChanged&)> callba
     return Registration{observer};
 }
 
+void Service::before_published() {
+    std::unique_lock lock{mutex_};
+    const bool has_inputs = is_flush_posted_;
+    lock.unlock();
+    if (has_inputs && !is_closed_) flush();
+}
+
 void Service::on_published(std::shared_ptr<const MembershipState> state,
                            std::vector<UniqueAddress> monitored) {
     if (is_closed_) return;

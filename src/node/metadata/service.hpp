@@ -32,6 +32,9 @@ public:
     Registration observe(std::function<void(const MetadataChanged&)> callback);
 
     // The Runtime's thread.
+    /// Call it before the event bus gets a state. It reports the changes that have arrived, so that none
+    /// follows the MemberRemoved of its owner.
+    void before_published();
     /// Call it when the subscribers of the event bus have seen `state`.
     void on_published(std::shared_ptr<const MembershipState> state, std::vector<UniqueAddress> monitored);
     void on_tell(const ReceivedTell& tell);
