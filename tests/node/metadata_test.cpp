@@ -143,6 +143,16 @@ TEST_F(MetadataOfMembers, SendsAFloodOfUpdatesInBatches) {
     EXPECT_TRUE(world.agree(world.all()));
 }
 
+TEST_F(MetadataOfMembers, CountsOwnUpdatesThatAreMergedBeforeTheLoopRuns) {
+    world.network.run_for(1s);
+    const std::int64_t merged = metric(0, "node.metadata.entries.merged");
+    for (std::size_t i = 1; i < metadata::Table::history_changes_max + 10; ++i)
+        ASSERT_TRUE(world[0].daemon().set_metadata({{"load", std::to_string(i)}}));
+    ASSERT_TRUE(world[0].daemon().set_metadata({{"load", "last"}}));
+    EXPECT_TRUE(knows(2, 0, {{"http", "8080"}, {"load", "last"}, {"zone", "a"}}));
+    EXPECT_EQ(metric(0, "node.metadata.entries.merged") - merged, 10);
+}
+
 TEST_F(MetadataOfMembers, RefusesBadKeysValuesAndSizesAndChangesNothing) {
     ClusterDaemonHandle& node = world[0].daemon();
     EXPECT_THAT(node.set_metadata({{"a b", "1"}, {"ok", "1"}}).error().message(), HasSubstr("key \"a b\""));

@@ -38,7 +38,10 @@ result<void> Service::set(const MemberMetadata& changes) {
         if (auto ok = check(next); !ok) return ok;
         if (next == own_) return {};
         own_ = next;
-        if (own_updates_.size() == Table::history_changes_max) own_updates_.pop_back();
+        if (own_updates_.size() == Table::history_changes_max) {
+            own_updates_.pop_back();
+            ++own_updates_merged_;
+        }
         own_updates_.push_back(std::move(next));
     }
     flush_soon();
@@ -165,7 +168,8 @@ void Service::flush() {
     std::unique_lock lock{mutex_};
     is_flush_posted_ = false;
     feed_own_updates();
-    const Protocol::Output out = protocol_.take_output(runtime_.monotonic_now());
+    Protocol::Output out = protocol_.take_output(runtime_.monotonic_now());
+    out.counts.entries_merged += std::exchange(own_updates_merged_, 0);
     lock.unlock();
 
     send(out);

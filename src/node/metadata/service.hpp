@@ -78,12 +78,13 @@ private:
     wire::MetadataChannel* channel_ = nullptr; ///< null if the transport has none
     bool is_gossip_disabled_ = false;
 
-    mutable std::mutex mutex_; ///< of the next four; no callback runs under it
+    mutable std::mutex mutex_; ///< of the next five; no callback runs under it
     Protocol protocol_;
     MemberMetadata own_;
     /// The states that the protocol has not seen yet. Beyond Table::history_changes_max, a new one replaces
     /// the last.
     std::vector<MemberMetadata> own_updates_;
+    std::uint64_t own_updates_merged_ = 0; ///< since the last flush()
     bool is_flush_posted_ = false;
 
     std::atomic<bool> is_closed_{false};
