@@ -282,6 +282,8 @@ TEST_F(MetadataInALargerCluster, MembersOfThePreviousReleaseSendAndReceive) {
     world.network.run_for(2s);
     for (std::size_t node = 0; node < size; ++node) EXPECT_THAT(lacking(node, 1), IsEmpty()) << node;
     EXPECT_EQ(total("transport.frames.malformed"), 0);
+    // Its update and its acknowledgement for each other member.
+    EXPECT_GE(world[5].runtime->metrics().value("node.metadata.messages.direct"), 2 * std::int64_t{size - 1});
 }
 
 TEST_F(MetadataInALargerCluster, TheLastUpdateBeforeALeaveArrives) {
