@@ -326,6 +326,59 @@ TEST(MetadataGossip, IgnoresNonMembersAndVersionsOfItsOwnEntry) {
     EXPECT_EQ(out.counts.entries_unknown_owner, 1U);
 }
 
+/// Well-formed, about one of `owners`, and with numbers that are small or at a limit.
+metadata::Record draw_senseless_record(sim::Random& random, const std::vector<metadata::OwnerId>& owners) {
+    namespace record = metadata::record;
+    const auto number = [&] { return random.chance(1, 50) ? UINT64_MAX - random.below(2) : random.below(6); };
+    const metadata::Stamp stamp{owners[random.below(owners.size())], number()};
+    const std::string pairs = "k" + std::to_string(random.below(3)) + "=" + std::string(600, 'v') + "\n";
+    switch (random.below(8)) {
+    case 0: return record::Change{stamp, pairs};
+    case 1: return record::Snapshot{stamp, random.chance(1, 2) ? pairs : ""};
+    case 2: return record::Request{stamp};
+    case 3: return record::Summary{number(), random.chance(1, 2)};
+    case 4: return record::Digest{.wants_reply = random.chance(1, 2), .stamps = {stamp}};
+    case 5: return record::Ack{random.below(20'000)};
+    case 6: return record::Poll{stamp, number()};
+    default: return record::PollReply{stamp.owner, number(), static_cast<std::uint32_t>(number())};
+    }
+}
+
+TEST(MetadataGossip, KeepsItsInvariantsAndItsOwnEntryWhateverAMemberSends) {
+    for (std::uint64_t seed = 0; seed < 20; ++seed) {
+        MetadataModel model{seed};
+        sim::Random& random = model.random;
+        model.add_many(5);
+        model.publish();
+        model.add({}); // not a member
+        std::vector<metadata::OwnerId> owners;
+        for (const auto& node : model.nodes) owners.push_back(metadata::id_of(node.address));
+
+        const MetadataModel::Node& victim = model.nodes[seed % 5];
+        Instant now = model.now;
+        MemberMetadata own;
+        for (int step = 0; step < 400; ++step) {
+            if (step % 100 == 50) own["n"] = std::to_string(step);
+            victim.protocol->set_own(own, now);
+            if (step == 300) victim.protocol->prepare_exit(now);
+
+            const metadata::Frame sent{.is_tree_link = random.chance(1, 2),
+                                       .is_eager = random.chance(1, 2),
+                                       .wants_ack = random.chance(1, 2),
+                                       .records = {draw_senseless_record(random, owners)}};
+            if (const auto frame = metadata::Frame::decode(sent.encode()))
+                victim.protocol->on_frame(model.nodes[random.below(owners.size())].address, *frame, now);
+            if (random.chance(1, 2)) continue;
+
+            now += 1ms * random.between(0, 100);
+            for (const auto& [to, reply] : victim.protocol->take_output(now).frames)
+                ASSERT_TRUE(metadata::Frame::decode(reply.encode())) << seed;
+            victim.protocol->check_invariants();
+            ASSERT_EQ(victim.protocol->table().of(victim.address), own) << seed;
+        }
+    }
+}
+
 // --- members of 0.6.0
 
 TEST(MetadataGossip, ServesMembersOfThePreviousReleaseAndNeedsNoneAsAForwarder) {
