@@ -654,16 +654,17 @@ TEST(SelfDown, StopsAtTheFifthCheckEvenIfOthersDoNotKnowYet) {
 }
 
 TEST(SelfDown, WaitsForOthersOnlyIfItHasDownedThemTooOrGossipIsNotEager) {
-    const auto stops_at_once = [](const ClusterSettings& settings, const std::vector<UniqueAddress>& downed) {
+    const auto stops_in_time = [](const ClusterSettings& settings, const std::vector<UniqueAddress>& downed) {
         ClusterCore core =
             core_with(a, gossip_of({up(a, 1), up(b, 2), member(c, MemberStatus::Down, 3)}, {a, b}), settings);
         Effects out;
         core.down(downed, at(), out);
+        core.tick_leader_actions(at(seconds{1}), out);
         return core.is_stopped();
     };
-    EXPECT_TRUE(stops_at_once({}, {a}));
-    EXPECT_FALSE(stops_at_once({}, {b, a}));
-    EXPECT_FALSE(stops_at_once(ClusterSettings::classic(), {a}));
+    EXPECT_TRUE(stops_in_time({}, {a}));
+    EXPECT_FALSE(stops_in_time({}, {b, a}));
+    EXPECT_FALSE(stops_in_time(ClusterSettings::classic(), {a}));
 }
 
 TEST(SelfDown, DoesNotRunCoordinatedShutdownWhenThatIsOff) {
