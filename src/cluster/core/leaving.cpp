@@ -124,9 +124,7 @@ void Leaving::answer_farewell(const UniqueAddress& to, Effects& out) const {
 
 // --- Down
 
-void Leaving::on_down_alone() noexcept {
-    if (core_.settings().eager.eager_gossip) self_down_checks_failed_ = self_down_checks_max;
-}
+void Leaving::on_down_alone() noexcept { is_down_alone_ = core_.settings().eager.eager_gossip; }
 
 bool Leaving::is_down_known() {
     if (core_.is_stopped() || core_.membership()->self_status() != MemberStatus::Down ||
@@ -138,7 +136,7 @@ bool Leaving::is_down_known() {
         return m.status() != MemberStatus::Down || core_.gossip().seen_by(m.unique_address()) ||
                !reachability.is_reachable(m.unique_address());
     });
-    if (!all_know && self_down_checks_failed_ < self_down_checks_max) {
+    if (!all_know && !is_down_alone_ && self_down_checks_failed_ < self_down_checks_max) {
         // Other members that were downed with this one still have to learn it.
         ++self_down_checks_failed_;
         return false;

@@ -86,6 +86,7 @@ private:
     Farewell farewell_ = Farewell::None;
     unsigned farewells_sent_ = 0;
     unsigned self_down_checks_failed_ = 0;
+    bool is_down_alone_ = false;
 };
 
 } // namespace muster

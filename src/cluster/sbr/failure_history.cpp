@@ -75,12 +75,15 @@ bool FailureHistory::is_lasting(const Suspicion& standing, const Times& times) c
     return age.earlier + (times.now - age.changed) >= times.stable_after;
 }
 
-FailureHistory::Contact FailureHistory::contact_with(const Absence& absence, Instant last_accused,
-                                                     bool is_informed, const Times& times) {
+FailureHistory::Contact FailureHistory::contact_with(const Absence& absence,
+                                                     std::optional<Instant> accused_again, bool is_informed,
+                                                     const Times& times) {
     if (!absence.first_heard) return Contact::Silent;
+    // It may have died since it was heard. Then new records are all that shows it, and its silence counts
+    // from them.
+    if (accused_again)
+        return times.now - *accused_again < times.stable_after ? Contact::Uncertain : Contact::Silent;
     const bool is_recent = times.now - absence.last_heard < times.stable_after;
-    // It may have died since it was heard. Then new records are all that shows it.
-    if (absence.last_heard < last_accused) return is_recent ? Contact::Uncertain : Contact::Silent;
     // While the gossip does not change, a member that this node cannot poll has no way to be heard again.
     if (!is_recent && !is_informed) return Contact::Silent;
     const bool is_returning =
@@ -99,18 +102,20 @@ bool FailureHistory::is_lost(const Absence& absence, Testimony testimony, const 
 DowningGrounds FailureHistory::grounds(const SbrModel& model, const Times& times) const {
     const std::vector<UniqueAddress> downable = model.downable();
     const std::vector<UniqueAddress> informed = model.informed();
-    std::map<UniqueAddress, Instant> last_accused;
+    std::map<UniqueAddress, std::optional<Instant>>
+        accused_again; // by the first record since it was last heard
     for (const Suspicion& record : standing_) {
-        Instant& last = last_accused.try_emplace(record.subject, Instant::min()).first->second;
-        last = std::max(last, ages_.at(record).changed);
+        const auto absence = absences_.find(record.subject);
+        const Instant written = ages_.at(record).changed;
+        if (absence == absences_.end() || written <= absence->second.last_heard) continue;
+        std::optional<Instant>& first = accused_again[record.subject];
+        first = std::min(first.value_or(written), written);
     }
     DowningGrounds grounds;
     std::vector<UniqueAddress> silent;
     for (const auto& [node, absence] : absences_) {
-        const auto accused = last_accused.find(node);
         const Contact contact =
-            contact_with(absence, accused == last_accused.end() ? absence.since : accused->second,
-                         sorted_contains(informed, node), times);
+            contact_with(absence, accused_again[node], sorted_contains(informed, node), times);
         if (contact == Contact::Silent || model.is_departed(node))
             silent.push_back(node);
         else if (sorted_contains(downable, node))

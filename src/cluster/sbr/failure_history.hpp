@@ -24,7 +24,7 @@ struct DowningGrounds {
         broken_links;           ///< the lasting records of witnesses about members that are not silent
     bool has_new_links = false; ///< there are other such records, which are not lasting yet
 
-    /// Whether a verdict on all unreachable members and all records follows the rule.
+    /// Whether the stable timer may decide: no member is undecided, and new links come beside a broken one.
     bool are_complete() const noexcept {
         return undecided.empty() && (!has_new_links || !broken_links.empty());
     }
@@ -72,8 +72,8 @@ private:
     void observe_records(const Reachability& table, Instant now);
     void forget_withdrawn();
     bool is_lasting(const Suspicion& standing, const Times& times) const;
-    static Contact contact_with(const Absence& absence, Instant last_accused, bool is_informed,
-                                const Times& times);
+    static Contact contact_with(const Absence& absence, std::optional<Instant> accused_again,
+                                bool is_informed, const Times& times);
     static bool is_lost(const Absence& absence, Testimony testimony, const Times& times);
 
     std::map<UniqueAddress, Absence> absences_; ///< of the unreachable members

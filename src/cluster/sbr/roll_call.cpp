@@ -31,10 +31,10 @@ bool is_self_accused(const SbrModel& model) {
     });
 }
 
-std::vector<UniqueAddress> deputies_of(const SbrModel& model) {
+std::vector<UniqueAddress> deputies_of(const SbrModel& model, std::size_t count) {
     std::vector<UniqueAddress> nodes;
     for (const Member& member : model.all_members()) {
-        if (nodes.size() == RollCall::deputies) break;
+        if (nodes.size() == count) break;
         if (may_vouch(&member) && !model.is_unreachable(member.unique_address()))
             nodes.push_back(member.unique_address());
     }
@@ -62,7 +62,8 @@ void RollCall::restart(Instant now) {
 }
 
 bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, const Limits& limits, Instant now,
-                    Effects& out) {
+                    bool is_listening, Effects& out) {
+    expire_vouching(now);
     if (calm_since_ && now - *calm_since_ > limits.calm) unrest_since_.reset();
     if (!unrest_since_ || now - *unrest_since_ < limits.unrest - limits.silence - limits.tick) {
         call_.reset();
@@ -72,10 +73,12 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
     Call& call = call_ ? *call_ : call_.emplace(Call{now});
     count_answers(call, strategy, model, limits.silence / 2);
     const Duration unanswered = now - call.quorum_at;
-    call.rounds_to_all = unanswered > limits.silence / 2 ? call.rounds_to_all + 1 : 0;
-    ask(call, model, now, out);
-    return is_past_deadline && !calm_since_ && unanswered > limits.silence &&
-           call.rounds_to_all > rounds_to_all_min;
+    const bool is_last_resort = unanswered > limits.silence - rounds_to_all_min * limits.tick;
+    call.rounds_to_all = is_last_resort ? call.rounds_to_all + 1 : 0;
+    ask(call, model, unanswered > limits.silence / 2 ? deputies_max : deputies, now, out);
+    call.has_failed = unanswered > limits.silence && call.rounds_to_all > rounds_to_all_min &&
+                      (call.has_failed || !is_listening);
+    return is_past_deadline && !calm_since_ && call.has_failed;
 }
 
 void RollCall::count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
@@ -97,12 +100,12 @@ void RollCall::count_answers(Call& call, const DowningStrategy& strategy, const 
     }
 }
 
-void RollCall::ask(Call& call, const SbrModel& model, Instant now, Effects& out) {
+void RollCall::ask(Call& call, const SbrModel& model, std::size_t deputy_count, Instant now, Effects& out) {
     call.rounds.emplace(++round_, now);
     if (call.rounds.size() > rounds_max) call.rounds.erase(call.rounds.begin());
     std::erase_if(call.heard, [&](const auto& item) { return !call.rounds.contains(item.second); });
 
-    std::vector<UniqueAddress> asked = deputies_of(model);
+    std::vector<UniqueAddress> asked = deputies_of(model, deputy_count);
     if (call.rounds_to_all > 0 || asked.empty() || sorted_contains(asked, model.self()))
         asked = model.downable();
     sorted_erase(asked, model.self());

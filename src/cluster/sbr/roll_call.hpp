@@ -7,8 +7,9 @@
 /// Members ignore a node that they know to be Down, so no quorum answers a removed one.
 ///
 /// To keep the traffic linear, only the first few members, the *deputies*, ask everybody. The others ask the
-/// deputies, who *vouch* for a quorum that has lately answered them directly. A node for which nobody vouches
-/// asks everybody itself.
+/// deputies, who *vouch* for a quorum that has lately answered them directly. While nobody vouches, more
+/// members act as deputies. Only a node that is about to stop asks everybody itself, because a cluster that
+/// is merely late would not survive if all did so.
 #include <cstdint>
 #include <map>
 #include <muster/cluster/protocol/effects.hpp>
@@ -29,6 +30,7 @@ public:
     };
 
     static constexpr std::size_t deputies = 3;
+    static constexpr std::size_t deputies_max = 16;
     /// Replies to older rounds are ignored.
     static constexpr std::size_t rounds_max = 64;
 
@@ -39,8 +41,9 @@ public:
     std::optional<Instant> unrest_since() const noexcept { return unrest_since_; }
 
     /// Calls the roll if that is due. Returns whether the deadline has passed, and no quorum answers.
+    /// `is_listening`: the node has just stalled. That excuses it only if a quorum had answered until then.
     bool tick(const DowningStrategy& strategy, const SbrModel& model, const Limits& limits, Instant now,
-              Effects& out);
+              bool is_listening, Effects& out);
 
     /// Whether the ballot of a poll is that of a roll call.
     static bool owns(const Ballot& ballot) noexcept;
@@ -58,11 +61,12 @@ private:
         std::map<UniqueAddress, std::uint64_t> heard{}; ///< the last round that each member has answered
         std::uint64_t counted = 0;  ///< the last round that a quorum has answered directly
         unsigned rounds_to_all = 0; ///< in a row, for want of an answer
+        bool has_failed = false;    ///< at the last tick, no quorum had answered for the whole silence
     };
 
     void count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
                        Duration vouches_for);
-    void ask(Call& call, const SbrModel& model, Instant now, Effects& out);
+    void ask(Call& call, const SbrModel& model, std::size_t deputy_count, Instant now, Effects& out);
 
     std::optional<Instant> unrest_since_;
     std::optional<Instant> calm_since_;

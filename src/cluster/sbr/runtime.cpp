@@ -126,7 +126,12 @@ std::string SbrRuntime::early_obstacle() const {
 }
 
 std::chrono::milliseconds SbrRuntime::margin_extension(const Member& member, Instant now) const {
-    if (!EarlyVerdict::may_have_downed(model_, member)) return {};
+    // The guard may down a member whose failures only add up to stable-after.
+    const bool has_failed_before = spares_quorum() &&
+                                   settings_.down_all_when_unstable.limit(settings_.stable_after) &&
+                                   std::ranges::count(withdrawn_.since(now - WithdrawnSuspicions::remembered),
+                                                      member.unique_address(), &Suspicion::subject) != 0;
+    if (!has_failed_before && !EarlyVerdict::may_have_downed(model_, member)) return {};
     const auto absence = absent_.find(member.unique_address());
     const Duration waited = absence == absent_.end() ? Duration{} : now - absence->second.since;
     return std::chrono::ceil<std::chrono::milliseconds>(
@@ -522,6 +527,12 @@ SbrAction SbrRuntime::decide(SbrTrigger trigger, const Now& now, Effects& out) {
     DowningVerdict verdict = unstable ? verdict_when_unstable(now) : this->verdict();
     std::vector<UniqueAddress> nodes = nodes_to_down(*strategy_, model_, verdict).nodes;
     const bool keeps = (unstable && spares_quorum()) || keeps_this_side(model_, nodes);
+    if (!unstable && keeps && spares_quorum() && grounds(now).has_new_links) {
+        // That verdict explains all records, but one that is not lasting yet must cost no member.
+        verdict = verdict_when_unstable(now);
+        verdict.rule = "the members that have failed for stable-after are downed";
+        nodes = nodes_to_down(*strategy_, model_, verdict).nodes;
+    }
     // Every member runs the instability guard, but the leader gets the first chance to save this side.
     const bool is_left_to_leader =
         members != nullptr && keeps && !is_deciding() && members->polled_for(now.monotonic) < detection_max_;

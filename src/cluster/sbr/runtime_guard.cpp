@@ -130,9 +130,13 @@ SbrAction SbrRuntime::call_roll(const Now& now, Effects& out) {
     const Member* const self = model_.find(self_);
     if (!time || self == nullptr || self->status() == MemberStatus::Exiting) return sbr_action::None{};
     Consultation& members = *consultation();
-    const RollCall::Limits limits{*time, quorum_timeout(), detection_max_, settings_.scaled_tick_interval()};
-    if (!members.roll_call().tick(*strategy_, model_, limits, now.monotonic, out) ||
-        members.is_listening(now.monotonic))
+    // In a dry run nobody acts on a stable view, so its unrest would otherwise last for ever.
+    if (settings_.dry_run && now.monotonic - stable_since_ > settings_.stable_after)
+        members.roll_call().restart(now.monotonic);
+    const RollCall::Limits limits{*time, std::max<Duration>(settings_.stable_after / 2, listen_min),
+                                  detection_max_, settings_.scaled_tick_interval()};
+    if (!members.roll_call().tick(*strategy_, model_, limits, now.monotonic,
+                                  members.is_listening(now.monotonic), out))
         return sbr_action::None{};
     report_unstable(now, out);
     members.withdraw();

@@ -31,6 +31,12 @@ bool losers_stop_in_time(const Scenario& s) {
            });
 }
 
+bool ends_before_all_cuts(const Scenario& s, const Fault& pause) {
+    return std::ranges::all_of(s.faults, [&](const Fault& other) {
+        return other.kind == Kind::Pause || other.at >= pause.at + pause.length;
+    });
+}
+
 /// With the guard, a removed node stops in time whatever the links do. It must notice a failure within a
 /// quarter of stable-after, which the default allows for, and its process must run.
 bool guard_stops_losers_in_time(const Scenario& s) {
@@ -47,7 +53,11 @@ bool guard_stops_losers_in_time(const Scenario& s) {
         case Kind::FlipFlop:
         case Kind::Blackout:
         case Kind::Heal: return true;
-        default: return is_brief_outage(fault);
+        // A process that resumes before the first cut has missed nothing that it must stop for.
+        case Kind::Pause:
+            return is_brief_outage(fault) ||
+                   (fault.length < s.stable_after && ends_before_all_cuts(s, fault));
+        default: return false;
         }
     });
 }

@@ -93,6 +93,12 @@ public:
                                  half_period.count()});
             std::erase(s_.faults.back().others, minority[i]);
         }
+        // A stall just before the guard's deadline must not win the node a second one.
+        if (random_.chance(1, 2)) {
+            const std::size_t node = minority[random_.below(minority.size())];
+            const Duration at = cut_at + between(30s, 37s);
+            s_.faults.push_back({at, Fault::Kind::Pause, {node}, {}, between(1s, brief_outage_max), 0});
+        }
         s_.fault_time = cut_at + length;
         s_.quiet = 20s;
     }
@@ -144,18 +150,21 @@ private:
         return nodes;
     }
 
-    /// Cuts off two of `nodes` in turn, so that one of them is unreachable nearly always. Returns the last
-    /// end.
+    /// Cuts off or pauses two of `nodes` in turn, so that one of them is unreachable nearly always. Returns
+    /// the last end.
     Duration add_outages_in_turn(const std::vector<std::size_t>& nodes) {
         const Duration until = unrest_from + between(10s, 70s);
+        const Fault::Kind kind = random_.chance(1, 2) ? Fault::Kind::Pause : Fault::Kind::Partition;
         Duration at = unrest_from;
+        Duration end = at;
         for (std::size_t turn = 0; at < until; ++turn) {
             const Duration length = between(3s, 12s);
             const std::size_t node = nodes[turn % std::min<std::size_t>(nodes.size(), 2)];
-            s_.faults.push_back({at, Fault::Kind::Partition, {node}, {}, length, 0});
+            s_.faults.push_back({at, kind, {node}, {}, length, 0});
+            end = std::max(end, at + length);
             at += length + between(-2s, 1s);
         }
-        return at;
+        return kind == Fault::Kind::Pause ? end + between(0s, 2s) : at;
     }
 
     Scenario& s_;

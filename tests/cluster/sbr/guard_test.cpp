@@ -109,6 +109,26 @@ TEST(QuorumGuard, OnlyRecordsInADryRunAndOncePerPeriod) {
     EXPECT_EQ(v.count('a', sbr_code::decisions), 1U);
 }
 
+TEST(QuorumGuard, RecordsNothingInADryRunWhileTheViewIsStable) {
+    SbrSettings settings;
+    settings.dry_run = true;
+    Unrest v("abcde", settings);
+    v.run(100, "de", "da db dc");
+    EXPECT_EQ(v.count('e', sbr_code::decisions), 0U);
+}
+
+TEST(QuorumGuard, LengthensTheMarginOfAMemberWhoseFailuresOnlyAddUp) {
+    Unrest v("abcde");
+    v.run(10, "abc", "ae be ad bd");
+    v.run(12, "abcd", "ae be");
+    v.run(15, "abc", "ae be ad bd");
+    const auto extension = [&](char host) {
+        return v['b'].runtime.margin_extension(member_at(host), ms(v.now()));
+    };
+    EXPECT_EQ(extension('d'), std::chrono::seconds{17});
+    EXPECT_EQ(extension('e'), std::chrono::seconds{0});
+}
+
 TEST(QuorumGuard, DownsEachDeadMemberOnceItHasBeenSilentForStableAfter) {
     Unrest v("abcde");
     v.run(15, "abcd", "ae be");
@@ -244,6 +264,22 @@ TEST(DowningRule, SparesAMemberWhoseNewRecordsChangeNoReachability) {
     v.run(22, "abcd", "ae be ed ad bd");
     v.run(24, "abcd", "ae be ed");
     EXPECT_EQ(v.downed(), "e");
+}
+
+TEST(DowningRule, CountsSilenceFromTheRecordsThatFollowTheLastContact) {
+    Unrest v("abcde");
+    v.run(19, "abcd", "ae be ed");
+    v.run(28, "abc", "ae be ed ad bd");
+    v.run(34, "abcd", "ae be ed");
+    EXPECT_EQ(v.downed(), "e");
+}
+
+TEST(DowningRule, BlamesOnlyTheLastingRecordsWhenTheStableTimerExpires) {
+    Unrest v("abcdefg");
+    v.run(19, "abcdfg", "ae be ed bc cb");
+    v.run(23, "abcdfg", "ae be ed bc cb ad fd");
+    EXPECT_EQ(v.downed(), "ce");
+    EXPECT_EQ(v.last_trigger('a'), SbrTrigger::Stable);
 }
 
 TEST(DowningRule, TakesAMemberForLostThatWasHeardAndHasDiedSince) {

@@ -27,7 +27,8 @@ public:
         bool must_stop = false;
         while (now_s < end_s) {
             Effects out;
-            must_stop = call.tick(KeepMajorityStrategy(), model, {35s, 10s, 6s, 1s}, ms(++now_s * 1000), out);
+            must_stop = call.tick(KeepMajorityStrategy(), model, {35s, 10s, 6s, 1s}, ms(++now_s * 1000),
+                                  is_listening, out);
             asked.clear();
             for (const Effect& effect : out)
                 if (const auto* send = std::get_if<effect::Send>(&effect))
@@ -43,6 +44,7 @@ public:
     RollCall call;
     std::string asked; ///< at the last tick
     std::int64_t now_s = 0;
+    bool is_listening = false;
 
 private:
     void answer(const VoteRequest& request, const std::string& answering, const RollCall* deputy) {
@@ -93,6 +95,40 @@ TEST(RollCall, IsVouchedForOnlyWhileTheQuorumsAnswerIsFresh) {
     EXPECT_TRUE(a.vouches());
     a.call.expire_vouching(ms(35'001));
     EXPECT_FALSE(a.vouches());
+}
+
+TEST(RollCall, StopsVouchingByItsOwnTicks) {
+    Caller a("a");
+    a.run_until(30, "bcde");
+    a.run_until(36, "");
+    EXPECT_FALSE(a.vouches());
+}
+
+TEST(RollCall, AsksFewMembersOfALargeClusterUntilItIsAboutToStop) {
+    Caller z("z");
+    for (int i = 0; i < 400; ++i) z.model.add(member("m" + std::to_string(i)));
+    const auto requests_at = [&](std::int64_t second) {
+        Effects out;
+        z.call.tick(KeepMajorityStrategy(), z.model, {35s, 10s, 6s, 1s}, ms(second * 1000), false, out);
+        return static_cast<std::size_t>(std::ranges::count_if(
+            out, [](const Effect& effect) { return std::holds_alternative<effect::Send>(effect); }));
+    };
+    for (std::int64_t second = 24; second <= 29; ++second) EXPECT_EQ(requests_at(second), RollCall::deputies);
+    for (std::int64_t second = 30; second <= 32; ++second)
+        EXPECT_EQ(requests_at(second), RollCall::deputies_max);
+    EXPECT_GT(requests_at(33), 400U);
+}
+
+TEST(RollCall, ExcusesAStallOnlyIfAQuorumHadAnsweredUntilThen) {
+    const auto stops_while_listening = [](const std::string& answering) {
+        Caller a("a");
+        a.run_until(35, answering);
+        a.now_s = 50;
+        a.is_listening = true;
+        return a.run_until(55, "");
+    };
+    EXPECT_TRUE(stops_while_listening(""));
+    EXPECT_FALSE(stops_while_listening("bcde"));
 }
 
 TEST(RollCall, KeepsAJoinerBesideAQuorumButDoesNotLetItVouch) {

@@ -83,8 +83,10 @@ void CheckerState::check_gone(std::size_t node, const Member& gone, const Gossip
         note("vanished", fmt::format("{} vanished from the view of node {} without a tombstone", name, node));
         return;
     }
+    const Instant now = world[node].runtime->monotonic_now();
+    const Duration margin = std::max(world[node].snapshot().removals_settled_at.value_or(now), now) - now;
     viewer(node).removed.insert_or_assign(gone.unique_address(),
-                                          Removal{world.now(), gone.status() == MemberStatus::Down});
+                                          Removal{world.now(), gone.status() == MemberStatus::Down, margin});
     const Incarnation* known = incarnation(gone.unique_address());
     if (!known || known->ended) return;
     // A member may be removed with exiting tasks still running only when it is unreachable (protocol.md §19,

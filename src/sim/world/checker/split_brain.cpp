@@ -69,7 +69,8 @@ void CheckerState::check_losers() {
                 note("two-survivors", fmt::format("nodes {} and {} removed each other", node, known->node));
             if (!is_voting(known->node)) continue; // its removal has no margin (protocol.md §24.1)
             const Duration outlived = world.now() - removal.when;
-            if (must_keep_margin && outlived > removal_margin(settings[node].daemon) && !is_extended(node))
+            const Duration margin = std::max<Duration>(removal_margin(settings[node].daemon), removal.margin);
+            if (must_keep_margin && outlived > margin && !is_extended(node))
                 note("loser-outlives-margin", fmt::format("node {} still runs {} ms after node {} removed it",
                                                           known->node, outlived / 1ms, node));
         }

@@ -20,6 +20,7 @@ namespace muster::sim {
 struct Removal {
     Instant when;
     bool was_down = false; ///< quarantined at once (protocol.md §16)
+    Duration margin{};     ///< the wait that the node reported then
 };
 
 /// One machine and its latest life.
