@@ -42,7 +42,8 @@ bool Ledger::on_handed_over(const UniqueAddress& from, const Message& message, c
     sender.is_over = sender.is_over || is_release;
 
     std::map<Hash128, Instant> records;
-    for (const FormerLease& record : message.formers) records[record.node] = now + record.remaining;
+    for (const FormerLease& record : message.formers)
+        records[record.node] = now + std::min(record.remaining, grant_length);
     const auto of_others = records.find(Hash128{});
     if (of_others == records.end()) return true; // the Release of 0.6.0 has no records
 

@@ -250,6 +250,13 @@ TEST_F(OwnershipProtocol, InheritsTheRecordsOfMembersThatLeave) {
     EXPECT_EQ(wait(), 2s);
 }
 
+TEST_F(OwnershipProtocol, InheritsNoRecordBeyondTheLongestGrant) {
+    leave(4, {{{}, 24h}});
+    now += 1h;
+    remove({3});
+    EXPECT_EQ(wait(), 0s);
+}
+
 TEST_F(OwnershipProtocol, WaitsForTheLongestGrantAfterLeavesOfTheLastRelease) {
     leave(4, {});
     leave(3, {});
