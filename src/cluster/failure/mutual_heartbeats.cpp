@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/cluster/failure/mutual_heartbeats.hpp>
 
+#include "base/failover_role.hpp"
 #include "base/milliseconds.hpp"
 #include "base/sorted_vector.hpp"
 #include "cluster/state/voters.hpp"
@@ -52,6 +53,19 @@ void MutualHeartbeats::on_published(const MembershipState& state, std::span<cons
     const bool moves = take_events(events, before.get());
     if (around_.others > others) last_joined_ = now;
     if (moves || has_forgotten_) follow_graph(now);
+
+    // An early verdict needs a second accuser, and in a small cluster all candidates may await their links.
+    // So the grace is suspended while another member accuses the peer.
+    const bool is_small = around_.others <= settings_.monitored_by_nr_of_members;
+    for (auto& [node, peer] : peers_) {
+        const Member* const member = peer.awaits_link ? gossip_->find(node) : nullptr;
+        if (member == nullptr || !member->has_role(detail::failover_role)) continue;
+        const Instant since = peer.detector.last();
+        const Duration to_beat = std::max<Duration>(*first_beat_ - since, settings_.fast_heartbeat_interval);
+        const bool has_grace = !is_small || !sorted_contains(unreachable_, node);
+        peer.detector.expect(since, to_beat + settings_.expected_response_after +
+                                        (has_grace ? first_link_time_ : Duration{}));
+    }
 }
 
 bool MutualHeartbeats::take_events(std::span<const ClusterEvent> events, const Gossip* before) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "../sbr_support.hpp"
+#include "base/failover_role.hpp"
 #include <gtest/gtest.h>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
 
@@ -564,6 +565,51 @@ TEST(MutualHeartbeats, GiveALinkThatHasToBeMadeItsTimeWhileMembersJoin) {
                                           [](const UniqueAddress&) { return true; });
     linked.publish({up("a"), up("b")});
     EXPECT_LT(silent_at(linked, node("b"), 0), 4'000);
+}
+
+/// Node a has no link with b, which has failover-after. Node c is a member too.
+struct AwaitedLink {
+    explicit AwaitedLink(ClusterSettings settings = {}) : m(std::move(settings)) {
+        m.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+        m.publish(members);
+    }
+    void accuse(std::int64_t ms) { m.publish(members, ms, Reachability{}.unreachable(node("c"), node("b"))); }
+
+    Monitored m;
+    std::vector<Member> members{
+        up("a"), Member(node("b"), MemberStatus::Up, {"dc-default", std::string{detail::failover_role}}, 1),
+        up("c")};
+};
+
+TEST(MutualHeartbeats, GiveALinkNoTimeWhileAnEarlyVerdictNeedsASecondAccuser) {
+    AwaitedLink a;
+    a.accuse(500);
+    const std::int64_t silent = silent_at(a.m, node("b"), 500);
+    EXPECT_GT(silent, 2'000) << "it has the time of a linked neighbour";
+    EXPECT_LT(silent, 3'000);
+}
+
+TEST(MutualHeartbeats, GiveALinkItsTimeUnlessAnEarlyVerdictNeedsASecondAccuser) {
+    AwaitedLink unaccused;
+    EXPECT_GT(silent_at(unaccused.m, node("b"), 0), 10'000);
+
+    AwaitedLink withdrawn;
+    withdrawn.accuse(500);
+    withdrawn.m.publish(withdrawn.members, 900);
+    EXPECT_GT(silent_at(withdrawn.m, node("b"), 900), 10'000);
+
+    ClusterSettings few_monitors;
+    few_monitors.failure_detector.monitored_by_nr_of_members = 1;
+    few_monitors.failure_detector.fast_monitors = 1;
+    AwaitedLink large{few_monitors};
+    large.accuse(500);
+    ASSERT_TRUE(large.m.monitor.mutual()->is_active(node("b")));
+    EXPECT_GT(silent_at(large.m, node("b"), 500), 10'000);
+
+    Monitored plain{ClusterSettings{}};
+    plain.monitor.mutual()->expect_links(std::chrono::seconds{10}, not_linked);
+    plain.publish({up("a"), up("b"), up("c")}, 0, Reachability{}.unreachable(node("c"), node("b")));
+    EXPECT_GT(silent_at(plain, node("b"), 0), 10'000) << "without failover-after";
 }
 
 TEST(MutualHeartbeats, CountFromTheHandshakeOn) {

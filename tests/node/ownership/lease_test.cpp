@@ -351,7 +351,7 @@ void with_failover_after(std::size_t node, RemoteAdapterConfig& config) {
 }
 
 /// Each member in turn fails right after `change`, in a cluster of its own. The takeover may wait only for
-/// the removal, and for a grant of 2.25 s.
+/// the removal, and for a grant of 2.25 s. The removal must be an early one.
 void expect_early_takeovers(std::size_t nodes, const std::function<void(LeaseCluster&)>& change) {
     for (std::size_t place = 0, members = 1; place < members; ++place) {
         LeaseCluster cluster{nodes, with_failover_after};
@@ -364,6 +364,7 @@ void expect_early_takeovers(std::size_t nodes, const std::function<void(LeaseClu
         const Instant failed = cluster.world.now();
         cluster.world.partition({victim});
         ASSERT_TRUE(cluster.run_until_removed(successor, victim));
+        EXPECT_LT((cluster.world.now() - failed) / 1ms, 5000) << "node " << victim << " of " << nodes;
         const Instant due = std::max(cluster.world.now(), failed + 2250ms);
         cluster.take_over(successor);
         EXPECT_LT((cluster.world.now() - due) / 1ms, 50) << "node " << victim << " of " << nodes;
