@@ -41,7 +41,7 @@ bool ends_before_all_cuts(const Scenario& s, const Fault& pause) {
 /// quarter of stable-after, which the default allows for, and its process must run.
 bool guard_stops_losers_in_time(const Scenario& s) {
     if (!spares_quorum(s) || !s.unstable_guard || s.stable_after < SbrSettings{}.stable_after) return false;
-    return std::ranges::all_of(s.faults, [](const Fault& fault) {
+    return std::ranges::all_of(s.faults, [&](const Fault& fault) {
         switch (fault.kind) {
         case Kind::Start:
         case Kind::Crash:
