@@ -76,9 +76,9 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
     const bool is_last_resort = unanswered > limits.silence - rounds_to_all_min * limits.tick;
     call.rounds_to_all = is_last_resort ? call.rounds_to_all + 1 : 0;
     ask(call, model, unanswered > limits.silence / 2 ? deputies_max : deputies, now, out);
-    call.has_failed = unanswered > limits.silence && call.rounds_to_all > rounds_to_all_min &&
-                      (call.has_failed || !is_listening);
-    return is_past_deadline && !calm_since_ && call.has_failed;
+    call.is_in_doubt = unanswered > limits.silence / 2 && (call.is_in_doubt || !is_listening);
+    return is_past_deadline && !calm_since_ && call.is_in_doubt && unanswered > limits.silence &&
+           call.rounds_to_all > rounds_to_all_min;
 }
 
 void RollCall::count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,

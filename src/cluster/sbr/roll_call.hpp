@@ -61,7 +61,7 @@ private:
         std::map<UniqueAddress, std::uint64_t> heard{}; ///< the last round that each member has answered
         std::uint64_t counted = 0;  ///< the last round that a quorum has answered directly
         unsigned rounds_to_all = 0; ///< in a row, for want of an answer
-        bool has_failed = false;    ///< at the last tick, no quorum had answered for the whole silence
+        bool is_in_doubt = false;   ///< no quorum has answered for half the silence, and no stall excuses it
     };
 
     void count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,

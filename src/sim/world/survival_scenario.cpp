@@ -154,7 +154,9 @@ private:
     /// the last end.
     Duration add_outages_in_turn(const std::vector<std::size_t>& nodes) {
         const Duration until = unrest_from + between(10s, 70s);
-        const Fault::Kind kind = random_.chance(1, 2) ? Fault::Kind::Pause : Fault::Kind::Partition;
+        // The pauses of a single node would merge into one, and a process that never runs cannot stop.
+        const bool pauses = random_.chance(1, 2) && nodes.size() > 1;
+        const Fault::Kind kind = pauses ? Fault::Kind::Pause : Fault::Kind::Partition;
         Duration at = unrest_from;
         Duration end = at;
         for (std::size_t turn = 0; at < until; ++turn) {
