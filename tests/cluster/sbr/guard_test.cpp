@@ -123,7 +123,7 @@ TEST(QuorumGuard, LengthensTheMarginOfAMemberWhoseFailuresOnlyAddUp) {
     v.run(12, "abcd", "ae be");
     v.run(15, "abc", "ae be ad bd");
     const auto extension = [&](char host) {
-        return v['b'].runtime.margin_extension(member_at(host), ms(v.now()));
+        return v['b'].runtime.margin_extension(member(name_of_host(host)), ms(v.now()));
     };
     EXPECT_EQ(extension('d'), std::chrono::seconds{17});
     EXPECT_EQ(extension('e'), std::chrono::seconds{0});
