@@ -74,7 +74,6 @@ stage_simulation() {
     counted sim-failover-seeds "$sim" --scenario rolling-failover --seeds 1..3000 --shrink 60 --out "$logs"
     counted sim-actor-seeds "$sim" --scenario actors --seeds 1..3000 --shrink 60 --out "$logs"
     counted sim-fleet-seeds "$sim" --scenario fleet --nodes 40 --seeds 1..20 --shrink 0 --out "$logs"
-    counted sim-fleet-seeds "$sim" --scenario fleet --nodes 40 --seeds 4..6 --shrink 0 --out "$logs"
     counted sim-metadata-seeds "$sim" --scenario metadata --nodes 30 --seeds 1..200 --shrink 60 --out "$logs"
     counted sim-worker-seeds "$sim" --scenario shards-on-workers --seeds 1..300 --shrink 60 --out "$logs"
     for name in $("$sim" --list); do

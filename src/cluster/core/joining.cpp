@@ -15,7 +15,7 @@ namespace muster {
 namespace {
 
 /// Over slow links: for hundreds that join at once to shake hands with the first seed, one after the other.
-constexpr Duration first_link_time = std::chrono::seconds{2};
+constexpr Duration seed_link_time = std::chrono::seconds{2};
 constexpr Duration invitation_interval = std::chrono::milliseconds{50};
 /// Longer than a commit counts, so that one partial answer does not end a commitment.
 constexpr Duration proposer_unlisted_max = std::chrono::seconds{10};
@@ -175,7 +175,7 @@ bool Joining::start_seed_process(std::vector<Address> seeds, const Now& now, Eff
     options.seed_node_timeout = core_.settings().seed_node_timeout;
     if (!core_.settings().seed_refused_is_nack) options.refusals_apart.reset();
     options.ask_again_after = core_.settings().seed_ask_again_after;
-    if (core_.link_cost() == LinkCost::Encrypted) options.ask_others_after = first_link_time;
+    if (core_.link_cost() == LinkCost::Encrypted) options.ask_others_after = seed_link_time;
     options.listen_min = listen_min_;
     options.needs_permission = needs_quorum();
     options.is_discovered = discovered_.has_value();
