@@ -97,7 +97,7 @@ std::size_t MessageQueue::expire(Instant now) {
             ++expired;
         }
     }
-    size_ -= expired;
+    size_ -= static_cast<std::uint32_t>(expired);
     return expired;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The unsent membership messages of one association.
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -53,7 +54,8 @@ public:
     static constexpr std::size_t answers_max = 256;
     static constexpr std::size_t metadata_max = 256;
 
-    explicit MessageQueue(std::size_t membership_max) noexcept : membership_max_(membership_max) {}
+    explicit MessageQueue(std::size_t membership_max) noexcept
+        : membership_max_(static_cast<std::uint32_t>(std::min<std::size_t>(membership_max, INT32_MAX))) {}
 
     /// How many were dropped for it (0 or 1).
     std::size_t push(MessageLane lane, QueuedMessage message);
@@ -83,9 +85,10 @@ private:
     static std::size_t index(MessageLane lane) noexcept { return static_cast<std::size_t>(lane); }
     std::size_t limit(MessageLane lane) const noexcept;
 
-    const std::size_t membership_max_;
+    // Of 32 bits, because every idle association has a queue.
+    const std::uint32_t membership_max_;
+    std::uint32_t size_ = 0;
     std::array<Lane, message_lane_count> lanes_;
-    std::size_t size_ = 0;
     std::uint64_t pushed_ = 0;
 };
 
