@@ -5,6 +5,7 @@
 //     entity_moves mode=kill                    SIGKILL of the oldest of three hosts, with fast failover
 //     entity_moves mode=freeze                  SIGSTOP of it; stable_after_ms=20000
 //     entity_moves mode=crash                   SIGKILL over TCP; both take hosts=3 and failover_after_ms=0
+//     entity_moves mode=crash calm_ms=7000      that long after the last join; by default right after it
 //     entity_moves mode=shards shards=10000     four hosts start in turn, and the oldest leaves
 #include "entity_cluster.hpp"
 
@@ -100,10 +101,11 @@ void probe_shards(const Entities& entities, Client& client) {
 }
 
 void measure_failover(EntityCluster& cluster, std::size_t hosts, int signal,
-                      std::chrono::milliseconds stable_after) {
+                      std::chrono::milliseconds stable_after, std::chrono::milliseconds calm) {
     const pid_t victim = start_hosts(cluster, hosts).front()->pid;
     auto& client = bench::shared_by_all<Client>(program);
     cluster.start_client([&](const Entities& entities) { probe_shards(entities, client); });
+    std::this_thread::sleep_for(calm);
     // Not EntityCluster::wait_for(), to which the victim's end is a failure.
     const auto wait_for_replies_to_asks_after = [&](double time) {
         while (std::ranges::any_of(client.asked_at, [&](const auto& at) { return at <= time; })) usleep(1000);
@@ -163,7 +165,7 @@ int main(int argc, char** argv) {
         measure_rolling_restart(cluster, static_cast<double>(rate));
     else if (is_failover)
         measure_failover(cluster, static_cast<std::size_t>(hosts), mode == "freeze" ? SIGSTOP : SIGKILL,
-                         resolver.stable_after);
+                         resolver.stable_after, 1ms * options.number("calm_ms", 0));
     else if (mode == "shards")
         measure_shards(cluster);
     else

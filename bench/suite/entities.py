@@ -16,6 +16,7 @@ TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves", 
 ONCE = "patient"
 SIGNALS = {"crash": "SIGKILL", "freeze": "SIGSTOP"}
 HOSTS = (3, 10, 50)
+CALM_SECONDS = 7  # longer than any wait that a join can cause
 
 Result = dict[str, Any]
 
@@ -41,6 +42,8 @@ def _commands(method: Method) -> dict[str, list[str]]:
                                          f"stable_after_ms={2000 if method.quick else 20_000}"]
            for verdict, after in (("early", 1500), (ONCE, 0)) for mode in SIGNALS for hosts in HOSTS
            if not method.quick or (mode, hosts) == ("freeze", 3)},
+        "calm-freeze-3": [moves, "mode=freeze", "hosts=3", "failover_after_ms=1500",
+                          f"calm_ms={100 if method.quick else 1000 * CALM_SECONDS}"],
         "shards-1k": [moves, "mode=shards", "shards=1000"],
         "shards-10k": [moves, "mode=shards", "shards=10000"],
     }
@@ -94,10 +97,12 @@ def details(result: Result) -> str:
         row("The same before the restart begins", values("rolling", "calm_delay_ms_max"), "ms"),
         row("Rolling restart: messages lost", values("rolling", "lost")),
         row("SIGKILL with fast failover, until all shards answer", values("killed", "failover_s"), "s"),
-        *(row(f"{signal} of one of {hosts} hosts with {setting}, until all shards answer",
+        *(row(f"{signal} of one of {hosts} hosts with {setting}, right after a join, until all shards answer",
               values(case, "failover_s"), "s")
           for verdict, setting in settings.items() for mode, signal in SIGNALS.items() for hosts in HOSTS
           if (case := f"{verdict}-{mode}-{hosts}") in runs),
+        row(f"SIGSTOP of one of 3 hosts with {settings['early']}, {CALM_SECONDS} s after a join, "
+            "until all shards answer", values("calm-freeze-3", "failover_s"), "s"),
         row("CPU to start, spread and move 10 000 shards", values("shards-10k", "cpu_ms"), "ms"),
         row("The same, relative to 1 000 shards", ratios("shards-10k", "shards-1k", "cpu_ms")),
     ]
