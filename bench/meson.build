@@ -50,4 +50,7 @@ executable('gossip_throughput', files('gossip_throughput.cpp'), dependencies: [m
 message_level = executable('message_level', files('message_level.cpp'),
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_wire, muster_net, boost_json, fmt])
 test('bench-message-level', message_level, suite: 'bench', timeout: 120)
+# The traffic of 1 000 complete nodes in virtual time, for the benchmark `clusters`: one line of JSON.
+executable('simulated_costs', files('simulated_costs.cpp'),
+  cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_sim_world, fmt, threads])
 subdir('peers')

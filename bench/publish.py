@@ -20,7 +20,7 @@ sys.dont_write_bytecode = True
 
 from suite import actor_report, actors, builds, caf, entities, markdown, published, store, workers  # noqa: E402
 from suite import clusters, durable, headline, instructions, overload, patterns, round_trips  # noqa: E402
-from suite.clusters import report  # noqa: E402
+from suite.clusters import charts as cluster_charts, report  # noqa: E402
 
 README = "README.md"
 PERFORMANCE = "src/doc/performance.md"
@@ -45,7 +45,8 @@ BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
     **{name: [(COMPONENTS, name, one.render)] for name, one in published.TABLES.items()},
 }
 # The charts that performance.md shows, relative to it. bench/run has written each beside its JSON.
-CHARTS = {overload.NAME: overload.CHART, clusters.NAME: report.CHART}
+CHARTS = {overload.NAME: [overload.CHART],
+          clusters.NAME: [f"charts/{clusters.NAME}{suffix}.svg" for suffix in cluster_charts.CHARTS]}
 
 
 def render(result: dict[str, Any], root: Path, pages: dict[Path, str]) -> None:
@@ -61,9 +62,9 @@ def render(result: dict[str, Any], root: Path, pages: dict[Path, str]) -> None:
     for page, name, content_of in BLOCKS[result["question"]]:
         text = pages.get(root / page) or (root / page).read_text(encoding="utf-8")
         pages[root / page] = markdown.replace_block(text, name, f"{content_of(result)}\n\n{builds.provenance(result)}")
-    if rows_of := headline.ROWS.get(result["question"]):
+    if rows := headline.ROWS.get(result["question"]):
         text = pages.get(root / README) or (root / README).read_text(encoding="utf-8")
-        pages[root / README] = markdown.replace_rows(text, headline.BLOCK, rows_of(result))
+        pages[root / README] = markdown.replace_rows(text, headline.BLOCK, rows.subjects, rows.of(result))
 
 
 def main() -> int:
@@ -76,9 +77,9 @@ def main() -> int:
         try:
             result = json.loads(path.read_text(encoding="utf-8"))
             render(result, options.root, pages)
-            if result["question"] in CHARTS:
-                chart = (options.root / PERFORMANCE).parent / CHARTS[result["question"]]
-                pages[chart] = path.with_suffix(".svg").read_text(encoding="utf-8")
+            for chart in map(Path, CHARTS.get(result["question"], [])):
+                drawn = path.with_stem(chart.stem.replace(result["question"], path.stem, 1)).with_suffix(".svg")
+                pages[(options.root / PERFORMANCE).parent / chart] = drawn.read_text(encoding="utf-8")
         except KeyError as key:
             sys.exit(f"publish: {path}: not a result of bench/run: {key} is missing")
         except (OSError, ValueError) as error:

@@ -10,10 +10,10 @@ import (
 	"bufio"
 	"flag"
 	"fmt"
-	"io"
 	"log"
 	"net"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -31,6 +31,9 @@ const (
 	clockMonotonic = 1
 )
 
+// memberlist has no event for a suspicion. The node whose probe has failed logs this line.
+var suspicion = regexp.MustCompile(`memberlist: Suspect \S+:(\d+) has failed`)
+
 func check(err error) {
 	if err != nil {
 		log.Fatal(err)
@@ -44,28 +47,43 @@ func monotonicNanoseconds() int64 {
 	return now.Nano()
 }
 
-// A node is memberlist's Delegate and EventDelegate.
+// A node is memberlist's Delegate, EventDelegate and LogOutput.
 type node struct {
 	address  *net.UDPAddr
 	seeds    []string
 	list     atomic.Pointer[memberlist.Memberlist]
-	version  atomic.Value // a string: the metadata
+	version  atomic.Int64 // the metadata
+	tally    atomic.Pointer[tally]
 	replies  atomic.Int64
 	stopLoad chan struct{}
 }
 
+func (n *node) event(nanoseconds int64, kind string, subject any, value any) string {
+	return fmt.Sprintf("%d %d %s %v %v\n", nanoseconds, n.address.Port, kind, subject, value)
+}
+
 // report makes one write per event, because the nodes of a host append to the same file.
-func (n *node) report(kind string, subject uint16, value any) {
-	fmt.Printf("%d %d %s %d %v\n", monotonicNanoseconds(), n.address.Port, kind, subject, value)
+func (n *node) report(kind string, subject any, value any) {
+	fmt.Print(n.event(monotonicNanoseconds(), kind, subject, value))
+}
+
+// Write receives one line of memberlist's log.
+func (n *node) Write(line []byte) (int, error) {
+	if match := suspicion.FindSubmatch(line); match != nil {
+		n.report("suspected", string(match[1]), 0)
+	}
+	return len(line), nil
 }
 
 func (n *node) NotifyJoin(member *memberlist.Node)  { n.report("up", member.Port, 0) }
 func (n *node) NotifyLeave(member *memberlist.Node) { n.report("removed", member.Port, 0) }
 func (n *node) NotifyUpdate(member *memberlist.Node) {
-	n.report("metadata", member.Port, string(member.Meta))
+	if version, err := strconv.Atoi(string(member.Meta)); err == nil {
+		n.count(version)
+	}
 }
 
-func (n *node) NodeMeta(int) []byte             { return []byte(n.version.Load().(string)) }
+func (n *node) NodeMeta(int) []byte             { return strconv.AppendInt(nil, n.version.Load(), 10) }
 func (n *node) GetBroadcasts(int, int) [][]byte { return nil }
 func (n *node) LocalState(bool) []byte          { return nil }
 func (n *node) MergeRemoteState([]byte, bool)   {}
@@ -126,10 +144,10 @@ func (n *node) join() {
 
 func (n *node) obey(words []string) {
 	switch words[0] {
-	case "update":
-		n.version.Store(words[1])
-		// The timeout only ends the wait for the broadcast, which goes on.
-		_ = n.list.Load().UpdateNode(time.Nanosecond)
+	case "updates":
+		n.beginUpdates(readSeries(words[1:]))
+	case "tally":
+		n.reportTally()
 	case "leave":
 		check(n.list.Load().Leave(time.Minute))
 		os.Exit(0)
@@ -149,12 +167,14 @@ func main() {
 	listen := flag.String("listen", "", "IP address and port of this node")
 	seeds := flag.String("seeds", "", "addresses to join, separated by commas")
 	flag.DurationVar(&config.ProbeInterval, "probe-interval", config.ProbeInterval, "time between probes")
+	flag.DurationVar(&config.GossipInterval, "gossip-interval", config.GossipInterval, "time between gossip rounds")
+	flag.IntVar(&config.UDPBufferSize, "datagram-bytes", config.UDPBufferSize, "maximum size of a datagram")
+	flag.BoolVar(&config.EnableCompression, "compression", config.EnableCompression, "compress messages")
 	flag.Parse()
 
 	address, err := net.ResolveUDPAddr("udp", *listen)
 	check(err)
 	n := &node{address: address, stopLoad: make(chan struct{})}
-	n.version.Store("0")
 	for _, seed := range strings.Split(*seeds, ",") {
 		if seed != *listen {
 			n.seeds = append(n.seeds, seed)
@@ -166,7 +186,7 @@ func main() {
 	config.ProbeTimeout = config.ProbeInterval / 2 // as in the defaults
 	config.Delegate = n
 	config.Events = n
-	config.LogOutput = io.Discard
+	config.LogOutput = n
 
 	n.report("loaded", 0, 0)
 	commands := bufio.NewScanner(os.Stdin)

@@ -2,6 +2,7 @@
 /// One node of the benchmark `clusters`: an ordinary service, which takes muster-node's flags.
 /// It obeys commands on stdin and reports events on stdout. bench/suite/clusters/systems.py defines both.
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <cstdint>
 #include <cstdlib>
@@ -18,6 +19,8 @@
 #include <utility>
 #include <variant>
 #include <vector>
+
+#include "update_series.hpp"
 
 namespace {
 
@@ -43,11 +46,24 @@ struct Arguments {
     unsigned shards = 100;
 };
 
-/// One write per event, because the nodes of a host append to the same file.
-void report(unsigned id, std::string_view kind, unsigned subject = 0, std::string_view value = "0") {
-    const std::chrono::nanoseconds now = Clock::now().time_since_epoch();
-    const std::string line = fmt::format("{} {} {} {} {}\n", now.count(), id, kind, subject, value);
-    if (write(STDOUT_FILENO, line.data(), line.size()) < 0) std::_Exit(EXIT_FAILURE);
+std::string event_line(Clock::time_point time, unsigned id, std::string_view kind, std::uint64_t subject,
+                       std::string_view value = "0") {
+    const std::chrono::nanoseconds nanoseconds = time.time_since_epoch();
+    return fmt::format("{} {} {} {} {}\n", nanoseconds.count(), id, kind, subject, value);
+}
+
+/// One write for whole lines, because the nodes of a host append to the same file.
+void write_events(std::string_view lines) {
+    if (write(STDOUT_FILENO, lines.data(), lines.size()) < 0) std::_Exit(EXIT_FAILURE);
+}
+
+void report(unsigned id, std::string_view kind, std::uint64_t subject = 0, std::string_view value = "0") {
+    write_events(event_line(Clock::now(), id, kind, subject, value));
+}
+
+[[noreturn]] void refuse(std::string_view command) {
+    std::cerr << "bad command: " << command << '\n';
+    std::_Exit(EXIT_FAILURE);
 }
 
 unsigned id_of(const muster::Address& address) { return address.port.value_or(0); }
@@ -99,11 +115,67 @@ private:
     std::uint64_t replies_ = 0;
 };
 
+/// Makes this node's metadata updates of a series, and counts those of all members.
+class Updates {
+public:
+    Updates(muster::Node& node, unsigned id) : node_(node), id_(id) {}
+
+    void begin(const muster::bench::Series& series) {
+        series_ = series;
+        tally_ = muster::bench::Tally{series};
+        make_due(series.rank);
+    }
+
+    /// Also ends the series.
+    void report_tally() {
+        timer_ = {};
+        const muster::bench::Tally tally = std::exchange(tally_, muster::bench::Tally{});
+        std::string lines;
+        for (const auto& [version, time] : tally.arrivals())
+            lines += event_line(time, id_, "arrived", version);
+        write_events(lines + event_line(Clock::now(), id_, "tally", series_.first, tally.bitmap()));
+    }
+
+private:
+    void make_due(std::uint64_t index) {
+        const auto now = Clock::now();
+        for (; index < series_.count && series_.due(index) <= now; index += series_.owners) {
+            count(series_.first + index);
+            node_.set_metadata({{"version", std::to_string(series_.first + index)}}).value();
+        }
+        if (index >= series_.count) return;
+
+        const auto wait = std::chrono::ceil<std::chrono::milliseconds>(series_.due(index) - now);
+        timer_ = node_.call_after(wait, [this, index] { make_due(index); });
+    }
+
+    void count(std::uint64_t version) {
+        if (tally_.add(version)) report(id_, "complete", series_.first);
+    }
+
+    void on_metadata(const muster::MetadataChanged& event) {
+        const auto found = event.metadata.find("version");
+        if (found == event.metadata.end()) return;
+        const std::string& text = found->second;
+        if (std::uint64_t version = 0;
+            std::from_chars(text.data(), text.data() + text.size(), version).ec == std::errc{})
+            count(version);
+    }
+
+    muster::Node& node_;
+    unsigned id_;
+    muster::bench::Series series_;
+    muster::bench::Tally tally_;
+    muster::Registration timer_;
+    muster::Registration metadata_ =
+        node_.on_metadata([this](const muster::MetadataChanged& event) { on_metadata(event); });
+};
+
 /// Runs on the Runtime's thread.
 class Application {
 public:
     Application(muster::Node& node, muster::net::Runtime& runtime, const Arguments& arguments)
-        : node_(node), runtime_(runtime), id_(arguments.id), load_(node) {
+        : node_(node), runtime_(runtime), id_(arguments.id), load_(node), updates_(node, id_) {
         for (unsigned i = 0; i < arguments.types; ++i)
             types_.push_back(muster::Actors<Counter>::start(
                                  node, {.name = fmt::format("type{}", i), .count = arguments.shards})
@@ -116,21 +188,24 @@ public:
         std::istringstream words{line};
         std::string command;
         std::string argument;
-        words >> command >> argument;
-        if (command == "update") {
-            node_.set_metadata({{"version", argument}}).value();
+        words >> command;
+        if (command == "updates") {
+            const auto series = muster::bench::Series::read(words);
+            if (!series) refuse(line);
+            updates_.begin(*series);
+        } else if (command == "tally") {
+            updates_.report_tally();
         } else if (command == "leave") {
             node_.leave();
-        } else if (command == "down") {
+        } else if (command == "down" && words >> argument) {
             node_.down(address_of(argument));
-        } else if (command == "load") {
+        } else if (command == "load" && words >> argument) {
             std::vector<muster::ActorAddress> targets;
             for (std::string target; words >> target;)
                 targets.push_back(muster::ActorAddress::of(address_of(target), echo_path).value());
             report(id_, "replies", 0, std::to_string(load_.set(std::stod(argument), std::move(targets))));
         } else {
-            std::cerr << "unknown command: " << line << '\n';
-            std::_Exit(EXIT_FAILURE);
+            refuse(line);
         }
     }
 
@@ -162,26 +237,20 @@ private:
         if (const auto* removed = std::get_if<muster::MemberRemoved>(&event))
             report(id_, "removed", id_of(removed->member.address()));
         if (const auto* unreachable = std::get_if<muster::UnreachableMember>(&event))
-            report(id_, "unreachable", id_of(unreachable->member.address()));
-    }
-
-    void on_metadata(const muster::MetadataChanged& event) const {
-        if (const auto version = event.metadata.find("version"); version != event.metadata.end())
-            report(id_, "metadata", id_of(event.member.address()), version->second);
+            report(id_, "suspected", id_of(unreachable->member.address()));
     }
 
     muster::Node& node_;
     muster::net::Runtime& runtime_;
     unsigned id_;
     Load load_;
+    Updates updates_;
     std::vector<muster::Actors<Counter>> types_;
     muster::Registration retry_;
     muster::Registration shard_watch_;
     muster::SubscriptionHandle events_ =
         node_.events().subscribe(muster::EventCategory::Member | muster::EventCategory::Reachability,
                                  [this](const muster::ClusterEvent& event) { on_event(event); });
-    muster::Registration metadata_ =
-        node_.on_metadata([this](const muster::MetadataChanged& event) { on_metadata(event); });
 };
 
 } // namespace

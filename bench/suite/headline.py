@@ -1,38 +1,61 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The README's table. Four benchmarks supply its rows, and each shows muster beside its best peer."""
+"""The README's table. Four benchmarks supply its rows. Each shows muster and a peer, and names its conditions."""
 
 import statistics
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple
 
 from . import clusters, durable, patterns, round_trips
 from .actor_report import FORMATS
-from .clusters import systems, updates
+from .clusters import freezes, report, updates
+from .clusters.outcomes import Outcome, was_saturated
+from .clusters.systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, THROUGHPUT
 from .markdown import figure
 
 BLOCK = "headline"
 
 Result = dict[str, Any]
-Row = list[str]  # the measure, the workload, muster's figure, the peer, and its figure
+Row = list[str]  # the measure, its conditions, muster's figure, the peer, and its figure
+
+_TUNINGS = {DEFAULTS: "default settings", DETECTION: "both tuned for detection, at equal packets",
+            THROUGHPUT: "both tuned for throughput"}
+_PAIR = "2 processes with 1 worker each, TCP without TLS"
 
 
-def _cluster_row(result: Result, measurement: str, key: str, best: Callable[..., str]) -> Row:
-    """The cells for the largest cluster in which muster and a memberlist both have the figure."""
-    unit = " ms" if key.endswith("_ms") else "/s"
-    for nodes in sorted({run["nodes"] for run in result["runs"]}, reverse=True):
-        found = {run["system"]: run["measurements"].get(measurement, {}).get("figures", {}).get(key)
-                 for run in result["runs"] if run["nodes"] == nodes}
-        peers = [name for name in (systems.MEMBERLIST, systems.MEMBERLIST_TUNED) if found.get(name) is not None]
-        if peers and found.get(systems.MUSTER) is not None:
-            peer = best(peers, key=found.get)
-            return [f"{nodes} nodes", figure(found[systems.MUSTER]) + unit, peer, figure(found[peer]) + unit]
-    return ["not measured", "", "", ""]
+def _cluster_row(result: Result, measure: str, tuning: str, measurement: str, key: str) -> Row:
+    """For the largest cluster in which both have the figure. One whose CPUs were not saturated is preferred.
+
+    That does not apply to a highest rate, which may end where the CPUs do."""
+    is_rate = key == "per_s"
+
+    def text(outcome: Outcome) -> str:
+        figures = outcome["figures"]
+        return report.sustained_rate(figures) if is_rate else f"{figure(figures[key] / 1000)} s"
+
+    found = {(run["nodes"], run["library"]): outcome for run in result["runs"] if run["tuning"] == tuning
+             if (outcome := run["measurements"].get(measurement, {})).get("figures", {}).get(key) is not None}
+    pairs = {nodes: (own, found[nodes, MEMBERLIST]) for (nodes, library), own in found.items()
+             if library == MUSTER and (nodes, MEMBERLIST) in found}
+    if not pairs:
+        return [measure, _TUNINGS[tuning], "not measured", "", ""]
+
+    saturated = {nodes: [library for library, outcome in zip((MUSTER, MEMBERLIST), pair) if was_saturated(outcome)]
+                 for nodes, pair in pairs.items()}
+    nodes = max(pairs, key=lambda nodes: (is_rate or not saturated[nodes], nodes))
+    own, peer = pairs[nodes]
+    conditions = f"{nodes} nodes, {_TUNINGS[tuning]}"
+    if saturated[nodes]:
+        conditions += f"; CPUs full for {' and '.join(saturated[nodes])}"
+    return [measure, conditions, text(own), MEMBERLIST, text(peer)]
 
 
 def _of_clusters(result: Result) -> list[Row]:
-    return [["Gossip throughput: metadata updates that all members see",
-             *_cluster_row(result, updates.NAME, "per_s", max)],
-            ["Failure detection: median time until a frozen node is unreachable (muster) or dead (memberlist)",
-             *_cluster_row(result, "SIGSTOP, idle", "p50_ms", min)]]
+    rates = [_cluster_row(result, "Gossip throughput: metadata updates that all members see", tuning, updates.NAME,
+                          "per_s") for tuning in (DEFAULTS, THROUGHPUT)]
+    times = (("a frozen node is first suspected", "SIGSTOP, idle", "p50_ms"),
+             ("all have removed it", freezes.REMOVAL, "p50_ms"),
+             ("longest pause without removal", freezes.PAUSES["removed"], "tolerated_ms"))
+    return rates + [_cluster_row(result, f"Failure detection: {measure}", tuning, measurement, key)
+                    for tuning in (DEFAULTS, DETECTION) for measure, measurement, key in times]
 
 
 def _of_patterns(result: Result) -> list[Row]:
@@ -42,7 +65,7 @@ def _of_patterns(result: Result) -> list[Row]:
     rates = {library: statistics.median(rounds) for library, rounds in row["rates"].items()}
     peer = max(patterns.PEERS, key=rates.__getitem__)
     text = FORMATS["msgs_per_s"]
-    return [["Tells between random actors", "2 nodes", text(rates["muster"]), peer, text(rates[peer])]]
+    return [["Tells between random actors", _PAIR, text(rates["muster"]), peer, text(rates[peer])]]
 
 
 def _of_round_trips(result: Result) -> list[Row]:
@@ -50,14 +73,25 @@ def _of_round_trips(result: Result) -> list[Row]:
     if "Erlang" not in sides:
         raise ValueError("the headline needs Erlang; run src/tools/setup peers")
     own, erlang = (f"{figure(1e6 / statistics.median(sides[side]))} µs" for side in ("own uring", "Erlang"))
-    return [["A round trip between two actors", "2 nodes", own, "Erlang", erlang]]
+    return [["A round trip between two actors", _PAIR, own, "Erlang", erlang]]
 
 
 def _of_durable(result: Result) -> list[Row]:
-    own, plain = (f"{figure(statistics.median(result['rates'][case]))}/s" for case in ("durable", "plain"))
-    return [["Updates of durable entities, by 1 000 clients", "PostgreSQL", own, "plain SQL, 8 connections", plain]]
+    def row(measure: str, own: str, plain: str, peer: str) -> Row:
+        own_rate, plain_rate = (f"{figure(statistics.median(result['rates'][case]))}/s" for case in (own, plain))
+        return [measure, "1 node, 1 000 clients, a local PostgreSQL", own_rate, peer, plain_rate]
+
+    return [row("Updates of durable entities", "durable", "plain", "plain SQL, 8 connections"),
+            row("Payments between two durable entities", "payment", "plain-payment",
+                "one SQL statement, 8 connections")]
 
 
-ROWS: dict[str, Callable[[Result], list[Row]]] = {
-    clusters.NAME: _of_clusters, patterns.NAME: _of_patterns, round_trips.NAME: _of_round_trips,
-    durable.NAME: _of_durable}
+class Rows(NamedTuple):
+    subjects: tuple[str, ...]  # with which its rows begin
+    of: Callable[[Result], list[Row]]
+
+
+ROWS = {clusters.NAME: Rows(("Gossip throughput", "Failure detection"), _of_clusters),
+        patterns.NAME: Rows(("Tells between",), _of_patterns),
+        round_trips.NAME: Rows(("A round trip",), _of_round_trips),
+        durable.NAME: Rows(("Updates of durable", "Payments"), _of_durable)}

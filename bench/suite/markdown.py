@@ -21,16 +21,16 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return "\n".join([_line(head), "|" + "---|" * len(head), *map(_line, rows)])
 
 
-def replace_rows(page: str, name: str, rows: Iterable[Sequence[str]]) -> str:
-    """In the table of the block NAME, replaces the lines that have the first cells of `rows`."""
+def replace_rows(page: str, name: str, subjects: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """In the table of the block NAME, puts `rows` in place of those that begin with one of `subjects`."""
     before, start, rest = page.partition(f"<!-- bench: {name} -->\n")
     block, end, after = rest.partition("<!-- bench: end -->")
     lines = block.split("\n")
-    for row in rows:
-        found = [index for index, line in enumerate(lines) if line.startswith(_line(row[:1]))]
-        if len(found) != 1:
-            raise ValueError(f"expected one row '{row[0]}' in the block {name}, found {len(found)}")
-        lines[found[0]] = _line(row)
+    beginnings = tuple(f"| {subject}" for subject in subjects)
+    first = next((index for index, line in enumerate(lines) if line.startswith(beginnings)), None)
+    if first is None:
+        raise ValueError(f"expected a row '{subjects[0]}' in the block {name}")
+    lines[first:] = [*map(_line, rows), *(line for line in lines[first:] if not line.startswith(beginnings))]
     return before + start + "\n".join(lines) + end + after
 
 

@@ -187,7 +187,8 @@ class Suite(unittest.TestCase):
         readme, page = self.pages(self.root)
         self.assertIn('| bank | 2 | 1 | 0.600 M/s | 0.500 M/s | 0.200 M/s | 1.2 | 3.0 |', page)
         changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
-        self.assertEqual(changed, ['| Tells between random actors | 2 nodes | 0.600 M/s | Erlang | 0.500 M/s |'])
+        self.assertEqual(changed, ['| Tells between random actors | 2 processes with 1 worker each, TCP without TLS '
+                                   '| 0.600 M/s | Erlang | 0.500 M/s |'])
 
     def test_patterns_without_a_peer_are_not_published(self):
         self.measure_patterns()
@@ -209,7 +210,8 @@ class Suite(unittest.TestCase):
         self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
         readme, page = self.pages(self.root)
-        self.assertIn('| A round trip between two actors | 2 nodes | 1 000 µs | Erlang | 1 250 µs |', readme)
+        self.assertIn('| A round trip between two actors | 2 processes with 1 worker each, TCP without TLS '
+                      '| 1 000 µs | Erlang | 1 250 µs |', readme)
         self.assertIn('| pingpong | io_uring | 1 000/s | 500/s | 800/s | 2.00 | 0.500 | 4.00 |', page)
         self.assertIn('beside 0.5.0 (commit abc1234)', self.pages(self.root)[1])
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the rules of the benchmark `clusters` without a cluster: statistics, saturation, clocks, hosts and tables."""
+"""Tests the rules of the benchmark `clusters` without a cluster: statistics, searches, clocks, hosts and tables."""
 import dataclasses
 import json
 import pathlib
@@ -17,11 +17,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import builds, headline  # noqa: E402
+from suite import builds, headline, markdown  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, report, start, updates  # noqa: E402
-from suite.clusters import churn, cluster, plans, systems  # noqa: E402
-from suite.clusters.changes import Changes  # noqa: E402
+from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, systems  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
+from suite.clusters.costs import Cost  # noqa: E402
 from suite.clusters.delays import NEVER  # noqa: E402
 from suite.clusters.observations import Observations  # noqa: E402
 from suite.clusters.saturation import CpuHistory, CpuSample, is_saturated  # noqa: E402
@@ -42,10 +42,10 @@ class Statistics(unittest.TestCase):
     def test_a_cost_excludes_the_idle_cost_of_the_same_time_and_is_not_negative(self):
         self.assertEqual(Usage(2, 5, 1000, 1).beyond(Usage(4, 2, 400, 40)), Usage(2, 4, 800, 0))
 
-    def test_rate_and_cost_are_of_the_changes_that_all_have_seen(self):
-        figures = Changes([0.1] * 8, seen_by_all=4, seconds=2, cpu_seconds=1, bytes=100).figures()
-        self.assertEqual((figures['per_s'], figures['cpu_ms_per_change'], figures['bytes_per_change']), (2, 250, 25))
-        self.assertEqual(Changes([NEVER]).figures()['per_s'], 0)
+    def test_a_cost_is_per_member_and_change_that_all_have_seen(self):
+        cost = Cost(cpu_seconds=1, bytes=800, packets=20)
+        self.assertEqual(cost.figures(4, 10), {'cpu_us': 25_000, 'bytes': 20, 'packets': 0.5})
+        self.assertIsNone(cost.figures(0, 10)['bytes'])
 
     def test_traffic_that_falls_or_rises_is_not_steady(self):
         idle = Usage(2, 0, 1000, 100)
@@ -56,25 +56,128 @@ class Statistics(unittest.TestCase):
 
 class Events(unittest.TestCase):
     def setUp(self):
-        self.seen = Observations('unreachable')
+        self.seen = Observations()
 
     def test_an_observer_counts_with_its_first_report(self):
         for time, observer in ((1, 1), (2, 2), (3, 1)):
-            self.seen.add(time, observer, 'unreachable', 9, 0)
-        self.assertEqual(self.seen.times('unreachable', 9, [1, 2, 3]), [1, 2, NEVER])
+            self.seen.add(time, observer, 'up', 9, 0)
+        self.assertEqual(self.seen.times('up', 9, [1, 2, 3]), [1, 2, NEVER])
 
-    def test_a_version_that_one_member_skipped_has_arrived_but_was_not_seen_by_all(self):
-        for time, observer, version in ((1, 1, 5), (2, 1, 6), (3, 2, 6), (4, 1, 7)):
-            self.seen.add(time, observer, 'metadata', 9, version)
-        self.assertEqual([self.seen.version_reached(9, version, [1, 2]) for version in (5, 6, 7)],
-                         [(3, False), (3, True), (NEVER, False)])
+    def test_the_first_suspicion_is_that_of_a_healthy_member_after_the_fault(self):
+        self.seen.retire(8, 10)
+        for time, observer in ((9, 1), (11, 8), (13, 1), (12, 2)):
+            self.seen.add(time, observer, 'suspected', 9, 0)
+        self.assertEqual([self.seen.first_reaction(kind, 9, 10) for kind in ('suspected', 'removed')], [12, NEVER])
 
-    def test_an_accusation_is_false_only_between_healthy_members(self):
+    def test_a_suspicion_is_false_only_between_healthy_members(self):
         self.seen.retire(8, 10)
         self.seen.retire(9, 10)
         for time, observer, subject in ((11, 1, 9), (11, 9, 2), (9, 1, 8), (12, 1, 3), (12, 2, 3), (21, 1, 4)):
-            self.seen.add(time, observer, 'unreachable', subject, 0)
-        self.assertEqual(self.seen.falsely_accused(0, 20), {3, 8})
+            self.seen.add(time, observer, 'suspected', subject, 0)
+        self.seen.add(5, 1, 'removed', 5, 0)
+        self.assertEqual(self.seen.falsely_suspected(0, 20), {3, 8})
+
+
+def step(rate, share=1, busy=0.1, is_falling_behind=False):
+    figures = {**delays.summary([0.004]), **Cost(1, 1000, 10).figures(rate, 10), 'seen_share': share,
+               'is_falling_behind': is_falling_behind, 'falsely_suspected': 0}
+    return {'offered_per_s': rate, **outcomes.measured(figures, busy)}
+
+
+def search(offer, plan=plans.SHORT, **behaviour):
+    one = mock.Mock(plan=plan, **behaviour)
+    one.outcome_of = lambda error: outcomes.marked('failed' if error.args else 'out of time', str(error))
+    return rates.search(one, updates.RATES, offer)
+
+
+class Searches(unittest.TestCase):
+    def test_any_capacity_is_found_to_the_precision_of_the_plan_in_few_steps(self):
+        for plan, steps_max in ((plans.SHORT, 10), (plans.PUBLISHED, 11), (plans.FULL, 12)):
+            for capacity in (7, 19, 20, 50, 78, 103, 999, 5000, 20_000, 70_000):
+                found = search(lambda rate: step(rate, min(1, capacity / rate) ** 20, rate / capacity), plan)
+                held, failed = found['figures']['per_s'], found['figures']['limit']['offered_per_s']
+                self.assertTrue(held <= 1.01 * capacity < 1.01 * failed, capacity)
+                self.assertLessEqual(failed, max(plan.search_precision * held, held + 1), capacity)
+                self.assertLessEqual(len(found['steps']), steps_max, capacity)
+
+    def test_a_rate_is_sustained_on_a_saturated_host_but_not_with_a_backlog(self):
+        self.assertIsNone(rates.shortfall(step(20, 0.95, busy=1)))
+        self.assertEqual(rates.shortfall(step(20, 0.949)), 'all saw 94 %')
+        self.assertEqual(rates.shortfall(step(20, is_falling_behind=True)), 'the delay grew')
+
+    def test_a_backlog_is_a_growing_delay_and_not_a_long_or_noisy_one(self):
+        draw = random.Random(1)
+        self.assertFalse(rates.is_falling_behind([draw.uniform(0.5, 1.2) for _ in range(100)], 2))
+        self.assertFalse(rates.is_falling_behind([0.001] * 50 + [0.05] * 50, 2))
+        self.assertTrue(rates.is_falling_behind([0.01 + 0.25 * i / 50 for i in range(100)], 2))
+
+    def test_a_search_without_a_limit_or_without_a_sustained_rate_says_so(self):
+        self.assertEqual(report.sustained_rate(search(step)['figures']), 'at least 100 000/s')
+        self.assertEqual(report.sustained_rate(search(step, plans.QUICK)['figures']), 'at least 20.0/s')
+        self.assertEqual(report.sustained_rate(search(lambda rate: step(rate, 0.5))['figures']), 'none')
+
+    def test_a_rate_that_breaks_the_cluster_is_a_limit_but_the_end_of_the_time_is_none(self):
+        for error, limit in ((cluster.Broken('a node exited'), {'offered_per_s': 1280, 'reason': 'a node exited'}),
+                             (cluster.OutOfTime(), None)):
+            found = search(mock.Mock(side_effect=[step(20), step(160), error]))['figures']
+            self.assertEqual((found['per_s'], found['limit']), (160, limit))
+
+    def test_a_rate_that_was_never_offered_is_no_limit(self):
+        found = search(mock.Mock(side_effect=[step(20), step(160, 0.1)]),
+                       **{'await_agreement.side_effect': [None, None, cluster.Broken('no agreement')]})
+        self.assertEqual(found['figures']['limit']['offered_per_s'], 160)
+
+
+class Series(unittest.TestCase):
+    def figures(self, delay_of, lateness=0):
+        """Three members make 600 updates. `delay_of` gives the delay of an update at a member, or NEVER."""
+        series, seen = updates.Series(100, 300, 7, 600, [1, 2, 3]), Observations()
+        for rank, member in enumerate(series.owners):
+            tally = 0
+            for index in range(series.length):
+                if (delay := 0 if index % 3 == rank else delay_of(index, member)) != NEVER:
+                    tally |= 1 << index
+                    seen.add(100 + (1 + lateness) * index / 300 + delay, member, 'arrived', 7 + index, 0)
+            seen.add(103, member, 'tally', 7, tally)
+        return updates.figures_of(series, seen)
+
+    def test_an_update_counts_only_if_no_member_skipped_it_and_its_delay_ends_with_the_last(self):
+        found = self.figures(lambda index, member: NEVER if index % 6 == member else 0.01 * member)
+        self.assertEqual((found['seen_by_all'], found['seen_share'], found['is_falling_behind']), (300, 0.5, False))
+        self.assertAlmostEqual(found['p99_ms'], 30)
+
+    def test_owners_that_cannot_keep_the_rate_are_falling_behind(self):
+        found = self.figures(lambda *_: 0.001, lateness=0.3)
+        self.assertEqual((found['seen_share'], found['is_falling_behind']), (1, True))
+
+    def test_the_timed_updates_are_few_and_of_every_owner(self):
+        for length in (100, 10_000, 40_000, 200_000):
+            series = updates.Series(0, 1, 1, length, list(range(100)))
+            timed = range(0, length, series.stride)
+            self.assertEqual((len({index % 100 for index in timed}), len(timed) < 120), (100, True))
+
+    def test_a_visit_counts_only_if_every_member_saw_its_join_and_its_leave_in_time(self):
+        seen = Observations()
+        visits = [churn.Visit(10 + i, i / 2, i / 2 + 1.5) for i in range(4)]
+        for visit, (up, removed) in zip(visits, ((0.2, 0.3), (NEVER, 0.1), (0.1, 1.6), (1.6, 0.1))):
+            for member, share in ((1, 0.5), (2, 1)):
+                seen.add(visit.joined + share * up, member, 'up', visit.node, 0)
+                seen.add(visit.left + share * removed, member, 'removed', visit.node, 0)
+        found = churn.figures_of(visits, seen, [1, 2], 2, 1.5)
+        self.assertEqual((found['seen_share'], round(found['p50_ms'])), (0.25, 300))
+
+
+class Pauses(unittest.TestCase):
+    def test_a_pause_is_tolerated_only_if_all_trials_of_its_length_pass(self):
+        pause = mock.Mock(side_effect=[NEVER, NEVER, 0.5, NEVER, 0.7, NEVER, NEVER, NEVER])
+        found = freezes.longest_pause(1, pause, lambda _: 3)
+        self.assertEqual([round(call.args[0], 3) for call in pause.call_args_list],
+                         [0.9] * 3 + [0.45] * 2 + [0.405] * 3)
+        self.assertEqual({key: round(value) for key, value in found.items()},
+                         {'tolerated_ms': 405, 'too_long_ms': 450, 'trials': 3})
+
+    def test_the_search_ends_if_every_pause_causes_the_reaction(self):
+        self.assertEqual(freezes.longest_pause(1, lambda seconds: seconds, lambda _: 3)['tolerated_ms'], 0)
 
 
 def history(*busy_shares, throttled_share=0):
@@ -101,15 +204,10 @@ class Saturation(unittest.TestCase):
     def test_a_throttled_container_is_saturated_although_its_cpus_are_idle(self):
         self.assertTrue(is_saturated(history(*[0.1] * 8, throttled_share=0.2).busiest(0, 99)))
 
-    def test_a_saturated_measurement_has_a_mark_and_no_figures(self):
-        self.assertEqual(outcomes.measured({'p50_ms': 1}, 0.5)['figures'], {'p50_ms': 1})
-        outcome = outcomes.measured({'p50_ms': 1}, 0.95)
-        self.assertEqual((outcome['mark'], 'figures' in outcome), ('saturated', False))
-
     def test_a_failure_is_musters_only_if_the_hosts_had_time_to_spare(self):
-        for system, busy, expected in (('muster', 0.5, True), ('muster', 1, False), ('memberlist', 0.5, False)):
-            run = {'system': system, 'measurements': {'start': outcomes.failed('late', busy)}}
-            self.assertEqual(driver.has_failed({'runs': [run]}), expected)
+        for library, busy, expected in (('muster', 0.5, True), ('muster', 1, False), ('memberlist', 0.5, False)):
+            run = {'library': library, 'measurements': {'start': outcomes.failed('late', busy)}}
+            self.assertEqual(driver.has_failed({'runs': [run], 'simulated': []}), expected)
 
 
 class Clocks(unittest.TestCase):
@@ -130,6 +228,7 @@ class Clocks(unittest.TestCase):
         clock.observe(10, 1010.001, 10.002)
         clock.observe(11, 1011.9, 12)
         self.assertAlmostEqual(clock.to_driver(1012), 12)
+        self.assertAlmostEqual(clock.to_host(12), 1012)
         self.assertLess(clock.error(1012), 0.003)
 
 
@@ -167,32 +266,79 @@ class Hosts(unittest.TestCase):
                 launcher.Connection(launcher.Host('here', '127.0.0.1', launch))
 
 
+IDLE = outcomes.measured({'cpu_ms_per_s': 1, 'packets_per_s': 40, 'bytes_per_s': 1, 'memory_mb': 1, 'descriptors': 1,
+                          'descriptors_max': 1}, 0)
+
+
+def start_well(_, found, *__):
+    found |= {'start': outcomes.measured({}, 0), 'idle': IDLE}
+
+
 class Driver(unittest.TestCase):
-    def run_all(self, measure, plan=plans.SHORT):
-        """The runs, where `measure` stands for all measurements of a cluster."""
-        testbed = mock.Mock(cores=2, **{'host_without.return_value': None})
-        with mock.patch.object(driver._Driver, '_measure', lambda _, one, run: measure(one, run)):
-            return driver._Driver(testbed, ROOT, plan, lambda _: None).run_all()
+    def run_all(self, start_cluster=start_well, measure=lambda *_: None, plan=plans.PUBLISHED):
+        """The runs, where `measure` stands for each measurement, and gets its title and its cluster."""
+        def stand_in(one):
+            return one._replace(run=lambda on, _: measure(one.title, on) or dict.fromkeys(one.names, IDLE))
+
+        testbed = mock.Mock(cores=2, **{'host_without.return_value': None, 'busiest.return_value': 0})
+        with mock.patch.multiple(start, measure=start_cluster, repeat=mock.DEFAULT), \
+                mock.patch.object(measurements, '_ALL', list(map(stand_in, measurements._ALL))):
+            return driver._Driver(testbed, ROOT, plan, lambda _: None, monotonic()).run_all()
 
     def test_a_failed_host_or_an_interrupt_keeps_the_finished_runs(self):
         for error in (launcher.HostFailed('a: no reply'), KeyboardInterrupt()):
-            def measure(one, run):
+            def start_cluster(one, *rest):
                 if one.size == 100:
                     raise error
-                run['measurements']['idle'] = outcomes.measured({'cpu_ms_per_s': 1, 'packets_per_s': 9}, 0)
+                start_well(one, *rest)
 
-            runs = self.run_all(measure)
-            self.assertEqual([run['measurements']['idle'].get('mark') for run in runs], [None] * 8 + ['aborted'] * 8)
-            self.assertTrue(driver.has_failed({'runs': runs}))
+            runs = self.run_all(start_cluster)
+            self.assertEqual([run['measurements']['idle'].get('mark') for run in runs], [None] * 7 + ['aborted'] * 14)
+            self.assertTrue(driver.has_failed({'runs': runs, 'simulated': []}))
 
     def test_larger_counts_are_skipped_only_after_two_have_failed(self):
-        runs = self.run_all(lambda *_: outcomes.failed('late', 0))
+        runs = self.run_all(mock.Mock(side_effect=cluster.Broken('late')))
         self.assertEqual([run['measurements']['idle']['mark'] for run in runs if run['system'] == 'muster'],
-                         ['failed', 'failed', 'skipped', 'skipped'])
+                         ['failed', 'failed', 'skipped'])
 
     def test_no_cluster_starts_without_time_for_a_result(self):
-        runs = self.run_all(self.fail, dataclasses.replace(plans.SHORT, seconds_max=9))
+        runs = self.run_all(self.fail, plan=dataclasses.replace(plans.SHORT, seconds_max=9))
         self.assertEqual({run['measurements']['idle']['mark'] for run in runs}, {'out of time', 'skipped'})
+
+    def test_no_step_begins_that_would_end_after_the_deadline(self):
+        testbed = mock.Mock(connections=[mock.Mock()], **{'poll.return_value': []})
+        one = cluster.Cluster(testbed, systems.Muster(), ROOT, 10, plans.SHORT, monotonic() + 1000)
+        self.assertRaises(cluster.OutOfTime, one.act, [cluster.Step(2000, cluster.FIRST_PORT, 'SIGCONT')])
+        testbed.call_each.assert_not_called()
+
+    def test_updates_get_an_unused_cluster_and_an_overloaded_or_broken_one_is_replaced(self):
+        used = {}
+
+        def measure(title, one):
+            if (one.size, one.system) == (100, systems.Muster()):
+                used.setdefault(one, []).append(title)
+                if title == plans.REMOVAL:
+                    raise cluster.Broken('lost')
+
+        found = self.run_all(measure=measure)[7]['measurements']
+        self.assertEqual(list(used.values()), [[plans.UPDATES], [plans.SUSPICION, plans.REMOVAL],
+                                               [plans.BATCHES, plans.SUSPICION_LOADED, plans.PAUSES, plans.CHURN]])
+        self.assertEqual([name for name, outcome in found.items() if 'mark' in outcome], ['removal'])
+
+    def test_both_libraries_get_the_same_tunings_and_measurements(self):
+        runs = self.run_all()
+        own, peer = ({(run['nodes'], run['tuning']): list(run['measurements']) for run in runs
+                      if run['library'] == library and run['tuning'] != systems.WITH_TYPES}
+                     for library in ('muster', 'memberlist'))
+        self.assertEqual((own, len(own)), (peer, 9))
+        self.assertEqual([bool(run['settings']['flags']) for run in runs[:6]], [False] * 2 + [True] * 4)
+        self.assertIn('-probe-interval=50ms', runs[3]['settings']['flags'])  # 40 packets a second
+
+    def test_the_short_form_measures_everything_at_one_count_whichever_are_given(self):
+        for counts, main in (((10, 100, 300), 100), ((20, 50), 50), ((200, 500), 200)):
+            plan = dataclasses.replace(plans.SHORT, counts=counts)
+            self.assertEqual([count for count in counts if measurements.planned(plan, systems.DEFAULTS, count)
+                              == measurements.planned(plans.FULL, systems.DEFAULTS, count)], [main])
 
     def test_load_before_a_calm_window_does_not_excuse_a_failure(self):
         testbed = mock.Mock()
@@ -201,80 +347,99 @@ class Driver(unittest.TestCase):
         testbed.busiest = lambda begin, _: float(begin < one.calm_at)
         self.assertEqual(one.outcome_of(cluster.Broken('lost'))['mark'], 'failed')
 
-    def test_a_missed_batch_adds_its_time(self):
-        one, changes = mock.Mock(**{'seen.times.return_value': [NEVER]}), Changes()
-        churn._await_batch(one, 'up', {1: monotonic() - 3}, changes)
-        self.assertEqual(changes.seen_by_all, 0)
-        self.assertGreaterEqual(changes.seconds, 3)
 
-
-def step(rate, share, busy=0.5):
-    figures = {**Changes([0.004], seen_by_all=rate, seconds=1, cpu_seconds=1, bytes=1).figures(), 'seen_share': share}
-    return {'offered_per_s': rate, **outcomes.measured(figures, busy)}
+def run_of(library='muster', tuning=systems.DEFAULTS, nodes=30, lost=0, **found):
+    return {'system': systems.Setup(library, tuning).name, 'library': library, 'tuning': tuning, 'nodes': nodes,
+            'nodes_lost': lost, 'settings': {'types': 0, 'shards': 1}, 'measurements': found}
 
 
 def result(**changed):
-    """One run, in which all is saturated but for a few measurements."""
+    """One run, in which all has failed but for a few measurements."""
     names = ['start', 'idle', 'joins', 'leaves', 'metadata', *detection.names('idle'), *detection.names('loaded')]
-    saturated = outcomes.measured({'p50_ms': 777, 'cpu_ms_per_node': 5, 'bytes_per_node': 9}, 1)
-    measurements = dict.fromkeys(names, saturated)
-    measurements['SIGSTOP, idle'] = outcomes.measured({'trials': 2, 'p50_ms': 765.4, 'p99_ms': None}, 0.5)
-    measurements['partition, idle'] = outcomes.marked(outcomes.SKIPPED, 'a partition needs root')
+    found = dict.fromkeys(names, outcomes.failed('late', 1))
+    found['SIGSTOP, idle'] = outcomes.measured({'samples': 2, 'p50_ms': 765.4, 'p99_ms': None}, 0.5)
+    found['partition, idle'] = outcomes.marked(outcomes.SKIPPED, 'a partition needs root')
     return {'question': 'clusters', 'method': {'form': 'short', 'seconds': 500},
-            'hosts': [{'name': 'localhost', 'cores': 2}],
-            'runs': [{'system': 'muster', 'nodes': 30, 'nodes_lost': 0, 'settings': {'types': 0, 'shards': 1},
-                      'measurements': measurements | changed}],
+            'hosts': [{'name': 'localhost', 'cores': 2}], 'runs': [run_of(**found | changed)], 'simulated': [],
             'build': {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'},
             'machine': {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}}
+
+
+class Charts(unittest.TestCase):
+    def test_only_measured_values_are_points_and_bounds_are_marked(self):
+        found = {10: rates.conclusion([step(20)]), 30: rates.conclusion([step(20, busy=1), step(60, 0.5)]),
+                 100: rates.conclusion([step(20, 0.5)]), 300: outcomes.failed('late', 1)}
+        runs = {'runs': [run_of(nodes=nodes, metadata=outcome) for nodes, outcome in found.items()]}
+        rate, cost = (charts.points_of(runs, panel, systems.SETUPS[0]) for panel in charts.CHARTS['-gossip'][:2])
+        self.assertEqual(rate, [(10, 20, False, True), (30, 20, True, False)])
+        self.assertEqual(cost, [(10, 5000, False, False), (30, 5000, False, False)])
 
 
 class Tables(unittest.TestCase):
     def test_a_mark_stands_in_place_of_the_figures(self):
         text = report.details(result())
-        self.assertIn('| 30 | muster | unreachable | saturated | | 765 ms | missed | skipped | | 2 | saturated |', text)
+        self.assertIn('| 30 | muster | saturated | | 765 ms | missed | skipped | | 2 | saturated |', text)
         self.assertIn('- Skipped: a partition needs root.', text)
-        self.assertNotIn('777', text)
+        self.assertNotIn('†', text)
+
+    def test_a_saturated_host_keeps_the_costs_and_flags_the_times(self):
+        figures = {'batch': 3, **delays.summary([0.1, 0.2, NEVER]), **Cost(0.006, 6000, 60).figures(2, 30)}
+        text = report.gossip(result(joins=outcomes.measured(figures, 1)))
+        self.assertIn('| 30 | muster | 3 | 200 ms † | missed | 100 µs | 100 B | 1.00 | 3 | 1 |', text)
+        self.assertIn("† A host's CPUs were saturated", text)
 
     def test_the_metadata_row_has_the_highest_sustained_rate_and_says_why_it_ends_there(self):
-        for last, row in ((step(320, 0.3), r'80.0/s .* 30 % seen at 320/s'),
-                          (step(320, 1, busy=1), r'80.0/s .* saturated at 320/s'),
-                          (step(320, 0.96), r'320/s .* none was tried')):
-            metadata = updates.conclusion([step(20, 1), step(80, 1), last])
+        for last, row in ((step(320, 0.3), r'80.0/s .* 320/s \| all saw 30 %'),
+                          (step(320, 0.96), r'at least 320/s .* none was tried')):
+            metadata = rates.conclusion([step(20), last, step(80)])
             self.assertRegex(report.gossip(result(metadata=metadata)), rf'\| muster \| {row} \|')
 
+    def test_simulated_counts_are_labelled(self):
+        counts = dict.fromkeys(('idle', 'join', 'leave', 'update', 'stream'),
+                               {'segments': 5, 'bytes': 610, 'connections': 0.02})
+        text = report.gossip(result() | {'simulated': [{'nodes': 1000, 'figures': counts}]})
+        self.assertRegex(text, r'(?s)Counted in virtual time.*\| 1 000 \| a join \| 5.00 \| 610 B \| 0.0200 \|')
+
     def test_the_largest_cluster_became_idle_and_lost_no_node(self):
-        runs = [{'system': 'muster', 'nodes': nodes, 'nodes_lost': lost, 'settings': {'types': 0, 'shards': 1},
-                 'measurements': {'idle': outcomes.measured({}, busy)}}
+        runs = [run_of(nodes=nodes, lost=lost, idle=outcomes.measured({}, busy))
                 for nodes, lost, busy in ((10, 0, 0), (30, 0, 0), (100, 1, 0), (300, 0, 1))]
         self.assertTrue(report.largest({'runs': runs}).endswith('|\n| 30 | 0 | |'))
 
     def test_a_result_without_any_idle_cluster_is_refused(self):
         self.assertRaisesRegex(ValueError, 'no cluster of muster', report.largest, result())
 
-    def test_joins_show_their_number(self):
-        joins = outcomes.measured(Changes([0.1, 0.2, NEVER], seen_by_all=2, seconds=1).figures(), 0)
-        self.assertRegex(report.gossip(result(joins=joins)), r'200 ms \| missed .* \| 3 \| 1 \|')
-
     def test_the_method_names_both_optimisation_levels(self):
         mixed = result()
         mixed['build'] |= {'optimization': '0', 'library_optimization': '1'}
         self.assertIn('the library at -O1 and the programs at -O0', builds.provenance(mixed))
 
-    def test_the_readme_shows_the_largest_cluster_with_figures_and_the_better_memberlist(self):
-        runs = [{'system': system, 'nodes': nodes,
-                 'measurements': {'SIGSTOP, idle': outcomes.measured({'p50_ms': ms}, busy)}}
-                for nodes, busy in ((10, 0), (30, 0), (100, 1))
-                for system, ms in (('muster', 700 + nodes), ('memberlist', 6000), ('memberlist, tuned', 900))]
-        self.assertEqual(headline.ROWS['clusters']({'runs': runs})[1][1:],
-                         ['30 nodes', '730 ms', 'memberlist, tuned', '900 ms'])
+    def test_a_row_of_the_readme_compares_the_same_event_tuning_and_size(self):
+        def run(library, tuning, nodes, ms, busy=0):
+            return run_of(library, tuning, nodes, removal=outcomes.measured({'p50_ms': ms}, busy))
 
-    def test_the_readme_compares_durable_actors_with_plain_sql_on_all_keys(self):
-        rates = {'durable': [100, 300, 900], 'plain': [10, 20, 90], 'durable-hot': [5000], 'plain-hot': [1]}
-        (row,) = headline.ROWS['durable']({'rates': rates})
-        self.assertEqual(row[2:], ['300/s', 'plain SQL, 8 connections', '20.0/s'])
-        self.assertIn(f'| {row[0]} |', (ROOT / 'README.md').read_text(encoding='utf-8'))
+        runs = [run('muster', systems.DEFAULTS, nodes, 21_000 + 10 * nodes) for nodes in (10, 30, 100, 300)]
+        runs += [run('memberlist', systems.DEFAULTS, nodes, 7000, nodes == 100) for nodes in (10, 30, 100)]
+        runs += [run('muster', systems.DETECTION, 10, 1500, 1), run('memberlist', systems.DETECTION, 10, 400)]
+        rows = headline.ROWS['clusters'].of({'runs': runs})
+        self.assertEqual([row[1:] for row in rows if row[2] != 'not measured'], [
+            ['30 nodes, default settings', '21.3 s', 'memberlist', '7.00 s'],
+            ['10 nodes, both tuned for detection, at equal packets; CPUs full for muster', '1.50 s', 'memberlist',
+             '0.400 s']])
 
-    def test_one_json_file_fills_all_pages_and_brings_its_chart(self):
+    def test_the_readme_has_the_payment_beside_the_update(self):
+        found = {'durable': [100, 300, 900], 'plain': [10, 20, 90], 'payment': [5], 'plain-payment': [7]}
+        self.assertEqual([(row[2], row[4]) for row in headline.ROWS['durable'].of({'rates': found})],
+                         [('300/s', '20.0/s'), ('5.00/s', '7.00/s')])
+
+    def test_a_result_replaces_its_rows_of_the_readme_however_many_there_were(self):
+        page = '<!-- bench: x -->\n| A |\n| B 1 |\n| C |\n| D |\n<!-- bench: end -->\n| B |'
+        self.assertEqual(markdown.replace_rows(page, 'x', ('B', 'C'), [['B 2'], ['B 3'], ['C 1']]),
+                         '<!-- bench: x -->\n| A |\n| B 2 |\n| B 3 |\n| C 1 |\n| D |\n<!-- bench: end -->\n| B |')
+        readme = (ROOT / 'README.md').read_text(encoding='utf-8')
+        for rows in headline.ROWS.values():
+            self.assertNotIn(f'| {rows.subjects[0]}', markdown.replace_rows(readme, headline.BLOCK, rows.subjects, []))
+
+    def test_one_json_file_fills_all_pages_and_brings_its_charts(self):
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
         for folder in ('charts', 'operations'):
@@ -282,15 +447,16 @@ class Tables(unittest.TestCase):
         pages = ('README.md', 'src/doc/performance.md', 'src/doc/operations/sizing.md')
         for page in pages:
             shutil.copy(ROOT / page, root / page)
-        idle = dict.fromkeys(('cpu_ms_per_s', 'bytes_per_s', 'packets_per_s', 'memory_mb', 'descriptors',
-                              'descriptors_max'), 1)
-        (root / 'clusters.json').write_text(json.dumps(result(idle=outcomes.measured(idle, 0))))
-        (root / 'clusters.svg').write_text('<svg/>')
+        (root / 'clusters.json').write_text(json.dumps(result(idle=IDLE)))
+        drawn = [f'clusters{suffix}.svg' for suffix in charts.CHARTS]
+        for name in drawn:
+            (root / name).write_text(f'<svg id="{name}"/>')
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, root / 'clusters.json'],
                        check=True, stdout=subprocess.DEVNULL)
-        self.assertIn('(memberlist) | not measured |', (root / pages[0]).read_text())  # it has no memberlist
+        self.assertIn('| default settings | not measured |', (root / pages[0]).read_text())  # it has no memberlist
         self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 5)
-        self.assertEqual((root / 'src/doc/charts/clusters.svg').read_text(), '<svg/>')
+        for name in drawn:
+            self.assertEqual((root / 'src/doc/charts' / name).read_text(), f'<svg id="{name}"/>')
 
 
 if __name__ == '__main__':

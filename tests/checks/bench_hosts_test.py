@@ -33,11 +33,6 @@ def succeeds(*command):
     return subprocess.run(['env', *command], capture_output=True).returncode == 0
 
 
-def figures(outcome):
-    """Other tests may saturate the machine."""
-    return outcome.get('figures') or outcome['discarded']
-
-
 class TwoHosts(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -52,8 +47,8 @@ class TwoHosts(unittest.TestCase):
             cls.rules = subprocess.run([*ISOLATED, 'sh', '-ec', script, 'sh', *bench], check=True, text=True,
                                        stdout=subprocess.PIPE).stdout
             cls.result = json.loads(pathlib.Path(out, 'clusters.json').read_text())
-        cls.run_, cls.with_types = (run for run in cls.result['runs'] if run['system'].startswith('muster'))
-        cls.measured = cls.run_['measurements']
+        cls.runs = {run['tuning']: run for run in cls.result['runs'] if run['library'] == 'muster'}
+        cls.measured = cls.runs['defaults']['measurements']
 
     def test_the_offset_of_each_clock_is_found_within_its_error_bound(self):
         if not self.ahead:
@@ -62,31 +57,40 @@ class TwoHosts(unittest.TestCase):
             self.assertLessEqual(abs(host['clock_offset_s'] - offset), host['clock_error_s'])
             self.assertLess(host['clock_error_s'], DELAY_MS_MAX / 1000)
 
-    def test_both_clusters_start_and_their_idle_traffic_is_counted(self):
-        for run in (self.run_, self.with_types):
+    def test_all_clusters_start_and_their_idle_traffic_is_counted(self):
+        self.assertEqual(len(self.runs), 4)
+        for run in self.runs.values():
             self.assertEqual(run['nodes_lost'], 0)
-            self.assertTrue(0 < figures(run['measurements']['start'])['serving_ms'] < DELAY_MS_MAX)
-            idle = figures(run['measurements']['idle'])
+            self.assertTrue(0 < run['measurements']['start']['figures']['serving_ms'] < DELAY_MS_MAX)
+            idle = run['measurements']['idle']['figures']
             self.assertTrue(all(idle[key] > 0 for key in ('cpu_ms_per_s', 'packets_per_s', 'descriptors')), idle)
 
-    def test_every_observer_notices_every_fault(self):
+    def test_every_fault_is_suspected(self):
         faults = ('SIGKILL', 'SIGSTOP', 'partition')
         for name in (f'{fault}, {load}' for fault in faults for load in ('idle', 'loaded')):
             if self.measured[name].get('mark') == 'skipped':
                 print(f"not run: {name} (nft: {self.measured[name]['reason']})")
                 continue
-            found = figures(self.measured[name])
-            self.assertEqual((found['samples'] >= 7, found['missed']), (True, 0), name)
+            found = self.measured[name]['figures']
+            self.assertEqual((found['samples'] >= 1, found['missed']), (True, 0), name)
             self.assertLess(found['p99_ms'], DELAY_MS_MAX, name)
 
+    def test_every_member_removes_a_frozen_node_and_a_shorter_pause_is_tolerated(self):
+        measured = self.runs['tuned for detection']['measurements']
+        removal = measured['removal']['figures']
+        self.assertEqual((removal['samples'], removal['missed']), (1, 0))
+        self.assertTrue(0 < measured['pause without removal']['figures']['tolerated_ms'] < removal['p50_ms'])
+        self.assertLess(measured['pause without suspicion']['figures']['tolerated_ms'], removal['p50_ms'])
+
     def test_requests_are_answered_only_under_load(self):
-        self.assertEqual(figures(self.measured['accusations, idle'])['replies_per_s'], 0)
-        self.assertGreater(figures(self.measured['accusations, loaded'])['replies_per_s'], 0)
+        self.assertEqual(self.measured['suspicions, idle']['figures']['replies_per_s'], 0)
+        self.assertGreater(self.measured['suspicions, loaded']['figures']['replies_per_s'], 0)
 
     def test_every_change_reaches_every_member(self):
-        for name in ('joins', 'leaves', 'metadata'):
-            found = figures(self.measured[name])
+        for name in ('joins', 'leaves', 'metadata', 'churn'):
+            found = self.measured[name]['figures']
             self.assertEqual((found['seen_by_all'] > 0, found['missed']), (True, 0), name)
+            self.assertEqual(found.get('seen_share', 1), 1, name)
             self.assertTrue(0 < found['p99_ms'] < DELAY_MS_MAX, name)
 
     def test_no_firewall_rule_is_left(self):

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """The benchmark `clusters`: muster and memberlist with one process per node. performance.md has the method.
 
-    driver.py         the order of everything, within the time that plans.py allows
-    systems.py        muster and memberlist, and the protocol of their node programs
+    driver.py         the order of the clusters, within the time that plans.py allows
+    measurements.py   the order of the measurements on one cluster
+    systems.py        muster and memberlist, their settings, and the protocol of their node programs
     launcher.py       reaches a host, where the package `host` runs the nodes; clocks.py converts its times
     testbed.py        all hosts together; saturation.py judges their CPUs
     cluster.py        one running cluster; observations.py keeps what its nodes report
-    start.py, detection.py, churn.py, updates.py
-                      the measurements, with changes.py, delays.py and outcomes.py
+    start.py, detection.py, freezes.py, batches.py, churn.py, updates.py
+                      the measurements, with rates.py, costs.py, delays.py and outcomes.py
+    simulated.py      counts in virtual time
     report.py, charts.py
                       the tables and the charts, from the JSON
 """

@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The charts of the benchmark, from its JSON: panels with a line for each system across the node counts."""
+"""The charts of the benchmark, from its JSON: panels with a line for each system across the node counts.
+
+They show only what was measured on real processes. A colour is a library, and a shape is a tuning."""
 
 import importlib
-import math
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from ..charts import COLOURS
-from . import systems
-from .detection import FAULTS
+from . import churn, freezes, updates
+from .outcomes import was_saturated
+from .systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, THROUGHPUT, Setup
 
 Result = dict[str, Any]
 
@@ -17,45 +19,95 @@ class Panel(NamedTuple):
     title: str
     measurement: str
     key: str
-    upper_key: str = ""  # a second figure, to which a thin line extends
+    scale: float = 1
+    tunings: tuple[str, ...] = (DEFAULTS, DETECTION, THROUGHPUT)
 
 
-_OVERVIEW = (Panel("Start: until all nodes serve (ms)", "start", "serving_ms"),
-             Panel("SIGSTOP: until unreachable (muster) or\ndead (memberlist) (ms, median)", "SIGSTOP, idle", "p50_ms"),
-             Panel("Metadata updates that all members see (per second)", "metadata", "per_s"),
-             Panel("CPU of an idle node (ms per second)", "idle", "cpu_ms_per_s"))
-_DETECTION = tuple(Panel(f"{fault}, {condition}: until unreachable (muster) or\ndead (memberlist) (ms, median to p99)",
-                         f"{fault}, {condition}", "p50_ms", "p99_ms")
-                   for fault in FAULTS for condition in ("idle", "loaded"))
-_GOSSIP = tuple(panel for name in ("joins", "leaves", "metadata") for panel in (
-    Panel(f"{name.capitalize()} that all members see (per second)", name, "per_s"),
-    Panel(f"{name.capitalize()}: delay (ms, median to p99)", name, "p50_ms", "p99_ms")))
+class Point(NamedTuple):
+    nodes: int
+    value: float
+    is_saturated: bool
+    is_lower_bound: bool  # a search has not reached the limit
 
 
-def _draw_panel(axes: Any, panel: Panel, result: Result) -> None:
-    counts = sorted({run["nodes"] for run in result["runs"]})
-    for row, (system, colour) in enumerate(zip(systems.NAMES, COLOURS)):
-        outcomes = {run["nodes"]: run["measurements"][panel.measurement] for run in result["runs"]
-                    if run["system"] == system and panel.measurement in run["measurements"]}
-        figures = [outcome.get("figures", {}) for outcome in outcomes.values()]
-        values = [one.get(panel.key) or math.nan for one in figures]
-        if outcomes:
-            axes.plot(list(outcomes), values, marker="o", markersize=4, color=colour, label=system)
-        for count, value, one in zip(outcomes, values, figures):
-            if upper := one.get(panel.upper_key):
-                axes.plot([count, count], [value, upper], color=colour, linewidth=1)
-        for count, outcome in outcomes.items():
-            if "mark" in outcome:
-                axes.text(count, 0.95 - 0.055 * row, outcome["mark"], color=colour, fontsize=7, ha="center",
-                          transform=axes.get_xaxis_transform())
+_UPDATES = Panel("Metadata updates a second that all members see\n(more is better)", updates.NAME, "per_s")
+_SUSPICION = Panel("Seconds until a frozen node is first suspected\n(median; less is better)",
+                   "SIGSTOP, idle", "p50_ms", 1e-3)
+_REMOVAL = Panel("Seconds until all have removed a frozen node\n(median; less is better)",
+                 freezes.REMOVAL, "p50_ms", 1e-3)
+_IDLE_CPU = Panel("CPU of an idle node, in ms per second\n(less is better)", "idle", "cpu_ms_per_s")
+# By the suffix of the file's name.
+CHARTS = {
+    "": (_UPDATES, _IDLE_CPU, _SUSPICION, _REMOVAL),
+    "-detection": (
+        _SUSPICION, _REMOVAL,
+        *(Panel(f"Longest {name}, in seconds\n(more is better)", name, "tolerated_ms", 1e-3)
+          for name in freezes.PAUSES.values()),
+        Panel("Packets a second of an idle node\n(less is better)", "idle", "packets_per_s",
+              tunings=(DEFAULTS, DETECTION)),
+        _IDLE_CPU._replace(tunings=(DEFAULTS, DETECTION))),
+    "-gossip": (
+        _UPDATES, Panel("CPU per update and member at that rate, in µs\n(less is better)", updates.NAME, "cpu_us"),
+        Panel(f"Milliseconds until all see an update, at {updates.RATES.first} a second\n(median; less is better)",
+              updates.FIRST, "p50_ms"),
+        Panel("Nodes a second that join and leave again\n(more is better)", churn.NAME, "per_s"),
+        *(Panel(f"Milliseconds until all see a batch's {name}\n(median; less is better)", name, "p50_ms")
+          for name in ("joins", "leaves"))),
+}
 
-    drawn = [value for line in axes.lines for value in line.get_ydata() if value > 0] or [1]
-    axes.set_ylim(min(drawn) / 2, 2 * max(drawn) * max(2, max(drawn) / min(drawn)) ** 0.4)  # with room for the marks
-    axes.set_xlim(counts[0] / 1.5, counts[-1] * 1.5)
+_COLOURS = {MUSTER: COLOURS[0], MEMBERLIST: COLOURS[1]}
+_STYLES = {DEFAULTS: ("o", "-"), DETECTION: ("s", "--"), THROUGHPUT: ("D", ":")}  # the marker and the line
+_LEGEND = {
+    Setup(MUSTER, DEFAULTS): "muster, default settings",
+    Setup(MUSTER, DETECTION): "muster, tuned for detection: shorter timeouts, early failover",
+    Setup(MUSTER, THROUGHPUT): "muster, tuned for throughput: fewer heartbeats, larger batches",
+    Setup(MEMBERLIST, DEFAULTS): "memberlist, default LAN settings",
+    Setup(MEMBERLIST, DETECTION): "memberlist, tuned for detection: as many packets as muster",
+    Setup(MEMBERLIST, THROUGHPUT): "memberlist, tuned for throughput: faster rounds, 16 kB datagrams",
+}
+_COUNTED_KEYS = ("cpu_us",)  # a saturated host does not distort them
+_SPREAD = 1.035  # moves the systems apart at a node count, so that equal values stay visible
+
+
+def points_of(result: Result, panel: Panel, setup: Setup) -> list[Point]:
+    points = []
+    for run in result["runs"]:
+        outcome = run["measurements"].get(panel.measurement, {})
+        figures = outcome.get("figures", {})
+        # A search without a sustained rate has only the figures of a failed step.
+        if run["system"] == setup.name and setup.tuning in panel.tunings and figures.get(panel.key) \
+                and figures.get("per_s", 1):
+            points.append(Point(run["nodes"], panel.scale * figures[panel.key],
+                                was_saturated(outcome) and panel.key not in _COUNTED_KEYS,
+                                panel.key == "per_s" and not figures["limit"]))
+    return points
+
+
+def _draw_line(axes: Any, setup: Setup, points: list[Point]) -> None:
+    colour, (marker, line) = _COLOURS[setup.library], _STYLES[setup.tuning]
+    places = [point.nodes * _SPREAD ** (list(_LEGEND).index(setup) - len(_LEGEND) / 2 + 0.5) for point in points]
+    axes.plot(places, [point.value for point in points], color=colour, linestyle=line, linewidth=1.2)
+    for place, point in zip(places, points):
+        axes.plot(place, point.value, marker=marker, markersize=5.5, color=colour,
+                  markerfacecolor="white" if point.is_saturated else colour)
+        if point.is_lower_bound:
+            axes.annotate("↑", (place, point.value), xytext=(0, 4), textcoords="offset points", ha="center",
+                          color=colour)
+
+
+def _draw_panel(axes: Any, panel: Panel, lines: dict[Setup, list[Point]], counts: list[int]) -> None:
+    for setup, points in lines.items():
+        _draw_line(axes, setup, points)
+
+    values = [point.value for points in lines.values() for point in points]
+    lowest, highest = min(values) / 2, max(values) * 2
     axes.set_xscale("log")
     axes.set_yscale("log")
-    axes.yaxis.set_major_locator(importlib.import_module("matplotlib.ticker").LogLocator(subs=(1, 3)))
-    axes.yaxis.set_major_formatter("{x:g}")
+    axes.set_xlim(counts[0] / 1.5, counts[-1] * 1.5)
+    axes.set_ylim(lowest, highest)
+    ticks = (1,) if highest > 1000 * lowest else (1, 3) if highest > 30 * lowest else (1, 2, 5)
+    axes.yaxis.set_major_locator(importlib.import_module("matplotlib.ticker").LogLocator(subs=ticks, numticks=20))
+    axes.yaxis.set_major_formatter(lambda value, _: f"{value:,g}".replace(",", " "))
     axes.set_xticks(counts, [f"{count} nodes" for count in counts])
     axes.minorticks_off()
     axes.tick_params(labelsize=8)
@@ -64,18 +116,45 @@ def _draw_panel(axes: Any, panel: Panel, result: Result) -> None:
     axes.spines[["top", "right"]].set_visible(False)
 
 
+def _legend(drawn: list[dict[Setup, list[Point]]]) -> list[Any]:
+    """Explains what the panels show, and nothing else. Each library has a column."""
+    entry = importlib.import_module("matplotlib.lines").Line2D
+    points = [point for lines in drawn for line in lines.values() for point in line]
+    columns = [[entry([], [], color=_COLOURS[library], marker=_STYLES[setup.tuning][0], markersize=5.5,
+                      linestyle=_STYLES[setup.tuning][1], linewidth=1.2, label=label)
+                for setup, label in _LEGEND.items() if setup.library == library and any(setup in one for one in drawn)]
+               for library in _COLOURS]
+    if any(point.is_saturated for point in points):
+        columns[0].append(entry([], [], color="#444444", marker="o", markerfacecolor="white", linestyle="",
+                                label="hollow: the shared CPUs were full, and limited the result"))
+    if any(point.is_lower_bound for point in points):
+        columns[1].append(entry([], [], color="#444444", marker=r"$\uparrow$", linestyle="",
+                                label="at least this: no higher rate was tried"))
+    rows = max(map(len, columns))
+    blank = entry([], [], linestyle="", label=" ")
+    return [one for column in columns for one in column + [blank] * (rows - len(column))]
+
+
 def _draw(panels: tuple[Panel, ...], result: Result, path: Path) -> None:
     pyplot = importlib.import_module("matplotlib.pyplot")  # optional, and without type annotations
-    rows = len(panels) // 2
-    height = 2.8 * rows + 0.7
+    shown = {panel: lines for panel in panels if (lines := {
+        setup: points for setup in _LEGEND if (points := points_of(result, panel, setup))})}
+    counts = sorted({point.nodes for lines in shown.values() for points in lines.values() for point in points})
+    rows = max(1, (len(shown) + 1) // 2)
+    legend = _legend(list(shown.values()))
+    legend_height = 0.1 + 0.09 * len(legend)
+    height = 2.8 * rows + 0.4 + legend_height
     figure, grid = pyplot.subplots(rows, 2, figsize=(9, height))
-    for axes, panel in zip(grid.flat, panels):
-        _draw_panel(axes, panel, result)
+    for axes, (panel, lines) in zip(grid.flat, shown.items()):
+        _draw_panel(axes, panel, lines, counts)
+    for axes in grid.flat[len(shown):]:
+        axes.set_visible(False)
 
     cores = sum(host["cores"] for host in result["hosts"])
-    figure.suptitle(f"One process per node, on {cores} cores in all", fontsize=10)
-    figure.legend(*grid.flat[0].get_legend_handles_labels(), loc="lower center", ncol=4, fontsize=8, frameon=False)
-    figure.tight_layout(rect=(0, 0.3 / height, 1, 1))
+    figure.suptitle(f"One process per node, on {cores} cores in all. Logarithmic axes; only measured points.",
+                    fontsize=10)
+    figure.legend(handles=legend, loc="lower center", ncol=2, fontsize=8, frameon=False, handlelength=3.5)
+    figure.tight_layout(rect=(0, legend_height / height, 1, 1))
     # Text stays text, which keeps the file small.
     with pyplot.rc_context({"svg.fonttype": "none", "svg.hashsalt": "muster"}):
         figure.savefig(path, metadata={"Date": None})
@@ -84,6 +163,5 @@ def _draw(panels: tuple[Panel, ...], result: Result, path: Path) -> None:
 
 def draw(result: Result, path: Path) -> None:
     """Writes the overview to `path`, and the details beside it."""
-    _draw(_OVERVIEW, result, path)
-    _draw(_DETECTION, result, path.with_stem(f"{path.stem}-detection"))
-    _draw(_GOSSIP, result, path.with_stem(f"{path.stem}-gossip"))
+    for suffix, panels in CHARTS.items():
+        _draw(panels, result, path.with_stem(path.stem + suffix))

@@ -1,43 +1,68 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gossip throughput of joins and leaves: a batch of nodes joins at once, and then leaves at once."""
+"""The highest sustained rate of churn: visitors join at a fixed rate, and each leaves again after a short stay.
+
+The rate counts visits. A visit is a join and a leave, and is seen if every member has seen both in time."""
 
 import time
+from typing import NamedTuple
 
-from .changes import Changes
+from . import delays, rates
 from .cluster import Cluster, Step
-from .delays import NEVER
-from .outcomes import Outcome, measured
+from .costs import Cost
+from .observations import Observations
+from .outcomes import Figures, Outcome, measured
 from .testbed import Usage
 
-NAMES = ["joins", "leaves"]
-_BATCH_MAX = 20
+NAME = "churn"
+_VISITORS_MIN = 60  # may be members at a time. A larger cluster takes as many as it has members.
 
 
-def _await_batch(cluster: Cluster, kind: str, began: dict[int, float], changes: Changes) -> None:
-    """`began` has the time at which each node of the batch was told to join or leave."""
-    cluster.wait(lambda: cluster.all_reported(kind, began, cluster.members), cluster.change_seconds_max)
-    ended = {node: max(cluster.seen.times(kind, node, cluster.members)) for node in began}
-    changes.delays += [ended[node] - began[node] for node in began]
-    changes.seen_by_all += sum(end != NEVER for end in ended.values())
-    last = max(ended.values())
-    changes.seconds += (time.monotonic() if last == NEVER else last) - min(began.values())
+class Visit(NamedTuple):
+    node: int
+    joined: float  # when it was told to
+    left: float
+
+
+def figures_of(visits: list[Visit], seen: Observations, members: list[int], rate: int, late_seconds: float) -> Figures:
+    """A visit's delay is the longer one of its join and its leave."""
+    in_time, since_due = [], []
+    for index, visit in enumerate(visits):
+        delay = max(max(seen.times("up", visit.node, members)) - visit.joined,
+                    max(seen.times("removed", visit.node, members)) - visit.left)
+        if delay <= late_seconds:
+            in_time.append(delay)
+            since_due.append(delay + visit.joined - (visits[0].joined + index / rate))
+    return {**delays.summary(in_time), "seen_by_all": len(in_time), "seen_share": len(in_time) / len(visits),
+            "is_falling_behind": rates.is_falling_behind(since_due, len(visits) / rate)}
+
+
+class _Steps:
+    def __init__(self, cluster: Cluster, idle: Usage) -> None:
+        self._cluster = cluster
+        self._idle = idle
+
+    def offer(self, rate: int) -> Outcome:
+        cluster = self._cluster
+        stay = cluster.plan.late_seconds  # a shorter one would merge the join with the leave
+        nodes = cluster.load_processes(max(1, round(rate * cluster.plan.step_seconds)))
+        for node in nodes:
+            cluster.give_up(node, time.monotonic())
+        steps = sorted(Step(index / rate + delay, node, action) for index, node in enumerate(nodes)
+                       for delay, action in ((0, "start"), (stay, "leave")))
+        before = cluster.testbed.usage()
+        times = {(step.node, step.action): began for step, began in zip(steps, cluster.act(steps))}
+        cluster.wait(lambda: cluster.all_reported("removed", nodes, cluster.members), stay)
+        cost = Cost()
+        cost.add(cluster, before, self._idle)
+
+        visits = [Visit(node, times[node, "start"], times[node, "leave"]) for node in nodes]
+        figures = figures_of(visits, cluster.seen, cluster.members, rate, stay)
+        suspected = cluster.seen.falsely_suspected(before.seconds, time.monotonic())
+        cluster.dispose([node for node in nodes if not cluster.all_reported("removed", [node], cluster.members)])
+        return measured({**figures, **cost.figures(figures["seen_by_all"], cluster.size),
+                         "falsely_suspected": len(suspected)}, cost.busy)
 
 
 def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
-    batch = max(1, min(cluster.size // 5, _BATCH_MAX))
-    joins, leaves = Changes(), Changes()
-    end = time.monotonic() + cluster.plan.churn_seconds
-    while not joins.delays or time.monotonic() < end:
-        nodes = cluster.load_processes(batch)
-        before = cluster.testbed.usage()
-        _await_batch(cluster, "up", dict(zip(nodes, cluster.join(nodes))), joins)
-        joins.add_cost(cluster, before, idle)
-        cluster.await_agreement()
-
-        before = cluster.testbed.usage()
-        times = cluster.retire([Step(0, node, "leave") for node in nodes])
-        _await_batch(cluster, "removed", dict(zip(nodes, times)), leaves)
-        leaves.add_cost(cluster, before, idle)
-        cluster.await_agreement()
-    return {name: measured({"batch": batch, **changes.figures()}, changes.busy)
-            for name, changes in zip(NAMES, (joins, leaves))}
+    highest = int(max(cluster.size, _VISITORS_MIN) / cluster.plan.late_seconds)
+    return {NAME: rates.search(cluster, rates.Range(1, 4, highest, factor=3), _Steps(cluster, idle).offer)}

@@ -28,6 +28,9 @@ class HostClock:
     def to_driver(self, host_time: float) -> float:
         return host_time - self._offset
 
+    def to_host(self, driver_time: float) -> float:
+        return driver_time + self._offset
+
     def error(self, host_time: float) -> float:
         """The most by which to_driver() can be wrong, in seconds."""
         return self._half_round_trip + DRIFT_MAX * abs(host_time - self._measured_at)
@@ -38,6 +41,9 @@ class SharedClock(HostClock):
 
     def to_driver(self, host_time: float) -> float:
         return host_time
+
+    def to_host(self, driver_time: float) -> float:
+        return driver_time
 
     def error(self, host_time: float) -> float:
         return 0.0

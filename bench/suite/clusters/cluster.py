@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """One running cluster: starts its nodes, acts on them, and collects what they report."""
 
+import contextlib
 import itertools
 import time
 from pathlib import Path
-from typing import Callable, Iterable, NamedTuple, Union
+from typing import Callable, Iterable, Iterator, NamedTuple, Union
 
 from .delays import NEVER
 from .launcher import Connection
@@ -41,16 +42,18 @@ class Cluster:
         self.system = system
         self.size = size
         self.plan = plan
-        self.seen = Observations(system.ACCUSATION)
+        self.seen = Observations()
         self.members: list[int] = []  # the healthy ones, seeds first
         self.lost: list[str] = []  # why each member that should still run has exited
         self.clock_error = 0.0  # the largest of any time that was converted, in seconds
         self.began = time.monotonic()
         self.calm_at = self.began  # the end of a steady window with CPU time to spare; earlier load caused no failure
+        self.earliest_reactions: dict[str, float] = {}  # the shortest time from a freeze until each kind of event
         self._build = build
         self._deadline = deadline
         self._ports = itertools.count(FIRST_PORT)
         self._expected_to_run: set[int] = set()
+        self._exited: set[int] = set()
 
     @property
     def agreement_seconds_max(self) -> float:
@@ -62,6 +65,10 @@ class Cluster:
 
     def address_of(self, node: int) -> str:
         return f"{self._connection_of(node).host.address}:{node}"
+
+    def nanoseconds_at(self, node: int, driver_time: float) -> int:
+        """The time on that node's clock."""
+        return round(1e9 * self._connection_of(node).clock.to_host(driver_time))
 
     def load_processes(self, count: int) -> list[int]:
         """Starts processes that wait for `start`, so that no measurement includes loading a program."""
@@ -83,11 +90,44 @@ class Cluster:
         """As act(), for steps after which their nodes are no healthy members."""
         for step in steps:
             self.members.remove(step.node)
-            self._expected_to_run.remove(step.node)
+            self._expected_to_run.discard(step.node)
         times = self.act(steps)
         for step, began in zip(steps, times):
-            self.seen.retire(step.node, began - 2 * self.clock_error)
+            self.give_up(step.node, began)
         return times
+
+    def give_up(self, node: int, since: float) -> None:
+        """From this time on the node may exit, and is no healthy observer."""
+        self._expected_to_run.discard(node)
+        self.seen.retire(node, since - 2 * self.clock_error)
+
+    @contextlib.contextmanager
+    def risking(self, node: int) -> Iterator[None]:
+        """Meanwhile this member may exit. The caller then retires it."""
+        self._expected_to_run.discard(node)
+        yield
+        if node in self.members:
+            self._expected_to_run.add(node)
+
+    def has_exited(self, node: int) -> bool:
+        return node in self._exited
+
+    def dispose(self, nodes: list[int]) -> None:
+        """Ends nodes that are no healthy members, and waits until the cluster has removed them."""
+        self.command(nodes, "SIGKILL")
+        self.testbed.call_all("heal")
+        if self.system.NEEDS_DOWN:
+            self.act([Step(0, self.members[0], f"down {self.address_of(node)}") for node in nodes])
+        self.wait(lambda: all(self.seen.views[member].isdisjoint(nodes) for member in self.members),
+                  self.agreement_seconds_max)
+
+    def replace(self, retired: list[int]) -> None:
+        self.dispose(retired)
+        self.join(self.load_processes(len(retired)))
+        self.await_agreement()
+
+    def note_reaction(self, kind: str, seconds: float) -> None:
+        self.earliest_reactions[kind] = min(seconds, self.earliest_reactions.get(kind, NEVER))
 
     def command(self, nodes: Iterable[int], action: str) -> list[float]:
         return self.act([Step(0, node, action) for node in nodes])
@@ -97,6 +137,8 @@ class Cluster:
         connections = self.testbed.connections
         shares = [[step for step in steps if self._connection_of(step.node) is one] for one in connections]
         self.poll()
+        if steps and time.monotonic() + steps[-1].delay > self._deadline:
+            raise OutOfTime
         times = {one: iter(reply) for one, reply in zip(connections, self.testbed.call_each("act", shares))}
         return [self._to_driver(one, next(times[one])) for one in (self._connection_of(step.node) for step in steps)]
 
@@ -105,7 +147,8 @@ class Cluster:
             for line in reply["events"].splitlines():
                 nanoseconds, observer, kind, subject, value = line.split()
                 self.seen.add(self._to_driver(connection, int(nanoseconds) / 1e9), int(observer), kind, int(subject),
-                              int(value))
+                              int(value, 0))
+            self._exited.update(node for node, _ in reply["exits"])
             self.lost += [why for node, why in reply["exits"] if node in self._expected_to_run]
         if self.lost:
             raise Broken(f"a node exited with {self.lost[0]}")

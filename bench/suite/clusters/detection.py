@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Failure-detection latency and false accusations, in an idle cluster or under application load."""
+"""The time until the first suspicion of a faulty node, and false suspicions, idle or under application load."""
 
 import itertools
 import random
@@ -8,8 +8,9 @@ from typing import Iterator
 
 from . import delays
 from .cluster import SEEDS, Cluster, Step
+from .delays import NEVER
 from .host.agent import PARTITION
-from .outcomes import SKIPPED, Figures, Outcome, marked, measured
+from .outcomes import SKIPPED, Outcome, marked, measured
 
 FAULTS = ("SIGKILL", "SIGSTOP", PARTITION)
 REQUESTS_PER_CORE = 500  # a second
@@ -21,14 +22,14 @@ _DETECTION_SECONDS_MAX = 30
 
 
 class _Trials:
-    """A wave of trials fails up to a tenth of the nodes, waits until all others have noticed, and replaces them."""
+    """A wave of trials fails up to a tenth of the nodes, waits until each is suspected, and replaces them."""
 
     def __init__(self, cluster: Cluster, faults: tuple[str, ...], requests_per_node: float) -> None:
         self._cluster = cluster
         self._faults: Iterator[str] = itertools.cycle(faults)
         self._requests_per_node = requests_per_node
-        self.delays: dict[str, list[list[float]]] = {fault: [] for fault in faults}  # by trial and observer
-        self.accused: set[int] = set()
+        self.delays: dict[str, list[float]] = {fault: [] for fault in faults}
+        self.suspected: set[int] = set()
         self.busy = 0.0
         self.node_seconds = 0.0  # for which the observers were watched
         self.replies = 0
@@ -44,10 +45,10 @@ class _Trials:
 
         ended = time.monotonic()
         self._set_load(0)
-        self.accused |= cluster.seen.falsely_accused(began, ended)
+        self.suspected |= cluster.seen.falsely_suspected(began, ended)
         self.busy = max(self.busy, cluster.testbed.busiest(began, ended))
         self.node_seconds += (ended - began) * len(cluster.members)
-        self._replace([step.node for step in steps])
+        cluster.replace([step.node for step in steps])
         self.replies += cluster.seen.replies - replies_before
 
     def _choose_faults(self) -> list[Step]:
@@ -59,16 +60,18 @@ class _Trials:
 
     def _time_faults(self, steps: list[Step]) -> None:
         cluster = self._cluster
-        accusation = cluster.system.ACCUSATION
-        victims = [step.node for step in steps]
-        for victim in victims:
-            cluster.seen.forget(accusation, victim)
         times = cluster.retire(steps)
-        cluster.wait(lambda: cluster.all_reported(accusation, victims, cluster.members),
-                     cluster.plan.patience * _DETECTION_SECONDS_MAX)
-        for step, failed_at in zip(steps, times):
-            noticed = cluster.seen.times(accusation, step.node, cluster.members)
-            self.delays[step.action].append([max(0.0, noticed_at - failed_at) for noticed_at in noticed])
+
+        def waits() -> list[float]:
+            error = 2 * cluster.clock_error  # by which a suspicion may seem to precede its fault
+            return [max(0.0, cluster.seen.first_reaction("suspected", step.node, began - error) - began)
+                    for step, began in zip(steps, times)]
+
+        cluster.wait(lambda: NEVER not in waits(), cluster.plan.patience * _DETECTION_SECONDS_MAX)
+        for step, seconds in zip(steps, waits()):
+            self.delays[step.action].append(seconds)
+            if step.action == "SIGSTOP":
+                cluster.note_reaction("suspected", seconds)
 
     def _set_load(self, rate: float) -> None:
         if not self._requests_per_node:
@@ -78,23 +81,9 @@ class _Trials:
         cluster.act([Step(0, node, f"load {rate} {' '.join(ring[i + 1:i + 1 + _TARGETS])}")
                      for i, node in enumerate(cluster.members)])
 
-    def _replace(self, victims: list[int]) -> None:
-        cluster = self._cluster
-        cluster.command(victims, "SIGKILL")
-        cluster.testbed.call_all("heal")
-        if cluster.system.NEEDS_DOWN:
-            cluster.act([Step(0, cluster.members[0], f"down {cluster.address_of(victim)}") for victim in victims])
-        cluster.join(cluster.load_processes(len(victims)))
-        cluster.await_agreement()
 
-
-def _latency(trials: list[list[float]]) -> Figures:
-    return {"trials": len(trials), **delays.summary([delay for trial in trials for delay in trial]),
-            "last_observer": delays.summary([max(trial) for trial in trials])}
-
-
-def names(condition: str) -> list[str]:
-    return [f"{what}, {condition}" for what in (*FAULTS, "accusations")]
+def names(condition: str) -> tuple[str, ...]:
+    return tuple(f"{what}, {condition}" for what in (*FAULTS, "suspicions"))
 
 
 def measure(cluster: Cluster, condition: str) -> dict[str, Outcome]:
@@ -103,16 +92,17 @@ def measure(cluster: Cluster, condition: str) -> dict[str, Outcome]:
     rate = min(REQUESTS_PER_CORE * cluster.testbed.cores / cluster.size, REQUESTS_PER_NODE_MAX)
     rate = rate if condition == "loaded" else 0
     trials = _Trials(cluster, tuple(fault for fault in FAULTS if not (obstacle and fault == PARTITION)), rate)
-    end = time.monotonic() + cluster.plan.detection_seconds
-    while min(map(len, trials.delays.values())) < cluster.plan.trials_min or time.monotonic() < end:
+    plan = cluster.plan
+    wanted = plan.main_trials_min if (cluster.size, condition) == (plan.main_count, "idle") else plan.trials_min
+    while min(map(len, trials.delays.values())) < wanted:
         trials.run_wave()
 
-    outcomes = {f"{fault}, {condition}": measured(_latency(found), trials.busy)
+    outcomes = {f"{fault}, {condition}": measured(delays.summary(found), trials.busy)
                 for fault, found in trials.delays.items()}
     if obstacle:
         outcomes[f"{PARTITION}, {condition}"] = marked(SKIPPED, obstacle)
-    outcomes[f"accusations, {condition}"] = measured({
-        "falsely_accused": len(trials.accused), "node_seconds": trials.node_seconds,
+    outcomes[f"suspicions, {condition}"] = measured({
+        "falsely_suspected": len(trials.suspected), "node_seconds": trials.node_seconds,
         "requests_per_s": rate * cluster.size, "replies_per_s": trials.replies / trials.node_seconds * cluster.size,
     }, trials.busy)
     return outcomes

@@ -8,11 +8,11 @@ from .delays import NEVER
 
 
 class Observations:
-    def __init__(self, accusation: str) -> None:
-        self._accusation = accusation
+    def __init__(self) -> None:
         self._first: defaultdict[tuple[str, int], dict[int, float]] = defaultdict(dict)  # by kind and subject
-        self._versions: defaultdict[tuple[int, int], list[tuple[int, float]]] = defaultdict(list)
-        self._accusations: list[tuple[float, int, int]] = []
+        self._tallies: dict[tuple[int, int], int] = {}  # by series and observer
+        # Every suspicion and removal, by kind and subject: its time and its observer.
+        self._reactions: defaultdict[tuple[str, int], list[tuple[float, int]]] = defaultdict(list)
         self._healthy_until: dict[int, float] = {}
         self.views: defaultdict[int, set[int]] = defaultdict(set)  # the members that each node knows
         self.replies = 0
@@ -20,14 +20,14 @@ class Observations:
 
     def add(self, time: float, observer: int, kind: str, subject: int, value: int) -> None:
         self._first[kind, subject].setdefault(observer, time)
-        if kind == self._accusation:
-            self._accusations.append((time, observer, subject))
+        if kind in ("suspected", "removed"):
+            self._reactions[kind, subject].append((time, observer))
         if kind == "up":
             self.views[observer].add(subject)
         elif kind == "removed":
             self.views[observer].discard(subject)
-        elif kind == "metadata":
-            self._versions[observer, subject].append((value, time))
+        elif kind == "tally":
+            self._tallies[subject, observer] = value
         elif kind == "shards":
             self.shards_changed_at = max(self.shards_changed_at, time)
         elif kind == "replies":
@@ -41,16 +41,22 @@ class Observations:
     def forget(self, kind: str, subject: int) -> None:
         self._first.pop((kind, subject), None)
 
-    def version_reached(self, subject: int, version: int, observers: Iterable[int]) -> tuple[float, bool]:
-        """When the last observer had this version of the metadata or a later one, and whether none skipped it."""
-        firsts = [next((seen for seen in self._versions[observer, subject] if seen[0] >= version), (0, NEVER))
-                  for observer in observers]
-        return max(time for _, time in firsts), all(seen == version for seen, _ in firsts)
+    def tallies(self, series: int, observers: Iterable[int]) -> list[int]:
+        return [self._tallies[series, observer] for observer in observers]
 
     def retire(self, node: int, time: float) -> None:
-        """From this time on the node is faulty or leaving. Accusations of it and by it are then not false."""
+        """From this time on the node is faulty or leaving. Suspicions of it and by it are then not false."""
         self._healthy_until.setdefault(node, time)
 
-    def falsely_accused(self, begin: float, end: float) -> set[int]:
-        return {subject for time, observer, subject in self._accusations if begin <= time <= end
-                and all(time < self._healthy_until.get(node, NEVER) for node in (observer, subject))}
+    def first_reaction(self, kind: str, subject: int, since: float) -> float:
+        """When the first healthy member suspected or removed the subject from this time on, or NEVER."""
+        return min((time for time, observer in self._reactions[kind, subject]
+                    if time >= since and observer != subject and self._is_healthy(observer, time)), default=NEVER)
+
+    def falsely_suspected(self, begin: float, end: float) -> set[int]:
+        return {subject for (kind, subject), reactions in self._reactions.items() if kind == "suspected"
+                for time, observer in reactions
+                if begin <= time <= end and self._is_healthy(observer, time) and self._is_healthy(subject, time)}
+
+    def _is_healthy(self, node: int, time: float) -> bool:
+        return time < self._healthy_until.get(node, NEVER)

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The outcome of a measurement, as it stands in the JSON: either "figures", or a "mark" with a "reason"."""
+"""The outcome of a measurement, as it stands in the JSON: either "figures", or a "mark" with a "reason".
+
+Figures come with "busy", the highest share of a host's CPUs that was in use. On a saturated host, counts of CPU time,
+bytes and packets hold, while a time or a rate is only what that host allowed."""
 
 from typing import Any
 
@@ -8,7 +11,7 @@ from .saturation import is_saturated
 Figures = dict[str, Any]
 Outcome = dict[str, Any]
 
-SATURATED = "saturated"  # a host had no CPU time to spare
+SATURATED = "saturated"  # it did not finish, and a host had no CPU time to spare
 FAILED = "failed"  # the system did not do it in time, although the hosts had time to spare
 SKIPPED = "skipped"  # something that it needs is missing
 OUT_OF_TIME = "out of time"
@@ -19,18 +22,15 @@ def marked(mark: str, reason: str) -> Outcome:
     return {"mark": mark, "reason": reason}
 
 
-def _saturated(busy: float) -> Outcome:
-    return marked(SATURATED, f"a host's CPUs were {busy:.0%} busy")
-
-
 def measured(figures: Figures, busy: float) -> Outcome:
-    """The figures of a saturated host stand under another key, so that no reader takes them for a result."""
-    if is_saturated(busy):
-        return {**_saturated(busy), "discarded": figures}
     return {"figures": figures, "busy": busy}
+
+
+def was_saturated(outcome: Outcome) -> bool:
+    return is_saturated(outcome.get("busy", 0))
 
 
 def failed(reason: str, busy: float) -> Outcome:
     if is_saturated(busy):
-        return marked(SATURATED, f"{reason}, and {_saturated(busy)['reason']}")
+        return marked(SATURATED, f"{reason}, and a host's CPUs were {busy:.0%} busy")
     return marked(FAILED, reason)

@@ -2,7 +2,19 @@
 """How much the benchmark measures in each of its forms."""
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Optional
+
+from .systems import DEFAULTS, DETECTION, THROUGHPUT
+
+# The titles of the measurements.
+UPDATES = "metadata updates"
+SUSPICION = "first suspicion, idle"
+SUSPICION_LOADED = "first suspicion, under load"
+REMOVAL = "final removal"
+PAUSES = "longest pauses"
+BATCHES = "joins and leaves"
+CHURN = "churn"
 
 
 @dataclass(frozen=True)
@@ -14,22 +26,53 @@ class Plan:
     settle_seconds: float  # between a steady cluster and the measurement of its idle cost
     idle_seconds: float
     trials_min: int  # of each fault, idle and under load
-    detection_seconds: float  # further trials begin until this time is used up
-    churn_seconds: float  # likewise, for joins and leaves
-    update_rates: tuple[int, ...]  # metadata updates a second, in the whole cluster
-    update_seconds: float  # at each rate
+    main_trials_min: int  # the same in the idle cluster of the main count
+    removal_trials: int
+    pause_seconds: float  # the trials of one length of a pause take about this long together
+    pause_trials_max: int
+    batch_seconds: float  # further batches of joins and leaves begin until this time is used up
+    step_seconds: float  # for which a search offers each rate
+    search_seconds: float  # further steps begin until this time is used up
+    search_precision: float  # a search ends when a sustained and a failed rate differ by at most this factor
+    simulated_counts: tuple[int, ...]
+    simulated_seconds_max: float  # of each
+    late_seconds: float = 1.5  # that a search waits for a change
     victims_min: int = 1  # at a time
-    needs_spare_cpu: bool = True  # False: a saturated host is marked, but the run goes on
+    needs_spare_cpu: bool = True  # False: a cluster also starts if its idle nodes would saturate the hosts
+    omitted: frozenset[tuple[str, str]] = frozenset()  # tunings and measurements that do not run
+    slow: frozenset[tuple[str, str]] = frozenset()  # those that run only at the main count
+    main_count_max: Optional[int] = None  # without it, no count is the main one
+
+    @property
+    def main_count(self) -> Optional[int]:
+        """The largest count up to main_count_max, or else the smallest. Larger ones get only the time that is left."""
+        if self.main_count_max is None:
+            return None
+        return max((count for count in self.counts if count <= self.main_count_max), default=min(self.counts))
+
+    def omits(self, tuning: str, measurement: str, size: int) -> bool:
+        case = tuning, measurement
+        return case in self.omitted or (case in self.slow and size != self.main_count)
 
 
-# Connections that only joining needed close after 30 s.
+_WAITS_OF_DEFAULTS = frozenset({(DEFAULTS, REMOVAL), (DEFAULTS, PAUSES)})
+
 FULL = Plan("full", (10, 30, 100, 300), seconds_max=math.inf, patience=4, settle_seconds=35, idle_seconds=30,
-            trials_min=20, detection_seconds=0, churn_seconds=30, update_rates=(5, 20, 40, 80, 160, 320, 640, 1280),
-            update_seconds=10)
-SHORT = Plan("short", FULL.counts, seconds_max=585, patience=1, settle_seconds=0, idle_seconds=4,
-             trials_min=1, detection_seconds=6, churn_seconds=2, update_rates=(20, 80, 320), update_seconds=2,
-             victims_min=3)
+            trials_min=20, main_trials_min=20, removal_trials=10, pause_seconds=100, pause_trials_max=20,
+            batch_seconds=30, step_seconds=10, search_seconds=math.inf, search_precision=1.1,
+            simulated_counts=(100, 300, 1000), simulated_seconds_max=600)
+PUBLISHED = Plan("published", (10, 100, 300), seconds_max=1500, patience=1, settle_seconds=0, idle_seconds=4,
+                 trials_min=1, main_trials_min=5, removal_trials=1, pause_seconds=3, pause_trials_max=8,
+                 batch_seconds=3, step_seconds=2, search_seconds=35, search_precision=1.2,
+                 simulated_counts=(100, 1000), simulated_seconds_max=120, victims_min=3, main_count_max=100)
+SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, main_trials_min=2, pause_seconds=2,
+                pause_trials_max=5, batch_seconds=1, search_seconds=22, search_precision=1.35,
+                simulated_counts=(1000,), simulated_seconds_max=60, omitted=frozenset({(THROUGHPUT, CHURN)}),
+                slow=_WAITS_OF_DEFAULTS | {(DEFAULTS, SUSPICION_LOADED), (DETECTION, SUSPICION_LOADED),
+                                           (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
 # Shows that everything runs. Its figures mean nothing.
-QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, settle_seconds=0, idle_seconds=1,
-             trials_min=1, detection_seconds=0, churn_seconds=0, update_rates=(20,), update_seconds=0.5, victims_min=3,
-             needs_spare_cpu=False)
+QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, settle_seconds=0, idle_seconds=4,
+             trials_min=1, main_trials_min=1, removal_trials=1, pause_seconds=0, pause_trials_max=1, batch_seconds=0,
+             step_seconds=0.5, search_seconds=0, search_precision=math.inf, simulated_counts=(20,),
+             simulated_seconds_max=600, late_seconds=6, victims_min=3, needs_spare_cpu=False,
+             omitted=_WAITS_OF_DEFAULTS | {(DETECTION, SUSPICION_LOADED), (THROUGHPUT, CHURN)})

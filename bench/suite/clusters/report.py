@@ -1,111 +1,173 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tables of the benchmark, from its JSON. A marked measurement shows its mark in place of its figures."""
 
-from typing import Any, Callable, Iterable, Optional
+from typing import Any, Callable, Iterable, NamedTuple, Optional
 
 from ..markdown import figure, table
-from . import churn, updates
+from . import batches, churn, freezes, updates
 from .detection import FAULTS
-from .outcomes import ABORTED, SATURATED, SKIPPED, Figures, Outcome
-from .systems import MUSTER, MUSTER_WITH_TYPES
+from .outcomes import ABORTED, OUT_OF_TIME, SKIPPED, Figures, Outcome, was_saturated
+from .systems import DEFAULTS, MUSTER, WITH_TYPES
 
 Result = dict[str, Any]
 Run = dict[str, Any]
 
-CHART = "charts/clusters.svg"  # relative to performance.md
+SATURATION_SIGN = "†"
+_SATURATION_NOTE = (f"{SATURATION_SIGN} A host's CPUs were saturated, so the figure is only what that host allowed. "
+                    "Counts of CPU time, bytes and packets hold all the same.")
+_SIMULATED_ROWS = {"idle": "an idle second", "join": "a join", "leave": "a leave", "update": "a lone metadata update",
+                   "stream": "one of 1 000 metadata updates a second"}
 
 
-def _quantity(value: Optional[float], unit: str) -> str:
-    """None is a delay that did not end, or the cost of changes of which none arrived."""
-    return "missed" if value is None else f"{figure(value)}{unit}"
+class Column(NamedTuple):
+    key: str
+    unit: Optional[str] = None  # None: an exact count
+    depends_on_host: bool = False
 
 
-def _cells(outcome: Outcome, *columns: tuple[str, str]) -> list[str]:
-    """Each column is the key of a figure and its unit. Counts have no unit, and are not rounded."""
-    if "mark" in outcome:
-        return [outcome["mark"], *[""] * (len(columns) - 1)]
-    figures: Figures = outcome["figures"]
-    return [_quantity(figures[key], unit) if unit else str(figures[key]) for key, unit in columns]
+def _time(key: str, unit: str = " ms") -> Column:
+    return Column(key, unit, depends_on_host=True)
+
+
+_DELAYS = (_time("p50_ms"), _time("p99_ms"))
+_COSTS = (Column("cpu_us", " µs"), Column("bytes", " B"), Column("packets", ""))
+_DELAY_HEAD = ["Delay, median", "p99"]
+_COST_HEAD = ["CPU", "Sent", "Packets"]
+
+
+def _sign(outcome: Outcome) -> str:
+    return f" {SATURATION_SIGN}" if was_saturated(outcome) else ""
+
+
+def _cell(outcome: Outcome, column: Column) -> str:
+    value = outcome["figures"][column.key]
+    if value is None:
+        return "missed"  # a delay that did not end, or the cost of changes of which none arrived
+    if column.unit is None:
+        return str(value)
+    return f"{figure(value)}{column.unit}{_sign(outcome) if column.depends_on_host else ''}"
+
+
+def _cells(outcome: Optional[Outcome], *columns: Column) -> list[str]:
+    """Without an outcome, the form of the run did not include the measurement."""
+    if not outcome or "mark" in outcome:
+        return [outcome["mark"] if outcome else "", *[""] * (len(columns) - 1)]
+    return [_cell(outcome, column) for column in columns]
 
 
 def _table(result: Result, needs: str, head: list[str], cells_of: Callable[[Run], list[str]]) -> str:
-    """A row for each run that has the measurement `needs`."""
-    return table(["Nodes", "System", *head], ([str(run["nodes"]), run["system"], *cells_of(run)]
-                                              for run in result["runs"] if needs in run["measurements"]))
+    """A row for each cluster that was started and has the measurement `needs`. circumstances() names the others."""
+    runs = (run for run in result["runs"] if needs in run["measurements"] and "settings" in run)
+    return table(["Nodes", "System", *head], ([str(run["nodes"]), run["system"], *cells_of(run)] for run in runs))
+
+
+def _plain_table(result: Result, name: str, head: list[str], *columns: Column) -> str:
+    return _table(result, name, head, lambda run: _cells(run["measurements"][name], *columns))
+
+
+def _joined(*parts: str) -> str:
+    text = "\n\n".join(parts)
+    return f"{text}\n\n{_SATURATION_NOTE}" if SATURATION_SIGN in text else text
 
 
 def start(result: Result) -> str:
-    def cells(run: Run) -> list[str]:
-        outcome = run["measurements"]["start"]
-        times = _cells(outcome, ("serving_ms", " ms"), ("steady_s", " s"))
-        # The work of a start is known even where it has filled the CPUs.
-        work = {"figures": outcome["discarded"]} if "discarded" in outcome else outcome
-        costs = _cells(work, ("cpu_ms_per_node", " ms"), ("bytes_per_node", " B")) if "figures" in work else ["", ""]
-        return [*times, *costs, str(run.get("nodes_lost", ""))]
-
-    return _table(result, "start", ["Serving", "Steady", "CPU per node", "Sent per node", "Nodes lost"], cells)
+    columns = (_time("serving_ms"), _time("steady_s", " s"), Column("cpu_ms_per_node", " ms"),
+               Column("bytes_per_node", " B"))
+    return _joined(_table(result, "start", ["Serving", "Steady", "CPU per node", "Sent per node", "Nodes lost"],
+                          lambda run: [*_cells(run["measurements"]["start"], *columns), str(run["nodes_lost"])]))
 
 
 def idle(result: Result) -> str:
-    columns = (("cpu_ms_per_s", " ms/s"), ("bytes_per_s", " B/s"), ("packets_per_s", "/s"), ("memory_mb", " MB"),
-               ("descriptors", ""), ("descriptors_max", ""))
-    return _table(result, "idle", ["CPU", "Sent", "Packets", "Memory", "Descriptors", "Most descriptors"],
-                  lambda run: _cells(run["measurements"]["idle"], *columns))
+    # A saturated host delays the heartbeats, so these are rates that depend on it.
+    rates = (Column(key, unit, depends_on_host=True)
+             for key, unit in (("cpu_ms_per_s", " ms/s"), ("bytes_per_s", " B/s"), ("packets_per_s", "/s")))
+    return _joined(_plain_table(result, "idle", [*_COST_HEAD, "Memory", "Descriptors", "Most descriptors"], *rates,
+                                Column("memory_mb", " MB"), Column("descriptors"), Column("descriptors_max")))
 
 
-def _detection(result: Result, condition: str) -> str:
+def _freezes(result: Result) -> str:
+    def cells(run: Run) -> list[str]:
+        found = run["measurements"]
+        pauses = (_cells(found.get(name), _time("tolerated_ms"), Column("trials")) for name in freezes.PAUSES.values())
+        return [*_cells(found["SIGSTOP, idle"], _time("p50_ms"), Column("samples")),
+                *_cells(found.get(freezes.REMOVAL), _time("p50_ms"), Column("samples")),
+                *(cell for pause in pauses for cell in pause)]
+
+    titles = ("First suspicion", "Removed by all", *(f"Longest {name}" for name in freezes.PAUSES.values()))
+    return _table(result, "SIGSTOP, idle", [text for title in titles for text in (title, "Trials")], cells)
+
+
+def _suspicions(result: Result, condition: str) -> str:
     def cells(run: Run) -> list[str]:
         faults = [run["measurements"][f"{fault}, {condition}"] for fault in FAULTS]
-        trials = [outcome["figures"]["trials"] for outcome in faults if "figures" in outcome]
-        load = [("replies_per_s", "/s")] if condition == "loaded" else []
-        return ["unreachable" if run["system"] == MUSTER else "dead",
-                *(cell for outcome in faults for cell in _cells(outcome, ("p50_ms", " ms"), ("p99_ms", " ms"))),
-                str(min(trials, default="")),
-                *_cells(run["measurements"][f"accusations, {condition}"], ("falsely_accused", ""), *load)]
+        trials = [outcome["figures"]["samples"] for outcome in faults if "figures" in outcome]
+        load = [Column("replies_per_s", "/s", depends_on_host=True)] if condition == "loaded" else []
+        return [*(cell for outcome in faults for cell in _cells(outcome, *_DELAYS)), str(min(trials, default="")),
+                *_cells(run["measurements"][f"suspicions, {condition}"], Column("falsely_suspected"), *load)]
 
-    head = ["Until", *(name for fault in FAULTS for name in (f"{fault}, median", "p99")), "Trials", "Falsely accused"]
-    return _table(result, f"accusations, {condition}", head + ["Replies"] * (condition == "loaded"), cells)
+    head = [*(name for fault in FAULTS for name in (f"{fault}, median", "p99")), "Trials", "Falsely suspected"]
+    return _table(result, f"suspicions, {condition}", head + ["Replies"] * (condition == "loaded"), cells)
 
 
 def detection(result: Result) -> str:
-    return f"Idle:\n\n{_detection(result, 'idle')}\n\nUnder load:\n\n{_detection(result, 'loaded')}"
+    return _joined("A frozen node in an idle cluster:", _freezes(result),
+                   "First suspicion by fault, idle:", _suspicions(result, "idle"),
+                   "First suspicion by fault, under load:", _suspicions(result, "loaded"))
 
 
-def _next_step(outcome: Outcome) -> str:
-    """Why the metadata's rate is not higher."""
-    step = outcome.get("steps", [outcome])[-1]
-    if "mark" in outcome:
-        return ""
-    if updates.is_sustained(step):
-        return "none was tried"
-    found = step["mark"] if "mark" in step else f"{100 * step['figures']['seen_share']:.0f} % seen"
-    return f"{found} at {step['offered_per_s']}/s"
+def sustained_rate(figures: Figures) -> str:
+    """A search that has found no limit gives only a lower bound."""
+    if not figures["per_s"]:
+        return "none"
+    return f"{'' if figures['limit'] else 'at least '}{figure(figures['per_s'])}/s"
+
+
+def _search(result: Result, name: str) -> str:
+    def cells(run: Run) -> list[str]:
+        outcome = run["measurements"][name]
+        rest = _cells(outcome, *_DELAYS, *_COSTS, Column("falsely_suspected"))
+        if "mark" in outcome:
+            return [*rest, "", "", ""]
+        limit = outcome["figures"]["limit"]
+        return [sustained_rate(outcome["figures"]) + _sign(outcome), *rest,
+                *((f"{figure(limit['offered_per_s'])}/s", limit["reason"]) if limit else ("", "none was tried"))]
+
+    head = ["Sustained", *_DELAY_HEAD, *_COST_HEAD, "Falsely suspected", "Not sustained", "Because"]
+    return _table(result, name, head, cells)
+
+
+def _simulated(result: Result) -> str:
+    def cells(outcome: Outcome, key: str) -> list[str]:
+        counts = {"figures": outcome["figures"][key]} if "figures" in outcome else outcome
+        return _cells(counts, Column("segments", ""), Column("bytes", " B"), Column("connections", ""))
+
+    return table(["Simulated nodes", "Per member and", "Segments", "Payload", "New connections"],
+                 ([f"{outcome['nodes']:,}".replace(",", " "), label, *cells(outcome, key)]
+                  for outcome in result["simulated"] for key, label in _SIMULATED_ROWS.items()))
 
 
 def gossip(result: Result) -> str:
-    columns = (("per_s", "/s"), ("p50_ms", " ms"), ("p99_ms", " ms"), ("cpu_ms_per_change", " ms"),
-               ("bytes_per_change", " B"))
-    head = ["Seen by all", "Delay, median", "p99", "CPU per change", "Sent per change"]
-
-    def of_churn(name: str) -> str:
-        rows = _table(result, name, [*head, "Samples", "Missed"],
-                      lambda run: _cells(run["measurements"][name], *columns, ("samples", ""), ("missed", "")))
-        return f"{name.capitalize()}:\n\n{rows}"
-
-    def update_cells(run: Run) -> list[str]:
-        outcome = run["measurements"][updates.NAME]
-        return [*_cells(outcome, *columns), _next_step(outcome)]
-
-    return "\n\n".join([*map(of_churn, churn.NAMES), "Metadata updates:",
-                        _table(result, updates.NAME, [*head, "Rate that was not sustained"], update_cells)])
+    first = _plain_table(result, updates.FIRST, [*_DELAY_HEAD, *_COST_HEAD, "New descriptors per node"],
+                         *_DELAYS, *_COSTS, Column("new_descriptors", ""))
+    changes = (text for name in batches.NAMES for text in (f"{name.capitalize()}, in batches:", _plain_table(
+        result, name, ["Batch", *_DELAY_HEAD, *_COST_HEAD, "Samples", "Missed"],
+        Column("batch"), *_DELAYS, *_COSTS, Column("samples"), Column("missed"))))
+    real = _joined("CPU, bytes and packets are per change and member. Metadata updates:", _search(result, updates.NAME),
+                   f"The first updates of an idle cluster, at {updates.RATES.first} a second:", first,
+                   *changes, "Churn, where a change is one join and one leave:", _search(result, churn.NAME))
+    return (f"{real}\n\nCounted in virtual time, for muster with its defaults. These are not measurements of real "
+            f"processes, and exclude TCP's headers and acknowledgements:\n\n{_simulated(result)}")
 
 
 def largest(result: Result) -> str:
     """For sizing.md. Raises ValueError if there is none."""
+    def has_held(run: Run) -> bool:
+        outcome = run["measurements"]["idle"]
+        return "figures" in outcome and not was_saturated(outcome) and not run["nodes_lost"]
+
     rows = []
-    for system in (MUSTER, MUSTER_WITH_TYPES):
-        held = [run for run in result["runs"]
-                if run["system"] == system and "figures" in run["measurements"]["idle"] and not run["nodes_lost"]]
+    for tuning in (DEFAULTS, WITH_TYPES):
+        held = [run for run in result["runs"] if (run["library"], run["tuning"]) == (MUSTER, tuning) and has_held(run)]
         if run := max(held, key=lambda run: int(run["nodes"]), default=None):
             types, shards = run["settings"]["types"], run["settings"]["shards"]
             rows.append([str(run["nodes"]), str(types), figure(shards) if types else ""])
@@ -114,14 +176,28 @@ def largest(result: Result) -> str:
     return table(["Nodes", "Entity types", "Shards per type"], rows)
 
 
-def _reasons(result: Result) -> Iterable[str]:
-    """Why measurements are marked. A saturated host needs no explanation, unless it has ended the run."""
+def _settings(result: Result) -> str:
+    counts: dict[tuple[str, str], list[str]] = {}
     for run in result["runs"]:
-        reasons = {outcome["reason"]: outcome["mark"] for outcome in run["measurements"].values()
-                   if "mark" in outcome and not (outcome["mark"] == SATURATED and "discarded" in outcome)}
-        for reason, mark in reasons.items():
-            where = "" if mark in (SKIPPED, ABORTED) else f" ({run['nodes']} nodes, {run['system']})"
-            yield f"- {mark.capitalize()}{where}: {reason}."
+        if flags := run.get("settings", {}).get("flags"):
+            counts.setdefault((run["system"], " ".join(flags)), []).append(str(run["nodes"]))
+    rows = ([system, ", ".join(nodes), f"`{flags}`"] for (system, flags), nodes in sorted(counts.items()))
+    return table(["System", "Nodes", "Settings"], rows) if counts else ""
+
+
+def _reasons(result: Result) -> Iterable[str]:
+    """Why measurements are marked."""
+    places: dict[tuple[str, str], dict[str, None]] = {}
+    for run in result["runs"]:
+        for outcome in run["measurements"].values():
+            if "mark" in outcome:
+                places.setdefault((outcome["mark"], outcome["reason"]), {})[f"{run['system']} at {run['nodes']}"] = None
+    for outcome in result["simulated"]:
+        if "mark" in outcome:
+            places.setdefault((outcome["mark"], outcome["reason"]), {})[f"{outcome['nodes']} in virtual time"] = None
+    for (mark, reason), where in places.items():
+        named = "" if mark in (SKIPPED, ABORTED) else f" ({'; '.join(where)})"
+        yield f"- {mark.capitalize()}{named}{'' if mark == OUT_OF_TIME else f': {reason}'}."
 
 
 def circumstances(result: Result) -> str:
@@ -133,7 +209,7 @@ def circumstances(result: Result) -> str:
         text += f" The hosts' clocks add at most {figure(error, 2)} ms of error to a delay."
     if any(host["name"] != "localhost" for host in hosts):
         text += " Bytes and packets include the events sent to the driver, if those use the nodes' interface."
-    return "\n\n".join(filter(None, [text, "\n".join(dict.fromkeys(_reasons(result)))]))
+    return "\n\n".join(filter(None, [text, _settings(result), "\n".join(_reasons(result))]))
 
 
 def details(result: Result) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Decides whether a host had CPU time to spare. If it had none, a figure describes the host and not the software."""
+"""Decides whether a host had CPU time to spare. If it had none, a time describes the host as much as the software."""
 
 import bisect
 from typing import NamedTuple

@@ -17,6 +17,7 @@ _BYTES_RATIO_MAX = 1.5
 _PACKETS_NOISE = 1
 _BYTES_NOISE = 200
 _STEADY_SECONDS_MAX = 4.0
+_CALM_SECONDS = 2.0  # no idle traffic that matters has a longer period
 _SAMPLES_PER_WINDOW = 8
 
 
@@ -30,8 +31,11 @@ def is_steady(first: Usage, second: Usage, nodes: int) -> bool:
 
 
 def _await_steady(cluster: Cluster, seconds_max: float) -> tuple[Usage, Usage]:
-    """The usage at both ends of the first steady window. Level traffic of moves or full CPUs does not count."""
+    """The usage at both ends of the first steady window. Level traffic of moves does not count.
+
+    Nor does that of full CPUs, unless the time is up."""
     window = min(cluster.plan.idle_seconds, _STEADY_SECONDS_MAX)
+    saturated: Optional[tuple[Usage, Usage]] = None
     samples = [cluster.testbed.usage()]
     while samples[-1].seconds < samples[0].seconds + window + seconds_max:
         cluster.sleep(window / _SAMPLES_PER_WINDOW)
@@ -42,10 +46,15 @@ def _await_steady(cluster: Cluster, seconds_max: float) -> tuple[Usage, Usage]:
         used = last - first
         if (is_steady(middle - first, last - middle, cluster.size)
                 and cluster.seen.shards_changed_at < first.seconds
-                and used.packets / used.seconds / cluster.size <= cluster.system.idle_packets_max()
-                and not (cluster.plan.needs_spare_cpu
-                         and is_saturated(cluster.testbed.busiest(first.seconds, last.seconds)))):
-            return first, last
+                and used.packets / used.seconds / cluster.size <= cluster.system.idle_packets_max()):
+            if not is_saturated(cluster.testbed.busiest(first.seconds, last.seconds)):
+                cluster.calm_at = last.seconds
+                return first, last
+            saturated = first, last
+            if not cluster.plan.needs_spare_cpu:
+                break
+    if saturated:
+        return saturated
     raise Broken("the traffic did not settle")
 
 
@@ -62,7 +71,7 @@ def _await_serving(cluster: Cluster, seconds_max: float) -> Optional[float]:
 def _idle_outcome(cluster: Cluster, first: Usage, last: Usage) -> Outcome:
     used = last - first
     node_seconds = used.seconds * cluster.size
-    descriptors, resident = zip(*(one for host in cluster.testbed.call_all("footprints") for one in host))
+    descriptors, resident = zip(*cluster.testbed.footprints())
     return measured({"cpu_ms_per_s": 1000 * used.cpu_seconds / node_seconds, "bytes_per_s": used.bytes / node_seconds,
                      "packets_per_s": used.packets / node_seconds, "descriptors": statistics.median_low(descriptors),
                      "descriptors_max": max(descriptors), "memory_mb": statistics.median(resident) / 1e6},
@@ -84,8 +93,6 @@ def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) 
         cluster.await_agreement()
 
     first, last = _await_steady(cluster, seconds_max)
-    if not is_saturated(cluster.testbed.busiest(first.seconds, last.seconds)):
-        cluster.calm_at = last.seconds
     if serving is not None:
         cost = (first - before).beyond(last - first)
         outcomes["start"] = measured({
@@ -100,3 +107,19 @@ def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) 
         last = cluster.testbed.usage()
     outcomes["idle"] = _idle_outcome(cluster, first, last)
     return last - first
+
+
+def repeat(cluster: Cluster, idle: Usage) -> None:
+    """Starts all nodes without measuring, and waits until their traffic has fallen to that of `idle`."""
+    cluster.join(cluster.load_processes(cluster.size))
+    cluster.await_agreement()
+    packets_max = _PACKETS_RATIO_MAX * idle.packets / idle.seconds + _PACKETS_NOISE * cluster.size
+    end = time.monotonic() + cluster.agreement_seconds_max
+    while time.monotonic() < end:
+        before = cluster.testbed.usage()
+        cluster.sleep(_CALM_SECONDS)
+        used = cluster.testbed.usage() - before
+        if used.packets / used.seconds <= packets_max:
+            cluster.calm_at = time.monotonic()
+            return
+    raise Broken("the traffic of a new cluster did not settle")

@@ -7,15 +7,21 @@ CLOCK_MONOTONIC. Unused fields are 0.
     loaded       the process waits for `start`
     serving      the node has joined, and an entity of each of its types has replied
     up, removed  SUBJECT has become a member, or is none any more
-    unreachable  muster only: the failure detector has accused SUBJECT
-    metadata     SUBJECT's metadata is now the version VALUE
+    suspected    muster: SUBJECT is unreachable. memberlist: this node's direct and indirect probes of it have failed.
+    complete     the last update of every owner has arrived, in the series whose first version is SUBJECT
+    arrived      the node made or saw the timed version SUBJECT at this time; reported with the tally
+    tally        bit I of VALUE, which is hexadecimal, says that the node made or saw the version SUBJECT + I
     shards       muster only: the node now runs VALUE shards; checked twice a second
     replies      VALUE requests were answered since the previous `load`
 
 It reads commands from stdin, and exits when that closes.
 
     start                  the first command: open the port and join
-    update VERSION         change the own metadata
+    updates BEGIN RATE FIRST COUNT RANK OWNERS STRIDE
+                           take part in a series of COUNT metadata updates. Update I has the version FIRST + I, and the
+                           node whose RANK is I % OWNERS makes it I / RATE seconds after the time BEGIN. It is timed if
+                           I is a multiple of STRIDE.
+    tally                  end the series, and report what has arrived
     leave                  leave gracefully and exit
     load RATE ADDRESS...   send RATE requests a second to these nodes in turn
     down ADDRESS           muster only: remove this dead member
@@ -26,26 +32,52 @@ import abc
 import math
 from dataclasses import dataclass
 from pathlib import Path
-from typing import ClassVar
+from typing import ClassVar, NamedTuple, Optional
 
 MUSTER = "muster"
-MUSTER_WITH_TYPES = "muster, 5 entity types"
 MEMBERLIST = "memberlist"
-MEMBERLIST_TUNED = "memberlist, tuned"
+
+# The tunings.
+DEFAULTS = "defaults"
+DETECTION = "tuned for detection"
+THROUGHPUT = "tuned for throughput"
+WITH_TYPES = "5 entity types"
+
+
+class Setup(NamedTuple):
+    library: str
+    tuning: str
+
+    @property
+    def name(self) -> str:
+        """The "system" of a run in the JSON."""
+        return self.library if self.tuning == DEFAULTS else f"{self.library}, {self.tuning}"
+
+
 # In the order of running: memberlist is tuned to the packets that muster has sent.
-NAMES = (MUSTER, MEMBERLIST, MEMBERLIST_TUNED, MUSTER_WITH_TYPES)
+SETUPS = (*(Setup(library, tuning) for tuning in (DEFAULTS, DETECTION, THROUGHPUT) for library in (MUSTER, MEMBERLIST)),
+          Setup(MUSTER, WITH_TYPES))
 
 TYPES = 5
 SHARDS_PER_NODE = 10  # as sizing.md advises
+_MUSTER_FLAGS = {
+    # The heartbeats stay as they are, and so do the packets.
+    DETECTION: ("--acceptable-pause=200ms", "--min-std-deviation=10ms", "--confirm-within=40ms", "--failover-after=1s"),
+    # Fewer heartbeats, and more membership changes in a batch. Metadata has no setting.
+    THROUGHPUT: ("--failure-detection=wan", "--eager-interval-min=20ms", "--eager-join-batch=50ms",
+                 "--eager-repair-after=100ms"),
+}
+_GOSSIP_INTERVAL_DEFAULT_MS = 200  # of memberlist
 
 
 class System(abc.ABC):
     PROGRAM: ClassVar[str]  # relative to the build directory
-    ACCUSATION: ClassVar[str]  # the event by which a node says that a member has failed
     WARM_UP_SECONDS: ClassVar[float]  # until a new member is monitored like any other
     NEEDS_DOWN: ClassVar[bool] = False  # a dead member stays until `down` or the resolver removes it
     NEEDS_SYNC: ClassVar[bool] = False  # gossip can miss a node, which then waits for a periodic exchange
-    DIALS_FOR_METADATA: ClassVar[bool] = False  # a node's first update opens connections
+    REJOINS: ClassVar[bool] = False  # a removed node that still runs becomes a member again
+
+    flags: tuple[str, ...]  # the settings that differ from the defaults
 
     @abc.abstractmethod
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
@@ -59,11 +91,10 @@ class System(abc.ABC):
 @dataclass(frozen=True)
 class Muster(System):
     PROGRAM = "bench/service/cluster_node"
-    ACCUSATION = "unreachable"
     WARM_UP_SECONDS = 1.5
     NEEDS_DOWN = True
-    DIALS_FOR_METADATA = True
 
+    flags: tuple[str, ...] = ()
     types: int = 0
     shards: int = 1
 
@@ -71,22 +102,43 @@ class Muster(System):
         # Without --same-host=off, the nodes of a host would use Unix sockets, and the kernel would report their exits.
         return [str(build / self.PROGRAM), f"--id={address.partition(':')[2]}", f"--listen={address}",
                 *(f"--seed={seed}" for seed in seeds), "--same-host=off", "--insecure",
-                f"--types={self.types}", f"--shards={self.shards}"]
+                f"--types={self.types}", f"--shards={self.shards}", *self.flags]
 
 
 @dataclass(frozen=True)
 class Memberlist(System):
     PROGRAM = "bench/peers/peer_memberlist"
-    ACCUSATION = "removed"
     WARM_UP_SECONDS = 0.3
     NEEDS_SYNC = True
+    REJOINS = True
 
+    flags: tuple[str, ...] = ()
     # An idle node sends one ping per probe interval, and one ack on average. The default interval is 1 s.
     packets_per_second: float = 2
 
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
-        return [str(build / self.PROGRAM), f"-listen={address}", f"-seeds={','.join(seeds)}",
-                f"-probe-interval={2 / self.packets_per_second:.4f}s"]
+        return [str(build / self.PROGRAM), f"-listen={address}", f"-seeds={','.join(seeds)}", *self.flags]
 
     def idle_packets_max(self) -> float:
         return 1.1 * self.packets_per_second + 1  # with room for the periodic exchanges
+
+
+def muster(tuning: str, size: int) -> Muster:
+    if tuning == WITH_TYPES:
+        return Muster(types=TYPES, shards=SHARDS_PER_NODE * size)
+    return Muster(_MUSTER_FLAGS.get(tuning, ()))
+
+
+def memberlist(tuning: str, size: int, muster_packets_per_second: Optional[float] = None) -> Memberlist:
+    """Both tunings save the CPU time of compression. Gossip rounds without news send no packet."""
+    if tuning == DETECTION:
+        assert muster_packets_per_second
+        probe_ms = round(2000 / muster_packets_per_second)
+        gossip_ms = min(probe_ms, _GOSSIP_INTERVAL_DEFAULT_MS)
+        return Memberlist((f"-probe-interval={probe_ms}ms", f"-gossip-interval={gossip_ms}ms", "-compression=false"),
+                          muster_packets_per_second)
+    if tuning == THROUGHPUT:
+        # All nodes together run about 1 000 rounds a second.
+        gossip_ms = max(10, min(size, _GOSSIP_INTERVAL_DEFAULT_MS))
+        return Memberlist((f"-gossip-interval={gossip_ms}ms", "-datagram-bytes=16000", "-compression=false"))
+    return Memberlist()

@@ -80,6 +80,13 @@ class Testbed:
         cpu_seconds, sent_bytes, packets = map(sum, zip(*self.call_all("usage")))
         return Usage(time.monotonic(), cpu_seconds, sent_bytes, packets)
 
+    def footprints(self) -> list[tuple[int, int]]:
+        """The open descriptors and the resident bytes of each node."""
+        return [one for host in self.call_all("footprints") for one in host]
+
+    def descriptors(self) -> int:
+        return sum(descriptors for descriptors, _ in self.footprints())
+
     def _described(self) -> Iterator[tuple[Connection, Any]]:
         return zip(self.connections, self._descriptions)
 

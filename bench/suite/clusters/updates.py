@@ -1,86 +1,96 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gossip throughput of metadata: the members update theirs in turn, at rising rates."""
+"""Gossip throughput of metadata: the members update theirs in turn, at the highest rate that all of them follow.
 
-import itertools
+The nodes make and count the updates themselves (systems.py), so the driver's work does not grow with the rate."""
+
+import functools
+import math
+import operator
+import random
 import time
-from typing import Iterator
+from typing import NamedTuple
 
-from .changes import Changes
-from .cluster import Broken, Cluster, OutOfTime, Step
+from . import delays, rates
+from .cluster import Broken, Cluster, Step
+from .costs import Cost
 from .delays import NEVER
-from .outcomes import Outcome, measured
+from .observations import Observations
+from .outcomes import Figures, Outcome, measured
 from .testbed import Usage
 
 NAME = "metadata"
-# A rate is sustained if every member has seen this share of the updates. Others were lost, or merged with later ones.
-SEEN_SHARE_MIN = 0.95
-_WARM_UP_BATCH = 5
-_WARM_UP_SECONDS_MAX = 20
-
-Update = tuple[int, int]  # a node and its new version
+FIRST = "first updates"  # the search's first step, before which no member has sent any metadata
+RATES = rates.Range(lowest=2, first=20, highest=100_000, factor=8)
+_TIMED_UPDATES = 100  # per step, at least
 
 
-def _publish(cluster: Cluster, updates: list[Update], interval: float) -> tuple[list[float], bool]:
-    """Returns when each update was made, and whether every member has the latest versions."""
-    times = cluster.act([Step(i * interval, node, f"update {version}") for i, (node, version) in enumerate(updates)])
-    pending = list(dict(updates).items())
+class Series(NamedTuple):
+    begin: float
+    per_second: int
+    first: int  # version
+    length: int
+    owners: list[int]  # by rank
 
-    def has_spread() -> bool:
-        while pending and cluster.seen.version_reached(*pending[-1], cluster.members)[0] != NEVER:
-            pending.pop()
-        return not pending
-
-    return times, cluster.wait(has_spread, cluster.change_seconds_max)
-
-
-def _open_connections(cluster: Cluster, source: Iterator[Update]) -> None:
-    end = time.monotonic() + cluster.plan.patience * _WARM_UP_SECONDS_MAX
-    for _ in range(0, cluster.size, _WARM_UP_BATCH):
-        if time.monotonic() > end:
-            raise OutOfTime
-        if not _publish(cluster, list(itertools.islice(source, _WARM_UP_BATCH)), 0)[1]:
-            raise Broken("the first metadata of a node did not reach every member")
+    @property
+    def stride(self) -> int:
+        """It shares no factor with the number of owners, so that the timed updates are of all of them."""
+        longest = max(1, self.length // _TIMED_UPDATES)
+        return next(stride for stride in range(longest, 0, -1) if math.gcd(stride, len(self.owners)) == 1)
 
 
-def _measure_rate(cluster: Cluster, source: Iterator[Update], rate: int, idle: Usage) -> Outcome:
-    updates = list(itertools.islice(source, round(rate * cluster.plan.update_seconds)))
-    changes = Changes()
-    before = cluster.testbed.usage()
-    times, _ = _publish(cluster, updates, 1 / rate)
-    changes.add_cost(cluster, before, idle)
-
-    reached = [cluster.seen.version_reached(node, version, cluster.members) for node, version in updates]
-    changes.delays = [end - began for began, (end, _) in zip(times, reached)]
-    ends = [end for end, is_seen_by_all in reached if is_seen_by_all]
-    changes.seen_by_all = len(ends)
-    # A backlog that drains after the last update stretches the time. A constant delay does not.
-    changes.seconds = max(cluster.plan.update_seconds, max(ends, default=0) - min(ends, default=0))
-    figures = {**changes.figures(), "seen_share": len(ends) / len(updates)}
-    return {"offered_per_s": rate, **measured(figures, changes.busy)}
+def figures_of(series: Series, seen: Observations) -> Figures:
+    """From the tallies of all members. Delays are of the timed updates that all of them saw."""
+    seen_by_all = bin(functools.reduce(operator.and_, seen.tallies(series.first, series.owners))).count("1")
+    since_made, since_due = [], []
+    for index in range(0, series.length, series.stride):
+        arrivals = seen.times("arrived", series.first + index, series.owners)
+        if (last := max(arrivals)) != NEVER:
+            since_made.append(last - arrivals[index % len(series.owners)])
+            since_due.append(last - (series.begin + index / series.per_second))
+    return {**delays.summary(since_made), "seen_by_all": seen_by_all, "seen_share": seen_by_all / series.length,
+            "is_falling_behind": rates.is_falling_behind(since_due, series.length / series.per_second)}
 
 
-def is_sustained(step: Outcome) -> bool:
-    return "figures" in step and bool(step["figures"]["seen_share"] >= SEEN_SHARE_MIN)
+class _Steps:
+    def __init__(self, cluster: Cluster, idle: Usage) -> None:
+        self._cluster = cluster
+        self._idle = idle
+        self._next_version = 1
 
+    def offer(self, rate: int) -> Outcome:
+        cluster = self._cluster
+        members = cluster.members
+        descriptors = cluster.testbed.descriptors()
+        before = cluster.testbed.usage()
+        series = self._begin(rate)
+        end = series.begin + series.length / rate + cluster.plan.late_seconds
+        cluster.wait(lambda: cluster.all_reported("complete", [series.first], members), end - time.monotonic())
+        cost = Cost()
+        cost.add(cluster, before, self._idle)
 
-def conclusion(steps: list[Outcome]) -> Outcome:
-    """The highest sustained step, or else the first, with all of them under "steps"."""
-    sustained = [step for step in steps if is_sustained(step)]
-    return {**(sustained[-1] if sustained else steps[0]), "steps": steps}
+        cluster.command(members, "tally")
+        if not cluster.wait(lambda: cluster.all_reported("tally", [series.first], members),
+                            cluster.agreement_seconds_max):
+            raise Broken("a node did not report its updates")
+        figures = figures_of(series, cluster.seen)
+        return measured({**figures, **cost.figures(figures["seen_by_all"], len(members)),
+                         "falsely_suspected": len(cluster.seen.falsely_suspected(series.begin, time.monotonic())),
+                         "new_descriptors": max(0, cluster.testbed.descriptors() - descriptors) / len(members)},
+                        cost.busy)
+
+    def _begin(self, rate: int) -> Series:
+        cluster = self._cluster
+        owners = random.sample(cluster.members, len(cluster.members))
+        # Every node must have its command before the first update.
+        begin = time.monotonic() + cluster.plan.patience * (0.1 + len(owners) / 1000)
+        series = Series(begin, rate, self._next_version, max(1, round(rate * cluster.plan.step_seconds)), owners)
+        self._next_version += series.length
+        cluster.act([Step(0, node, f"updates {cluster.nanoseconds_at(node, begin)} {rate} {series.first} "
+                                   f"{series.length} {rank} {len(owners)} {series.stride}")
+                     for rank, node in enumerate(owners)])
+        return series
 
 
 def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
-    source = zip(itertools.cycle(cluster.members), itertools.count(1))
-    if cluster.system.DIALS_FOR_METADATA:
-        _open_connections(cluster, source)
-    steps: list[Outcome] = []
-    for rate in cluster.plan.update_rates:
-        try:
-            steps.append(_measure_rate(cluster, source, rate, idle))
-        except (Broken, OutOfTime) as error:
-            if not steps:
-                raise
-            steps.append({"offered_per_s": rate, **cluster.outcome_of(error)})  # the lower rates still count
-        if not is_sustained(steps[-1]):
-            break
-    return {NAME: conclusion(steps)}
+    outcome = rates.search(cluster, RATES, _Steps(cluster, idle).offer)
+    return {FIRST: outcome["steps"][0], NAME: outcome}

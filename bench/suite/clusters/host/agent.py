@@ -14,7 +14,7 @@ from .firewall import Firewall
 from .processes import Processes
 
 PARTITION = "partition"
-_SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP}
+_SIGNALS = {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP, "SIGCONT": signal.SIGCONT}
 _SAMPLE_SECONDS = 0.1
 
 
