@@ -320,11 +320,12 @@ bool EagerGossip::is_repair_needed() const {
     return (is_author_ || successor() == core_.self()) && has_unseen_target(state());
 }
 
-std::optional<UniqueAddress> EagerGossip::successor() const {
+std::optional<UniqueAddress> EagerGossip::leader_after(std::size_t failures) const {
     const auto members = gossip().members();
-    std::vector<UniqueAddress> first_two = leaders_in_turn(state(), {members.begin(), members.end()}, 2);
-    if (first_two.size() < 2) return std::nullopt;
-    return std::move(first_two.back());
+    std::vector<UniqueAddress> line =
+        leaders_in_turn(state(), {members.begin(), members.end()}, failures + 1);
+    if (line.size() <= failures) return std::nullopt;
+    return std::move(line.back());
 }
 
 bool EagerGossip::is_stand_in_due() const {
@@ -395,7 +396,13 @@ std::vector<UniqueAddress> EagerGossip::repair_targets(Instant now, Effects& out
     } else if (is_author_) {
         std::erase(unseen, *leader());
         if (const auto next = successor(); next && std::erase(unseen, *next) != 0) targets.push_back(*next);
-        const std::size_t others = core_.settings().eager.fanout - 1;
+        // The first few in line may have failed together. Then the accusations must meet on a later one.
+        std::size_t others = core_.settings().eager.fanout - 1;
+        if (const auto later = leader_after((4U << repairs_) - 1);
+            later && others > 0 && std::erase(unseen, *later) != 0) {
+            targets.push_back(*later);
+            --others;
+        }
         for (UniqueAddress& node : sample(std::move(unseen), others, now, out))
             targets.push_back(std::move(node));
     }

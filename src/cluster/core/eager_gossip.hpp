@@ -117,8 +117,9 @@ private:
     std::vector<UniqueAddress> sample(std::vector<UniqueAddress> nodes, std::size_t n, Instant now,
                                       Effects& out);
     bool is_repair_needed() const;
-    /// Who would lead if the leader failed.
-    std::optional<UniqueAddress> successor() const;
+    /// Who would lead if so many leaders failed in turn.
+    std::optional<UniqueAddress> leader_after(std::size_t failures) const;
+    std::optional<UniqueAddress> successor() const { return leader_after(1); }
     /// Whether the next repair is the successor's relay in place of a leader that hangs.
     bool is_stand_in_due() const;
     std::vector<UniqueAddress> repair_targets(Instant now, Effects& out);

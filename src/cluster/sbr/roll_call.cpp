@@ -81,6 +81,13 @@ bool RollCall::tick(const DowningStrategy& strategy, const SbrModel& model, cons
            call.rounds_to_all > rounds_to_all_min;
 }
 
+void RollCall::Call::on_quorum(Instant asked_at) noexcept {
+    if (asked_at <= quorum_at) return;
+    quorum_at = asked_at;
+    rounds_to_all = 0;
+    is_in_doubt = false;
+}
+
 void RollCall::count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,
                              Duration vouches_for) {
     std::size_t answers_before = 0;
@@ -94,7 +101,7 @@ void RollCall::count_answers(Call& call, const DowningStrategy& strategy, const 
         if (std::exchange(answers_before, answered.size()) == answered.size()) continue;
         if (!is_answering_quorum(strategy, model, answered)) continue;
         call.counted = round;
-        call.quorum_at = std::max(call.quorum_at, sent);
+        call.on_quorum(sent);
         if (may_vouch(model.find(model.self()))) vouches_until_ = sent + vouches_for;
         return;
     }
@@ -135,7 +142,7 @@ bool RollCall::on_reply(const VoteReply& reply) {
     std::uint64_t& last = call_->heard[reply.from];
     last = std::max(last, round->first);
     // Only direct answers let this node vouch in turn. Otherwise two nodes could keep each other running.
-    if (reply.ballot.proposer == kind_vouched) call_->quorum_at = std::max(call_->quorum_at, round->second);
+    if (reply.ballot.proposer == kind_vouched) call_->on_quorum(round->second);
     return true;
 }
 

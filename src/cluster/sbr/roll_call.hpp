@@ -62,6 +62,8 @@ private:
         std::uint64_t counted = 0;  ///< the last round that a quorum has answered directly
         unsigned rounds_to_all = 0; ///< in a row, for want of an answer
         bool is_in_doubt = false;   ///< no quorum has answered for half the silence, and no stall excuses it
+
+        void on_quorum(Instant asked_at) noexcept;
     };
 
     void count_answers(Call& call, const DowningStrategy& strategy, const SbrModel& model,

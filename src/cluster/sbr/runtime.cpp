@@ -526,12 +526,16 @@ SbrAction SbrRuntime::decide(SbrTrigger trigger, const Now& now, Effects& out) {
     const bool unstable = trigger == SbrTrigger::Unstable;
     DowningVerdict verdict = unstable ? verdict_when_unstable(now) : this->verdict();
     std::vector<UniqueAddress> nodes = nodes_to_down(*strategy_, model_, verdict).nodes;
-    const bool keeps = (unstable && spares_quorum()) || keeps_this_side(model_, nodes);
-    if (!unstable && keeps && spares_quorum() && grounds(now).has_new_links) {
+    bool keeps = (unstable && spares_quorum()) || keeps_this_side(model_, nodes);
+    if (!unstable && spares_quorum() && grounds(now).has_new_links) {
         // That verdict explains all records, but one that is not lasting yet must cost no member.
-        verdict = verdict_when_unstable(now);
-        verdict.rule = "the members that have failed for stable-after are downed";
-        nodes = nodes_to_down(*strategy_, model_, verdict).nodes;
+        if (DowningVerdict sparing = verdict_when_unstable(now);
+            keeps || sparing.decision != DowningDecision::Stay) {
+            verdict = std::move(sparing);
+            verdict.rule = "the members that have failed for stable-after are downed";
+            nodes = nodes_to_down(*strategy_, model_, verdict).nodes;
+            keeps = true;
+        }
     }
     // Every member runs the instability guard, but the leader gets the first chance to save this side.
     const bool is_left_to_leader =

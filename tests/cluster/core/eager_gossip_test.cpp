@@ -368,6 +368,21 @@ TEST(EagerGossipSubject, AnAuthorRepairsToTheLeaderAndItsSuccessorAlsoAfterAMerg
     EXPECT_EQ(repairs, std::vector(3, std::vector{a.address(), b.address(), c.address()}));
 }
 
+TEST(EagerGossipSubject, AnAuthorAlsoRepairsToMembersEverFurtherDownTheLineOfLeaders) {
+    std::vector<UniqueAddress> line;
+    line.reserve(60);
+    for (int i = 100; i < 160; ++i) line.push_back(testing::node("n" + std::to_string(i)));
+    EagerOf author(line.back(), all_up(line));
+    author.change(author.core.gossip().increment(line.back()));
+    author.finish(seconds{1});
+    const auto repairs = repairs_of(author);
+    ASSERT_EQ(repairs.size(), 3U);
+    for (std::size_t i = 0; i < repairs.size(); ++i) {
+        EXPECT_EQ(repairs[i].size(), 4U);
+        EXPECT_EQ(std::ranges::count(repairs[i], line[(4U << i) - 1].address()), 1) << "repair " << i;
+    }
+}
+
 TEST(EagerGossipSubject, AnAuthorStopsRepairingOnceTheLeaderHasItsChange) {
     EagerOf node(d);
     node.change(node.core.gossip().increment(d));

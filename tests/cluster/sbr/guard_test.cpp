@@ -282,6 +282,14 @@ TEST(DowningRule, BlamesOnlyTheLastingRecordsWhenTheStableTimerExpires) {
     EXPECT_EQ(v.last_trigger('a'), SbrTrigger::Stable);
 }
 
+TEST(DowningRule, DoesNotEndTheSideForRecordsThatAreNotLasting) {
+    Unrest v("abc");
+    v.run(19, "abc", "bc cb");
+    v.run(23, "abc", "bc cb ab ac");
+    EXPECT_EQ(v.downed().size(), 1U) << v.downed();
+    EXPECT_NE(v.downed(), "a");
+}
+
 TEST(DowningRule, TakesAMemberForLostThatWasHeardAndHasDiedSince) {
     Unrest v("abcd");
     v.run(5, "abd", "ac bc cd ad");

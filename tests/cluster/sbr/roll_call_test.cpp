@@ -131,6 +131,16 @@ TEST(RollCall, ExcusesAStallOnlyIfAQuorumHadAnsweredUntilThen) {
     EXPECT_FALSE(stops_while_listening("bcde"));
 }
 
+TEST(RollCall, ExcusesAStallAfterAQuorumHasAnsweredAtTheLastMoment) {
+    Caller a("a");
+    a.run_until(40, "bcde");
+    a.run_until(49, "");
+    a.run_until(50, "bcde");
+    a.now_s = 65;
+    a.is_listening = true;
+    EXPECT_FALSE(a.run_until(70, ""));
+}
+
 TEST(RollCall, KeepsAJoinerBesideAQuorumButDoesNotLetItVouch) {
     Caller j("j", MemberStatus::Joining);
     EXPECT_FALSE(j.run_until(100, "abcde"));

@@ -292,6 +292,15 @@ TEST_F(OwnershipProtocol, HandsOverItsRecordsWithItsReleaseAndThenGrantsNoMore) 
     EXPECT_TRUE(receive(3, {.kind = Kind::Renew}).empty());
 }
 
+TEST_F(OwnershipProtocol, CountsRemovedMembersInItsRecordOfAllOtherHolders) {
+    receive(4, {.kind = Kind::Renew, .length = 2s});
+    remove({4});
+    now += 1s;
+    protocol.release();
+    EXPECT_EQ(protocol.take_outbox(now).at(0).message.formers.back(), (FormerLease{{}, 1250ms}))
+        << "the receiver may not know of the removal";
+}
+
 class OwnershipOfTwoWithFailoverAfter : public OwnershipProtocol {
 protected:
     OwnershipOfTwoWithFailoverAfter() : OwnershipProtocol(std::make_shared<KeepMajorityStrategy>(), 2, 2s) {}
