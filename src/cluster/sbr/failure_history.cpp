@@ -128,6 +128,7 @@ DowningGrounds FailureHistory::grounds(const SbrModel& model, const Times& times
                !sorted_contains(silent, node) && !sorted_contains(grounds.undecided, node);
     };
     std::map<UniqueAddress, Testimony> against;
+    bool has_lasting_link = false;
     for (const Suspicion& record : standing_) {
         if (!takes_part(record.observer)) continue;
         const bool lasts = is_lasting(record, times);
@@ -135,10 +136,17 @@ DowningGrounds FailureHistory::grounds(const SbrModel& model, const Times& times
         ++testimony.witnesses;
         testimony.is_lasting = testimony.is_lasting || lasts;
         if (!takes_part(record.subject) || !sorted_contains(downable, record.subject)) continue;
-        if (lasts)
+        // The records of one fault are written over some seconds. Blame needs them all, or it downs nodes of
+        // both halves.
+        if (lasts || times.now - ages_.at(record).changed >= times.stable_after / 4)
             grounds.broken_links.push_back(record);
         else
             grounds.has_new_links = true;
+        has_lasting_link = has_lasting_link || lasts;
+    }
+    if (!has_lasting_link && !grounds.broken_links.empty()) {
+        grounds.broken_links.clear();
+        grounds.has_new_links = true;
     }
 
     for (const UniqueAddress& node : silent) {

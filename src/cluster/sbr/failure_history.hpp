@@ -20,9 +20,10 @@ struct DowningGrounds {
     std::vector<UniqueAddress> lost;  ///< silent for stable-after, or silent now and failing for that long
     std::vector<UniqueAddress> heard; ///< unreachable, but information still flows
     std::vector<UniqueAddress> undecided; ///< silent, or heard again, for too short a time
-    std::vector<Suspicion>
-        broken_links;           ///< the lasting records of witnesses about members that are not silent
-    bool has_new_links = false; ///< there are other such records, which are not lasting yet
+    /// The records of witnesses about members that are not silent, if one of them is lasting; without the new
+    /// ones.
+    std::vector<Suspicion> broken_links;
+    bool has_new_links = false; ///< there are other such records
 
     /// Whether the stable timer may decide: no member is undecided, and new links come beside a broken one.
     bool are_complete() const noexcept {

@@ -528,7 +528,7 @@ SbrAction SbrRuntime::decide(SbrTrigger trigger, const Now& now, Effects& out) {
     std::vector<UniqueAddress> nodes = nodes_to_down(*strategy_, model_, verdict).nodes;
     bool keeps = (unstable && spares_quorum()) || keeps_this_side(model_, nodes);
     if (!unstable && spares_quorum() && grounds(now).has_new_links) {
-        // That verdict explains all records, but one that is not lasting yet must cost no member.
+        // That verdict explains all records, but a new one must cost no member.
         if (DowningVerdict sparing = verdict_when_unstable(now);
             keeps || sparing.decision != DowningDecision::Stay) {
             verdict = std::move(sparing);

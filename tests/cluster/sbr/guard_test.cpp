@@ -290,6 +290,14 @@ TEST(DowningRule, DoesNotEndTheSideForRecordsThatAreNotLasting) {
     EXPECT_NE(v.downed(), "a");
 }
 
+TEST(DowningRule, BlamesOneHalfOfABridgedPartitionWhoseRecordsComeOverSomeSeconds) {
+    Unrest v("abcdefg");
+    const std::string first = "ae af ag ea eb ec";
+    v.run(3, "abcdefg", first);
+    v.run(23, "abcdefg", first + " be bf bg ce cf cg fa fb fc ga gb gc");
+    EXPECT_TRUE(v.downed() == "abc" || v.downed() == "efg") << v.downed();
+}
+
 TEST(DowningRule, TakesAMemberForLostThatWasHeardAndHasDiedSince) {
     Unrest v("abcd");
     v.run(5, "abd", "ac bc cd ad");
