@@ -36,8 +36,9 @@ set_up_build() { # BUILD LOG CXX OPTION..: a build directory with exactly these 
     local build=$1 log=$2 tools=("CXX=$3")
     if [[ ${3##* } == clang* && -n $lld ]]; then tools+=("CXX_LD=$lld"); fi
     shift 3
-    # Unity units include their sources by absolute path. Without the map, checkouts could not share ccache entries.
-    local flags="'-fmacro-prefix-map=$root=.'"
+    # Unity units include their sources by an absolute path through the build directory, which would get into __FILE__.
+    # Without the map, neither checkouts nor build directories could share ccache entries.
+    local flags="'-fmacro-prefix-map=$root/$build/..=.'"
     if [[ $* == *b_sanitize* ]]; then flags+=' -g1'; fi
     local wanted="${tools[*]} $* $flags"
     if [ -f "$build/build.ninja" ] && [ "$(cat "$build/options" 2>/dev/null)" = "$wanted" ]; then
