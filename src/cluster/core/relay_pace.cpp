@@ -47,8 +47,10 @@ std::vector<UniqueAddress> RelayPace::take_slice(Instant now) {
 
 void RelayPace::on_ack(const Hash128& version, Instant now) noexcept {
     if (version == version_before_) return;
-    if (acks_missing_ != 0 && --acks_missing_ == 0) flight_end_ = std::min(flight_end_, now);
-    if (slice_acks_missing_ != 0 && --slice_acks_missing_ == 0) next_slice_ = std::min(next_slice_, now);
+    if (acks_missing_ == 1) flight_end_ = std::min(flight_end_, now);
+    if (acks_missing_ != 0) --acks_missing_;
+    if (slice_acks_missing_ == 1) next_slice_ = std::min(next_slice_, now);
+    if (slice_acks_missing_ != 0) --slice_acks_missing_;
 }
 
 Instant RelayPace::next(ChangeKind kind) const noexcept {
