@@ -27,8 +27,11 @@ CLANG_TIDY = shutil.which('clang-tidy-22') or shutil.which('clang-tidy-16') or '
 TOGETHER = 8
 # What only means something where a source is the main file.
 LEFT_OUT = '-clang-analyzer-*,-bugprone-suspicious-include,-misc-unused-using-decls'
-# Checks of later versions that find what is meant, such as an entity's on_start.
-LEFT_OUT += ',-bugprone-derived-method-shadowing-base-method'
+# Checks of later versions that find what is meant: an entity's on_start, `Errc{}` and the like, constants of tests, the public
+# bases of entities, and views whose size is passed apart.
+LEFT_OUT += (',-bugprone-derived-method-shadowing-base-method,-bugprone-invalid-enum-default-initialization'
+             ',-bugprone-throwing-static-initialization,-bugprone-crtp-constructor-accessibility'
+             ',-bugprone-suspicious-stringview-data-usage')
 FINDING = re.compile(r'^(?P<file>[^\s:][^:]*):(?P<rest>\d+:\d+: (?:warning|error): .*)$', re.MULTILINE)
 CONFIGS = threading.Lock()
 
