@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the rules of the benchmark `clusters` without a cluster: statistics, searches, clocks, hosts and tables."""
+import contextlib
 import dataclasses
+import io
 import json
 import pathlib
 import random
@@ -19,13 +21,14 @@ sys.dont_write_bytecode = True
 
 from suite import builds, headline, markdown  # noqa: E402
 from suite.clusters import delays, detection, driver, launcher, outcomes, report, start, updates  # noqa: E402
-from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, systems  # noqa: E402
+from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, results, systems  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
 from suite.clusters.costs import Cost  # noqa: E402
 from suite.clusters.delays import NEVER  # noqa: E402
 from suite.clusters.observations import Observations  # noqa: E402
 from suite.clusters.saturation import CpuHistory, CpuSample, is_saturated  # noqa: E402
 from suite.clusters.testbed import Usage  # noqa: E402
+from suite.rounds import Failed  # noqa: E402
 
 
 class Statistics(unittest.TestCase):
@@ -275,15 +278,65 @@ def start_well(_, found, *__):
 
 
 class Driver(unittest.TestCase):
-    def run_all(self, start_cluster=start_well, measure=lambda *_: None, plan=plans.PUBLISHED):
+    def setUp(self):
+        self.path = pathlib.Path(tempfile.mkdtemp(), 'clusters.json')
+        self.addCleanup(shutil.rmtree, self.path.parent)
+
+    def run_all(self, start_cluster=start_well, measure=lambda *_: None, plan=plans.PUBLISHED, resume=None):
         """The runs, where `measure` stands for each measurement, and gets its title and its cluster."""
         def stand_in(one):
             return one._replace(run=lambda on, _: measure(one.title, on) or dict.fromkeys(one.names, IDLE))
 
-        testbed = mock.Mock(cores=2, **{'host_without.return_value': None, 'busiest.return_value': 0})
+        testbed = mock.Mock(cores=2, **{'host_without.return_value': None, 'busiest.return_value': 0,
+                                        'describe.return_value': []})
         with mock.patch.multiple(start, measure=start_cluster, repeat=mock.DEFAULT), \
-                mock.patch.object(measurements, '_ALL', list(map(stand_in, measurements._ALL))):
-            return driver._Driver(testbed, ROOT, plan, lambda _: None, monotonic()).run_all()
+                mock.patch.object(measurements, '_ALL', list(map(stand_in, measurements._ALL))), \
+                mock.patch.object(driver, 'open_testbed', lambda *_: contextlib.nullcontext(testbed)):
+            return driver.measure(self.path.parent, plan, [], lambda _: None, self.path, resume)['runs']
+
+    def marks(self):
+        """Those in the file."""
+        return {(results.name_of(run), name): outcome['mark'] for run in json.loads(self.path.read_text())['runs']
+                for name, outcome in run['measurements'].items() if 'mark' in outcome}
+
+    def test_a_killed_driver_leaves_every_finished_measurement_and_a_resumed_one_adds_the_rest(self):
+        def die(title, one):
+            if (title, one.size) == (plans.REMOVAL, 100):
+                raise SystemExit
+
+        self.assertRaises(SystemExit, self.run_all, measure=die)
+        marks = self.marks()
+        self.assertEqual([marks.get(('100 nodes, muster', name)) for name in ('metadata', 'SIGSTOP, idle', 'removal')],
+                         [None, None, 'aborted'])
+        sizes = set()
+        runs = self.run_all(measure=lambda _, one: sizes.add(one.size), resume=[])
+        self.assertEqual((sizes, len(runs), self.marks()), ({100, 300}, 21, {}))
+
+    def test_an_error_in_the_benchmark_costs_one_measurement(self):
+        def divide(title, one):
+            if (title, one.size, one.system) == (plans.REMOVAL, 100, systems.Muster()):
+                raise ZeroDivisionError
+
+        with contextlib.redirect_stderr(io.StringIO()):
+            self.run_all(measure=divide)
+        self.assertEqual(self.marks(), {('100 nodes, muster', 'removal'): 'aborted'})
+
+    def test_one_case_runs_again_alone_with_the_settings_that_the_kept_ones_give(self):
+        before, used = self.run_all(), set()
+        name = '100 nodes, memberlist, tuned for detection'
+        after = self.run_all(measure=lambda _, one: used.add((one.size, one.system.flags[0])), resume=[name])
+        self.assertEqual(used, {(100, '-probe-interval=50ms')})
+        self.assertEqual([results.name_of(new) for old, new in zip(before, after) if old['seconds'] != new['seconds']],
+                         [name])
+        self.assertIn(f'in a resumed run: {name}.', report.circumstances(json.loads(self.path.read_text())))
+
+    def test_a_bad_resume_is_refused_with_the_cause_and_changes_nothing(self):
+        self.assertRaisesRegex(Failed, 'cannot resume', self.run_all, resume=[])
+        self.run_all()
+        saved = self.path.read_text()
+        self.assertRaisesRegex(Failed, "no case '7 nodes'.*10 nodes, muster", self.run_all, resume=['7 nodes'])
+        self.assertRaisesRegex(Failed, 'of the published form', self.run_all, plan=plans.SHORT, resume=[])
+        self.assertEqual(self.path.read_text(), saved)
 
     def test_a_failed_host_or_an_interrupt_keeps_the_finished_runs(self):
         for error in (launcher.HostFailed('a: no reply'), KeyboardInterrupt()):

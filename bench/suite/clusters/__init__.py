@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The benchmark `clusters`: muster and memberlist with one process per node. performance.md has the method.
+"""The benchmark `clusters`: muster and memberlist with one process per node. bench/clusters.md has the method.
 
     driver.py         the order of the clusters, within the time that plans.py allows
     measurements.py   the order of the measurements on one cluster
@@ -10,6 +10,7 @@
     start.py, detection.py, freezes.py, batches.py, churn.py, updates.py
                       the measurements, with rates.py, costs.py, delays.py and outcomes.py
     simulated.py      counts in virtual time
+    results.py        the JSON file, and what a resumed run keeps of it
     report.py, charts.py
                       the tables and the charts, from the JSON
 """

@@ -2,14 +2,17 @@
 """Runs every measurement for each system and node count, and reports its progress."""
 
 import contextlib
+import dataclasses
 import functools
 import time
+import traceback
 from pathlib import Path
-from typing import Any, Callable, Optional, Union
+from typing import Any, Callable, Optional, Sequence, Union
 
+from .. import builds
 from ..programs import machine
 from ..rounds import Failed
-from . import NAME, TITLE, measurements, simulated, start, systems
+from . import NAME, TITLE, measurements, results, simulated, start, systems
 from .cluster import Broken, Cluster, OutOfTime
 from .launcher import Host, HostFailed
 from .measurements import Measurement
@@ -27,6 +30,7 @@ TARGETS = (*_NODE_PROGRAMS.values(), simulated.PROGRAM)
 NODES_MIN = 5  # the seeds are never victims
 NODES_MAX = 5000  # each node, also a replacement, takes a new port
 _UNSETTLED_COUNTS_MAX = 2  # a single one may have met a noisy period of the host
+_NOT_REACHED = marked(ABORTED, "the benchmark ended before this measurement")
 _START_SECONDS = 8  # about what the start and the idle cost take in the short form
 
 
@@ -35,12 +39,24 @@ def _seconds_min(size: int) -> float:
     return 10 + size / 20
 
 
+def _mark_of_error(error: Exception) -> Outcome:
+    """An error in the benchmark itself says nothing about the system, and must not end the other measurements."""
+    traceback.print_exc()
+    return marked(ABORTED, f"the benchmark raised {error!r}")
+
+
+def _marked_run(run: Run, planned: list[Measurement], rest: Outcome) -> Run:
+    """With `rest` for each outcome that is missing."""
+    names = ("start", "idle", *(name for one in planned for name in one.names))
+    return {**run, "measurements": {**dict.fromkeys(names, rest), **run["measurements"]}}
+
+
 class _Trial:
     """The measurements of one system at one node count. A cluster that was broken or overloaded is replaced."""
 
-    def __init__(self, new_cluster: Callable[[], Cluster], progress: Callable[[str], None]) -> None:
+    def __init__(self, new_cluster: Callable[[], Cluster], progress: Callable[["_Trial", str], None]) -> None:
         self._new_cluster = new_cluster
-        self._progress = progress
+        self._progress = functools.partial(progress, self)
         self._clusters = [new_cluster()]
         self._began = time.monotonic()
         self._nodes_lost = 0
@@ -61,10 +77,15 @@ class _Trial:
         except (Broken, OutOfTime) as error:
             self._nodes_lost += len(self._cluster.lost)
             return self._cluster.outcome_of(error)
+        except HostFailed:
+            raise
+        except Exception as error:
+            return _mark_of_error(error)
         return None
 
     def facts(self) -> Run:
-        return {"settings": vars(self._cluster.system), "nodes_lost": self._nodes_lost,
+        return {"measurements": self.outcomes, "settings": vars(self._cluster.system),
+                "nodes_lost": self._nodes_lost,
                 # A delay is the difference of two times.
                 "clock_error_ms": 2000 * max(cluster.clock_error for cluster in self._clusters),
                 "seconds": time.monotonic() - self._began}
@@ -82,6 +103,11 @@ class _Trial:
             self.outcomes |= dict.fromkeys(measurement.names, self._cluster.outcome_of(error))
             self._progress(f"{measurement.title}: {error}")
             return False
+        except (OutOfTime, HostFailed):
+            raise
+        except Exception as error:
+            self.outcomes |= dict.fromkeys(measurement.names, _mark_of_error(error))
+            return False
         return not measurement.overloads
 
     def _restart(self, idle: Usage) -> None:
@@ -93,26 +119,50 @@ class _Trial:
 
 
 class _Driver:
-    def __init__(self, testbed: Testbed, build: Path, plan: Plan, say: Callable[[str], None], began: float) -> None:
+    def __init__(self, testbed: Testbed, build: Path, plan: Plan, say: Callable[[str], None], began: float,
+                 kept: Sequence[Run] = ()) -> None:
+        """The cases in `kept` do not run again."""
         self._testbed = testbed
         self._build = build
         self._plan = plan
         self._say = say
         self._began = began
-        self._runs: list[Run] = []
+        self._save: Callable[[], None] = lambda: None
+        self._runs = {(Setup(run["library"], run["tuning"]), run["nodes"]): run for run in kept}
         self._schedule = [(setup, size) for size in plan.counts for setup in systems.SETUPS
-                          if setup.tuning == WITH_TYPES or measurements.planned(plan, setup.tuning, size)]
+                          if (setup, size) not in self._runs
+                          and (setup.tuning == WITH_TYPES or measurements.planned(plan, setup.tuning, size))]
+        self._finished = 0  # of the schedule
+        for setup, size in self._schedule:
+            self._record(setup, size, {})
         # A reply may be outstanding after either error, so the agents get no further request.
         self.aborted_by: Union[HostFailed, KeyboardInterrupt, None] = None
 
-    def run_all(self) -> list[Run]:
-        for setup, size in self._schedule:
-            self._runs.append(self._run(setup, size))
-        return self._runs
+    @property
+    def runs(self) -> list[Run]:
+        """All cases in the order of running. What has not been measured yet is marked as aborted."""
+        return [self._runs[case] for case in sorted(self._runs, key=lambda it: (it[1], systems.SETUPS.index(it[0])))]
 
-    def _run(self, setup: Setup, size: int) -> Run:
-        run: Run = {"system": setup.name, **setup._asdict(), "nodes": size, "measurements": {}}
-        planned = measurements.planned(self._plan, setup.tuning, size)
+    def run_all(self, save: Callable[[], None] = lambda: None) -> list[Run]:
+        """Calls `save` whenever `runs` has a new outcome."""
+        self._save = save
+        for setup, size in self._schedule:
+            self._run(setup, size)
+            self._finished += 1
+            save()
+        return self.runs
+
+    def _record(self, setup: Setup, size: int, found: Run, rest: Outcome = _NOT_REACHED) -> None:
+        run = {"system": setup.name, **setup._asdict(), "nodes": size, "measurements": {}, **found}
+        self._runs[setup, size] = _marked_run(run, measurements.planned(self._plan, setup.tuning, size), rest)
+
+    def _run(self, setup: Setup, size: int) -> None:
+        def progress(trial: _Trial, text: str) -> None:
+            self._record(setup, size, trial.facts())
+            self._save()
+            self._progress(text)
+
+        found: Run = {}
         system = self._system(setup, size)
         deadline = self._deadline()
         if not isinstance(system, System):
@@ -121,23 +171,21 @@ class _Driver:
             rest = marked(OUT_OF_TIME, f"the {self._plan.name} form had no more time for this cluster")
         else:
             trial = _Trial(functools.partial(Cluster, self._testbed, system, self._build, size, self._plan, deadline),
-                           functools.partial(self._progress, run))
-            rest = self._try(trial, setup, planned, run)
-            run |= {"measurements": trial.outcomes, **trial.facts()}
+                           progress)
+            rest = self._try(trial, setup, measurements.planned(self._plan, setup.tuning, size))
+            found = trial.facts()
         if rest:
-            self._progress(run, f"{rest['mark']}: {rest['reason']}")
-            for name in ("start", "idle", *(name for one in planned for name in one.names)):
-                run["measurements"].setdefault(name, rest)
-        return run
+            self._progress(f"{rest['mark']}: {rest['reason']}")
+        self._record(setup, size, found, rest or _NOT_REACHED)
 
-    def _try(self, trial: _Trial, setup: Setup, planned: list[Measurement], run: Run) -> Optional[Outcome]:
+    def _try(self, trial: _Trial, setup: Setup, planned: list[Measurement]) -> Optional[Outcome]:
         rest = None
         try:
             rest = trial.run(setup, planned)
             self._testbed.call_all("reset")
         except (HostFailed, KeyboardInterrupt) as error:
             self.aborted_by = error
-            self._progress(run, str(error) or "interrupted")
+            self._progress(str(error) or "interrupted")
             return rest or self._abort_mark()
         return rest
 
@@ -154,7 +202,7 @@ class _Driver:
             return systems.muster(setup.tuning, size)
         if setup.tuning != DETECTION:
             return systems.memberlist(setup.tuning, size)
-        if idle := self._latest_idle(Setup(MUSTER, DETECTION)):
+        if idle := self._latest_idle(Setup(MUSTER, DETECTION), size):
             return systems.memberlist(DETECTION, size, idle["packets_per_s"])
         return marked(SKIPPED, "muster's idle traffic is unknown")
 
@@ -164,8 +212,8 @@ class _Driver:
         program = self._build / _NODE_PROGRAMS[setup.library]
         if host := self._testbed.host_without(str(program)):
             return marked(SKIPPED, f"{host} lacks {program.name}")
-        idle = self._latest_idle(setup)
-        tried = sum(run["system"] == setup.name and "seconds" in run for run in self._runs)
+        idle = self._latest_idle(setup, size)
+        tried = sum(run["system"] == setup.name and run["nodes"] < size and "seconds" in run for run in self.runs)
         if not idle and tried >= _UNSETTLED_COUNTS_MAX:
             return marked(SKIPPED, f"{tried} smaller clusters of {setup.name} did not start or settle")
         if idle and self._plan.needs_spare_cpu:
@@ -174,9 +222,10 @@ class _Driver:
                 return marked(SATURATED, f"at the idle cost of a smaller cluster, the nodes need {cores:.1f} cores")
         return None
 
-    def _latest_idle(self, setup: Setup) -> Optional[Figures]:
-        """The idle cost in the largest cluster of this system for which it is known."""
-        outcomes = (run["measurements"]["idle"] for run in reversed(self._runs) if run["system"] == setup.name)
+    def _latest_idle(self, setup: Setup, size_max: int) -> Optional[Figures]:
+        """The idle cost in the largest cluster of this system, up to this size, for which it is known."""
+        outcomes = (run["measurements"]["idle"] for run in reversed(self.runs)
+                    if run["system"] == setup.name and run["nodes"] <= size_max)
         return next((outcome["figures"] for outcome in outcomes if "figures" in outcome), None)
 
     def _weight(self, setup: Setup, size: int) -> float:
@@ -187,35 +236,60 @@ class _Driver:
     def _deadline(self) -> float:
         """The time that is left is shared by weight. The next cluster counts twice, as most end early."""
         now = time.monotonic()
-        current, *later = self._schedule[len(self._runs):]
+        current, *later = self._schedule[self._finished:]
         own = 2 * self._weight(*current)
         reserved = sum(self._weight(setup, size) for setup, size in later
                        if size <= (self._plan.main_count or size) and not self._obstacle(setup, size))
         return now + (self._began + self._plan.seconds_max - now) * own / (own + reserved)
 
-    def _progress(self, run: Run, text: str) -> None:
+    def _progress(self, text: str) -> None:
         minutes, seconds = divmod(round(time.monotonic() - self._began), 60)
-        self._say(f"{minutes}:{seconds:02} [{len(self._runs) + 1}/{len(self._schedule)}] "
-                  f"{run['nodes']} nodes, {run['system']}: {text}")
+        self._say(f"{minutes}:{seconds:02} [{self._finished + 1}/{len(self._schedule)}] "
+                  f"{results.name_of(self._runs[self._schedule[self._finished]])}: {text}")
 
 
-def measure(build: Path, plan: Plan, hosts: list[Host], say: Callable[[str], None]) -> Result:
-    """Returns the content of clusters.json. Raises rounds.Failed."""
+def measure(build: Path, plan: Plan, hosts: list[Host], say: Callable[[str], None], path: Path,
+            resume: Optional[Sequence[str]] = None) -> Result:
+    """Returns the result, which `path` has after each measurement too. Raises rounds.Failed.
+
+    With `resume`, the cases in `path` are kept, except those that it names, or else the aborted ones."""
     build = build.resolve()
     began = time.monotonic()
+    method = {"form": plan.name, "quick": plan.name == QUICK.name, "counts": plan.counts, "seconds": 0}
+    result: Result = {"question": NAME, "title": TITLE, "machine": machine(), "build": builds.describe_build(build),
+                      "method": method, "runs": [], "simulated": []}
+    if resume is not None:
+        result = results.without(path, plan.name, resume)
+        plan = dataclasses.replace(plan, counts=tuple(result["method"].get("counts", plan.counts)))
+    earlier_seconds = result["method"]["seconds"]
+    counted = {outcome["nodes"]: outcome for outcome in result["simulated"]}
+
     with open_testbed(hosts, [str(build / program) for program in _NODE_PROGRAMS.values()]) as testbed:
         if host := testbed.host_without(str(build / Muster.PROGRAM)):
             raise Failed(f"{host} lacks {build / Muster.PROGRAM}")
-        described = testbed.describe()
-        counted = simulated.measure(build, plan, say)
-        driver = _Driver(testbed, build, plan, say, began)
-        runs = driver.run_all()
+        result["hosts"] = testbed.describe()
+        driver = _Driver(testbed, build, plan, say, began, result["runs"])
+
+        def save() -> None:
+            result["method"]["seconds"] = earlier_seconds + time.monotonic() - began
+            result["simulated"] = [counted.get(nodes, {"nodes": nodes, **_NOT_REACHED})
+                                   for nodes in plan.simulated_counts]
+            result["runs"] = driver.runs
+            result["interrupted"] = isinstance(driver.aborted_by, KeyboardInterrupt)
+            results.save(result, path)
+
+        results.back_up(path)
+        for nodes in plan.simulated_counts:
+            if nodes not in counted:
+                say(results.name_of({"nodes": nodes}))
+                counted[nodes] = simulated.measure(build, plan, nodes)
+                save()
+        driver.run_all(save)
         if not driver.aborted_by:
             with contextlib.suppress(HostFailed):
-                described = testbed.describe()  # the clocks are known better by now
-        method = {"form": plan.name, "quick": plan.name == QUICK.name, "seconds": time.monotonic() - began}
-        return {"question": NAME, "title": TITLE, "machine": machine(), "hosts": described, "method": method,
-                "runs": runs, "simulated": counted, "interrupted": isinstance(driver.aborted_by, KeyboardInterrupt)}
+                result["hosts"] = testbed.describe()  # the clocks are known better by now
+        save()
+        return result
 
 
 def has_failed(result: Result) -> bool:

@@ -15,7 +15,7 @@ SATURATED = "saturated"  # it did not finish, and a host had no CPU time to spar
 FAILED = "failed"  # the system did not do it in time, although the hosts had time to spare
 SKIPPED = "skipped"  # something that it needs is missing
 OUT_OF_TIME = "out of time"
-ABORTED = "aborted"  # the user or the failure of a host ended the benchmark
+ABORTED = "aborted"  # the user, the failure of a host or an error in the benchmark ended it
 
 
 def marked(mark: str, reason: str) -> Outcome:

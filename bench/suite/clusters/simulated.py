@@ -2,7 +2,6 @@
 """Counts for clusters that no host can run: muster's traffic in virtual time, from bench/simulated_costs.cpp."""
 
 from pathlib import Path
-from typing import Callable
 
 from ..programs import told_by
 from ..rounds import Failed
@@ -17,14 +16,10 @@ def _count(program: Path, nodes: int, seconds_max: float) -> Outcome:
         return marked(SKIPPED, f"the build lacks {program.name}")
     try:
         return {"figures": told_by([str(program), f"nodes={nodes}"], seconds_max)}
-    except Failed as error:
+    except (Failed, OSError, ValueError) as error:
         return marked(FAILED, str(error).replace(str(program), program.name))
 
 
-def measure(build: Path, plan: Plan, say: Callable[[str], None]) -> list[Outcome]:
-    """An outcome for each node count. It runs on the driver's machine, while no cluster does."""
-    outcomes = []
-    for nodes in plan.simulated_counts:
-        say(f"{nodes} nodes in virtual time")
-        outcomes.append({"nodes": nodes, **_count(build / PROGRAM, nodes, plan.simulated_seconds_max)})
-    return outcomes
+def measure(build: Path, plan: Plan, nodes: int) -> Outcome:
+    """It runs on the driver's machine, while no cluster does."""
+    return {"nodes": nodes, **_count(build / PROGRAM, nodes, plan.simulated_seconds_max)}
