@@ -393,6 +393,15 @@ class Driver(unittest.TestCase):
             self.assertEqual([count for count in counts if measurements.planned(plan, systems.DEFAULTS, count)
                               == measurements.planned(plans.FULL, systems.DEFAULTS, count)], [main])
 
+    def test_quick_trials_are_repeated_but_slow_ones_are_not(self):
+        self.assertEqual([plans.PUBLISHED.has_time_for_trial(*done) for done in ((1, 4), (2, 8), (1, 24))],
+                         [True, False, False])
+
+    def test_a_cluster_above_the_main_count_leaves_time_for_its_peer(self):
+        left = {}
+        self.run_all(measure=lambda _, one: left.update({(one.size, one.system): one._deadline - monotonic()}))
+        self.assertLess(left[300, systems.Muster()], 0.7 * plans.PUBLISHED.seconds_max)
+
     def test_load_before_a_calm_window_does_not_excuse_a_failure(self):
         testbed = mock.Mock()
         one = cluster.Cluster(testbed, systems.Muster(), ROOT, 10, plans.SHORT, NEVER)

@@ -3,6 +3,7 @@
 
 The rate counts visits. A visit is a join and a leave, and is seen if every member has seen both in time."""
 
+import math
 import time
 from typing import NamedTuple
 
@@ -14,6 +15,7 @@ from .outcomes import Figures, Outcome, measured
 from .testbed import Usage
 
 NAME = "churn"
+_FACTOR = 3  # by which the rate rises
 _VISITORS_MIN = 60  # may be members at a time. A larger cluster takes as many as it has members.
 
 
@@ -65,4 +67,5 @@ class _Steps:
 
 def measure(cluster: Cluster, idle: Usage) -> dict[str, Outcome]:
     highest = int(max(cluster.size, _VISITORS_MIN) / cluster.plan.late_seconds)
-    return {NAME: rates.search(cluster, rates.Range(1, 4, highest, factor=3), _Steps(cluster, idle).offer)}
+    first = math.ceil(highest / _FACTOR ** 2)  # so the third step offers the highest rate
+    return {NAME: rates.search(cluster, rates.Range(1, first, highest, _FACTOR), _Steps(cluster, idle).offer)}

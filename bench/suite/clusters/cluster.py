@@ -12,6 +12,7 @@ from .launcher import Connection
 from .observations import Observations
 from .outcomes import OUT_OF_TIME, Outcome, failed, marked
 from .plans import Plan
+from .saturation import STRETCH_SECONDS, is_saturated
 from .systems import System
 from .testbed import Testbed
 
@@ -167,6 +168,11 @@ class Cluster:
 
     def sleep(self, seconds: float) -> None:
         self.wait(lambda: False, seconds)
+
+    def has_spare_cpu(self) -> bool:
+        """Whether all hosts had some just now."""
+        now = time.monotonic()
+        return not is_saturated(self.testbed.busiest(now - 1.5 * STRETCH_SECONDS, now))
 
     def all_reported(self, kind: str, subjects: Iterable[int], observers: list[int]) -> bool:
         return all(max(self.seen.times(kind, subject, observers)) < NEVER for subject in subjects)

@@ -94,8 +94,11 @@ def measure(cluster: Cluster, condition: str) -> dict[str, Outcome]:
     trials = _Trials(cluster, tuple(fault for fault in FAULTS if not (obstacle and fault == PARTITION)), rate)
     plan = cluster.plan
     wanted = plan.main_trials_min if (cluster.size, condition) == (plan.main_count, "idle") else plan.trials_min
-    while min(map(len, trials.delays.values())) < wanted:
+    began, waves = time.monotonic(), 0
+    while (min(map(len, trials.delays.values())) < wanted
+           or (condition == "idle" and plan.has_time_for_trial(waves, time.monotonic() - began))):
         trials.run_wave()
+        waves += 1
 
     outcomes = {f"{fault}, {condition}": measured(delays.summary(found), trials.busy)
                 for fault, found in trials.delays.items()}

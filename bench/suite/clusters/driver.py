@@ -19,7 +19,7 @@ from .measurements import Measurement
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, marked
 from .plans import QUICK, Plan
 from .saturation import is_saturated
-from .systems import DETECTION, MUSTER, WITH_TYPES, Memberlist, Muster, Setup, System
+from .systems import DEFAULTS, DETECTION, MUSTER, WITH_TYPES, Memberlist, Muster, Setup, System
 from .testbed import Testbed, Usage, open_testbed
 
 Result = dict[str, Any]
@@ -32,6 +32,7 @@ NODES_MAX = 5000  # each node, also a replacement, takes a new port
 _UNSETTLED_COUNTS_MAX = 2  # a single one may have met a noisy period of the host
 _NOT_REACHED = marked(ABORTED, "the benchmark ended before this measurement")
 _START_SECONDS = 8  # about what the start and the idle cost take in the short form
+_START_WITH_TYPES_SECONDS = 20
 
 
 def _seconds_min(size: int) -> float:
@@ -231,15 +232,19 @@ class _Driver:
     def _weight(self, setup: Setup, size: int) -> float:
         """How long a cluster takes, relative to others. Most of its waits do not grow with its size."""
         planned = measurements.planned(self._plan, setup.tuning, size)
-        return (_START_SECONDS + sum(one.seconds[setup.tuning] for one in planned)) * (400 + size)
+        start_seconds = _START_WITH_TYPES_SECONDS if setup.tuning == WITH_TYPES else _START_SECONDS
+        return (start_seconds + sum(one.seconds[setup.tuning] for one in planned)) * (400 + size)
 
     def _deadline(self) -> float:
-        """The time that is left is shared by weight. The next cluster counts twice, as most end early."""
+        """The time that is left is shared by weight. The next cluster counts twice, as most end early.
+
+        Above the main count, only clusters with default settings have a share. The others get what those leave."""
         now = time.monotonic()
         current, *later = self._schedule[self._finished:]
         own = 2 * self._weight(*current)
         reserved = sum(self._weight(setup, size) for setup, size in later
-                       if size <= (self._plan.main_count or size) and not self._obstacle(setup, size))
+                       if (size <= (self._plan.main_count or size) or setup.tuning == DEFAULTS)
+                       and not self._obstacle(setup, size))
         return now + (self._began + self._plan.seconds_max - now) * own / (own + reserved)
 
     def _progress(self, text: str) -> None:

@@ -31,13 +31,14 @@ def _choose_victim(cluster: Cluster) -> int:
 def measure_removal(cluster: Cluster) -> dict[str, Outcome]:
     """The time until the last member has removed the victim. No operator helps."""
     began = time.monotonic()
-    trials = []
-    for _ in range(cluster.plan.removal_trials):
+    plan = cluster.plan
+    trials: list[float] = []
+    while len(trials) < plan.removal_trials or plan.has_time_for_trial(len(trials), time.monotonic() - began):
         cluster.sleep(cluster.system.WARM_UP_SECONDS)
         victim = _choose_victim(cluster)
         frozen_at, = cluster.retire([Step(random.uniform(0, _PHASE_SECONDS), victim, "SIGSTOP")])
         cluster.wait(lambda: cluster.all_reported("removed", [victim], cluster.members),
-                     cluster.plan.patience * _REMOVAL_SECONDS_MAX)
+                     plan.patience * _REMOVAL_SECONDS_MAX)
         trials.append(max(cluster.seen.times("removed", victim, cluster.members)) - frozen_at)
         for reaction in PAUSES:
             cluster.note_reaction(reaction, cluster.seen.first_reaction(reaction, victim, frozen_at) - frozen_at)

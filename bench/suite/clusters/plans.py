@@ -36,11 +36,13 @@ class Plan:
     search_precision: float  # a search ends when a sustained and a failed rate differ by at most this factor
     simulated_counts: tuple[int, ...]
     simulated_seconds_max: float  # of each
+    trial_seconds: float = 0  # idle waves of faults, and removals, are repeated as often as fits into this time
     late_seconds: float = 1.5  # that a search waits for a change
     victims_min: int = 1  # at a time
     needs_spare_cpu: bool = True  # False: a cluster also starts if its idle nodes would saturate the hosts
     omitted: frozenset[tuple[str, str]] = frozenset()  # tunings and measurements that do not run
     slow: frozenset[tuple[str, str]] = frozenset()  # those that run only at the main count
+    omitted_above_main: frozenset[tuple[str, str]] = frozenset()  # those that do not run at larger counts
     main_count_max: Optional[int] = None  # without it, no count is the main one
 
     @property
@@ -52,24 +54,31 @@ class Plan:
 
     def omits(self, tuning: str, measurement: str, size: int) -> bool:
         case = tuning, measurement
-        return case in self.omitted or (case in self.slow and size != self.main_count)
+        return (case in self.omitted or (case in self.slow and size != self.main_count)
+                or (case in self.omitted_above_main and size > (self.main_count or size)))
+
+    def has_time_for_trial(self, trials: int, seconds: float) -> bool:
+        """Whether one more fits, after this many have taken so long."""
+        return seconds * (trials + 1) < self.trial_seconds * trials
 
 
 _WAITS_OF_DEFAULTS = frozenset({(DEFAULTS, REMOVAL), (DEFAULTS, PAUSES)})
+_UNDER_LOAD = frozenset({(DEFAULTS, SUSPICION_LOADED), (DETECTION, SUSPICION_LOADED)})
 
 FULL = Plan("full", (10, 30, 100, 300), seconds_max=math.inf, patience=4, settle_seconds=35, idle_seconds=30,
             trials_min=20, main_trials_min=20, removal_trials=10, pause_seconds=100, pause_trials_max=20,
             batch_seconds=30, step_seconds=10, search_seconds=math.inf, search_precision=1.1,
             simulated_counts=(100, 300, 1000), simulated_seconds_max=600)
-PUBLISHED = Plan("published", (10, 100, 300), seconds_max=1500, patience=1, settle_seconds=0, idle_seconds=4,
+PUBLISHED = Plan("published", (10, 100, 300), seconds_max=1170, patience=1, settle_seconds=0, idle_seconds=4,
                  trials_min=1, main_trials_min=5, removal_trials=1, pause_seconds=3, pause_trials_max=8,
                  batch_seconds=3, step_seconds=2, search_seconds=35, search_precision=1.2,
-                 simulated_counts=(100, 1000), simulated_seconds_max=120, victims_min=3, main_count_max=100)
+                 simulated_counts=(100, 1000), simulated_seconds_max=120, trial_seconds=10, victims_min=3,
+                 slow=_UNDER_LOAD | {(DEFAULTS, PAUSES), (THROUGHPUT, CHURN)},
+                 omitted_above_main=frozenset({(DEFAULTS, CHURN), (DETECTION, PAUSES)}), main_count_max=100)
 SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, main_trials_min=2, pause_seconds=2,
-                pause_trials_max=5, batch_seconds=1, search_seconds=22, search_precision=1.35,
+                pause_trials_max=5, batch_seconds=1, search_seconds=20, search_precision=1.35, trial_seconds=0,
                 simulated_counts=(1000,), simulated_seconds_max=60, omitted=frozenset({(THROUGHPUT, CHURN)}),
-                slow=_WAITS_OF_DEFAULTS | {(DEFAULTS, SUSPICION_LOADED), (DETECTION, SUSPICION_LOADED),
-                                           (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
+                slow=_WAITS_OF_DEFAULTS | _UNDER_LOAD | {(DETECTION, PAUSES), (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
 # Shows that everything runs. Its figures mean nothing.
 QUICK = Plan("quick", (10,), seconds_max=math.inf, patience=4, settle_seconds=0, idle_seconds=4,
              trials_min=1, main_trials_min=1, removal_trials=1, pause_seconds=0, pause_trials_max=1, batch_seconds=0,

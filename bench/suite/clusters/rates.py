@@ -21,7 +21,9 @@ _GROWTH_OF_DELAY_MAX = 0.5
 # The rate rises more slowly on a host that is this busy, because a large overload would disturb the later steps.
 _BUSY_FOR_SMALL_STEPS = 0.3
 _SMALL_FACTOR = 3
+# After a failed step. Its backlog must not fail the next one, so the wait goes on while the CPUs are full.
 _RECOVERY_SECONDS = 0.5
+_BACKLOG_SECONDS_MAX = 5
 
 
 @dataclass(frozen=True)
@@ -97,6 +99,7 @@ def search(cluster: Cluster, rates: Range, offer: Callable[[int], Outcome]) -> O
         try:
             if steps and shortfall(steps[-1]):
                 cluster.sleep(_RECOVERY_SECONDS)
+                cluster.wait(cluster.has_spare_cpu, _BACKLOG_SECONDS_MAX)
             cluster.await_agreement()
         except (Broken, OutOfTime):
             if not steps:

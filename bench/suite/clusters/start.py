@@ -87,7 +87,8 @@ def measure(cluster: Cluster, outcomes: dict[str, Outcome], seconds_max: float) 
     busy = cluster.testbed.busiest(began, time.monotonic())
     if serving is None:
         reason = f"the nodes did not agree and serve within {seconds_max:.0f} s"
-        if not cluster.system.NEEDS_SYNC:
+        # Further exchanges cannot help nodes that still fill the CPUs.
+        if not cluster.system.NEEDS_SYNC or not cluster.has_spare_cpu():
             raise Broken(reason)
         outcomes["start"] = failed(reason, busy)
         cluster.await_agreement()
