@@ -7,7 +7,7 @@
 Other blocks stay as they are. Each ends with the version that it was measured on, except the table of the main README,
 in which a result replaces only its own rows (suite/headline.py).
 Nothing is written if a result is incomplete or comes from a --quick run.
-The clusters may have marks in place of figures, if at least one cluster of muster became idle and lost no node."""
+The clusters may have marks in place of figures, if at least one cluster of muster had CPU to spare and lost no node."""
 
 import argparse
 import json

@@ -467,6 +467,14 @@ class Tables(unittest.TestCase):
                 for nodes, lost, busy in ((10, 0, 0), (30, 0, 0), (100, 1, 0), (300, 0, 1))]
         self.assertTrue(report.largest({'runs': runs}).endswith('|\n| 30 | 0 | |'))
 
+    def test_the_largest_cluster_was_saturated_only_by_its_start_and_its_searches(self):
+        full = outcomes.measured({}, 1)
+        held = run_of(nodes=100, idle=IDLE, start=full, metadata=full, churn=outcomes.failed('late', 1))
+        for found in ({'joins': outcomes.failed('late', 1)}, {'joins': outcomes.failed('late', 0)},
+                      {'suspicions, idle': full}, {'removal': full}):
+            runs = [held, run_of(nodes=300, idle=IDLE, **found)]
+            self.assertTrue(report.largest({'runs': runs}).endswith('|\n| 100 | 0 | |'), found)
+
     def test_a_result_without_any_idle_cluster_is_refused(self):
         self.assertRaisesRegex(ValueError, 'no cluster of muster', report.largest, result())
 
@@ -509,7 +517,7 @@ class Tables(unittest.TestCase):
         pages = ('README.md', 'src/doc/performance.md', 'src/doc/operations/sizing.md')
         for page in pages:
             shutil.copy(ROOT / page, root / page)
-        (root / 'clusters.json').write_text(json.dumps(result(idle=IDLE)))
+        (root / 'clusters.json').write_text(json.dumps(result() | {'runs': [run_of(idle=IDLE)]}))
         drawn = [f'clusters{suffix}.svg' for suffix in charts.CHARTS]
         for name in drawn:
             (root / name).write_text(f'<svg id="{name}"/>')

@@ -6,7 +6,7 @@ from typing import Any, Callable, Iterable, NamedTuple, Optional
 from ..markdown import figure, table
 from . import batches, churn, freezes, updates
 from .detection import FAULTS
-from .outcomes import ABORTED, OUT_OF_TIME, SKIPPED, Figures, Outcome, was_saturated
+from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, was_saturated
 from .systems import DEFAULTS, MUSTER, WITH_TYPES
 
 Result = dict[str, Any]
@@ -162,8 +162,12 @@ def gossip(result: Result) -> str:
 def largest(result: Result) -> str:
     """For sizing.md. Raises ValueError if there is none."""
     def has_held(run: Run) -> bool:
-        outcome = run["measurements"]["idle"]
-        return "figures" in outcome and not was_saturated(outcome) and not run["nodes_lost"]
+        """A start, a batch and a load may fill the CPUs, and a search is meant to. Single faults must not."""
+        found = run["measurements"]
+        calm = (found.get(name, {}) for name in ("idle", "suspicions, idle", freezes.REMOVAL))
+        marks = {outcome.get("mark") for name, outcome in found.items() if name not in (updates.NAME, churn.NAME)}
+        return ("figures" in found["idle"] and not run["nodes_lost"] and not any(map(was_saturated, calm))
+                and marks.isdisjoint((SATURATED, FAILED)))
 
     rows = []
     for tuning in (DEFAULTS, WITH_TYPES):
@@ -172,7 +176,7 @@ def largest(result: Result) -> str:
             types, shards = run["settings"]["types"], run["settings"]["shards"]
             rows.append([str(run["nodes"]), str(types), figure(shards) if types else ""])
     if not rows:
-        raise ValueError("no cluster of muster became idle with CPU time to spare and kept all its nodes")
+        raise ValueError("no cluster of muster ran with CPU time to spare and kept all its nodes")
     return table(["Nodes", "Entity types", "Shards per type"], rows)
 
 
