@@ -13,7 +13,7 @@ Result = dict[str, Any]
 
 ROUNDS = 3
 WINDOW_MS = 300
-BASELINE = "ba81c75f"  # release 0.5.0
+BASELINE = "7d27a532"  # release 0.6.0
 
 
 @dataclass(frozen=True)
