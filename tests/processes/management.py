@@ -190,7 +190,9 @@ def metrics_are_read_by_strict_parsers(c):
     request = urllib.request.Request(url + "/metrics", headers={"Accept": "application/openmetrics-text; version=1.0.0"})
     with urllib.request.urlopen(request, timeout=10) as answer:
         assert answer.headers["Content-Type"].startswith("application/openmetrics-text")
-        assert len(list(open_metrics(answer.read().decode()))) == len(families)
+        count = len(list(open_metrics(answer.read().decode())))
+    # A metric appears with its first use, which may come between two requests.
+    assert len(families) <= count <= len(list(prometheus(ask(url + "/metrics")[1])))
     # What the alerts and the dashboard ask for is there.
     samples = {sample.name for family in families.values() for sample in family.samples}
     # Of a node with a lease and discovery; tests/compat/run checks that it still has them.
