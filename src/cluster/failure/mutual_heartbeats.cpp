@@ -24,6 +24,8 @@ constexpr std::uint32_t asks_every = 50;
 constexpr Duration inquiry_probe_interval = std::chrono::seconds{1};
 /// A member that is monitored on demand and replies to probes may be silent for this many times alone-after.
 constexpr int on_demand_silences_max = 4;
+/// A follower waits for its leader's heartbeat for this fraction of the interval, before it sends its own.
+constexpr int follower_wait_divisor = 20;
 
 void send(const UniqueAddress& to, ClusterMessage message, Effects& out) {
     out.emplace_back(effect::Send{Destination(to), std::move(message)});
@@ -183,8 +185,25 @@ void MutualHeartbeats::send_beat(const UniqueAddress& to, Peer& peer, bool asks,
         peer.asked_at = now;
         peer.asked_number = beat.number;
     }
-    peer.next_beat = now + interval;
+    peer.next_beat = now + interval + (follows(to) ? interval / follower_wait_divisor : Duration{});
     send(to, std::move(beat), out);
+}
+
+void MutualHeartbeats::follow(const UniqueAddress& leader, Peer& peer, Duration promise, const Now& now,
+                              Effects& out) {
+    // With equal intervals this holds from a quarter of one on. So a leader with a faster pace, or a burst
+    // out of a buffer, does not speed this node up.
+    const Duration interval = interval_to(peer);
+    const Instant promised_at = peer.next_beat - interval / follower_wait_divisor;
+    if (promised_at > now.monotonic + std::min(promise, interval) * 3 / 4) return;
+
+    // The timer moves on, since it would wake the process for nothing. One that has a stall to report stays.
+    const bool moves_timer = armed_ == peer.next_beat && now.monotonic < peer.next_beat &&
+                             late_timers_seen_ == health_->late_timers();
+    send_beat(leader, peer, false, now.monotonic, out);
+    count_if_any(heartbeat_code::sent, 1, out);
+    if (moves_timer) armed_.reset();
+    arm(now, out);
 }
 
 void MutualHeartbeats::answer(const Beat& beat, Peer* peer, Effects& out) const {
@@ -227,6 +246,7 @@ void MutualHeartbeats::on_beat(const Beat& beat, const Now& now, Effects& out) {
                         beat.from.to_string(),
                         {{"interval_ms", ms_text(recorded.interval)},
                          {"acceptable_pause_ms", ms_text(settings_.acceptable_heartbeat_pause)}}});
+    if (!is_answer && follows(beat.from)) follow(beat.from, *peer, next, now, out);
     if (!was_available || starts_early) arm(now, out); // it is told at once that it is heard again
 }
 
@@ -257,11 +277,12 @@ void MutualHeartbeats::revive(Peer& peer, Instant now) const {
 }
 
 void MutualHeartbeats::send_due_beats(const Now& now, Effects& out) {
-    // Those that are due soon go along: one waking of the process for all of them.
+    // Those that are due soon go along: one waking of the process for all of them. Not those that
+    // wait for a leader's heartbeat.
     const Instant soon = now.monotonic + Duration(settings_.fast_heartbeat_interval) / 4;
     std::uint64_t sent = 0;
     for (auto& [node, peer] : peers_) {
-        if (peer.next_beat > soon) continue;
+        if (peer.next_beat > (follows(node) ? now.monotonic : soon)) continue;
         send_beat(node, peer, false, now.monotonic, out);
         if (peer.inquiry) pursue(node, peer, now.monotonic, out);
         ++sent;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "../sbr_support.hpp"
 #include "base/failover_role.hpp"
+#include <functional>
 #include <gtest/gtest.h>
 #include <muster/cluster/failure/heartbeat_monitor.hpp>
 
@@ -417,6 +418,100 @@ struct Echoed {
     std::int64_t ms = 0;
     std::uint32_t promised_ms = 0; ///< by the last heartbeat to b
 };
+
+/// Node b, which follows its only neighbour, a. Its timer fires when it is due.
+struct Follower {
+    Follower() {
+        const auto gossip = Gossip::from_parts({up("a"), up("b")}, {}, {}, VectorClock(), {});
+        const MembershipState state{node("b"), "default", std::make_shared<const Gossip>(gossip.value())};
+        heartbeats.on_published(state, diff_events(nullptr, &state), at(0).monotonic);
+        feed([&](Effects& out) { heartbeats.arm(at(0), out); });
+        lead(10, 200);
+        sent_ms.clear();
+        wake_ups = 0;
+    }
+    void feed(const std::function<void(Effects&)>& input) {
+        Effects effects;
+        input(effects);
+        for (const Effect& effect : effects) {
+            if (const auto* timer = std::get_if<effect::SetTimer>(&effect))
+                timer_ms = ms + std::chrono::ceil<milliseconds>(timer->delay).count();
+            const auto* const send = std::get_if<effect::Send>(&effect);
+            const auto* const beat = send != nullptr ? std::get_if<Beat>(&send->message) : nullptr;
+            if (beat == nullptr) continue;
+            heard = beat->number;
+            sent_ms.push_back(ms);
+        }
+    }
+    void fire_timer() {
+        ++wake_ups;
+        feed([&](Effects& out) { heartbeats.on_timer(at(ms), out); });
+    }
+    void wait(std::int64_t length_ms) {
+        const std::int64_t end = ms + length_ms;
+        while (timer_ms <= end) {
+            ms = timer_ms;
+            fire_timer();
+        }
+        ms = end;
+    }
+    void hear_leader(std::uint32_t next_ms = 200) {
+        feed([&](Effects& out) {
+            heartbeats.on_beat(Beat{node("a"), ++number, heard, next_ms, false}, at(ms), out);
+        });
+    }
+    void lead(int beats, std::uint32_t interval_ms) {
+        for (int i = 0; i < beats; ++i) {
+            wait(interval_ms);
+            hear_leader(interval_ms);
+        }
+    }
+
+    MutualHeartbeats heartbeats{node("b"), ClusterSettings{}};
+    std::int64_t ms = 0;
+    std::int64_t timer_ms = 0;
+    std::uint8_t number = 0;
+    std::uint8_t heard = 0;
+    std::vector<std::int64_t> sent_ms;
+    int wake_ups = 0; ///< by the timer
+};
+
+TEST(MutualHeartbeats, FollowTheirLeaderAtOnceAndNeedNoTimerForIt) {
+    Follower b;
+    b.lead(3, 200);
+    EXPECT_EQ(b.sent_ms, (std::vector<std::int64_t>{2200, 2400, 2600}));
+    EXPECT_EQ(b.wake_ups, 0);
+}
+
+TEST(MutualHeartbeats, GoOnWithoutALeaderThatIsLateAndFollowItAgain) {
+    Follower b;
+    b.wait(500);
+    b.hear_leader();
+    b.lead(1, 200);
+    EXPECT_EQ(b.sent_ms, (std::vector<std::int64_t>{2210, 2420, 2500, 2700}));
+}
+
+TEST(MutualHeartbeats, FollowOnlyOneOfABurstOfHeartbeats) {
+    Follower b;
+    b.wait(200);
+    for (int i = 0; i < 4; ++i) b.hear_leader();
+    EXPECT_EQ(b.sent_ms, std::vector<std::int64_t>{2200});
+}
+
+TEST(MutualHeartbeats, KeepTheirPaceBesideAFasterLeader) {
+    Follower b;
+    b.lead(8, 50);
+    EXPECT_EQ(b.sent_ms, (std::vector<std::int64_t>{2200, 2400}));
+}
+
+TEST(MutualHeartbeats, NoticeTheirOwnStallAlthoughTheyHearTheLeaderFirst) {
+    Follower b;
+    b.ms += 1000;
+    b.hear_leader();
+    ASSERT_EQ(b.timer_ms, 2210) << "the overdue timer stays";
+    b.fire_timer();
+    EXPECT_EQ(b.heartbeats.lateness(), Duration{milliseconds{790}});
+}
 
 TEST(MutualHeartbeats, SlowDownWhileTheirTimerIsLateAgainAndAgain) {
     Echoed a;

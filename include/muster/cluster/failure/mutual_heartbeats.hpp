@@ -122,6 +122,10 @@ private:
     Duration interval_to(const Peer& peer) const noexcept;
 
     void send_beat(const UniqueAddress& to, Peer& peer, bool asks, Instant now, Effects& out) const;
+    /// Of two neighbours, one leads with its timer, and the other follows each of its heartbeats at once.
+    bool follows(const UniqueAddress& node) const noexcept { return node < self_; }
+    /// Sends the heartbeat that goes with one of `leader`, whose next comes after `promise`, if it is due.
+    void follow(const UniqueAddress& leader, Peer& peer, Duration promise, const Now& now, Effects& out);
     void answer(const Beat& beat, Peer* peer, Effects& out) const;
     /// `node` gives a sign of life.
     void revive(Peer& peer, Instant now) const;
