@@ -5,11 +5,13 @@
 /// otherwise.
 #include "cluster/failure/local_load.hpp"
 #include "common/callbacks.hpp"
+#include "common/tick_schedule.hpp"
 #include "lease/lease_keeper.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
+#include "wire/grant_channel.hpp"
 #include "wire/metadata_channel.hpp"
 #include <deque>
 #include <exception>
@@ -45,6 +47,7 @@ result<void> validate_discovery(const DaemonConfig& config);
 class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public LocalLoad,
                                           public wire::MetadataEndpoint,
+                                          public wire::GrantEndpoint,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -148,10 +151,12 @@ public:
     unsigned patience() const noexcept override { return core_.local_health().patience(); }
     bool may_dial_extra(DialPriority priority) override;
 
-    // --- wire::MetadataEndpoint, in daemon_metadata.cpp
+    // --- wire::MetadataEndpoint and wire::GrantEndpoint, in daemon_frames.cpp
     bool attach_metadata(wire::MetadataChannel& channel) override;
     void on_metadata_link(const UniqueAddress& peer, bool has_feature) override;
     void on_metadata_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
+    bool attach_grants(wire::GrantChannel& channel) override;
+    void on_grant_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);
@@ -213,12 +218,11 @@ private:
 
     // --- daemon_tasks.cpp: the coroutines that wait
     net::Task<void> run(std::unique_ptr<Stake> stake);
-    net::Task<void> periodic(Duration interval, Tick tick);
+    TickSchedule tick_schedule();
+    net::Task<void> ticks();
     /// Reports the lateness of a tick to the core, before its work.
     void note_tick(Instant due);
-    net::Task<void> join_ticks();
-    net::Task<void> downing_ticks();
-    net::Task<void> stats_ticks(Duration interval);
+    Duration join_tick_interval() const;
     net::Task<void> publisher();
     void deliver_publications();
 

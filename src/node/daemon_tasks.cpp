@@ -10,7 +10,7 @@ namespace muster {
 namespace {
 
 /// The precision of the join process's deadlines, on a punctual node.
-constexpr auto join_tick_interval = std::chrono::milliseconds(100);
+constexpr auto joining_check_interval = std::chrono::milliseconds(100);
 constexpr auto joined_check_interval = std::chrono::seconds(1);
 
 } // namespace
@@ -29,17 +29,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     transport_->start(*this, messaging_.dispatcher());
     messaging_.start();
     tasks_.spawn(publisher());
-    tasks_.spawn(join_ticks());
-    tasks_.spawn(periodic(settings.gossip_interval, &ClusterCore::tick_gossip));
-    tasks_.spawn(periodic(settings.leader_actions_interval, &ClusterCore::tick_leader_actions));
-    tasks_.spawn(periodic(settings.unreachable_nodes_reaper_interval, &ClusterCore::tick_reaper));
-    // Mutual monitoring has a timer of its own.
-    if (settings.failure_detector.monitoring == Monitoring::Ring)
-        tasks_.spawn(periodic(settings.failure_detector.heartbeat_interval, &ClusterCore::tick_heartbeat));
-    tasks_.spawn(periodic(settings.multi_dc.heartbeat_interval, &ClusterCore::tick_cross_dc_heartbeat));
-    if (resolver_) tasks_.spawn(downing_ticks());
-    if (const auto interval = settings.publish_stats_interval; interval && *interval > interval->zero())
-        tasks_.spawn(stats_ticks(*interval));
+    tasks_.spawn(ticks());
     if (!settings.seed_nodes.empty()) execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
     lease_->start();
     co_await finished_.wait();
@@ -76,52 +66,63 @@ void Daemon::note_tick(Instant due) {
     runtime_.metrics().gauge("cluster.local_health").set(core_.local_health().score());
 }
 
-net::Task<void> Daemon::periodic(Duration interval, Tick tick) {
-    auto& lateness = runtime_.metrics().histogram("node.tick.lateness_us");
-    Duration pause = std::max<Duration>(interval, config_.cluster.periodic_tasks_initial_delay);
-    while (!tasks_.stopping()) {
-        const Instant due = runtime_.monotonic_now() + pause;
-        auto slept = co_await runtime_.sleep_until(due);
-        if (!slept) co_return;
-        lateness.record(static_cast<std::uint64_t>(
-            std::chrono::duration_cast<std::chrono::microseconds>(runtime_.monotonic_now() - due).count()));
-        note_tick(due);
-        feed([&](const Now& now, Effects& out) { (core_.*tick)(now, out); });
-        // Fixed delay: after a pause of the process there is one tick, not a burst of those missed.
-        pause = interval;
-    }
+Duration Daemon::join_tick_interval() const {
+    return core_.is_joined() ? Duration{joined_check_interval}
+                             : core_.local_health().stretch(joining_check_interval);
 }
 
-net::Task<void> Daemon::stats_ticks(Duration interval) {
-    while (!tasks_.stopping()) {
-        auto slept = co_await runtime_.sleep_for(interval);
-        if (!slept) co_return;
-        publish_stats();
-    }
-}
+TickSchedule Daemon::tick_schedule() {
+    const ClusterSettings& settings = config_.cluster;
+    const Instant start = runtime_.monotonic_now();
+    TickSchedule schedule;
+    const auto add_for_core = [&](Duration interval, Tick tick) {
+        schedule.add(start + std::max<Duration>(interval, settings.periodic_tasks_initial_delay),
+                     [this, interval, tick] {
+                         feed([&](const Now& now, Effects& out) { (core_.*tick)(now, out); });
+                         return interval;
+                     });
+    };
 
-net::Task<void> Daemon::join_ticks() {
-    while (!tasks_.stopping()) {
-        const Duration pause = core_.is_joined() ? Duration(joined_check_interval)
-                                                 : core_.local_health().stretch(join_tick_interval);
-        const Instant due = runtime_.monotonic_now() + pause;
-        auto slept = co_await runtime_.sleep_until(due);
-        if (!slept) co_return;
-        note_tick(due);
+    schedule.add(start + join_tick_interval(), [this] {
         if (!core_.is_joined()) feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
         measure_identity();
+        return join_tick_interval();
+    });
+    add_for_core(settings.gossip_interval, &ClusterCore::tick_gossip);
+    add_for_core(settings.leader_actions_interval, &ClusterCore::tick_leader_actions);
+    add_for_core(settings.unreachable_nodes_reaper_interval, &ClusterCore::tick_reaper);
+    // Mutual monitoring has a timer of its own.
+    if (settings.failure_detector.monitoring == Monitoring::Ring)
+        add_for_core(settings.failure_detector.heartbeat_interval, &ClusterCore::tick_heartbeat);
+    add_for_core(settings.multi_dc.heartbeat_interval, &ClusterCore::tick_cross_dc_heartbeat);
+    if (resolver_) {
+        const Duration interval = resolver_->settings().scaled_tick_interval();
+        schedule.add(start + interval, [this, interval] {
+            lease_->tend();
+            tick_resolver();
+            return interval;
+        });
     }
+    if (const Duration interval = settings.publish_stats_interval.value_or(std::chrono::milliseconds{});
+        interval > Duration{})
+        schedule.add(start + interval, [this, interval] {
+            publish_stats();
+            return interval;
+        });
+    return schedule;
 }
 
-net::Task<void> Daemon::downing_ticks() {
-    const auto interval = resolver_->settings().scaled_tick_interval();
+net::Task<void> Daemon::ticks() {
+    auto& lateness = runtime_.metrics().histogram("node.tick.lateness_us");
+    TickSchedule schedule = tick_schedule();
     while (!tasks_.stopping()) {
-        const Instant due = runtime_.monotonic_now() + interval;
+        const Instant due = schedule.next();
         auto slept = co_await runtime_.sleep_until(due);
         if (!slept) co_return;
+        const Instant now = std::max(due, runtime_.monotonic_now());
+        lateness.record(static_cast<std::uint64_t>((now - due) / std::chrono::microseconds{1}));
         note_tick(due);
-        lease_->tend();
-        tick_resolver();
+        schedule.run_due(now);
     }
 }
 

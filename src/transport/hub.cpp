@@ -82,11 +82,12 @@ Hub::~Hub() = default;
 
 void Hub::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> s) {
     reporter.start(handler);
-    if (wire::MetadataEndpoint* const node = reporter.metadata(); node && node->attach_metadata(routes_)) {
-        wire::Offer offer = identity.offer();
+    wire::Offer offer = identity.offer();
+    if (wire::MetadataEndpoint* const node = reporter.metadata(); node && node->attach_metadata(routes_))
         offer.features |= wire::feature_metadata_gossip;
-        identity.set_offer(offer);
-    }
+    if (wire::GrantEndpoint* const node = reporter.grants(); node && node->attach_grants(routes_))
+        offer.features |= wire::feature_lease_grants;
+    identity.set_offer(offer);
     sink = std::move(s);
     started = true;
     neighbours_ = LoopNeighbours::of(runtime);

@@ -43,6 +43,7 @@ struct Message {
     bool is_failing = false;            ///< Renew: the sender's rounds find no quorum, so it cannot relay
 
     bool operator==(const Message&) const = default;
+    bool is_grant() const noexcept { return kind == Kind::Grant || kind == Kind::RelayGrant; }
     std::string encode() const;
     /// Nothing for an unknown kind, too few bytes or a number out of range. Bytes at the end are ignored.
     static std::optional<Message> decode(std::span<const std::byte> bytes);

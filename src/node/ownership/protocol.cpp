@@ -117,8 +117,7 @@ Outbox Protocol::take_outbox(Instant now) {
         is_in_use_ = true;
         message.to = to.uid();
         message.epoch_max = claims_.epoch_max();
-        if (message.kind == Message::Kind::Grant || message.kind == Message::Kind::RelayGrant)
-            ledger_.on_granted(to, granted_length(message), now);
+        if (message.is_grant()) ledger_.on_granted(to, granted_length(message), now);
         if (message.kind != Message::Kind::Release && message.kind != Message::Kind::Records) continue;
         if (records.empty()) records = ledger_.records(holder_.valid_until(), now);
         message.formers = records;

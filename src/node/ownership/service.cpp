@@ -108,11 +108,21 @@ bool Service::on_published(const effect::Publish& published, bool has_converged,
     return may_stay;
 }
 
-void Service::on_tell(const ReceivedTell& tell) {
+void Service::on_tell(const ReceivedTell& tell) { take(tell.from, Message::decode(tell.payload)); }
+
+bool Service::attach(wire::GrantChannel& channel) noexcept {
+    if (!are_grant_frames_disabled_) grants_ = &channel;
+    return grants_ != nullptr;
+}
+
+void Service::on_grant_frame(const UniqueAddress& from, std::span<const std::byte> fields) {
+    const std::optional<Message> message = Message::decode(fields);
+    take(&from, message && message->is_grant() ? message : std::nullopt);
+}
+
+void Service::take(const UniqueAddress* from, const std::optional<Message>& message) {
     if (is_closed_) return;
-    const std::optional<Message> message = Message::decode(tell.payload);
-    if (message && tell.from != nullptr && protocol_.on_message(*tell.from, *message, now()))
-        return advance();
+    if (message && from != nullptr && protocol_.on_message(*from, *message, now())) return advance();
     runtime_.metrics().counter("node.ownership.messages.ignored").add();
 }
 
@@ -149,19 +159,23 @@ void Service::advance() {
     flush();
 }
 
+void Service::send(const UniqueAddress& to, const Message& message) {
+    const std::string payload = message.encode();
+    // A grant needs no acknowledgement: the holder's next renewal makes up for a lost one.
+    if (message.is_grant() && grants_ != nullptr &&
+        grants_->send_grant(to, std::as_bytes(std::span{payload})))
+        return;
+    const Tell tell{
+        .target_path = message_path, .manifest = manifest, .payload = payload_of(payload), .priority = true};
+    // Renewals and claims are repeated.
+    if (transport_.tell(to.address(), tell) != TellResult::Queued)
+        runtime_.metrics().counter("node.ownership.messages.dropped").add();
+}
+
 void Service::flush() {
     const Instant at = now();
     publish_validity(at); // before a Release is sent
-    for (const auto& [to, message] : protocol_.take_outbox(at)) {
-        const std::string payload = message.encode();
-        const Tell tell{.target_path = message_path,
-                        .manifest = manifest,
-                        .payload = payload_of(payload),
-                        .priority = true};
-        // Renewals and claims are repeated.
-        if (transport_.tell(to.address(), tell) != TellResult::Queued)
-            runtime_.metrics().counter("node.ownership.messages.dropped").add();
-    }
+    for (const auto& [to, message] : protocol_.take_outbox(at)) send(to, message);
     const Instant due =
         std::max(at, std::min(protocol_.due(), was_valid_ ? protocol_.valid_until() : Instant::max()));
     if (due >= timer_due_) return;

@@ -4,6 +4,7 @@
 #include "net/runtime_gate.hpp"
 #include "net/timer_slot.hpp"
 #include "protocol.hpp"
+#include "wire/grant_channel.hpp"
 #include <atomic>
 #include <functional>
 #include <muster/node/daemon.hpp>
@@ -43,6 +44,10 @@ public:
     [[nodiscard]] bool on_published(const effect::Publish& published, bool has_converged,
                                     const SbrModel* model);
     void on_tell(const ReceivedTell& tell);
+    /// As wire::GrantEndpoint.
+    bool attach(wire::GrantChannel& channel) noexcept;
+    void on_grant_frame(const UniqueAddress& from, std::span<const std::byte> fields);
+    void disable_grant_frames() noexcept { are_grant_frames_disabled_ = true; }
     void release();
     /// The node has ended.
     void stop();
@@ -51,6 +56,8 @@ public:
 
 private:
     Instant now() const noexcept;
+    void take(const UniqueAddress* from, const std::optional<Message>& message);
+    void send(const UniqueAddress& to, const Message& message);
     /// Carries out the effects of an input. It calls nothing of the application.
     void flush();
     void publish_validity(Instant at);
@@ -61,6 +68,8 @@ private:
     net::Runtime& runtime_;
     const std::shared_ptr<RuntimeGate> gate_;
     ClusterTransport& transport_;
+    wire::GrantChannel* grants_ = nullptr; ///< null: grants are tells
+    bool are_grant_frames_disabled_ = false;
     const bool has_real_time_;
     std::atomic<Instant> valid_until_{Instant::min()};
 

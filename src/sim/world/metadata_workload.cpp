@@ -47,7 +47,10 @@ std::shared_ptr<void> MetadataWorkload::start(std::size_t node) {
     const std::size_t process = latest_process_[node] = processes_.size();
     processes_.push_back({.node = node});
     ClusterDaemonHandle& daemon = world_[node].daemon();
-    if (random_.chance(updates_.previous_release_permille, 1000)) disable_metadata_gossip(daemon);
+    if (random_.chance(updates_.previous_release_permille, 1000)) {
+        disable_metadata_gossip(daemon);
+        disable_grant_frames(daemon);
+    }
 
     // Some processes have metadata before they join, and some get their first much later.
     const Duration first = random_.chance(1, 2) ? 0ms : 1ms * random_.between(0, 20'000);

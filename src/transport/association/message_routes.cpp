@@ -20,6 +20,15 @@ Dialling::Purpose purpose_of(const ClusterMessage& message) noexcept {
                                                          : Dialling::Purpose::Other;
 }
 
+/// A frame whose fields the node has encoded.
+LateMessage frame_of_node(std::byte number, wire::Feature feature, std::span<const std::byte> fields) {
+    std::array<std::byte, wire::frame_header_bytes + 1> head{};
+    *wire::put_frame_length(head.data(), 1 + fields.size()) = number;
+    wire::EncodedMessage frame{.head = Slice::copy_of(head), .body = Slice::copy_of(fields)};
+    auto encode_late = [frame = std::move(frame)](const wire::Agreement&) { return std::optional{frame}; };
+    return {{.features = feature}, std::move(encode_late)};
+}
+
 } // namespace
 
 std::shared_ptr<Association> MessageRoutes::way_to(const Destination& to, MessageLane lane,
@@ -135,12 +144,19 @@ void MessageRoutes::send(const Destination& to, MessageLane lane, std::string_vi
 }
 
 void MessageRoutes::send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) {
-    std::array<std::byte, wire::frame_header_bytes + 1> head{};
-    *wire::put_frame_length(head.data(), 1 + fields.size()) = wire::metadata_frame_number;
-    wire::EncodedMessage frame{.head = Slice::copy_of(head), .body = Slice::copy_of(fields)};
-    auto encode_late = [frame = std::move(frame)](const wire::Agreement&) { return std::optional{frame}; };
     send(to, MessageLane::Metadata, "MetadataGossip",
-         LateMessage{{.features = wire::feature_metadata_gossip}, std::move(encode_late)});
+         frame_of_node(wire::metadata_frame_number, wire::feature_metadata_gossip, fields));
+}
+
+bool MessageRoutes::send_grant(const UniqueAddress& to, std::span<const std::byte> fields) {
+    const std::shared_ptr<Association> association = table_.find(to.address());
+    LiveLink* const link = association ? association->dialler().link().get() : nullptr;
+    if (link == nullptr || !link->is_open() || link->peer() != to ||
+        !link->link().about().agreement.meets({.features = wire::feature_lease_grants}))
+        return false;
+    send(to, MessageLane::Membership, "LeaseGrant",
+         frame_of_node(wire::grant_frame_number, wire::feature_lease_grants, fields));
+    return true;
 }
 
 } // namespace muster::transport

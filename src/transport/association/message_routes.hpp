@@ -5,6 +5,7 @@
 #include "transport/connecting/acceptor.hpp"
 #include "transport/link/answer_route.hpp"
 #include "transport/link/message_queue.hpp"
+#include "wire/grant_channel.hpp"
 #include "wire/metadata_channel.hpp"
 #include <chrono>
 #include <deque>
@@ -20,7 +21,7 @@ namespace muster::transport {
 /// Decides whether and through which association a message goes out, and encodes it. Counts dropped messages.
 /// Answers to strangers wait for one of the limited connections for these. So of a hundred nodes that join at
 /// once each gets its answer, and none has to ask again after its time-out. Runtime's thread.
-class MessageRoutes final : public wire::MetadataChannel {
+class MessageRoutes final : public wire::MetadataChannel, public wire::GrantChannel {
 public:
     MessageRoutes(Context& context, AssociationTable& table, const Acceptor& acceptor) noexcept
         : context_(context), table_(table), acceptor_(acceptor) {}
@@ -29,6 +30,7 @@ public:
     /// Sends a message that is encoded only once the peer is connected, for the version agreed with it.
     void send(const Destination& to, MessageLane lane, std::string_view name, LateMessage message);
     void send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) override;
+    bool send_grant(const UniqueAddress& to, std::span<const std::byte> fields) override;
     /// A connection for an answer to a stranger has been made or has failed, so the next one may begin.
     void stranger_dial_ended();
 

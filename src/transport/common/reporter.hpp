@@ -2,6 +2,7 @@
 #pragma once
 /// What a transport tells its node about links, and asks it about peers.
 #include "cluster/failure/local_load.hpp"
+#include "wire/grant_channel.hpp"
 #include "wire/metadata_channel.hpp"
 #include <muster/transport/transport.hpp>
 
@@ -14,6 +15,7 @@ public:
         handler_ = session_handler_ = &handler;
         load_ = dynamic_cast<LocalLoad*>(&handler);
         metadata_ = dynamic_cast<wire::MetadataEndpoint*>(&handler);
+        grants_ = dynamic_cast<wire::GrantEndpoint*>(&handler);
     }
     void stop() noexcept { handler_ = nullptr; }
     /// Ends of sessions are reported beyond stop(), until this call.
@@ -22,6 +24,7 @@ public:
     TransportHandler* handler() const noexcept { return handler_; }
     /// The same, and null if the handler is none.
     wire::MetadataEndpoint* metadata() const noexcept { return handler_ ? metadata_ : nullptr; }
+    wire::GrantEndpoint* grants() const noexcept { return handler_ ? grants_ : nullptr; }
 
     void link(const UniqueAddress& peer, LinkEvent event);
     /// Reports a peer outside the upgrade window. It must have answered at its address: the report ends a
@@ -55,6 +58,7 @@ private:
     TransportHandler* session_handler_ = nullptr;
     LocalLoad* load_ = nullptr;                  ///< the handler, if it is one
     wire::MetadataEndpoint* metadata_ = nullptr; ///< likewise
+    wire::GrantEndpoint* grants_ = nullptr;      ///< likewise
     std::vector<SessionEnd> ended_;
 };
 

@@ -268,6 +268,15 @@ bool LiveLink::take_frame(FrameReader::Frame& frame) {
         budget_.frame(TurnBudget::Cost::Heavy, clock);
         return true;
     }
+    if (const auto fields = link_.grant_frame(frame.body)) {
+        context_.counters.messages_received.add();
+        if (wire::GrantEndpoint* const node = context_.reporter.grants())
+            node->on_grant_frame(peer(), *fields);
+        else
+            context_.counters.messages_shutdown.add();
+        budget_.frame(TurnBudget::Cost::Heavy, clock);
+        return true;
+    }
     bool goes_on = false;
     drive([&](Link& link, LinkActions& out) { goes_on = link.frame(frame, context_.now(), out); });
     budget_.frame(TurnBudget::Cost::Heavy, clock);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The ownership lease on whole nodes, in virtual time.
+#include "node/common/previous_release.hpp"
 #include <algorithm>
 #include <cstdlib>
 #include <gtest/gtest.h>
@@ -102,12 +103,12 @@ public:
         hold({node});
         return node;
     }
-    std::int64_t tells_delivered() {
+    std::int64_t total(std::string_view metric) {
         std::int64_t sum = 0;
-        for (const std::size_t node : world.running())
-            sum += world[node].runtime->metrics().value("transport.tells.delivered");
+        for (const std::size_t node : world.running()) sum += world[node].runtime->metrics().value(metric);
         return sum;
     }
+    std::int64_t tells_delivered() { return total("transport.tells.delivered"); }
 
     std::vector<OwnershipLease::Epoch> epochs;
 
@@ -141,7 +142,40 @@ TEST(OwnershipLease, CostsNothingUnusedAndFewMessagesPerMemberInUse) {
     cluster.run_for(2s);
     const std::int64_t per_round = (cluster.tells_delivered() - before) / 4;
     EXPECT_GT(per_round, nodes);
-    EXPECT_LE(per_round, 9 * nodes);
+    EXPECT_LE(per_round, 4 * nodes) << "only the renewals are tells";
+}
+
+TEST(OwnershipLease, ARenewalTakesTwoSendsWithItsGrantAndAcknowledgement) {
+    LeaseCluster cluster{5};
+    cluster.run_for(5s);
+    const auto sends_in_20s = [&] {
+        const std::int64_t before = cluster.total("transport.sends");
+        cluster.run_for(20s);
+        return cluster.total("transport.sends") - before;
+    };
+    const std::int64_t idle = sends_in_20s();
+    cluster.hold_all();
+    const std::int64_t before = cluster.tells_delivered();
+    const std::int64_t added = sends_in_20s() - idle;
+    const std::int64_t renewals = cluster.tells_delivered() - before;
+    EXPECT_GT(renewals, 500);
+    EXPECT_LT(added, renewals * 21 / 10);
+}
+
+TEST(OwnershipLease, IsGrantedToAndByNodesThatTakeGrantsOnlyAsTells) {
+    LeaseCluster cluster{2};
+    for (int i = 0; i < 3; ++i) {
+        const std::size_t node = cluster.world.add_node();
+        cluster.world.start(node);
+        disable_grant_frames(cluster.world[node].daemon());
+    }
+    ASSERT_TRUE(cluster.world.run_until_agreed(60s)) << cluster.world.disagreement();
+    cluster.hold_all();
+    const std::int64_t before = cluster.tells_delivered();
+    EXPECT_TRUE(cluster.stay_valid(cluster.world.running(), 10s));
+    // Per round, the relays ask four members each, and all ask the relays. Most grants are tells, too.
+    EXPECT_GT(cluster.tells_delivered() - before, 20 * (16 + 8));
+    EXPECT_EQ(cluster.total("transport.messages.dropped.unknown_to_peer"), 0);
 }
 
 TEST(OwnershipLease, SurvivesAStallOfTwoSecondsOfAnyNodeOrAll) {

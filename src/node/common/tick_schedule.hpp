@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// When a node's periodic tasks run. They share one timer, because a wake-up costs more than an idle task.
+#include <algorithm>
+#include <muster/ensure.hpp>
+#include <muster/time.hpp>
+#include <muster/unique_function.hpp>
+#include <utility>
+#include <vector>
+
+namespace muster {
+
+/// A tick runs with a fixed delay, so after a pause of the process it runs once. A tick that has the interval
+/// of others runs early once, and from then on with them. It reads no clock.
+class TickSchedule {
+public:
+    /// Does a tick's work, and returns the interval until the next one.
+    using Tick = UniqueFunction<Duration()>;
+
+    /// A tick waits this long for others that are due after it.
+    static constexpr Duration wait_max = std::chrono::milliseconds{2};
+
+    void add(Instant first, Tick tick) { entries_.push_back({.due = first, .tick = std::move(tick)}); }
+
+    /// The time for the next call of run_due().
+    Instant next() const {
+        MUSTER_ENSURE(!entries_.empty(), "a schedule has a tick");
+        const Instant first = std::ranges::min_element(entries_, {}, &Entry::due)->due;
+        Instant last = first;
+        for (const Entry& entry : entries_)
+            if (entry.due - first <= wait_max) last = std::max(last, entry.due);
+        return last;
+    }
+
+    /// Runs the ticks that are due, in the order of add().
+    void run_due(Instant now) {
+        for (Entry& entry : entries_) {
+            if (entry.due > now) continue;
+            entry.interval = entry.tick();
+            entry.due = now + entry.interval;
+            for (const Entry& other : entries_)
+                if (other.interval == entry.interval && other.due > now)
+                    entry.due = std::min(entry.due, other.due);
+        }
+    }
+
+private:
+    struct Entry {
+        Instant due;
+        Duration interval{}; ///< zero until it has run
+        Tick tick;
+    };
+
+    std::vector<Entry> entries_;
+};
+
+} // namespace muster

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/common/tick_schedule.hpp"
+#include <gtest/gtest.h>
+#include <string>
+#include <vector>
+
+namespace muster::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Records the ticks of each wake-up by their letters.
+struct RecordedTicks {
+    void add(char letter, Duration first, Duration interval) {
+        schedule.add(now + first, [this, letter, interval] {
+            wake_ups.back() += letter;
+            return interval;
+        });
+    }
+    void wake(Duration late = {}) {
+        now = schedule.next() + late;
+        wake_ups.emplace_back();
+        schedule.run_due(now);
+    }
+
+    TickSchedule schedule;
+    Instant now{};
+    std::vector<std::string> wake_ups;
+};
+
+TEST(TickSchedule, RunsTicksTogetherAlthoughEachWakeUpIsALittleLate) {
+    RecordedTicks ticks;
+    ticks.add('a', 1s, 1s);
+    ticks.add('b', 1s, 1s);
+    ticks.add('c', 3s, 3s);
+    for (int i = 0; i < 6; ++i) ticks.wake(100us);
+    EXPECT_EQ(ticks.wake_ups, (std::vector<std::string>{"ab", "ab", "abc", "ab", "ab", "abc"}));
+}
+
+TEST(TickSchedule, RunsATickOnceAfterAPauseAndThenWaitsItsWholeInterval) {
+    RecordedTicks ticks;
+    ticks.add('a', 1s, 1s);
+    ticks.wake(10500ms);
+    EXPECT_EQ(ticks.wake_ups, std::vector<std::string>{"a"});
+    EXPECT_EQ(ticks.schedule.next(), ticks.now + 1s);
+}
+
+TEST(TickSchedule, ATickThatChangesItsIntervalJoinsTheOthersOfThatInterval) {
+    RecordedTicks ticks;
+    ticks.schedule.add(ticks.now + 300ms, [&ticks]() -> Duration {
+        ticks.wake_ups.back() += 'j';
+        return ticks.now < Instant{1100ms} ? 300ms : 1s;
+    });
+    ticks.add('a', 1s, 1s);
+    for (int i = 0; i < 7; ++i) ticks.wake();
+    EXPECT_EQ(ticks.wake_ups, (std::vector<std::string>{"j", "j", "j", "a", "j", "ja", "ja"}));
+}
+
+TEST(TickSchedule, ATickJoinsOthersThatHaveNotRunYet) {
+    RecordedTicks ticks;
+    ticks.schedule.add(ticks.now + 100ms, [&ticks]() -> Duration {
+        ticks.wake_ups.back() += 'j';
+        return 1s;
+    });
+    ticks.add('a', 1s, 1s);
+    for (int i = 0; i < 5; ++i) ticks.wake();
+    EXPECT_EQ(ticks.wake_ups, (std::vector<std::string>{"j", "a", "j", "ja", "ja"}));
+}
+
+} // namespace
+} // namespace muster::test
