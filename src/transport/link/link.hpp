@@ -230,7 +230,6 @@ public:
 
 private:
     bool dials() const noexcept { return role_ == Role::Dialler; }
-    /// Whether both sides may send on it: it is neither a side channel nor an address check.
     std::optional<std::span<const std::byte>> fields_for_node(std::span<const std::byte> body,
                                                               wire::Feature feature) {
         if (!about_.agreement.meets({.features = feature}) || !is_main() || !takes_frames())
@@ -238,6 +237,7 @@ private:
         outflow_.use().note(Traffic::Needed, about_.last_received);
         return body.subspan(1);
     }
+    /// Whether both sides may send on it: it is neither a side channel nor an address check.
     bool is_main() const noexcept { return about_.lane == 0; }
     bool is_served() const noexcept { return dials() || served_; }
     /// Whether the peer is at the address that it names.
