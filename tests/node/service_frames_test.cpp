@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/// Bad input in MetadataGossip and LeaseGrant, the frames that a transport passes to its node undecoded.
+#include "transport/common/guard.hpp"
+#include "transport/hub.hpp"
+#include "world.hpp"
+#include <array>
+
+namespace muster::test {
+namespace {
+
+/// Two members, and on a third machine a transport that sends the first one a frame.
+class ServiceFrames : public testing::Test, public TransportHandler {
+protected:
+    void SetUp() override {
+        world.start_all(2);
+        ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
+    }
+    void TearDown() override {
+        world.network.run_for(5s);
+        EXPECT_TRUE(world.agree(world.all())) << "the node lives on";
+        if (hub_) hub_->abandon();
+        hub_.reset();
+        runtime_.reset();
+    }
+
+    /// Offers `features`, and sends the frame with one invalid byte, whatever the handshake has agreed.
+    void send_junk(std::byte number, std::uint64_t features) {
+        const sim::HostId host = world.add_host();
+        net::RuntimeOptions options;
+        options.log_sink = std::make_shared<MemoryLogSink>();
+        runtime_ = world.network.make_runtime(host, std::move(options));
+        const net::ListenOptions listening{};
+        auto listener = runtime_->listen(world.network.address(host, World::port), listening);
+        hub_ = std::make_shared<transport::Hub>(*runtime_, world.config(2).transport, nullptr,
+                                                std::move(listener.value()),
+                                                UniqueAddress{world.address_of(2), Uid{42}});
+        hub_->identity.set_offer({.features = features});
+        hub_->start(*this, std::make_shared<RecordingSink>());
+
+        const auto encode = [number](const wire::Agreement&) {
+            const std::array frame{std::byte{0}, std::byte{0}, std::byte{0},
+                                   std::byte{2}, number,       std::byte{0xff}};
+            return std::optional{wire::EncodedMessage{.head = Slice::copy_of(frame)}};
+        };
+        hub_->routes().send(world[0].unique_address(), transport::MessageLane::Membership, "Junk",
+                            transport::LateMessage{{}, encode});
+        world.network.run_for(1s);
+    }
+    std::int64_t metric(std::string_view name) { return world[0].runtime->metrics().value(name); }
+    /// Whether the sender's connection was established, and nothing has happened to it since.
+    bool is_connected() const { return events == std::vector{LinkEvent::Established}; }
+
+    World world;
+    std::vector<LinkEvent> events; ///< of the sender
+
+private:
+    void on_message(const UniqueAddress&, ClusterMessage, Instant) override {}
+    void on_link(const UniqueAddress&, LinkEvent event) override { events.push_back(event); }
+    void on_connect_refused(const Address&) override {}
+    void on_quarantined_by(const UniqueAddress&) override {}
+
+    std::unique_ptr<sim::Runtime> runtime_;
+    std::shared_ptr<transport::Hub> hub_;
+};
+
+TEST_F(ServiceFrames, MalformedMetadataGossipIsCountedAndTheConnectionStays) {
+    send_junk(wire::metadata_frame_number, wire::features_known);
+    EXPECT_EQ(metric("node.metadata.messages.malformed"), 1);
+    EXPECT_EQ(metric("transport.frames.malformed"), 0);
+    EXPECT_TRUE(is_connected());
+}
+
+TEST_F(ServiceFrames, AMalformedLeaseGrantIsCountedAndTheConnectionStays) {
+    send_junk(wire::grant_frame_number, wire::features_known);
+    EXPECT_EQ(metric("node.ownership.messages.ignored"), 1);
+    EXPECT_EQ(metric("transport.frames.malformed"), 0);
+    EXPECT_TRUE(is_connected());
+}
+
+TEST_F(ServiceFrames, MetadataGossipWithoutItsFeatureClosesTheConnection) {
+    send_junk(wire::metadata_frame_number, wire::features_offered | wire::feature_lease_grants);
+    EXPECT_EQ(metric("node.metadata.messages.malformed"), 0) << "the service does not get it";
+    EXPECT_EQ(metric("transport.frames.malformed"), 1);
+    EXPECT_FALSE(is_connected());
+}
+
+TEST_F(ServiceFrames, ALeaseGrantWithoutItsFeatureClosesTheConnection) {
+    send_junk(wire::grant_frame_number, wire::features_offered | wire::feature_metadata_gossip);
+    EXPECT_EQ(metric("node.ownership.messages.ignored"), 0) << "the service does not get it";
+    EXPECT_EQ(metric("transport.frames.malformed"), 1);
+    EXPECT_FALSE(is_connected());
+}
+
+} // namespace
+} // namespace muster::test
