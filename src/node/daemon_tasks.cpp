@@ -121,8 +121,8 @@ net::Task<void> Daemon::ticks() {
         if (!slept) co_return;
         const Instant now = std::max(due, runtime_.monotonic_now());
         lateness.record(static_cast<std::uint64_t>((now - due) / std::chrono::microseconds{1}));
-        note_tick(due);
-        schedule.run_due(now);
+        schedule.run_due(
+            now, [this, due] { note_tick(due); }, [this] { return runtime_.monotonic_now(); });
     }
 }
 

@@ -20,12 +20,14 @@ struct RecordedTicks {
     void wake(Duration late = {}) {
         now = schedule.next() + late;
         wake_ups.emplace_back();
-        schedule.run_due(now);
+        schedule.run_due(
+            now, [this] { checked_at.push_back(now); }, [this] { return now; });
     }
 
     TickSchedule schedule;
     Instant now{};
     std::vector<std::string> wake_ups;
+    std::vector<Instant> checked_at; ///< before each tick
 };
 
 TEST(TickSchedule, RunsTicksTogetherAlthoughEachWakeUpIsALittleLate) {
@@ -43,6 +45,18 @@ TEST(TickSchedule, RunsATickOnceAfterAPauseAndThenWaitsItsWholeInterval) {
     ticks.wake(10500ms);
     EXPECT_EQ(ticks.wake_ups, std::vector<std::string>{"a"});
     EXPECT_EQ(ticks.schedule.next(), ticks.now + 1s);
+}
+
+TEST(TickSchedule, AStallWithinOneTickIsSeenBeforeTheNextAndDelaysBoth) {
+    RecordedTicks ticks;
+    ticks.schedule.add(Instant{1s}, [&ticks]() -> Duration {
+        ticks.now += 5s;
+        return 1s;
+    });
+    ticks.add('a', 1s, 1s);
+    ticks.wake();
+    EXPECT_EQ(ticks.checked_at, (std::vector{Instant{1s}, Instant{6s}}));
+    EXPECT_EQ(ticks.schedule.next(), Instant{7s});
 }
 
 TEST(TickSchedule, ATickThatChangesItsIntervalJoinsTheOthersOfThatInterval) {

@@ -24,8 +24,11 @@ constexpr std::uint32_t asks_every = 50;
 constexpr Duration inquiry_probe_interval = std::chrono::seconds{1};
 /// A member that is monitored on demand and replies to probes may be silent for this many times alone-after.
 constexpr int on_demand_silences_max = 4;
-/// A follower waits for its leader's heartbeat for this fraction of the interval, before it sends its own.
-constexpr int follower_wait_divisor = 20;
+
+/// How long a follower waits for its leader's heartbeat beyond the time that it has promised for its own.
+Duration follower_wait(Duration interval, const FailureDetectorSettings& settings) noexcept {
+    return std::min<Duration>(interval, settings.acceptable_heartbeat_pause) / 20;
+}
 
 void send(const UniqueAddress& to, ClusterMessage message, Effects& out) {
     out.emplace_back(effect::Send{Destination(to), std::move(message)});
@@ -185,16 +188,16 @@ void MutualHeartbeats::send_beat(const UniqueAddress& to, Peer& peer, bool asks,
         peer.asked_at = now;
         peer.asked_number = beat.number;
     }
-    peer.next_beat = now + interval + (follows(to) ? interval / follower_wait_divisor : Duration{});
+    peer.next_beat = now + interval + (follows(to) ? follower_wait(interval, settings_) : Duration{});
     send(to, std::move(beat), out);
 }
 
 void MutualHeartbeats::follow(const UniqueAddress& leader, Peer& peer, Duration promise, const Now& now,
                               Effects& out) {
-    // With equal intervals this holds from a quarter of one on. So a leader with a faster pace, or a burst
-    // out of a buffer, does not speed this node up.
+    // With equal intervals this holds from a quarter of one on. So of a burst out of a buffer only one is
+    // followed, and a much faster leader does not set this node's pace.
     const Duration interval = interval_to(peer);
-    const Instant promised_at = peer.next_beat - interval / follower_wait_divisor;
+    const Instant promised_at = peer.next_beat - follower_wait(interval, settings_);
     if (promised_at > now.monotonic + std::min(promise, interval) * 3 / 4) return;
 
     // The timer moves on, since it would wake the process for nothing. One that has a stall to report stays.

@@ -2,6 +2,7 @@
 #pragma once
 /// When a node's periodic tasks run. They share one timer, because a wake-up costs more than an idle task.
 #include <algorithm>
+#include <functional>
 #include <muster/ensure.hpp>
 #include <muster/time.hpp>
 #include <muster/unique_function.hpp>
@@ -11,7 +12,7 @@
 namespace muster {
 
 /// A tick runs with a fixed delay, so after a pause of the process it runs once. A tick that has the interval
-/// of others runs early once, and from then on with them. It reads no clock.
+/// of others runs early once, and from then on with them.
 class TickSchedule {
 public:
     /// Does a tick's work, and returns the interval until the next one.
@@ -32,14 +33,20 @@ public:
         return last;
     }
 
-    /// Runs the ticks that are due, in the order of add().
-    void run_due(Instant now) {
+    /// Runs the ticks that are due at `now`, in the order of add(). `before` is called ahead of each, since
+    /// the process may have stalled in the one before. The delays count from what `clock` returns afterwards.
+    void run_due(Instant now, const std::function<void()>& before, const std::function<Instant()>& clock) {
         for (Entry& entry : entries_) {
             if (entry.due > now) continue;
+            before();
             entry.interval = entry.tick();
-            entry.due = now + entry.interval;
+        }
+        const Instant end = std::max(now, clock());
+        for (Entry& entry : entries_) {
+            if (entry.due > now) continue;
+            entry.due = end + entry.interval;
             for (const Entry& other : entries_)
-                if (other.interval == entry.interval && other.due > now)
+                if (other.interval == entry.interval && other.due > end)
                     entry.due = std::min(entry.due, other.due);
         }
     }
