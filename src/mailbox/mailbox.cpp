@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "mailbox.hpp"
 
+#include "backlog_monitor.hpp"
 #include "executor_runner.hpp"
 #include "inbox.hpp"
 #include <algorithm>
@@ -92,6 +93,7 @@ void Mailbox::put(const ReceivedTell& tell, const Origin& origin) {
 
 bool Mailbox::offer(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch) {
     if (!has_room_for(0)) [[unlikely]] {
+        note_full(origin, rejects_ ? std::optional{Drop::Full} : std::nullopt);
         if (rejects_) drop(tell, origin, Drop::Full);
         return rejects_;
     }
@@ -122,6 +124,7 @@ bool Mailbox::admit(const ReceivedTell& tell, const Origin& origin, Load cost) {
     const std::optional<Drop> reason = refusal(tell);
     const bool pauses = !reason && hold_lane(origin, load() + cost);
     lock.unlock();
+    note_full(origin, reason);
     if (pauses) on_lane_paused(origin);
     if (reason) drop(tell, origin, *reason);
     return !reason;
@@ -131,12 +134,15 @@ void Mailbox::put_in_own_queue(const ReceivedTell& tell, const Origin& origin) {
     std::unique_lock lock{mutex_};
     if (const auto reason = refusal(tell)) {
         lock.unlock();
+        note_full(origin, reason);
         return drop(tell, origin, *reason);
     }
     queue_.back(Letter::size_of(tell)).add(this, tell, origin);
     queued_.fetch_add(cost_of(tell), std::memory_order_relaxed);
-    const bool pauses = hold_lane(origin, load());
+    const Load waiting = load();
+    const bool pauses = hold_lane(origin, waiting);
     schedule(std::move(lock));
+    if (is_full(waiting)) note_full(origin, std::nullopt);
     if (pauses) on_lane_paused(origin);
 }
 
@@ -152,6 +158,29 @@ std::optional<Drop> Mailbox::refusal(const ReceivedTell& tell) const noexcept {
     const bool has_reserve = bytes_of(waiting) < bytes_max_ + reserve_bytes_max_ &&
                              tells_of(waiting) < 3 * countable_tells_max / 2;
     return has_reserve ? std::nullopt : std::optional{Drop::Full};
+}
+
+// --- reporting
+
+void Mailbox::note_full(const Origin& origin, std::optional<Drop> dropped) {
+    if (dropped == Drop::Ended) return;
+    if (dropped) overflow_.fetch_add(1, std::memory_order_relaxed);
+    if (has_probe_) return;
+    BacklogMonitor* const monitor = backlog_monitor(origin);
+    if (!monitor || has_probe_.exchange(true)) return;
+    monitor->watch([weak = weak_from_this()] {
+        const auto self = weak.lock();
+        return self ? self->sample_backlog() : std::nullopt;
+    });
+}
+
+/// It counts as full until it is half empty, which is also when its lanes resume.
+std::optional<Backlog> Mailbox::sample_backlog() {
+    has_probe_ = false; // first, so that a sender who fills the mailbox after this sample adds a probe
+    const Load waiting = load();
+    const bool is_behind = tells_of(waiting) > tells_max_ / 2 || bytes_of(waiting) > bytes_max_ / 2;
+    if (has_ended() || (!is_behind && overflow_ == 0) || has_probe_.exchange(true)) return std::nullopt;
+    return Backlog{Backlog::Kind::Mailbox, name_, tells_of(waiting), bytes_of(waiting), overflow_.exchange(0)};
 }
 
 // --- backpressure

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Mailbox: the bounded queue of one recipient, on a loop or on an executor (internals/workers.md).
+#include "base/backlog.hpp"
 #include "base/prefetch.hpp"
 #include "letters.hpp"
 #include <atomic>
@@ -17,6 +18,7 @@
 
 namespace muster::detail::mail {
 
+class BacklogMonitor;
 class ExecutorRunner;
 class Inbox;
 class LetterBatch;
@@ -108,6 +110,8 @@ protected:
     virtual void drop(const ReceivedTell& tell, const Origin& origin, Drop reason) = 0;
     /// Called by the sender's thread.
     virtual void on_lane_paused(const Origin& origin) = 0;
+    /// Who reports this mailbox if it stays full; null for nobody. Called by the sender's thread.
+    virtual BacklogMonitor* backlog_monitor(const Origin& /*origin*/) const noexcept { return nullptr; }
     /// Memory that handle() is going to read.
     void set_hot(const void* memory) noexcept { hot_ = memory; }
 
@@ -160,6 +164,11 @@ private:
     bool admit(const ReceivedTell& tell, const Origin& origin, Load cost);
     void put_in_own_queue(const ReceivedTell& tell, const Origin& origin);
 
+    /// Without the lock. `dropped` is set if the tell that has found the mailbox full was dropped.
+    void note_full(const Origin& origin, std::optional<Drop> dropped);
+    /// As BacklogMonitor::Probe.
+    std::optional<Backlog> sample_backlog();
+
     // The recipient's thread.
     /// False if the letter has to go through the own queue.
     bool call_directly(Letter& letter, const Caller& caller);
@@ -203,6 +212,8 @@ private:
     std::atomic<bool> has_ended_{false};
     /// offer() then refuses, or local senders could keep the mailbox above half, and the lanes paused.
     std::atomic<bool> pauses_lanes_{false};
+    std::atomic<bool> has_probe_{false};
+    std::atomic<std::uint64_t> overflow_{0}; ///< tells dropped for lack of room since sample_backlog()
 
     alignas(64) std::mutex mutex_; ///< of everything below
     LetterQueue queue_;

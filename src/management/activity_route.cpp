@@ -72,11 +72,16 @@ boost::json::object merge_activity(const Address& /*self*/, const std::vector<Me
             {"unanswered", std::move(unanswered)}};
 }
 
-/// Keys and the errors of turns are users' data.
+/// Keys and the errors of turns are users' data, and so are the names of mailboxes and topics.
 boost::json::object merge_without_keys(const Address& self, const std::vector<MemberReport>& reports) {
     boost::json::object all = merge_activity(self, reports);
-    for (boost::json::value& problem : all["problems"].as_array())
-        problem.as_object()["text"] = "details need a token";
+    for (boost::json::value& problem : all["problems"].as_array()) {
+        boost::json::object& row = problem.as_object();
+        if (!row.contains("waitingBytes"))
+            row["text"] = "details need a token";
+        else if (row["cause"] != "Full lane" && row["cause"] != "Full shard")
+            row["name"] = "(its name needs a token)";
+    }
     all["busiest"].emplace_array();
     all["slowest"].emplace_array();
     all["needsToken"] = true;

@@ -248,6 +248,8 @@ void Daemon::on_stalled(const Address& peer) {
     update_monitored();
 }
 
+void Daemon::on_lane_backlog(const detail::Backlog& sample) { messaging().port()->backlogs->add(sample); }
+
 void Daemon::on_stall_ended(const Address& peer) {
     feed([&](const Now& now, Effects& out) { core_.on_stall_ended(peer, now, out); });
     update_monitored();

@@ -137,6 +137,7 @@ public:
     void on_quarantined_by(const UniqueAddress& peer) override;
     void on_quarantined_seen(const UniqueAddress& peer) override;
     void on_stalled(const Address& peer) override;
+    void on_lane_backlog(const detail::Backlog& sample) override;
     void on_stall_ended(const Address& peer) override;
     void on_features_missing(const UniqueAddress& peer, std::uint64_t features) override;
     bool is_acquainted(const Address& address) const override;

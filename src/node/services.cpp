@@ -190,6 +190,8 @@ bool NodeServices::Messenger::with_runtime(const std::function<void(net::Runtime
     return port_->node.gate->pass(use);
 }
 
+mail::BacklogMonitor& NodeServices::Messenger::backlogs() const noexcept { return *port_->backlogs; }
+
 std::size_t NodeServices::Messenger::tell_bytes_max() const noexcept { return port_->tell_bytes_max; }
 
 std::size_t NodeServices::Messenger::association_bytes_max() const noexcept {

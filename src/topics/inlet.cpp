@@ -35,6 +35,9 @@ private:
         count(reason == mail::Drop::Full ? "node.mailbox.dropped.full" : "node.mailbox.dropped.ended");
     }
     void on_lane_paused(const mail::Origin&) override { count("node.mailbox.paused"); }
+    mail::BacklogMonitor* backlog_monitor(const mail::Origin&) const noexcept override {
+        return &node_.backlogs();
+    }
     void count(std::string_view name) const {
         node_.with_runtime([name](net::Runtime& runtime) { runtime.metrics().counter(name).add(); });
     }

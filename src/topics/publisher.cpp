@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "publisher.hpp"
 
+#include "mailbox/backlog_monitor.hpp"
 #include "paths.hpp"
 #include "wire/tell_bytes.hpp"
 #include <boost/container/small_vector.hpp>
@@ -16,6 +17,8 @@ constexpr std::size_t frame_overhead_bytes = 15;
 constexpr std::chrono::seconds mark_timeout{10};
 /// The bookkeeping of a waiting copy. It also limits their number.
 constexpr std::size_t waiting_overhead_bytes = 512;
+/// Of the full topics of one peer. Further ones are not reported.
+constexpr std::size_t probed_topics_max = 1024;
 
 using SomeNodes = boost::container::small_vector<const UniqueAddress*, 16>;
 
@@ -120,7 +123,10 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
     SomeNodes told;
     std::unique_lock lock{mutex_};
     for (const UniqueAddress& node : nodes)
-        if (may_publish(peer_of(node), key)) with_room.push_back(&node);
+        if (may_publish(peer_of(node), key))
+            with_room.push_back(&node);
+        else
+            note_full(node, topic, true);
     lock.unlock();
     TopicTell tell{topic, message};
     for (const UniqueAddress* const node : with_room) {
@@ -163,7 +169,9 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
         }
         const std::shared_ptr<Copies> waiting = peer.waiting.lock();
         if (!waiting) continue; // the node has ended
-        if (auto ok = check_wait(node, peer, *waiting, key); !ok) {
+        auto ok = check_wait(node, peer, *waiting, key);
+        note_full(node, topic, !ok);
+        if (!ok) {
             publication->settle(std::move(ok));
             continue;
         }
@@ -309,6 +317,38 @@ void Publisher::stop() {
     const std::scoped_lock lock{mutex_};
     for (const auto& [node, peer] : std::exchange(peers_, {}))
         fail_waiting(peer, {Errc::closed, "topics", "they were stopped"});
+}
+
+void Publisher::note_full(const UniqueAddress& node, std::string_view topic, bool is_dropped) {
+    auto& topics = peer_of(node).full_topics;
+    auto found = topics.find(topic);
+    if (found == topics.end()) {
+        if (topics.size() == probed_topics_max) return;
+        found = topics.emplace(topic, 0).first;
+        messenger_.backlogs().watch([weak = weak_from_this(), node, name = found->first] {
+            const auto self = weak.lock();
+            return self ? self->sample_backlog(node, name) : std::nullopt;
+        });
+    }
+    if (is_dropped) ++found->second;
+}
+
+std::optional<detail::Backlog> Publisher::sample_backlog(const UniqueAddress& node, const std::string& topic) {
+    const std::scoped_lock lock{mutex_};
+    const auto peer = peers_.find(node);
+    if (peer == peers_.end()) return std::nullopt;
+    auto& topics = peer->second.full_topics;
+    const auto found = topics.find(topic);
+    if (found == topics.end()) return std::nullopt;
+    const Window& window = peer->second.window;
+    if (found->second == 0 && window.has_room(key_of(topic))) {
+        topics.erase(found);
+        return std::nullopt;
+    }
+    return detail::Backlog{.kind = detail::Backlog::Kind::Topic,
+                           .name = topic + " to " + node.address().host_port(),
+                           .bytes = window.bytes_of(key_of(topic)),
+                           .dropped = std::exchange(found->second, 0)};
 }
 
 } // namespace muster::topics

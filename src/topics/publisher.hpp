@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The sending side of topics: a Window for each subscribing node, and the publications that wait for it.
+#include "base/backlog.hpp"
 #include "waiting_copies.hpp"
 #include "window.hpp"
 #include <muster/metrics.hpp>
@@ -56,13 +57,19 @@ private:
         std::uint64_t step = 0; ///< names the current timer or mark
         std::optional<std::chrono::milliseconds> timer_delay;
         bool is_silent = false; ///< a mark has found no response since the last receipt
+        /// The topics that have a probe, with the copies dropped since it was called.
+        std::map<std::string, std::uint64_t, std::less<>> full_topics;
     };
 
     Cost cost_of(std::string_view topic, const Tell& message) const noexcept;
     void send_mark(const UniqueAddress& node, std::uint64_t step);
     void on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer);
+    /// As BacklogMonitor::Probe.
+    std::optional<detail::Backlog> sample_backlog(const UniqueAddress& node, const std::string& topic);
 
     // Under the mutex.
+    /// The window of `node` has no room for a copy, which waits or is dropped.
+    void note_full(const UniqueAddress& node, std::string_view topic, bool is_dropped);
     Peer& peer_of(const UniqueAddress& node);
     static bool may_publish(const Peer& peer, TopicKey key);
     static void charge(Peer& peer, TopicKey key, Cost cost);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "subscription_queue.hpp"
 
+#include "mailbox/backlog_monitor.hpp"
+
 namespace muster::topics {
 
 SubscriptionQueue::SubscriptionQueue(NodeServices services, std::string_view topic, std::size_t messages_max)
@@ -16,9 +18,25 @@ void SubscriptionQueue::put(std::span<const std::byte> payload) {
     std::uint64_t dropped = 0;
     for (; !messages_.empty() && (messages_.size() == messages_max_ || bytes_ > bytes_max); ++dropped) pop();
     missed_ += dropped;
+    overflow_ += dropped;
+    const bool needs_probe = dropped != 0 && !std::exchange(has_probe_, true);
     messages_.push_back(std::move(message));
     wake(lock);
     if (dropped != 0) services_.count("sharding.topics.dropped.unread", dropped);
+    if (!needs_probe) return;
+    services_.messenger().backlogs().watch([weak = weak_from_this()] {
+        const auto self = weak.lock();
+        return self ? self->sample_backlog() : std::nullopt;
+    });
+}
+
+std::optional<detail::Backlog> SubscriptionQueue::sample_backlog() {
+    const std::scoped_lock lock{mutex_};
+    has_probe_ =
+        !is_closed_ && (overflow_ != 0 || messages_.size() > messages_max_ / 2 || bytes_ > bytes_max / 2);
+    if (!has_probe_) return std::nullopt;
+    return detail::Backlog{detail::Backlog::Kind::Topic, subject_, messages_.size(), bytes_,
+                           std::exchange(overflow_, 0)};
 }
 
 void SubscriptionQueue::close() noexcept {

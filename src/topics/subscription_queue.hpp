@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The queue of a TopicSubscription.
+#include "base/backlog.hpp"
 #include <deque>
 #include <muster/node/services.hpp>
 #include <muster/sharding/topic_subscription.hpp>
@@ -9,7 +10,8 @@
 namespace muster::topics {
 
 /// Beyond either limit it drops its oldest messages, but never the newest one. Thread-safe.
-class SubscriptionQueue final : public detail::TopicQueue {
+class SubscriptionQueue final : public detail::TopicQueue,
+ public std::enable_shared_from_this<SubscriptionQueue> {
 public:
     using Reader = std::shared_ptr<detail::Completable<result<void>>>;
     static constexpr std::size_t bytes_max = std::size_t{8} << 20;
@@ -34,6 +36,8 @@ private:
     /// Releases `lock`, and then completes the reader, if one waits.
     void wake(std::unique_lock<std::mutex>& lock);
     Error second_reader() const;
+    /// As BacklogMonitor::Probe.
+    std::optional<detail::Backlog> sample_backlog();
 
     const NodeServices services_;
     const std::string subject_;
@@ -43,6 +47,8 @@ private:
     std::deque<Slice> messages_;
     std::size_t bytes_ = 0;
     std::uint64_t missed_ = 0; ///< dropped since the last take()
+    std::uint64_t overflow_ = 0; ///< dropped since the last sample_backlog()
+    bool has_probe_ = false;
     bool is_closed_ = false;
     Waiting waiting_;
 };

@@ -44,6 +44,11 @@ public:
     explicit Window(std::size_t bytes) noexcept : bytes_(bytes) {}
 
     bool has_room(TopicKey topic) const;
+    /// What the topic has outstanding.
+    std::size_t bytes_of(TopicKey topic) const {
+        const auto found = shares_.find(topic);
+        return found == shares_.end() ? 0 : found->second.unmarked + found->second.marked;
+    }
     void charge(TopicKey topic, std::size_t bytes);
 
     /// When the next mark is due; nothing while none is needed.

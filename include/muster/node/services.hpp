@@ -15,6 +15,7 @@ namespace muster {
 class Messaging;
 struct ClusterId;
 namespace detail::mail {
+class BacklogMonitor;
 class Inbox;
 struct Origin;
 } // namespace detail::mail
@@ -105,6 +106,8 @@ public:
         const boost::asio::any_io_executor& executor(std::size_t loop) const noexcept;
         /// It runs the mailboxes of that loop.
         const std::shared_ptr<detail::mail::Inbox>& inbox(std::size_t loop) const noexcept;
+        /// It reports the queues that stay full.
+        detail::mail::BacklogMonitor& backlogs() const noexcept;
         /// As NodeServices::with_runtime.
         bool with_runtime(const std::function<void(net::Runtime&)>& use) const;
 

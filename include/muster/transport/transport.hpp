@@ -27,6 +27,9 @@
 namespace muster {
 
 class ActorLife; // node/actor_life.hpp
+namespace detail {
+struct Backlog;
+}
 
 /// Sends membership messages: best effort, never blocks, never throws. Used on the Runtime's thread.
 class GossipTransport {
@@ -244,6 +247,9 @@ public:
     virtual void on_stalled(const Address& peer) { static_cast<void>(peer); }
     /// The peer of on_stalled() has responded.
     virtual void on_stall_ended(const Address& peer) { static_cast<void>(peer); }
+    /// Internal: a lane to or from a peer is full. Repeated at least once a second while that lasts. Must not
+    /// use the transport.
+    virtual void on_lane_backlog(const detail::Backlog& sample) { static_cast<void>(sample); }
     /// A handshake named `peer`, which this node has quarantined. The name is not verified.
     virtual void on_quarantined_seen(const UniqueAddress& peer) { static_cast<void>(peer); }
 };

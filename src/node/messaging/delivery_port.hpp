@@ -4,6 +4,7 @@
 #include "asks.hpp"
 #include "base/incarnation_path.hpp"
 #include "loop_messaging.hpp"
+#include "mailbox/backlog_monitor.hpp"
 #include "node_access.hpp"
 #include "published_state.hpp"
 #include "replies.hpp"
@@ -121,6 +122,7 @@ public:
     const std::string ask_front; ///< and what a question's path has before its number
 
     // Set before the node starts.
+    std::shared_ptr<mail::BacklogMonitor> backlogs;
     std::weak_ptr<NodeHandlers> handlers;
     // For the Dispatcher, while it delivers.
     std::span<const ReceivedTell> batch;

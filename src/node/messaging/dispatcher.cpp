@@ -314,6 +314,8 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         const Delivery delivery{tell, path, port};
         if (path == version_path && delivery.is_question())
             return static_cast<void>(delivery.reply(text(version())));
+        if (path == activity_path && port && delivery.is_question())
+            return static_cast<void>(delivery.reply(text(port->backlogs->problems_json())));
         const bool is_probe = is_service_path(path);
         const bool is_stale = path.starts_with(incarnation_path_front);
         if (port && !is_probe) (is_stale ? port->for_other_incarnation : port->unhandled).add();

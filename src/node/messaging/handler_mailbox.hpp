@@ -45,6 +45,9 @@ private:
                 const mail::Caller& caller) noexcept override;
     void drop(const ReceivedTell& tell, const mail::Origin& origin, mail::Drop reason) override;
     void on_lane_paused(const mail::Origin& origin) override;
+    mail::BacklogMonitor* backlog_monitor(const mail::Origin& origin) const noexcept override {
+        return origin.port ? origin.port->backlogs.get() : nullptr;
+    }
     void watch_executor(const std::shared_ptr<Delivery::Port>& port);
     void check_executor(const std::shared_ptr<Delivery::Port>& port, std::uint64_t progress_before);
 

@@ -27,8 +27,15 @@ std::shared_ptr<Delivery::Port> make_port(net::Runtime& runtime, std::span<net::
     };
     auto replies = std::make_shared<Replies>(node, runtime.metrics(), config.reply_timeout,
                                              config.waiting_reply_bytes_max);
-    return std::make_shared<Delivery::Port>(std::move(node), std::move(replies), std::move(loops),
-                                            runtime.metrics());
+    const auto schedule = [own = loops.front()](Duration delay, std::function<void()> callback) {
+        own->call_after(delay, std::move(callback)).detach();
+    };
+    auto backlogs = std::make_shared<mail::BacklogMonitor>(node.gate, schedule,
+                                                           node.transport->self().address().host_port());
+    auto port = std::make_shared<Delivery::Port>(std::move(node), std::move(replies), std::move(loops),
+                                                 runtime.metrics());
+    port->backlogs = std::move(backlogs);
+    return port;
 }
 
 Error refused_ask(const LoopMessaging& loop, const ActorAddress& to) {
@@ -223,6 +230,7 @@ void Messaging::finish_mailboxes(net::Runtime& runtime, Instant deadline, Unique
 void Messaging::stop() const {
     for (const auto& loop : loops()) loop->stop();
     watches_->stop();
+    port_->backlogs->stop();
 }
 
 void Messaging::unbind() {

@@ -2,9 +2,11 @@
 #include "activity.hpp"
 
 #include "base/utf8.hpp"
+#include "mailbox/backlog_monitor.hpp"
 #include "operator_text.hpp"
 #include "sharding/group/group_impl.hpp"
 #include "sharding/group/message_subject.hpp"
+#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <cmath>
 
@@ -228,7 +230,11 @@ struct ActivityTables {
 } // namespace
 
 std::string activity_json(const NodeServices& node) {
-    return boost::json::serialize(gather_activity<ActivityTables>(node).all);
+    auto tables = gather_activity<ActivityTables>(node);
+    const boost::json::value backlogs = boost::json::parse(node.messenger().backlogs().problems_json());
+    for (const boost::json::value& problem : backlogs.at("problems").as_array())
+        tables.put("problems", problem.as_object());
+    return boost::json::serialize(tables.all);
 }
 
 std::vector<LabelledMetric> activity_metrics(const NodeServices& node) {

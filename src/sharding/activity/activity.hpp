@@ -2,6 +2,7 @@
 #pragma once
 /// The meters of a node's types and stores, as management shows them. For the Runtime's thread.
 #include "base/recent.hpp"
+#include "wire/service_path.hpp"
 #include <muster/metrics.hpp>
 
 namespace muster {
@@ -10,8 +11,7 @@ class NodeServices;
 
 namespace muster::sharding {
 
-/// An ask to this path is answered with activity_json().
-inline constexpr std::string_view activity_path = "/temp/ask/muster/activity";
+using muster::activity_path; ///< it is answered with activity_json()
 /// Per type, of the busiest keys and of the slowest.
 inline constexpr std::size_t keys_shown_max = 3;
 

@@ -105,6 +105,8 @@ TellResult Router::submit(Shard shard, const Outgoing& out) {
         Path& path = used_path(shard);
         placed = path.traffic->tells.empty() || out.is_urgent ? place(shard, path, out)
                                                               : Placed{TellResult::Full, refused_backlog};
+        if (placed.told == TellResult::Full && !placed.is_lane_full) [[unlikely]]
+            note_full(shard, *path.traffic, true);
     }
     if (placed.counter) node_.count(placed.counter);
     return placed.told;

@@ -2,6 +2,7 @@
 #pragma once
 /// Router: sends messages to the owners of their shards. It keeps them until they are confirmed, sends them
 /// again after a move, and buffers those of paused shards.
+#include "base/backlog.hpp"
 #include "base/brief_mutex.hpp"
 #include "base/waiting_line.hpp"
 #include "host_queue.hpp"
@@ -144,6 +145,8 @@ private:
         Buffer buffer;
         Instant closes_at = Instant::max(); ///< of a buffer that waits for room
         WaitingTells tells;
+        std::uint64_t refused = 0; ///< since the last sample_backlog()
+        bool has_probe = false;
     };
     struct Path {
         HostRoute* owner = nullptr; ///< of the tenure
@@ -188,6 +191,12 @@ private:
     void flush_soon(Shard shard);
     /// On the shard's loop: handles its oldest message, and says whether more are ready.
     bool serve(Shard shard, HostQueue& queue, const mail::Caller& caller);
+
+    // Shards that stay full (router_backlog.cpp).
+    /// A message has found no room, and waits or is refused. The shard's mutex is held.
+    void note_full(Shard shard, Traffic& traffic, bool is_refused);
+    /// As BacklogMonitor::Probe.
+    std::optional<detail::Backlog> sample_backlog(Shard shard);
 
     // Waiting tells (router_tells.cpp). Their callers are completed without a lock.
     void fail_tell(std::size_t shard, std::string_view key, const Caller& caller, Error error) const;

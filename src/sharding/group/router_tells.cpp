@@ -34,7 +34,9 @@ void Router::tell_when_room(std::size_t shard, std::string_view key, const Tell&
         if (!node_.with_runtime([&out](net::Runtime& runtime) { out.now = runtime.monotonic_now(); }))
             return Placed{TellResult::NoRoute};
         out.deadline = out.now + std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
-        if (enlist(number, *path.traffic, out, caller)) return std::nullopt;
+        const bool waits = enlist(number, *path.traffic, out, caller);
+        note_full(number, *path.traffic, !waits);
+        if (waits) return std::nullopt;
         return Placed{TellResult::Full};
     };
     const std::optional<Placed> placed = attempt(static_cast<Shard>(shard));

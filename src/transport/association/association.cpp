@@ -210,8 +210,22 @@ void Association::report_stall(Instant now) {
     });
 }
 
+void Association::report_full_lanes() {
+    for (const wire::Lane lane : wire::all_lanes) {
+        LaneQueue* const queue = tells().find(lane);
+        if (!queue) continue;
+        const std::size_t bytes = queue->outbox().bytes() + queue->large().bytes();
+        const std::size_t bytes_max = queue->outbox().limits().bytes_max;
+        const std::uint64_t refused = queue->take_refusals();
+        // Tells that wait for room are admitted once a quarter of the queue is free.
+        if (refused != 0 || bytes > bytes_max - bytes_max / 4)
+            context_.reporter.lane_full(lane, "to", address_, bytes, refused);
+    }
+}
+
 void Association::sweep(Instant now) {
     report_stall(now);
+    report_full_lanes();
     // There is no room as long as nobody answers, and callers hear that before the queued tells are given up.
     if (dialler_.dialling().unanswered(now))
         context_.counters.tells_refused_unreachable.add(

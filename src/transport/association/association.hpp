@@ -92,6 +92,7 @@ private:
     void drop_tells(Counted cause);
     void drop_stale_tells();
     void report_stall(Instant now);
+    void report_full_lanes();
 
     const Address address_;
     // The references are valid while this can be locked, and in calls from the transport.

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "reporter.hpp"
 
+#include "base/backlog.hpp"
+#include <fmt/format.h>
+
 #include <muster/wire/handshake.hpp>
 
 namespace muster::transport {
@@ -37,6 +40,16 @@ void Reporter::stalled(const Address& peer) {
 }
 void Reporter::stall_ended(const Address& peer) {
     if (handler_) handler_->on_stall_ended(peer);
+}
+
+void Reporter::lane_full(wire::Lane lane, std::string_view direction, const Address& peer, std::size_t bytes,
+                         std::uint64_t refused) {
+    if (!handler_) return;
+    static constexpr wire::PerLane<std::string_view> contents{{"priority tells", "replies", "tells"}};
+    handler_->on_lane_backlog({.kind = muster::detail::Backlog::Kind::Lane,
+                               .name = fmt::format("{} {} {}", contents[lane], direction, peer.host_port()),
+                               .bytes = bytes,
+                               .dropped = refused});
 }
 
 void Reporter::report_sessions() {

@@ -3,6 +3,7 @@
 /// What a transport tells its node about links, and asks it about peers.
 #include "cluster/failure/local_load.hpp"
 #include "wire/metadata_channel.hpp"
+#include "wire/session_frames.hpp"
 #include <muster/transport/transport.hpp>
 
 namespace muster::transport {
@@ -35,6 +36,9 @@ public:
     void quarantined_seen(const UniqueAddress& peer);
     void stalled(const Address& peer);
     void stall_ended(const Address& peer);
+    /// The lane `direction` ("to" or "from") `peer` is full, and has refused so many tells since the last call.
+    void lane_full(wire::Lane lane, std::string_view direction, const Address& peer, std::size_t bytes,
+                   std::uint64_t refused);
     /// Keeps `end` for report_sessions(), where the handler may use the transport.
     void note(SessionEnd end) { ended_.push_back(std::move(end)); }
     void report_sessions();

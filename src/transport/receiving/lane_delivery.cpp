@@ -165,6 +165,9 @@ void LaneDelivery::note_shortage() {
 
 void LaneDelivery::sweep(Instant now, bool connected) {
     look_at_membership();
+    if ((stop_ == DeliveryStop::Held || stop_ == DeliveryStop::NoMemory) && undelivered_.backlog() != 0)
+        context_.reporter.lane_full(tells_.account()->lane(), "from", decoder_.origin().peer.address(),
+                                    undelivered_.backlog(), 0);
     const bool waits = std::exchange(frames_at_sweep_, frames_) == frames_ && stop_ == DeliveryStop::Idle;
     if (waits) {
         reader_.detach();

@@ -27,6 +27,7 @@ public:
     /// The size of the block whose tell is being delivered. It is charged only afterwards, if a sink keeps
     /// it.
     void set_uncharged(std::size_t bytes) noexcept { uncharged_.store(bytes, std::memory_order_relaxed); }
+    wire::Lane lane() const noexcept { return lane_; }
     bool is_held() const noexcept { return holds_.load(std::memory_order_acquire) != 0; }
     /// Keeps the account alive, so a peer that reconnects finds its balance again.
     std::shared_ptr<RetainedBytes> kept() { return {shared_from_this(), &kept_}; }

@@ -84,6 +84,7 @@ TellResult LaneQueue::answer(Outbox::Put put) {
     case Outbox::Put::Queued: return TellResult::Queued;
     case Outbox::Put::Wake: wake_runner(); return TellResult::Queued;
     case Outbox::Put::Full:
+        refusals_.fetch_add(1, std::memory_order_relaxed);
         lifeline_.use([](net::Runtime&, Counters& c) { c.tells_refused_full.add(); });
         return TellResult::Full;
     case Outbox::Put::Closed:

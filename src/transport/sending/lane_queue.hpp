@@ -80,6 +80,8 @@ public:
     /// Completes the calls that wait for room with `result`.
     std::size_t drop_waiting(TellResult result);
 
+    /// How many tells were answered Full since the last call.
+    std::uint32_t take_refusals() noexcept { return refusals_.exchange(0, std::memory_order_relaxed); }
     bool empty() const { return !large_.any() && outbox_.empty(); }
     Outbox& outbox() noexcept { return outbox_; }
     LargeTells& large() noexcept { return large_; }
@@ -110,6 +112,7 @@ private:
     std::uint64_t mark_ = 0;
     bool interns_ = false;
     std::atomic<std::uint32_t> room_awaited_{0}; ///< room_waiters_, and those on their way to the loop
+    std::atomic<std::uint32_t> refusals_{0};
     std::unique_ptr<std::vector<RoomWaiter>> room_waiters_; ///< null while none waits
 };
 

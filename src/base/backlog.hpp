@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Backlog: one sample of a queue that is full. Each layer samples its own queues, and the node's
+/// BacklogMonitor reports those that stay full.
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace muster::detail {
+
+struct Backlog {
+    /// Causes come before their symptoms: a full mailbox fills a topic's window, or pauses a lane.
+    enum class Kind : std::uint8_t { Mailbox, Topic, Shard, Lane };
+
+    Kind kind{};
+    std::string name;
+    std::optional<std::size_t> messages{}; ///< absent if the queue counts only bytes
+    std::size_t bytes = 0;
+    std::uint64_t dropped = 0; ///< messages dropped or refused since the previous sample
+};
+
+} // namespace muster::detail

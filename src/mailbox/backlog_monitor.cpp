@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "backlog_monitor.hpp"
+
+#include "base/utf8.hpp"
+#include <array>
+#include <fmt/format.h>
+#include <iterator>
+
+namespace muster::detail::mail {
+namespace {
+
+constexpr std::size_t backlog_name_bytes_max = 512;
+
+struct BacklogWords {
+    std::string_view noun;
+    std::string_view loss; ///< what happens to a message for which there is no room
+    int weight;            ///< among the problems: above failing sends, and below a slow key
+};
+
+const BacklogWords& words_of(Backlog::Kind kind) noexcept {
+    static constexpr std::array<BacklogWords, 4> words{
+        {{"mailbox", "dropped", 5}, {"topic", "dropped", 4}, {"shard", "refused", 3}, {"lane", "refused", 2}}};
+    return words[static_cast<std::size_t>(kind)];
+}
+
+LogFields backlog_fields(const BacklogTable::Entry& entry) {
+    const Backlog& backlog = entry.backlog;
+    LogFields fields{{std::string{words_of(backlog.kind).noun}, backlog.name},
+                     {"for_s", std::to_string(entry.full_for().count())}};
+    if (backlog.messages) fields.emplace_back("messages", std::to_string(*backlog.messages));
+    fields.emplace_back("bytes", std::to_string(backlog.bytes));
+    fields.emplace_back(std::string{words_of(backlog.kind).loss}, std::to_string(backlog.dropped));
+    return fields;
+}
+
+std::string backlog_json_string(std::string_view text) {
+    std::string quoted = "\"";
+    for (const char c : to_utf8(text.substr(0, backlog_name_bytes_max))) {
+        if (c == '"' || c == '\\' || static_cast<unsigned char>(c) < 0x20)
+            fmt::format_to(std::back_inserter(quoted), "\\u{:04x}", static_cast<unsigned char>(c));
+        else
+            quoted += c;
+    }
+    return quoted + '"';
+}
+
+/// One row of the table "problems". `backlog` is one queue, or the sum of several.
+std::string backlog_problem(const Backlog& backlog, std::string_view where, double weight) {
+    const BacklogWords& words = words_of(backlog.kind);
+    const std::string count = backlog.messages ? fmt::format("{} messages, ", *backlog.messages) : "";
+    const std::string text = fmt::format("{}: {}{} KiB waiting, {} {}", where, count,
+                                         (backlog.bytes + 1023) / 1024, backlog.dropped, words.loss);
+    return fmt::format(R"({{"cause":"Full {}","weight":{},"name":{},"text":{},"waitingBytes":{},"dropped":{}}})",
+                       words.noun, weight, backlog_json_string(backlog.name), backlog_json_string(text),
+                       backlog.bytes, backlog.dropped);
+}
+
+} // namespace
+
+void BacklogMonitor::watch(Probe probe) {
+    {
+        const std::scoped_lock lock{mutex_};
+        added_.push_back(std::move(probe));
+    }
+    ensure_timer();
+}
+
+void BacklogMonitor::add(Backlog sample) {
+    node_->pass([&](net::Runtime& runtime) { table_.add(std::move(sample), runtime.monotonic_now()); });
+    ensure_timer();
+}
+
+void BacklogMonitor::ensure_timer() {
+    {
+        const std::scoped_lock lock{mutex_};
+        if (std::exchange(has_timer_, true)) return;
+    }
+    schedule_(tick_interval, [weak = weak_from_this()] {
+        if (const auto self = weak.lock())
+            self->node_->pass([&self](net::Runtime& runtime) { self->tick(runtime); });
+    });
+}
+
+void BacklogMonitor::tick(net::Runtime& runtime) {
+    {
+        const std::scoped_lock lock{mutex_};
+        std::ranges::move(added_, std::back_inserter(probes_));
+        added_.clear();
+        has_timer_ = false;
+    }
+    const Instant now = runtime.monotonic_now();
+    for (Probe& probe : std::exchange(probes_, {})) {
+        std::optional<Backlog> sample = probe();
+        if (!sample) continue;
+        table_.add(*std::move(sample), now);
+        probes_.push_back(std::move(probe));
+    }
+
+    const BacklogTable::Changes changes = table_.tick();
+    for (const BacklogTable::Entry& entry : changes.due)
+        runtime.log().warning("node.backlog.full", {}, backlog_fields(entry));
+    for (const BacklogTable::Entry& entry : changes.cleared)
+        runtime.log().info("node.backlog.cleared", {}, backlog_fields(entry));
+    if (changes.dropped != 0) runtime.metrics().counter("node.backlog.overflow").add(changes.dropped);
+    set_gauges(runtime.metrics());
+    if (!table_.empty()) ensure_timer();
+}
+
+void BacklogMonitor::set_gauges(Metrics& metrics) {
+    const std::vector<const BacklogTable::Entry*> lasting = table_.lasting();
+    if (lasting.empty() && gauged_queues_ == 0) return;
+    std::int64_t bytes = 0;
+    for (const BacklogTable::Entry* const entry : lasting)
+        bytes += static_cast<std::int64_t>(entry->backlog.bytes);
+    const std::int64_t queues = std::ssize(lasting);
+    metrics.gauge("node.backlog.queues").add(queues - std::exchange(gauged_queues_, queues));
+    metrics.gauge("node.backlog.bytes").add(bytes - std::exchange(gauged_bytes_, bytes));
+}
+
+void BacklogMonitor::stop() {
+    probes_.clear();
+    table_ = {};
+    node_->pass([this](net::Runtime& runtime) { set_gauges(runtime.metrics()); });
+}
+
+std::string BacklogMonitor::problems_json() const {
+    struct OfKind {
+        std::size_t queues = 0;
+        Backlog rest; ///< the sum of those beyond shown_max
+    };
+    std::map<Backlog::Kind, OfKind> kinds;
+    std::string rows;
+    const auto put = [&rows](const std::string& row) { rows += rows.empty() ? row : ',' + row; };
+    for (const BacklogTable::Entry* const entry : table_.lasting()) {
+        const Backlog& backlog = entry->backlog;
+        OfKind& kind = kinds[backlog.kind];
+        if (++kind.queues <= shown_max) {
+            put(backlog_problem(backlog, fmt::format("on {} for {} s", address_, entry->full_for().count()),
+                                words_of(backlog.kind).weight));
+            continue;
+        }
+        kind.rest.bytes += backlog.bytes;
+        kind.rest.dropped += backlog.dropped;
+    }
+    for (auto& [which, kind] : kinds) {
+        if (kind.queues <= shown_max) continue;
+        kind.rest.kind = which;
+        kind.rest.name = fmt::format("{} more", kind.queues - shown_max);
+        put(backlog_problem(kind.rest, "on " + address_, words_of(which).weight - 0.5));
+    }
+    return fmt::format(R"({{"problems":[{}]}})", rows);
+}
+
+} // namespace muster::detail::mail

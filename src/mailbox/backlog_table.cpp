@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "backlog_table.hpp"
+
+#include <algorithm>
+
+namespace muster::detail::mail {
+
+void BacklogTable::add(Backlog sample, Instant now) {
+    const auto [at, is_new] = entries_.try_emplace({sample.kind, sample.name});
+    Entry& entry = at->second;
+    if (is_new) {
+        entry.since = now;
+    } else if (entry.sampled_at == now) {
+        sample.bytes += entry.backlog.bytes;
+        if (sample.messages) *sample.messages += entry.backlog.messages.value_or(0);
+    }
+    sample.dropped += entry.backlog.dropped;
+    entry.backlog = std::move(sample);
+    entry.sampled_at = now;
+    entry.idle_ticks = 0;
+}
+
+BacklogTable::Changes BacklogTable::tick() {
+    Changes changes;
+    for (auto at = entries_.begin(); at != entries_.end();) {
+        Entry& entry = at->second;
+        if (entry.idle_ticks > gap_ticks_max) {
+            if (entry.is_lasting()) changes.cleared.push_back(std::move(entry));
+            at = entries_.erase(at);
+            continue;
+        }
+        if (entry.idle_ticks == 0) {
+            ++entry.full_ticks;
+            if (entry.full_ticks % reminder_ticks == lasting_ticks) changes.due.push_back(entry);
+        }
+        if (entry.is_lasting())
+            changes.dropped += entry.backlog.dropped - std::exchange(entry.reported_drops, entry.backlog.dropped);
+        ++entry.idle_ticks;
+        ++at;
+    }
+    return changes;
+}
+
+std::vector<const BacklogTable::Entry*> BacklogTable::lasting() const {
+    std::vector<const Entry*> found;
+    for (const auto& [key, entry] : entries_)
+        if (entry.is_lasting()) found.push_back(&entry);
+    std::ranges::stable_sort(found, [](const Entry* left, const Entry* right) {
+        return std::pair{left->backlog.kind, right->backlog.bytes} <
+               std::pair{right->backlog.kind, left->backlog.bytes};
+    });
+    return found;
+}
+
+} // namespace muster::detail::mail

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The Router's reports of shards for which this node has no room.
+#include "mailbox/backlog_monitor.hpp"
+#include "router.hpp"
+#include <iterator>
+#include <utility>
+
+namespace muster::sharding {
+
+void Router::note_full(Shard shard, Traffic& traffic, bool is_refused) {
+    if (is_refused) ++traffic.refused;
+    if (std::exchange(traffic.has_probe, true)) return;
+    messenger_.backlogs().watch([this, owner = owner_, shard] {
+        const auto kept = owner.lock();
+        return kept ? sample_backlog(shard) : std::nullopt;
+    });
+}
+
+std::optional<detail::Backlog> Router::sample_backlog(Shard shard) {
+    const std::scoped_lock lock{mutex_of(shard)};
+    const Path& path = paths_[shard];
+    Traffic& traffic = *path.traffic;
+    traffic.has_probe = !is_closed_ && (traffic.refused != 0 || !traffic.tells.empty() || !has_room(path));
+    if (!traffic.has_probe) return std::nullopt;
+    const auto unsent = std::ranges::distance(traffic.buffer) + std::ranges::distance(traffic.tells);
+    return detail::Backlog{.kind = detail::Backlog::Kind::Shard,
+                           .name = std::to_string(shard) + " of " + name_,
+                           .messages = traffic.sent.size() + static_cast<std::size_t>(unsent),
+                           .bytes = traffic.sent.bytes() + traffic.buffer.bytes() + traffic.tells.bytes(),
+                           .dropped = std::exchange(traffic.refused, 0)};
+}
+
+} // namespace muster::sharding
