@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/net/loop_context.hpp>
 
+#include "send_slice.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 
@@ -91,6 +92,7 @@ void LoopContext::turn(Instant limit, UniqueFunction<void()>* report) {
             (*report)();
         }
     };
+    const SendSlice::Iteration iteration{*this};
     take_inbox();
     step([this] { run_timers(); });
     step([this] { run_ready(); });
@@ -133,7 +135,9 @@ void LoopContext::run_timers() {
 }
 
 void LoopContext::run_ready() {
-    for (std::size_t left = ready_per_turn_max; left > 0 && !stop_requested(); --left) {
+    const SendSlice& sends = SendSlice::of_this_thread();
+    for (std::size_t left = ready_per_turn_max; left > 0 && !stop_requested() && !sends.ends_iteration();
+         --left) {
         LoopTask* task = ready_.pop();
         if (!task) return;
         task->function_(task, LoopTask::Act::Run);

@@ -271,15 +271,13 @@ void ClusterDaemonHandle::start_up(const std::shared_ptr<Daemon>& daemon, Waiter
 }
 
 void ClusterDaemonHandle::start_tell(const std::shared_ptr<Daemon>& daemon, const Address& to,
-                                     const Tell& tell, Done done) {
-    if (!to.host || !to.port) {
-        done(Error{Errc::invalid_argument,
-                   to.to_string(),
-                   "the address has no host and port: use Address::remote",
-                   {}});
-        return;
-    }
-    auto answer = [done = std::move(done), to](TellResult result) mutable {
+                                     const Tell& tell, Waiter caller) {
+    if (!to.host || !to.port)
+        return caller->complete(Error{Errc::invalid_argument, to.to_string(),
+                                      "the address has no host and port: use Address::remote"});
+    if (const auto told = daemon->messaging().try_tell(to, tell))
+        return caller->complete(told == TellResult::Queued ? result<void>{} : tell_error(*told, to.to_string()));
+    auto answer = [done = detail::Completer<result<void>>{std::move(caller)}, to](TellResult result) mutable {
         if (result == TellResult::Queued) return done({});
         done(tell_error(result, to.to_string()));
     };

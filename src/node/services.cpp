@@ -200,11 +200,15 @@ std::size_t NodeServices::Messenger::association_bytes_max() const noexcept {
 
 void NodeServices::Messenger::tell_when_room(const Address& to, const Tell& message,
                                              UniqueFunction<void(result<void>)> done) const {
-    auto on_told = [to, done = std::move(done)](TellResult told) mutable {
-        done(told == TellResult::Queued ? result<void>{} : tell_error(told, to.to_string()));
+    const auto outcome_of = [](TellResult told, const Address& node) {
+        return told == TellResult::Queued ? result<void>{} : tell_error(told, node.to_string());
     };
-    port_->node.pass(
-        [&](net::Runtime&, const Sender& sender) { sender.tell_when_room(to, message, std::move(on_told)); });
+    port_->node.pass([&](net::Runtime&, const Sender& sender) {
+        if (const auto told = sender.try_tell(to, message)) return done(outcome_of(*told, to));
+        sender.tell_when_room(to, message, [outcome_of, to, done = std::move(done)](TellResult told) mutable {
+            done(outcome_of(told, to));
+        });
+    });
 }
 
 const mail::Origin& NodeServices::Messenger::origin_of(const ReceivedTell& tell) const {

@@ -19,6 +19,7 @@
 #include <muster/cluster/state/membership.hpp>
 #include <muster/cluster/state/questions.hpp>
 #include <muster/node/actor_life.hpp> // IWYU pragma: export
+#include <muster/node/awaited_send.hpp>
 #include <muster/node/completion.hpp>
 #include <muster/node/coordinated_shutdown.hpp>
 #include <muster/node/dispatcher.hpp>
@@ -432,18 +433,25 @@ public:
     }
     /// Waits for room instead of answering Full. The tell is encoded before this returns. The result is
     /// Queued, or Errc::too_large, not_found (NoRoute), unreachable (nobody has answered there for
-    /// connect_timeout), limit_reached (too many waiting), cancelled.
+    /// connect_timeout), limit_reached (too many waiting), cancelled. While there is room, a coroutine that
+    /// awaits it suspends only now and then (guide/tells.md, Waiting for room).
     template <boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_tell(const Address& to, const Tell& message, Token&& token) {
-        return boost::asio::async_initiate<Token, void(result<void>)>(StartTell{executor(), daemon_}, token,
-                                                                      to, KeptTell{message});
+        if constexpr (detail::UseAwaitable<Token>)
+            return await_tell(token, to, message);
+        else
+            return boost::asio::async_initiate<Token, void(result<void>)>(StartTell{executor(), daemon_}, token,
+                                                                          to, KeptTell{message});
     }
     /// `message.target_path` does not matter.
     template <boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_tell(const ActorAddress& to, const Tell& message, Token&& token) {
         Tell addressed = message;
         addressed.target_path = to.path();
-        return async_tell(to.node(), addressed, std::forward<Token>(token));
+        if constexpr (detail::UseAwaitable<Token>)
+            return await_tell(token, to, addressed);
+        else
+            return async_tell(to.node(), addressed, std::forward<Token>(token));
     }
 
     /// Delivery::async_reply for use after the handler has returned: `to` is Delivery::sender(). It does not
@@ -517,11 +525,21 @@ private:
         std::shared_ptr<Daemon> daemon;
         template <class Handler>
         void operator()(Handler handler, const Address& to, const KeptTell& message) const {
-            start_tell(daemon, to, message.view(),
-                       Done(detail::Completer<result<void>>{
-                           detail::pending_completion<result<void>>(std::move(handler), fallback)}));
+            detail::start_send(std::move(handler), fallback,
+                               [&](Waiter caller) { start_tell(daemon, to, message.view(), std::move(caller)); });
         }
     };
+    /// `To` is an Address, or an ActorAddress, which is cheaper to copy.
+    template <class Executor, class To>
+    auto await_tell(boost::asio::use_awaitable_t<Executor> token, const To& to, const Tell& message) const {
+        auto start = [daemon = daemon_, to = to](std::string_view, const Tell& tell, Waiter caller) {
+            if constexpr (std::is_same_v<To, Address>)
+                start_tell(daemon, to, tell, std::move(caller));
+            else
+                start_tell(daemon, to.node(), tell, std::move(caller));
+        };
+        return detail::await_tell(token, {}, message, std::move(start));
+    }
     static void start_ask(const std::shared_ptr<Daemon>& daemon, const ActorAddress& to, const Tell& question,
                           std::chrono::milliseconds timeout, Asker asker);
     Registration start_watch(const ActorAddress& actor,
@@ -532,7 +550,7 @@ private:
     static void start_shutdown(const std::shared_ptr<Daemon>& daemon, Done done);
     static void start_up(const std::shared_ptr<Daemon>& daemon, Waiter waiter);
     static void start_tell(const std::shared_ptr<Daemon>& daemon, const Address& to, const Tell& tell,
-                           Done done);
+                           Waiter caller);
 
     std::shared_ptr<Daemon> daemon_;
 };

@@ -18,6 +18,7 @@
 #include <memory>
 #include <muster/actor_address.hpp>
 #include <muster/error.hpp>
+#include <muster/node/awaited_send.hpp>
 #include <muster/node/completion.hpp>
 #include <muster/node/mailbox_options.hpp>
 #include <muster/node/responder.hpp>
@@ -94,8 +95,8 @@ struct StartReply {
     template <class Handler>
     void operator()(Handler handler, const KeptTell& answer, std::chrono::milliseconds timeout,
                     const Error& encoding_error = {}) const {
-        start(answer.view(), timeout, encoding_error,
-              pending_completion<result<void>>(std::move(handler), fallback));
+        start_send(std::move(handler), fallback,
+                   [&](const SendCaller& caller) { start(answer.view(), timeout, encoding_error, caller); });
     }
     void start(const Tell& answer, std::chrono::milliseconds timeout, const Error& encoding_error,
                const std::shared_ptr<Completable<result<void>>>& caller) const;

@@ -114,7 +114,8 @@ public:
         /// Of the transport. For an application's own they are SIZE_MAX and the default.
         std::size_t tell_bytes_max() const noexcept;
         std::size_t association_bytes_max() const noexcept;
-        /// As ClusterDaemonHandle::async_tell. `done` is not called once the node has ended.
+        /// As ClusterDaemonHandle::async_tell. `done` may be called inside this call, and is not called once
+        /// the node has ended.
         void tell_when_room(const Address& to, const Tell& message,
                             UniqueFunction<void(result<void>)> done) const;
 

@@ -112,8 +112,11 @@ public:
     template <boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_tell(std::string_view key, const Tell& message, std::chrono::milliseconds timeout,
                     Token&& token) const {
-        return boost::asio::async_initiate<Token, void(result<void>)>(tells(), token, std::string{key},
-                                                                      KeptTell{message}, timeout);
+        if constexpr (detail::UseAwaitable<Token>)
+            return detail::await_send(token, prepare_tell(key, message, timeout));
+        else
+            return boost::asio::async_initiate<Token, void(result<void>)>(tells(), token, std::string{key},
+                                                                          KeptTell{message}, timeout);
     }
     /// As ShardGroup::async_ask, to the entity `key`.
     template <boost::asio::completion_token_for<void(result<Answer>)> Token>
@@ -152,8 +155,9 @@ private:
         template <class Handler>
         void operator()(Handler handler, std::string_view key, const KeptTell& message,
                         std::chrono::milliseconds timeout) const {
-            start(key, message.view(), timeout,
-                  detail::pending_completion<result<void>>(std::move(handler), fallback));
+            detail::start_send(std::move(handler), fallback, [&](detail::SendCaller caller) {
+                start(key, message.view(), timeout, std::move(caller));
+            });
         }
         void start(std::string_view key, const Tell& message, std::chrono::milliseconds timeout,
                    std::shared_ptr<detail::Completable<result<void>>> caller) const;
@@ -162,6 +166,8 @@ private:
     Entities(Impl* impl, std::shared_ptr<Impl> owned) noexcept;
     StartAsk asks() const;
     StartTell tells() const;
+    std::shared_ptr<detail::PreparedSend> prepare_tell(std::string_view key, const Tell& message,
+                                                       std::chrono::milliseconds timeout) const;
 
     Impl* impl_;
     std::shared_ptr<Impl> owned_; ///< null in EntityStart::entities

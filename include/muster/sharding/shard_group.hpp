@@ -128,8 +128,11 @@ public:
     template <boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_tell(std::size_t shard, std::string_view key, const Tell& message,
                     std::chrono::milliseconds timeout, Token&& token) const {
-        return boost::asio::async_initiate<Token, void(result<void>)>(tells(), token, shard, std::string{key},
-                                                                      KeptTell{message}, timeout);
+        if constexpr (detail::UseAwaitable<Token>)
+            return detail::await_send(token, prepare_tell(shard, key, message, timeout));
+        else
+            return boost::asio::async_initiate<Token, void(result<void>)>(tells(), token, shard, std::string{key},
+                                                                          KeptTell{message}, timeout);
     }
     /// As ClusterDaemonHandle::async_ask, in order with tell(). `timeout` includes the time in the buffer.
     /// Further errors: mismatch (the group was refused), invalid_argument (no such shard).
@@ -175,8 +178,9 @@ public:
         template <class Handler>
         void operator()(Handler handler, std::size_t shard, std::string_view key, const KeptTell& message,
                         std::chrono::milliseconds timeout) const {
-            start(shard, key, message.view(), timeout,
-                  detail::pending_completion<result<void>>(std::move(handler), fallback));
+            detail::start_send(std::move(handler), fallback, [&](detail::SendCaller caller) {
+                start(shard, key, message.view(), timeout, std::move(caller));
+            });
         }
         /// Calls `caller->complete()` outside of the group's locks: inside this call, or later on any thread.
         void start(std::size_t shard, std::string_view key, const Tell& message,
@@ -187,6 +191,8 @@ public:
 
 private:
     explicit ShardGroup(std::shared_ptr<Impl> impl) noexcept;
+    std::shared_ptr<detail::PreparedSend> prepare_tell(std::size_t shard, std::string_view key, const Tell& message,
+                                                       std::chrono::milliseconds timeout) const;
     std::shared_ptr<Impl> impl_;
 };
 

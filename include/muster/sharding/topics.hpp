@@ -97,19 +97,33 @@ public:
     auto async_publish(std::string_view topic, const Tell& message, Token&& token) const {
         Tell named = message;
         named.target_path = topic;
-        return boost::asio::async_initiate<Token, void(result<void>)>(StartPublish{impl_}, token,
-                                                                      KeptTell{named});
+        if constexpr (detail::UseAwaitable<Token>) {
+            auto start = [publisher = StartPublish{impl_}](std::string_view, const Tell& kept,
+                                                           detail::SendCaller caller) {
+                publisher.start(kept, std::move(caller));
+            };
+            return detail::await_tell(token, {}, named, std::move(start));
+        } else {
+            return boost::asio::async_initiate<Token, void(result<void>)>(StartPublish{impl_}, token,
+                                                                          KeptTell{named});
+        }
     }
     /// The same for a value with a static `manifest`, which is encoded inside this call.
     template <class Message, boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_publish_value(std::string_view topic, Message&& message, Token&& token) const {
+        const result<Slice> payload = encode_message(message);
+        if constexpr (detail::UseAwaitable<Token>) {
+            if (payload) return async_publish(topic, tell_of<Message>(topic, *payload), token);
+        }
         const StartPublish publisher{impl_};
-        auto start = [publisher, name = std::string{topic}, payload = encode_message(message)](auto caller) {
-            if (!payload) return caller->complete(payload.error());
-            publisher.start(tell_of<Message>(name, *payload), std::move(caller));
+        auto start = [publisher, name = std::string{topic}, payload](auto handler, const auto& executor) {
+            detail::start_send(std::move(handler), executor, [&](detail::SendCaller caller) {
+                if (!payload) return caller->complete(payload.error());
+                publisher.start(tell_of<Message>(name, *payload), std::move(caller));
+            });
         };
-        return detail::initiate_shared<result<void>>(publisher.get_executor(), std::forward<Token>(token),
-                                                     std::move(start));
+        return boost::asio::async_initiate<Token, void(result<void>)>(
+            detail::Initiation{publisher.get_executor(), std::move(start)}, token);
     }
 
     /// How many nodes subscribe to `topic`, as far as this node knows.
@@ -121,7 +135,8 @@ private:
         std::shared_ptr<Impl> impl;
         template <class Handler>
         void operator()(Handler handler, const KeptTell& named) const {
-            start(named.view(), detail::pending_completion<result<void>>(std::move(handler), get_executor()));
+            detail::start_send(std::move(handler), get_executor(),
+                               [&](detail::SendCaller caller) { start(named.view(), std::move(caller)); });
         }
         using executor_type = boost::asio::any_io_executor;
         executor_type get_executor() const noexcept;

@@ -136,9 +136,10 @@ private:
         auto fallback = std::move(tells.fallback);
         auto start = [tells = std::move(tells), timeout, ... to = std::move(to)](
                          auto handler, const auto& executor, const KeptTell& kept, const Error& error) {
-            auto caller = detail::pending_completion<result<void>>(std::move(handler), executor);
-            if (error.code != Errc{}) return caller->complete(error);
-            tells.start(to..., kept.view(), timeout, std::move(caller));
+            detail::start_send(std::move(handler), executor, [&](detail::SendCaller caller) {
+                if (error.code != Errc{}) return caller->complete(error);
+                tells.start(to..., kept.view(), timeout, std::move(caller));
+            });
         };
         detail::TypedTell encoded{*codec_, value, {}};
         return boost::asio::async_initiate<Token, void(result<void>)>(

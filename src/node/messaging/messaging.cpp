@@ -101,6 +101,12 @@ void Messaging::tell_when_room(const Address& to, const Tell& tell,
         [&](net::Runtime&, const Sender& sender) { sender.tell_when_room(to, tell, std::move(done)); });
 }
 
+std::optional<TellResult> Messaging::try_tell(const Address& to, const Tell& tell) const {
+    std::optional<TellResult> told;
+    port_->node.pass([&](net::Runtime&, const Sender& sender) { told = sender.try_tell(to, tell); });
+    return told;
+}
+
 TellRoute Messaging::route(const Address& to) const {
     TellRoute route;
     port_->node.pass([&](net::Runtime&, const Sender& sender) { route = sender.route(to); });

@@ -33,6 +33,8 @@ public:
     TellResult tell(const Address& to, const Tell& tell) const;
     TellResult tell_actor(const ActorAddress& to, const Tell& tell) const;
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) const;
+    /// As Sender::try_tell. Nothing once the node has ended.
+    std::optional<TellResult> try_tell(const Address& to, const Tell& tell) const;
     TellRoute route(const Address& to) const;
     void ask(const ActorAddress& to, const Tell& question, std::chrono::milliseconds limit, Asks::Asker asker,
              Send send) const;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sender.hpp"
 
+#include "base/first_attempt.hpp"
 #include "local_replies.hpp"
 #include "net/worker_loops.hpp"
 #include "outlet.hpp"
+#include <muster/transport/tcp.hpp>
 #include <utility>
 #include <vector>
 
@@ -84,6 +86,10 @@ private:
     const bool is_local_;
 };
 
+Sender::Sender(ClusterTransport& transport)
+    : transport_(transport), self_(transport.self().address()),
+      keeps_order_with_waiting_(dynamic_cast<TcpClusterTransport*>(&transport) != nullptr) {}
+
 Outlet* Sender::find_outlet() const noexcept {
     const net::CurrentWorker worker = net::current_worker();
     if (worker.index >= outlets_.size()) return nullptr;
@@ -106,6 +112,13 @@ TellResult Sender::tell(const Address& to, const Tell& tell) const {
 TellResult Sender::tell_actor(const ActorAddress& to, const Tell& tell) const {
     Outlet* const own = outlet();
     return own ? own->tell_actor(to, tell) : transport_.tell_actor(to, tell);
+}
+
+std::optional<TellResult> Sender::try_tell(const Address& to, const Tell& tell) const {
+    if (!keeps_order_with_waiting_) return std::nullopt;
+    const FirstAttempt attempt;
+    const TellResult told = this->tell(to, tell);
+    return told == TellResult::Full ? std::nullopt : std::optional{told};
 }
 
 void Sender::tell_when_room(const Address& to, const Tell& tell,

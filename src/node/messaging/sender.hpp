@@ -3,6 +3,7 @@
 /// Sender: where a tell goes from the calling thread. A worker has its Outlet, any other uses the transport.
 #include <memory>
 #include <muster/transport/transport.hpp>
+#include <optional>
 #include <vector>
 
 namespace muster {
@@ -13,7 +14,7 @@ class Outlet;
 /// Any thread. The functions that send must be called inside the node's gate.
 class Sender : public std::enable_shared_from_this<Sender> {
 public:
-    explicit Sender(ClusterTransport& transport) : transport_(transport), self_(transport.self().address()) {}
+    explicit Sender(ClusterTransport& transport);
 
     /// By worker. Before the node starts.
     void set_outlets(std::vector<std::shared_ptr<Outlet>> outlets) noexcept { outlets_ = std::move(outlets); }
@@ -32,6 +33,8 @@ public:
     TellResult tell_actor(const ActorAddress& to, const Tell& tell) const;
     void tell_when_room(const Address& to, const Tell& tell, UniqueFunction<void(TellResult)> done) const;
     TellRoute route(const Address& to) const;
+    /// The cheap first attempt of a tell that may wait. Nothing if it needs tell_when_room().
+    std::optional<TellResult> try_tell(const Address& to, const Tell& tell) const;
 
 private:
     class Route;
@@ -39,6 +42,7 @@ private:
 
     ClusterTransport& transport_;
     const Address self_;
+    const bool keeps_order_with_waiting_; ///< the transport's tell() overtakes no tell that waits for room
     std::vector<std::shared_ptr<LocalReplies>> local_replies_;
     std::vector<std::shared_ptr<Outlet>> outlets_;
 };

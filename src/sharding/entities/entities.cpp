@@ -234,6 +234,15 @@ Entities::StartTell Entities::tells() const {
     return {impl_->services.current_executor(), impl_->shared_from_this()};
 }
 
+std::shared_ptr<detail::PreparedSend> Entities::prepare_tell(std::string_view key, const Tell& message,
+                                                             std::chrono::milliseconds timeout) const {
+    auto start = [tells = StartTell{{}, impl_->shared_from_this()},
+                  timeout](std::string_view kept_key, const Tell& tell, detail::SendCaller caller) {
+        tells.start(kept_key, tell, timeout, std::move(caller));
+    };
+    return std::make_shared<detail::PreparedTell<decltype(start)>>(key, message, std::move(start));
+}
+
 void Entities::StartTell::start(std::string_view key, const Tell& message, std::chrono::milliseconds timeout,
                                 std::shared_ptr<detail::Completable<result<void>>> caller) const {
     if (!impl->is_running)

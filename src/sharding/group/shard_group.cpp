@@ -135,6 +135,16 @@ ShardGroup::StartTell ShardGroup::tells() const {
     return {impl_->node().current_executor(), impl_};
 }
 
+std::shared_ptr<detail::PreparedSend> ShardGroup::prepare_tell(std::size_t shard, std::string_view key,
+                                                               const Tell& message,
+                                                               std::chrono::milliseconds timeout) const {
+    auto start = [tells = StartTell{{}, impl_}, shard, timeout](std::string_view kept_key, const Tell& tell,
+                                                                detail::SendCaller caller) {
+        tells.start(shard, kept_key, tell, timeout, std::move(caller));
+    };
+    return std::make_shared<detail::PreparedTell<decltype(start)>>(key, message, std::move(start));
+}
+
 void ShardGroup::StartTell::start(std::size_t shard, std::string_view key, const Tell& message,
                                   std::chrono::milliseconds timeout,
                                   std::shared_ptr<detail::Completable<result<void>>> caller) const {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lane_queue.hpp"
 
+#include "base/first_attempt.hpp"
 #include "wire/shared_payloads.hpp"
 
 namespace muster::transport {
@@ -84,6 +85,7 @@ TellResult LaneQueue::answer(Outbox::Put put) {
     case Outbox::Put::Queued: return TellResult::Queued;
     case Outbox::Put::Wake: wake_runner(); return TellResult::Queued;
     case Outbox::Put::Full:
+        if (FirstAttempt::is_running()) return TellResult::Full;
         refusals_.fetch_add(1, std::memory_order_relaxed);
         lifeline_.use([](net::Runtime&, Counters& c) { c.tells_refused_full.add(); });
         return TellResult::Full;

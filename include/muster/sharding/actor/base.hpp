@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <muster/log.hpp>
+#include <muster/node/awaited_send.hpp>
 #include <muster/node/completion.hpp>
 #include <muster/node/responder.hpp>
 #include <muster/sharding/entity_store.hpp>
@@ -238,6 +239,8 @@ struct ActorLink {
                          Purpose purpose) const;
     std::shared_ptr<AwaitedAsk> prepare_awaited(std::string_view key, const ActorMessage& message,
                                                 std::chrono::milliseconds timeout) const;
+    std::shared_ptr<PreparedSend> prepare_tell(std::string_view key, const ActorMessage& message,
+                                               std::chrono::milliseconds timeout) const;
 
     std::shared_ptr<sharding::ActorSender> sender; ///< null if the type is not started
     const std::type_info* tag = nullptr;

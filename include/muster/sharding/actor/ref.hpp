@@ -127,8 +127,8 @@ struct StartActorTell {
     template <class Handler>
     void operator()(Handler handler, const boost::asio::any_io_executor& fallback,
                     ActorRequest request) const {
-        auto caller = pending_completion<result<void>>(std::move(handler), fallback);
-        std::move(request).tell(std::move(caller));
+        start_send(std::move(handler), fallback,
+                   [&request](SendCaller caller) { std::move(request).tell(std::move(caller)); });
     }
 };
 
@@ -216,15 +216,19 @@ public:
         return link_.tell(key, detail::message_for<Self>(message));
     }
 
-    /// As tell(), but waits for room. Further errors: timed_out, cancelled.
+    /// As tell(), but waits for room. While there is room, a coroutine that awaits it suspends only now and
+    /// then. Further errors: timed_out, cancelled.
     template <class Message, boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_tell(std::string_view key, Message&& message, std::chrono::milliseconds timeout,
                     Token&& token) const {
         if constexpr (detail::is_awaited<Token>) detail::refuse_awaited_temporary<Message>();
-        return detail::initiate_request<void, Token>(
-            detail::StartActorTell{}, token,
-            link_.prepare(key, detail::message_for<Self>(message), timeout,
-                          detail::is_awaited<Token> ? Purpose::AwaitedTell : Purpose::Tell));
+        if constexpr (detail::UseAwaitable<Token>)
+            return detail::await_send(token, link_.prepare_tell(key, detail::message_for<Self>(message), timeout));
+        else
+            return detail::initiate_request<void, Token>(
+                detail::StartActorTell{}, token,
+                link_.prepare(key, detail::message_for<Self>(message), timeout,
+                              detail::is_awaited<Token> ? Purpose::AwaitedTell : Purpose::Tell));
     }
 
     /// Completes with the result of on(). A message without a Reply completes when its turn has ended.

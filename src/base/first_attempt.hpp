@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// FirstAttempt: marks a tell whose caller is going to wait for room, so that Full is not counted as a refusal.
+#include <utility>
+
+namespace muster {
+
+/// It holds for the tells of this thread while it lives.
+class FirstAttempt {
+public:
+    FirstAttempt() noexcept : was_running_(std::exchange(is_running_, true)) {}
+    ~FirstAttempt() { is_running_ = was_running_; }
+    FirstAttempt(const FirstAttempt&) = delete;
+    FirstAttempt& operator=(const FirstAttempt&) = delete;
+
+    static bool is_running() noexcept { return is_running_; }
+
+private:
+    static inline thread_local bool is_running_ = false;
+    const bool was_running_;
+};
+
+} // namespace muster

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "send_slice.hpp"
+
+#include <bit>
+#include <muster/net/loop_context.hpp>
+#include <utility>
+
+namespace muster::net {
+
+SendSlice::Iteration::Iteration(const LoopContext& loop) noexcept
+    : slice_(of_this_thread()), outer_(std::exchange(slice_.loop_, &loop)) {
+    slice_.begin();
+}
+
+SendSlice::Iteration::~Iteration() {
+    slice_.loop_ = outer_;
+    slice_.begin();
+}
+
+SendSlice& SendSlice::of_this_thread() noexcept {
+    static thread_local SendSlice slice;
+    return slice;
+}
+
+void SendSlice::begin() noexcept {
+    ++number_;
+    sends_ = 0;
+    is_used_up_ = has_yielded_ = ends_iteration_ = false;
+}
+
+Instant SendSlice::now() const noexcept {
+    return loop_ ? loop_->now() : Instant{Duration{std::chrono::steady_clock::now().time_since_epoch()}};
+}
+
+bool SendSlice::may_go_on() noexcept {
+    if (is_used_up_) return false;
+    ++sends_;
+    if (sends_ == 1)
+        began_at_ = now();
+    else if (std::has_single_bit(sends_) || sends_ % sends_per_reading == 0)
+        is_used_up_ = sends_ >= sends_max || now() - began_at_ >= time_max;
+    return !is_used_up_;
+}
+
+SendSlice::Ticket SendSlice::on_yield() noexcept {
+    return is_used_up_ && std::exchange(has_yielded_, true) ? Ticket{number_} : Ticket::None;
+}
+
+void SendSlice::on_resume(Ticket ticket) noexcept {
+    if (ticket != Ticket{number_}) return;
+    begin();
+    ends_iteration_ = true;
+}
+
+} // namespace muster::net
