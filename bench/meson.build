@@ -30,6 +30,8 @@ executable('entity_moves', files('entity_moves.cpp'), dependencies: [muster_dep,
 executable('patterns', files('patterns.cpp'), dependencies: [muster_dep, fmt])
 # Two nodes with a worker each: counts under callgrind, the latency of an ask, and idle CPU.
 executable('node_pair', files('node_pair.cpp'), dependencies: [muster_dep, fmt])
+# The CPU time of an awaited send, beside that of a tell.
+executable('waiting_sends', files('waiting_sends.cpp'), dependencies: [muster_dep, fmt])
 # One key that gets more asks than it can answer.
 executable('overload', files('overload.cpp'), dependencies: [muster_dep, fmt])
 # Durable updates on the PostgreSQL that bench/run starts: one line of JSON.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// FirstAttempt: marks a tell whose caller is going to wait for room, so that Full is not counted as a refusal.
+/// FirstAttempt: marks a tell whose caller is going to wait for room, so that Full is not counted as a
+/// refusal.
 #include <utility>
 
 namespace muster {

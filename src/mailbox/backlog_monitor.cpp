@@ -18,8 +18,10 @@ struct BacklogWords {
 };
 
 const BacklogWords& words_of(Backlog::Kind kind) noexcept {
-    static constexpr std::array<BacklogWords, 4> words{
-        {{"mailbox", "dropped", 5}, {"topic", "dropped", 4}, {"shard", "refused", 3}, {"lane", "refused", 2}}};
+    static constexpr std::array<BacklogWords, 4> words{{{"mailbox", "dropped", 5},
+                                                        {"topic", "dropped", 4},
+                                                        {"shard", "refused", 3},
+                                                        {"lane", "refused", 2}}};
     return words[static_cast<std::size_t>(kind)];
 }
 
@@ -50,9 +52,9 @@ std::string backlog_problem(const Backlog& backlog, std::string_view where, doub
     const std::string count = backlog.messages ? fmt::format("{} messages, ", *backlog.messages) : "";
     const std::string text = fmt::format("{}: {}{} KiB waiting, {} {}", where, count,
                                          (backlog.bytes + 1023) / 1024, backlog.dropped, words.loss);
-    return fmt::format(R"({{"cause":"Full {}","weight":{},"name":{},"text":{},"waitingBytes":{},"dropped":{}}})",
-                       words.noun, weight, backlog_json_string(backlog.name), backlog_json_string(text),
-                       backlog.bytes, backlog.dropped);
+    return fmt::format(
+        R"({{"cause":"Full {}","weight":{},"name":{},"text":{},"waitingBytes":{},"dropped":{}}})", words.noun,
+        weight, backlog_json_string(backlog.name), backlog_json_string(text), backlog.bytes, backlog.dropped);
 }
 
 } // namespace

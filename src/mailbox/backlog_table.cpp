@@ -34,7 +34,8 @@ BacklogTable::Changes BacklogTable::tick() {
             if (entry.full_ticks % reminder_ticks == lasting_ticks) changes.due.push_back(entry);
         }
         if (entry.is_lasting())
-            changes.dropped += entry.backlog.dropped - std::exchange(entry.reported_drops, entry.backlog.dropped);
+            changes.dropped +=
+                entry.backlog.dropped - std::exchange(entry.reported_drops, entry.backlog.dropped);
         ++entry.idle_ticks;
         ++at;
     }

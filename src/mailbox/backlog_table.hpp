@@ -32,7 +32,7 @@ public:
         Instant sampled_at;
         std::uint64_t full_ticks = 0;
         std::uint64_t reported_drops = 0; ///< in Changes::dropped
-        unsigned idle_ticks = 0; ///< that have ended since the last sample
+        unsigned idle_ticks = 0;          ///< that have ended since the last sample
     };
     struct Changes {
         std::vector<Entry> due;     ///< they have become lasting, or need a reminder

@@ -180,7 +180,8 @@ std::optional<Backlog> Mailbox::sample_backlog() {
     const Load waiting = load();
     const bool is_behind = tells_of(waiting) > tells_max_ / 2 || bytes_of(waiting) > bytes_max_ / 2;
     if (has_ended() || (!is_behind && overflow_ == 0) || has_probe_.exchange(true)) return std::nullopt;
-    return Backlog{Backlog::Kind::Mailbox, name_, tells_of(waiting), bytes_of(waiting), overflow_.exchange(0)};
+    return Backlog{Backlog::Kind::Mailbox, name_, tells_of(waiting), bytes_of(waiting),
+                   overflow_.exchange(0)};
 }
 
 // --- backpressure

@@ -23,8 +23,8 @@ public:
     /// Names the slice during which a coroutine has yielded. `None` begins no new slice.
     enum class Ticket : std::uint64_t { None = 0 };
 
-    /// One iteration of a LoopContext. It has a slice of its own on that loop's clock, so a simulation depends
-    /// neither on real time nor on what its thread did before.
+    /// One iteration of a LoopContext. It has a slice of its own on that loop's clock, so a simulation
+    /// depends neither on real time nor on what its thread did before.
     class Iteration {
     public:
         explicit Iteration(const LoopContext& loop) noexcept;

@@ -276,7 +276,8 @@ void ClusterDaemonHandle::start_tell(const std::shared_ptr<Daemon>& daemon, cons
         return caller->complete(Error{Errc::invalid_argument, to.to_string(),
                                       "the address has no host and port: use Address::remote"});
     if (const auto told = daemon->messaging().try_tell(to, tell))
-        return caller->complete(told == TellResult::Queued ? result<void>{} : tell_error(*told, to.to_string()));
+        return caller->complete(told == TellResult::Queued ? result<void>{}
+                                                           : tell_error(*told, to.to_string()));
     auto answer = [done = detail::Completer<result<void>>{std::move(caller)}, to](TellResult result) mutable {
         if (result == TellResult::Queued) return done({});
         done(tell_error(result, to.to_string()));

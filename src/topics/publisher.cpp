@@ -333,7 +333,8 @@ void Publisher::note_full(const UniqueAddress& node, std::string_view topic, boo
     if (is_dropped) ++found->second;
 }
 
-std::optional<detail::Backlog> Publisher::sample_backlog(const UniqueAddress& node, const std::string& topic) {
+std::optional<detail::Backlog> Publisher::sample_backlog(const UniqueAddress& node,
+                                                         const std::string& topic) {
     const std::scoped_lock lock{mutex_};
     const auto peer = peers_.find(node);
     if (peer == peers_.end()) return std::nullopt;

@@ -11,7 +11,7 @@ namespace muster::topics {
 
 /// Beyond either limit it drops its oldest messages, but never the newest one. Thread-safe.
 class SubscriptionQueue final : public detail::TopicQueue,
- public std::enable_shared_from_this<SubscriptionQueue> {
+                                public std::enable_shared_from_this<SubscriptionQueue> {
 public:
     using Reader = std::shared_ptr<detail::Completable<result<void>>>;
     static constexpr std::size_t bytes_max = std::size_t{8} << 20;
@@ -46,7 +46,7 @@ private:
     std::mutex mutex_;
     std::deque<Slice> messages_;
     std::size_t bytes_ = 0;
-    std::uint64_t missed_ = 0; ///< dropped since the last take()
+    std::uint64_t missed_ = 0;   ///< dropped since the last take()
     std::uint64_t overflow_ = 0; ///< dropped since the last sample_backlog()
     bool has_probe_ = false;
     bool is_closed_ = false;

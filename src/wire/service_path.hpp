@@ -13,8 +13,8 @@ inline constexpr std::string_view service_path_front = "/temp/ask/muster/";
 /// Every node answers an ask to this path with muster::version().
 inline constexpr std::string_view version_path = "/temp/ask/muster/version";
 
-/// Every node answers an ask to this path with its part of /cluster/activity. Sharding registers a handler for
-/// it, which adds its own tables to the node's problems.
+/// Every node answers an ask to this path with its part of /cluster/activity. Sharding registers a handler
+/// for it, which adds its own tables to the node's problems.
 inline constexpr std::string_view activity_path = "/temp/ask/muster/activity";
 
 inline bool is_service_path(std::string_view path) noexcept { return path.starts_with(service_path_front); }

@@ -49,8 +49,8 @@ private:
 /// An AwaitedSend that also holds its message, from the call of async_tell until that is awaited.
 class PreparedSend : public AwaitedSend {
 public:
-    /// Once. `self` owns this object. Afterwards it keeps no part of the node alive, because the node's queues
-    /// may keep it.
+    /// Once. `self` owns this object. Afterwards it keeps no part of the node alive, because the node's
+    /// queues may keep it.
     virtual void start(SendCaller self) = 0;
 };
 
@@ -97,7 +97,8 @@ struct SuspendForSend {
         // The coroutine must not own `started`, which is going to own the coroutine.
         const std::shared_ptr<AwaitedSend> send = std::move(started);
         const auto executor = boost::asio::get_associated_executor(handler);
-        if (!send->has_outcome()) return send->forward_to(pending_completion<result<void>>(std::move(handler), {}));
+        if (!send->has_outcome())
+            return send->forward_to(pending_completion<result<void>>(std::move(handler), {}));
         boost::asio::post(executor, [resume = std::move(handler), outcome = send->take_outcome(),
                                      ticket = note_send_yields()]() mutable {
             note_send_resumes(ticket);

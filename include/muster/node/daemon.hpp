@@ -440,8 +440,8 @@ public:
         if constexpr (detail::UseAwaitable<Token>)
             return await_tell(token, to, message);
         else
-            return boost::asio::async_initiate<Token, void(result<void>)>(StartTell{executor(), daemon_}, token,
-                                                                          to, KeptTell{message});
+            return boost::asio::async_initiate<Token, void(result<void>)>(StartTell{executor(), daemon_},
+                                                                          token, to, KeptTell{message});
     }
     /// `message.target_path` does not matter.
     template <boost::asio::completion_token_for<void(result<void>)> Token>
@@ -525,8 +525,9 @@ private:
         std::shared_ptr<Daemon> daemon;
         template <class Handler>
         void operator()(Handler handler, const Address& to, const KeptTell& message) const {
-            detail::start_send(std::move(handler), fallback,
-                               [&](Waiter caller) { start_tell(daemon, to, message.view(), std::move(caller)); });
+            detail::start_send(std::move(handler), fallback, [&](Waiter caller) {
+                start_tell(daemon, to, message.view(), std::move(caller));
+            });
         }
     };
     /// `To` is an Address, or an ActorAddress, which is cheaper to copy.

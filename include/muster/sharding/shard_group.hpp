@@ -131,8 +131,8 @@ public:
         if constexpr (detail::UseAwaitable<Token>)
             return detail::await_send(token, prepare_tell(shard, key, message, timeout));
         else
-            return boost::asio::async_initiate<Token, void(result<void>)>(tells(), token, shard, std::string{key},
-                                                                          KeptTell{message}, timeout);
+            return boost::asio::async_initiate<Token, void(result<void>)>(
+                tells(), token, shard, std::string{key}, KeptTell{message}, timeout);
     }
     /// As ClusterDaemonHandle::async_ask, in order with tell(). `timeout` includes the time in the buffer.
     /// Further errors: mismatch (the group was refused), invalid_argument (no such shard).
@@ -191,7 +191,8 @@ public:
 
 private:
     explicit ShardGroup(std::shared_ptr<Impl> impl) noexcept;
-    std::shared_ptr<detail::PreparedSend> prepare_tell(std::size_t shard, std::string_view key, const Tell& message,
+    std::shared_ptr<detail::PreparedSend> prepare_tell(std::size_t shard, std::string_view key,
+                                                       const Tell& message,
                                                        std::chrono::milliseconds timeout) const;
     std::shared_ptr<Impl> impl_;
 };

@@ -33,6 +33,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} drops tells: {{ $labels.reason }}"}
+      - alert: MusterBacklog
+        expr: muster_node_backlog_queues > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} mailboxes, topics, shards or lanes of {{ $labels.instance }} stay full"}
       - alert: MusterWrongTokens
         expr: rate(muster_management_tokens_wrong_total[5m]) > 0
         for: 5m

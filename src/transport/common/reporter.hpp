@@ -36,7 +36,8 @@ public:
     void quarantined_seen(const UniqueAddress& peer);
     void stalled(const Address& peer);
     void stall_ended(const Address& peer);
-    /// The lane `direction` ("to" or "from") `peer` is full, and has refused so many tells since the last call.
+    /// The lane `direction` ("to" or "from") `peer` is full, and has refused so many tells since the last
+    /// call.
     void lane_full(wire::Lane lane, std::string_view direction, const Address& peer, std::size_t bytes,
                    std::uint64_t refused);
     /// Keeps `end` for report_sessions(), where the handler may use the transport.

@@ -223,7 +223,8 @@ public:
                     Token&& token) const {
         if constexpr (detail::is_awaited<Token>) detail::refuse_awaited_temporary<Message>();
         if constexpr (detail::UseAwaitable<Token>)
-            return detail::await_send(token, link_.prepare_tell(key, detail::message_for<Self>(message), timeout));
+            return detail::await_send(token,
+                                      link_.prepare_tell(key, detail::message_for<Self>(message), timeout));
         else
             return detail::initiate_request<void, Token>(
                 detail::StartActorTell{}, token,

@@ -40,10 +40,11 @@ public:
                                                .timeout = timeout_},
                                               std::move(self));
         ShardGroup::Impl& group = sender->group();
-        group.router().tell_when_room(
-            shard_of_key(key, group.options().count), key,
-            {.manifest = manifest_, .payload = payload_of(payload), .trace_context = payload_of(trace_context)},
-            timeout_, std::move(self));
+        group.router().tell_when_room(shard_of_key(key, group.options().count), key,
+                                      {.manifest = manifest_,
+                                       .payload = payload_of(payload),
+                                       .trace_context = payload_of(trace_context)},
+                                      timeout_, std::move(self));
     }
 
 private:
@@ -59,9 +60,9 @@ private:
 } // namespace
 } // namespace sharding
 
-std::shared_ptr<detail::PreparedSend> detail::ActorLink::prepare_tell(std::string_view key,
-                                                                      const ActorMessage& message,
-                                                                      std::chrono::milliseconds timeout) const {
+std::shared_ptr<detail::PreparedSend>
+detail::ActorLink::prepare_tell(std::string_view key, const ActorMessage& message,
+                                std::chrono::milliseconds timeout) const {
     return std::make_shared<sharding::RoutedTell>(*this, key, message, timeout);
 }
 
