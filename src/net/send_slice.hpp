@@ -20,7 +20,8 @@ public:
     /// It bounds a slice in virtual time.
     static constexpr std::uint32_t sends_max = 1024;
 
-    /// Names the slice during which a coroutine has yielded. `None` begins no new slice.
+    /// Names the slice during which a coroutine has yielded. `None` begins no new slice. In a thread pool it
+    /// may reach another thread, so that a slice begins early or late; that affects only speed.
     enum class Ticket : std::uint64_t { None = 0 };
 
     /// One iteration of a LoopContext. It has a slice of its own on that loop's clock, so a simulation

@@ -132,7 +132,30 @@ TEST_P(AwaitedSends, ReportAnErrorThatNeedsNoWait) {
     EXPECT_EQ(metric(0, "transport.tells.refused.too_large"), 1);
 }
 
+TEST_P(AwaitedSends, PassOnWhatTheCompletionOfTheirCoroutineThrows) {
+    start();
+    const auto fail = [](const std::exception_ptr&) { throw std::runtime_error{"from the completion"}; };
+    boost::asio::co_spawn(*context, send(first, 3), fail);
+    EXPECT_THROW(poll(), std::runtime_error);
+    EXPECT_EQ(first.sent, 3U);
+}
+
 using UnawaitedSends = NodePair;
+
+TEST_F(UnawaitedSends, LeaveAWorkerThatStallsRightAfterTheCall) {
+    start([](RemoteAdapterConfig& config) { config.daemon.workers = 1; });
+    std::size_t arrived = 0;
+    const auto handler = node(1).receive(path, [&](const Delivery&) { ++arrived; });
+    auto& loop = dynamic_cast<sim::Runtime&>(*node(0).workers()[0]);
+    Outcomes sends;
+    loop.post([&] {
+        node(0).async_tell(worker(1), text("1"), sends.token());
+        loop.pause();
+    });
+    EXPECT_TRUE(world.run_until([&] { return arrived == 1; }, 500ms));
+    loop.resume();
+    EXPECT_TRUE(wait_for(sends, 1));
+}
 
 TEST_F(UnawaitedSends, OwnTheirMessageAndStartWhenTheyAreAwaited) {
     start();

@@ -79,6 +79,20 @@ bool may_go_on_sending() noexcept;
 std::uint64_t note_send_yields() noexcept;
 void note_send_resumes(std::uint64_t ticket) noexcept;
 
+/// While it lives, the coroutine that runs on this thread starts a send. A worker may gather such a tell,
+/// because its sender goes on there. Any other caller may block the worker, or go on on another thread.
+class CoroutineSends {
+public:
+    CoroutineSends() noexcept;
+    ~CoroutineSends();
+    CoroutineSends(const CoroutineSends&) = delete;
+    CoroutineSends& operator=(const CoroutineSends&) = delete;
+    static bool is_running() noexcept;
+
+private:
+    const bool was_running_;
+};
+
 /// A coroutine that is resumed inside the initiation of its send runs on top of that call's stack.
 class NestedResume {
 public:
@@ -117,7 +131,10 @@ template <class Handler, class Start>
 void start_send(Handler handler, const boost::asio::any_io_executor& fallback, const Start& start) {
     if constexpr (decltype(detail::is_coroutine_handler(&handler))::value) {
         auto send = std::make_shared<AwaitedSend>();
-        start(SendCaller{send});
+        {
+            const CoroutineSends scope;
+            start(SendCaller{send});
+        }
         if (!send->has_outcome() || !may_go_on_sending() || !NestedResume::is_possible())
             return SuspendForSend{}(std::move(handler), std::move(send));
         const NestedResume nested;
@@ -139,7 +156,10 @@ concept UseAwaitable = is_use_awaitable<std::remove_cvref_t<Token>>;
 template <class Executor>
 boost::asio::awaitable<result<void>, Executor> await_send(boost::asio::use_awaitable_t<Executor> token,
                                                           std::shared_ptr<PreparedSend> send) {
-    send->start(send);
+    {
+        const CoroutineSends scope;
+        send->start(send);
+    }
     if (send->has_outcome() && may_go_on_sending()) co_return send->take_outcome();
     auto resumed = boost::asio::async_initiate<boost::asio::use_awaitable_t<Executor>, void(result<void>)>(
         SuspendForSend{}, token, std::shared_ptr<AwaitedSend>{std::move(send)});

@@ -10,6 +10,7 @@ namespace {
 /// Each takes about a kilobyte of the stack.
 constexpr unsigned nested_resumes_max = 32;
 thread_local unsigned nested_resumes = 0;
+thread_local bool coroutine_sends = false;
 
 } // namespace
 
@@ -77,6 +78,12 @@ std::uint64_t note_send_yields() noexcept {
 void note_send_resumes(std::uint64_t ticket) noexcept {
     net::SendSlice::of_this_thread().on_resume(net::SendSlice::Ticket{ticket});
 }
+
+CoroutineSends::CoroutineSends() noexcept : was_running_(std::exchange(coroutine_sends, true)) {}
+
+CoroutineSends::~CoroutineSends() { coroutine_sends = was_running_; }
+
+bool CoroutineSends::is_running() noexcept { return coroutine_sends; }
 
 NestedResume::NestedResume() noexcept { ++nested_resumes; }
 

@@ -5,6 +5,7 @@
 #include "local_replies.hpp"
 #include "net/worker_loops.hpp"
 #include "outlet.hpp"
+#include <muster/node/awaited_send.hpp>
 #include <muster/transport/tcp.hpp>
 #include <utility>
 #include <vector>
@@ -115,9 +116,10 @@ TellResult Sender::tell_actor(const ActorAddress& to, const Tell& tell) const {
 }
 
 std::optional<TellResult> Sender::try_tell(const Address& to, const Tell& tell) const {
-    if (!keeps_order_with_waiting_) return std::nullopt;
+    Outlet* const own = outlet();
+    if (!keeps_order_with_waiting_ || (own && !detail::CoroutineSends::is_running())) return std::nullopt;
     const FirstAttempt attempt;
-    const TellResult told = this->tell(to, tell);
+    const TellResult told = own ? own->tell(to, tell) : transport_.tell(to, tell);
     return told == TellResult::Full ? std::nullopt : std::optional{told};
 }
 
