@@ -15,6 +15,7 @@ namespace muster {
 class Messaging;
 struct ClusterId;
 namespace detail::mail {
+class BacklogMonitor;
 class Inbox;
 struct Origin;
 } // namespace detail::mail
@@ -105,13 +106,16 @@ public:
         const boost::asio::any_io_executor& executor(std::size_t loop) const noexcept;
         /// It runs the mailboxes of that loop.
         const std::shared_ptr<detail::mail::Inbox>& inbox(std::size_t loop) const noexcept;
+        /// It reports the queues that stay full.
+        detail::mail::BacklogMonitor& backlogs() const noexcept;
         /// As NodeServices::with_runtime.
         bool with_runtime(const std::function<void(net::Runtime&)>& use) const;
 
         /// Of the transport. For an application's own they are SIZE_MAX and the default.
         std::size_t tell_bytes_max() const noexcept;
         std::size_t association_bytes_max() const noexcept;
-        /// As ClusterDaemonHandle::async_tell. `done` is not called once the node has ended.
+        /// As ClusterDaemonHandle::async_tell. `done` may be called inside this call, and is not called once
+        /// the node has ended.
         void tell_when_room(const Address& to, const Tell& message,
                             UniqueFunction<void(result<void>)> done) const;
 
