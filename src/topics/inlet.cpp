@@ -68,10 +68,9 @@ result<void> Inlet::open(Dispatcher& dispatcher, const std::optional<MailboxOpti
         };
     };
     if (mailbox) {
-        auto made = dispatcher.make_mailbox(std::string{plain_front}, handler(&Inlet::on_shared), *mailbox);
+        auto made = subscribers_->make_consumer(dispatcher, std::string{plain_front}, *mailbox);
         if (!made) return std::move(made).error();
-        shared_mailbox_ = *std::move(made);
-        shared_gate_ = holds_->make_gate(std::nullopt);
+        default_consumer_ = *std::move(made);
     }
     auto addressed = dispatcher.receive_prefix(std::string{addressed_front}, handler(&Inlet::on_addressed));
     if (!addressed) return std::move(addressed).error();
@@ -86,7 +85,7 @@ void Inlet::stop() noexcept {
     flow_.end();
     addressed_.end();
     deferred_->close(mail::Drop::Ended);
-    if (shared_mailbox_) shared_mailbox_->end();
+    if (default_consumer_) default_consumer_->mailbox.end();
     subscribers_->stop();
 }
 
@@ -113,28 +112,8 @@ void Inlet::on_addressed(const Delivery& message) {
         return time;
     };
     const Instant start = now();
-    deliver(message.raw(), plain_path);
+    subscribers_->deliver(message.raw(), plain_path);
     was_slow_ = now() - start > slow_delivery;
-}
-
-void Inlet::deliver(ReceivedTell tell, std::string_view plain_path) {
-    const auto audience = subscribers_->audience_of(plain_path.substr(plain_front.size()));
-    if (!audience) return services_.count("sharding.topics.dropped.unsubscribed");
-    tell.target_path = plain_path;
-    tell.target_tag = nullptr;
-    tell.gate = &audience->gate;
-    const Delivery message = services_.delivery(tell, plain_path);
-    Subscribers::fill_mailboxes(*audience, message);
-    if (audience->with_handler.empty()) return;
-    if (!shared_mailbox_) return subscribers_->call_handlers(*audience, message);
-    tell.gate = &shared_gate_;
-    shared_mailbox_->put(services_.delivery(tell, plain_path));
-}
-
-void Inlet::on_shared(const Delivery& message) {
-    const auto audience = subscribers_->audience_of(message.path().substr(plain_front.size()));
-    if (!audience) return services_.count("sharding.topics.dropped.unsubscribed");
-    subscribers_->call_handlers(*audience, message);
 }
 
 void Inlet::on_flow(const Delivery& message) {
@@ -143,21 +122,27 @@ void Inlet::on_flow(const Delivery& message) {
         services_.count("sharding.topics.dropped.malformed");
         return message.fail("the message is no mark of a topic");
     }
-    if (deferred_->is_empty()) return send_receipt(*message.from(), message.sender());
-    deferred_->put_token(
-        mail::make_token([weak = weak_from_this(), publisher = *message.from(), asker = message.sender()] {
-            if (const auto self = weak.lock()) self->send_receipt(publisher, asker);
+    const bool is_long = message.text().starts_with(long_receipt_request);
+    if (deferred_->is_empty()) return send_receipt(*message.from(), message.sender(), is_long);
+    deferred_->put_token(mail::make_token(
+        [weak = weak_from_this(), publisher = *message.from(), asker = message.sender(), is_long] {
+            if (const auto self = weak.lock()) self->send_receipt(publisher, asker, is_long);
         }));
 }
 
 /// A publisher repeats a mark whose receipt is lost.
-void Inlet::send_receipt(const UniqueAddress& publisher, const ActorAddress& asker) const {
+void Inlet::send_receipt(const UniqueAddress& publisher, const ActorAddress& asker, bool is_long) const {
     if (asker.is_nobody()) return;
-    const std::string bytes = holds_->receipt_for(publisher).encode();
-    static_cast<void>(services_.tell(publisher.address(), {.target_path = asker.path(),
-                                                           .manifest = receipt_manifest,
-                                                           .payload = payload_of(bytes),
-                                                           .priority = true}));
+    const auto send = [&](const HeldTopics& receipt) {
+        const std::string bytes = receipt.encode();
+        return services_.tell(publisher.address(), {.target_path = asker.path(),
+                                                    .manifest = receipt_manifest,
+                                                    .payload = payload_of(bytes),
+                                                    .priority = true});
+    };
+    const std::shared_ptr<const HeldTopics> receipt = holds_->receipt_for(publisher);
+    // With small limits, the transport may refuse a long list every time.
+    if (!is_long || send(*receipt) != TellResult::Queued) static_cast<void>(send(receipt->short_form()));
 }
 
 void Inlet::send_resumes() const {

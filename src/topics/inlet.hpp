@@ -23,6 +23,8 @@ public:
 
     // Any thread.
     Subscribers& subscribers() const noexcept { return *subscribers_; }
+    /// The mailbox that start() was given, or null.
+    const std::shared_ptr<Consumer>& default_consumer() const noexcept { return default_consumer_; }
     void stop() noexcept;
 
 private:
@@ -31,11 +33,8 @@ private:
     result<void> open(Dispatcher& dispatcher, const std::optional<MailboxOptions>& mailbox);
     void on_addressed(const Delivery& message);
     void on_flow(const Delivery& message);
-    /// The handler of the shared mailbox, on its thread.
-    void on_shared(const Delivery& message);
     bool is_for_this_process(std::string_view uid, const UniqueAddress* from);
-    void deliver(ReceivedTell tell, std::string_view plain_path);
-    void send_receipt(const UniqueAddress& publisher, const ActorAddress& asker) const;
+    void send_receipt(const UniqueAddress& publisher, const ActorAddress& asker, bool is_long) const;
     void send_resumes() const;
 
     const NodeServices services_;
@@ -45,8 +44,7 @@ private:
     std::shared_ptr<Subscribers> subscribers_;
     /// Takes the messages that slow handlers would keep waiting on the lane, ahead of other tells.
     std::shared_ptr<DeferredMessages> deferred_;
-    std::optional<SinkMailbox> shared_mailbox_;
-    std::shared_ptr<DeliveryGate> shared_gate_;
+    std::shared_ptr<Consumer> default_consumer_;
     Registration addressed_, flow_;
 
     // The Runtime's thread.

@@ -10,13 +10,19 @@ namespace muster::topics {
 
 /// With the topic's name: the path that subscribers see.
 inline constexpr std::string_view plain_front = "/system/topic/";
+/// With its name: what the log calls a Topics::SharedMailbox.
+inline constexpr std::string_view shared_mailbox_front = "/system/topic-mailbox/";
 /// With the recipient's uid and the plain path: a message for one incarnation.
 inline constexpr std::string_view addressed_front = "/temp/ask/muster/topic/";
 inline constexpr std::string_view flow_path = "/temp/ask/muster/topic-flow";
 
 inline constexpr std::string_view mark_manifest = "muster.topics.mark";
+/// The payload of a mark whose sender reads the long form of a receipt.
+inline constexpr std::string_view long_receipt_request = "\2";
 inline constexpr std::string_view receipt_manifest = "muster.topics.receipt";
 inline constexpr std::string_view resume_manifest = "muster.topics.resume";
+
+inline Error topics_stopped() { return {Errc::closed, "topics", "they were stopped"}; }
 
 inline constexpr std::size_t uid_digits = 16;
 using UidText = std::array<char, uid_digits>;

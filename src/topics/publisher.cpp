@@ -3,6 +3,7 @@
 
 #include "paths.hpp"
 #include "wire/tell_bytes.hpp"
+#include <algorithm>
 #include <boost/container/small_vector.hpp>
 #include <muster/net/runtime.hpp>
 #include <utility>
@@ -14,8 +15,8 @@ constexpr std::size_t message_overhead_bytes = 64;
 /// Of a tell whose texts have numbers.
 constexpr std::size_t frame_overhead_bytes = 15;
 constexpr std::chrono::seconds mark_timeout{10};
-/// The bookkeeping of a waiting copy. It also limits their number.
-constexpr std::size_t waiting_overhead_bytes = 512;
+/// Looking at every waiting copy is too expensive for each receipt.
+constexpr std::chrono::seconds cancelled_sweep_interval{1};
 
 using SomeNodes = boost::container::small_vector<const UniqueAddress*, 16>;
 
@@ -46,44 +47,19 @@ Error out_of_reach(const UniqueAddress& node) {
             "the subscribing node is unreachable, and its window is full"};
 }
 
+Error copy_cancelled() { return {Errc::cancelled, {}, {}, {}}; }
+
 } // namespace
 
-/// An async_publish under way. It completes with closed if it is destroyed before all copies are settled.
-class Publisher::Publication : public std::enable_shared_from_this<Publication> {
-public:
-    Publication(std::size_t copies, Caller caller, NodeServices::Messenger node, Counter* dropped)
-        : node_(std::move(node)), dropped_(dropped), missing_(copies), complete_(std::move(caller)) {}
-
-    /// For a copy that has room in the window.
-    void send(std::string_view topic, const Tell& message, const UniqueAddress& to) {
-        TopicTell tell{topic, message};
-        node_.tell_when_room(to.address(), tell.to(to.uid()), [self = shared_from_this()](result<void> told) {
-            self->settle(std::move(told));
-        });
-    }
-    /// These two are for a copy that waits, so the call has not been completed from here.
-    bool is_cancelled() const noexcept { return complete_.pending->is_over(); }
-    void drop_cancelled() { settle(Error{Errc::cancelled, {}, {}, {}}); }
-    void settle(result<void> outcome) {
-        if (!outcome) node_.with_runtime([this](net::Runtime&) { dropped_->add(); });
-        const std::scoped_lock lock{mutex_};
-        if (outcome_) outcome_ = std::move(outcome);
-        if (--missing_ == 0) complete_(std::move(outcome_));
-    }
-
-private:
-    const NodeServices::Messenger node_;
-    Counter* const dropped_;
-    std::mutex mutex_;
-    std::size_t missing_;
-    detail::Completer<result<void>> complete_;
-    result<void> outcome_;
-};
+void Publisher::Outcomes::settle(Publication* publication, result<void> outcome) const {
+    if (!outcome) node.with_runtime([this](net::Runtime&) { dropped->add(); });
+    if (publication) publication->settle(std::move(outcome));
+}
 
 Publisher::Publisher(NodeServices services) : services_(std::move(services)) {
     services_.with_runtime([this](net::Runtime& runtime) {
         published_ = &runtime.metrics().counter("sharding.topics.published");
-        dropped_ = &runtime.metrics().counter("sharding.topics.dropped.not_queued");
+        outcomes_.dropped = &runtime.metrics().counter("sharding.topics.dropped.not_queued");
     });
 }
 
@@ -101,11 +77,21 @@ Publisher::Peer& Publisher::peer_of(const UniqueAddress& node) {
     return peers_.try_emplace(node, Topics::window_bytes + queue_bytes).first->second;
 }
 
-/// A flood that stayed beyond the window would keep the waiting copies from ever finding room.
+bool Publisher::is_behind_replay(const Peer& peer, TopicKey key) {
+    if (peer.is_replaying) return true;
+    if (peer.window.has_room(key)) return false;
+    const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
+    const Copy* const oldest = waiting ? waiting->oldest(key) : nullptr;
+    return oldest != nullptr && !oldest->publication;
+}
+
+/// A flood that stayed beyond the window would keep the waiting copies from ever finding room. Copies that
+/// wait for a full mailbox stop only their own topic.
 bool Publisher::may_publish(const Peer& peer, TopicKey key) {
     if (peer.window.has_room(key)) return true;
-    const std::shared_ptr<Copies> waiting = peer.waiting.lock();
-    return (!waiting || waiting->items().empty()) && peer.burst.has_room(key);
+    const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
+    if (waiting && (peer.waits_for_window || waiting->contains(key))) return false;
+    return peer.burst.has_room(key);
 }
 
 void Publisher::charge(Peer& peer, TopicKey key, Cost cost) {
@@ -119,8 +105,16 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
     SomeNodes with_room;
     SomeNodes told;
     std::unique_lock lock{mutex_};
-    for (const UniqueAddress& node : nodes)
-        if (may_publish(peer_of(node), key)) with_room.push_back(&node);
+    std::size_t behind_replay = 0;
+    for (const UniqueAddress& node : nodes) {
+        const Peer& peer = peer_of(node);
+        if (!is_behind_replay(peer, key)) {
+            if (may_publish(peer, key)) with_room.push_back(&node);
+        } else if (const auto waiting = peer.waiting.lock(); waiting && check_wait(node, peer, *waiting, key)) {
+            waiting->push({KeptMessage::of(topic, message)});
+            ++behind_replay;
+        }
+    }
     lock.unlock();
     TopicTell tell{topic, message};
     for (const UniqueAddress* const node : with_room) {
@@ -135,91 +129,132 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
         schedule_mark(*node, peer);
     }
     lock.unlock();
-    const Topics::Published published{told.size(), nodes.size() - told.size()};
+    const std::size_t queued = told.size() + behind_replay;
+    const Topics::Published published{queued, nodes.size() - queued};
     services_.with_runtime([&](net::Runtime&) {
         published_->add();
-        if (published.dropped != 0) dropped_->add(published.dropped);
+        if (published.dropped != 0) outcomes_.dropped->add(published.dropped);
     });
     return published;
 }
 
 void Publisher::publish_when_room(std::string_view topic, const Tell& message,
-                                  std::span<const UniqueAddress> nodes, Caller caller) {
+                                  std::span<const UniqueAddress> nodes,
+                                  const std::shared_ptr<Publication>& publication) {
     services_.with_runtime([this](net::Runtime&) { published_->add(); });
-    if (nodes.empty()) return caller->complete({});
-    const auto publication =
-        std::make_shared<Publication>(nodes.size(), std::move(caller), messenger_, dropped_);
+    publication->add_parts(nodes.size());
     const TopicKey key = key_of(topic);
-    std::shared_ptr<const KeptTell> kept;
+    KeptMessage kept;
     SomeNodes with_room;
     std::unique_lock lock{mutex_};
     for (const UniqueAddress& node : nodes) {
         Peer& peer = peer_of(node);
-        if (peer.window.has_room(key)) {
+        const Window::Room room = peer.window.room_for(key);
+        if (room <= Window::Room::Reserve && !peer.is_replaying) {
             charge(peer, key, cost_of(topic, message));
             schedule_mark(node, peer);
             with_room.push_back(&node);
             continue;
         }
-        const std::shared_ptr<Copies> waiting = peer.waiting.lock();
+        const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
         if (!waiting) continue; // the node has ended
         if (auto ok = check_wait(node, peer, *waiting, key); !ok) {
-            publication->settle(std::move(ok));
+            outcomes_.settle(publication.get(), std::move(ok));
             continue;
         }
-        if (!kept) {
-            Tell named = message;
-            named.target_path = topic;
-            const KeptTell borrowed{named};
-            kept = std::make_shared<const KeptTell>(borrowed);
-        }
-        const std::size_t bytes = waiting_overhead_bytes + content_bytes(kept->view());
-        waiting->push({publication, kept, node, key, bytes, services_.current_loop()});
+        if (!kept.tell) kept = KeptMessage::of(topic, message);
+        waiting->push({kept, publication, services_.current_loop()});
+        if (room != Window::Room::Held) peer.waits_for_window = true;
     }
     lock.unlock();
-    for (const UniqueAddress* const node : with_room) publication->send(topic, message, *node);
+    for (const UniqueAddress* const node : with_room) send(outcomes_, topic, message, *node, publication);
 }
 
-result<void> Publisher::check_wait(const UniqueAddress& node, const Peer& peer, Copies& waiting,
+void Publisher::replay(const UniqueAddress& node, std::vector<KeptMessage> messages) {
+    if (messages.empty()) return;
+    const std::scoped_lock lock{mutex_};
+    Peer& peer = peer_of(node);
+    std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
+    if (!waiting) peer.waiting = waiting = std::make_shared<WaitingCopies>();
+    for (KeptMessage& message : messages) waiting->push({std::move(message)});
+    peer.is_replaying = true;
+    send_waiting(node, peer);
+    schedule_mark(node, peer);
+}
+
+bool Publisher::is_replaying() {
+    const std::scoped_lock lock{mutex_};
+    return std::ranges::any_of(peers_, [](const auto& one) { return one.second.is_replaying; });
+}
+
+void Publisher::send(const Outcomes& outcomes, std::string_view topic, const Tell& message,
+                     const UniqueAddress& to, std::shared_ptr<Publication> publication) {
+    TopicTell tell{topic, message};
+    outcomes.node.tell_when_room(to.address(), tell.to(to.uid()),
+                                 [outcomes, publication = std::move(publication)](result<void> told) {
+                                     outcomes.settle(publication.get(), std::move(told));
+                                 });
+}
+
+result<void> Publisher::check_wait(const UniqueAddress& node, const Peer& peer, WaitingCopies& waiting,
                                    TopicKey key) const {
     if (is_out_of_reach(*services_.snapshot().state, node, peer.is_silent)) return out_of_reach(node);
-    // Cancelled copies further back go with the next receipt.
-    while (!waiting.items().empty() && waiting.items().front().publication->is_cancelled())
-        waiting.pop().publication->drop_cancelled();
-    if (waiting.has_room(key)) return {};
+    // Other cancelled copies go with a later receipt.
+    while (waiting.contains(key) && waiting.oldest(key)->is_cancelled())
+        outcomes_.settle(waiting.pop(key).publication.get(), copy_cancelled());
+    if (waiting.has_room(key, peer.window.is_held(key))) return {};
     return Error{Errc::limit_reached, node.address().to_string(),
                  "too many publications are waiting for the subscribers there"};
 }
 
-void Publisher::send_waiting(Peer& peer) {
-    const std::shared_ptr<Copies> waiting = peer.waiting.lock();
+/// A replay does not use the window's reserve, because a quiet topic would overtake the others there.
+void Publisher::send_waiting(const UniqueAddress& node, Peer& peer) {
+    const bool was_replaying = std::exchange(peer.is_replaying, false);
+    peer.waits_for_window = false;
+    const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
     if (!waiting) return;
-    for (Copy& copy : waiting->take_all()) {
-        if (copy.publication->is_cancelled()) {
-            copy.publication->drop_cancelled();
-            continue;
+    drop_cancelled(peer, *waiting);
+
+    waiting->release([&](const Copy& copy) {
+        if (peer.is_replaying) return false;
+        if (copy.is_cancelled()) {
+            outcomes_.settle(copy.publication.get(), copy_cancelled());
+            return true;
         }
-        if (!peer.window.has_room(copy.key)) {
-            waiting->push(std::move(copy));
-            continue;
+        const Window::Room room = peer.window.room_for(copy.message.key);
+        if (room == Window::Room::Held) return false;
+        peer.is_replaying = was_replaying && !copy.publication && room != Window::Room::Free;
+        if (room == Window::Room::Full || peer.is_replaying) {
+            peer.waits_for_window = true;
+            return false;
         }
-        const Tell& named = copy.message->view();
-        charge(peer, copy.key, cost_of(named.target_path, named));
-        if (copy.loop == 0) {
-            copy.publication->send(named.target_path, named, copy.to);
-            continue;
-        }
-        const std::size_t loop = copy.loop;
-        messenger_.post(loop, [copy = std::move(copy)] {
-            const Tell& tell = copy.message->view();
-            copy.publication->send(tell.target_path, tell, copy.to);
-        });
-    }
+
+        charge(peer, copy.message.key, cost_of(copy.message.topic(), copy.message.tell->view()));
+        auto send_copy = [outcomes = outcomes_, copy, node] {
+            send(outcomes, copy.message.topic(), copy.message.tell->view(), node, copy.publication);
+        };
+        if (copy.loop == 0)
+            send_copy();
+        else
+            messenger_.post(copy.loop, std::move(send_copy));
+        return true;
+    });
 }
 
-void Publisher::fail_waiting(const Peer& peer, const Error& why) {
-    if (const std::shared_ptr<Copies> waiting = peer.waiting.lock())
-        for (const Copy& copy : waiting->take_all()) copy.publication->settle(why);
+void Publisher::drop_cancelled(Peer& peer, WaitingCopies& waiting) const {
+    Instant now{};
+    services_.with_runtime([&now](net::Runtime& runtime) { now = runtime.monotonic_now(); });
+    if (now - peer.swept_at < cancelled_sweep_interval) return;
+    peer.swept_at = now;
+    for (const Copy& copy : waiting.take_if(&Copy::is_cancelled))
+        outcomes_.settle(copy.publication.get(), copy_cancelled());
+}
+
+void Publisher::fail_waiting(Peer& peer, const Error& why) const {
+    peer.is_replaying = peer.waits_for_window = false;
+    if (const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock())
+        for (const Copy& copy : waiting->take_if([](const Copy&) { return true; }))
+            outcomes_.settle(copy.publication.get(), why);
 }
 
 void Publisher::schedule_mark(const UniqueAddress& node, Peer& peer) {
@@ -227,12 +262,12 @@ void Publisher::schedule_mark(const UniqueAddress& node, Peer& peer) {
     if (!delay || (peer.timer_delay && *peer.timer_delay <= *delay)) return;
     peer.timer_delay = delay;
     peer.step = ++last_step_;
-    std::shared_ptr<Copies> waiting = peer.waiting.lock();
-    if (!waiting) peer.waiting = waiting = std::make_shared<Copies>();
-    auto send = [weak = weak_from_this(), node, step = peer.step, waiting] {
+    std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
+    if (!waiting) peer.waiting = waiting = std::make_shared<WaitingCopies>();
+    auto on_due = [weak = weak_from_this(), node, step = peer.step, waiting] {
         if (const auto self = weak.lock()) self->send_mark(node, step);
     };
-    services_.call_after(*delay, std::move(send)).detach();
+    services_.call_after(*delay, std::move(on_due)).detach();
 }
 
 void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
@@ -249,7 +284,7 @@ void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
     };
     // It waits in line, because a queue refuses everything else while any tell waits for it.
     services_.ask_when_room(
-        ActorAddress::of(node.address(), flow_path).value(), {.manifest = mark_manifest}, mark_timeout,
+        ActorAddress::of(node.address(), flow_path).value(), {.manifest = mark_manifest, .payload = payload_of(long_receipt_request)}, mark_timeout,
         detail::pending_completion<result<Answer>>(std::move(on_answer), services_.executor()));
 }
 
@@ -271,7 +306,7 @@ void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const 
     peer.is_silent = false;
     peer.window.on_receipt(*receipt);
     peer.burst.on_receipt(*receipt);
-    send_waiting(peer);
+    send_waiting(node, peer);
     schedule_mark(node, peer);
 }
 
@@ -298,17 +333,14 @@ void Publisher::on_resume(const UniqueAddress& node) {
 void Publisher::forget_removed() {
     const auto state = services_.snapshot().state;
     const std::scoped_lock lock{mutex_};
-    std::erase_if(peers_, [&](const auto& one) {
-        if (is_member_or_self(*state, one.first)) return false;
-        fail_waiting(one.second, no_member(one.first));
-        return true;
-    });
+    for (auto& [node, peer] : peers_)
+        if (!is_member_or_self(*state, node)) fail_waiting(peer, no_member(node));
+    std::erase_if(peers_, [&](const auto& one) { return !is_member_or_self(*state, one.first); });
 }
 
 void Publisher::stop() {
     const std::scoped_lock lock{mutex_};
-    for (const auto& [node, peer] : std::exchange(peers_, {}))
-        fail_waiting(peer, {Errc::closed, "topics", "they were stopped"});
+    for (auto& [node, peer] : std::exchange(peers_, {})) fail_waiting(peer, topics_stopped());
 }
 
 } // namespace muster::topics

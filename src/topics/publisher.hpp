@@ -13,14 +13,18 @@ namespace muster::topics {
 /// Thread-safe. Topic names must be valid.
 class Publisher : public std::enable_shared_from_this<Publisher> {
 public:
-    using Caller = std::shared_ptr<detail::Completable<result<void>>>;
-
     explicit Publisher(NodeServices services);
 
     Topics::Published publish(std::string_view topic, const Tell& message,
                               std::span<const UniqueAddress> nodes);
+    /// Adds a part to `publication` for each node.
     void publish_when_room(std::string_view topic, const Tell& message, std::span<const UniqueAddress> nodes,
-                           Caller caller);
+                           const std::shared_ptr<Publication>& publication);
+    /// Sends `messages` as the window allows, ahead of all later publications. Nothing may have been sent to
+    /// `node` yet. The Runtime's thread.
+    void replay(const UniqueAddress& node, std::vector<KeptMessage> messages);
+    /// Whether a replay waits for anything but full mailboxes.
+    bool is_replaying();
     void on_resume(const UniqueAddress& node);
     /// Drops the windows of nodes that are no members, and fails what waits for them.
     void forget_removed();
@@ -28,17 +32,6 @@ public:
     void stop();
 
 private:
-    class Publication;
-    /// A publication that waits for one node's window.
-    struct Copy {
-        std::shared_ptr<Publication> publication;
-        std::shared_ptr<const KeptTell> message; ///< its target is the topic
-        UniqueAddress to;
-        TopicKey key{};
-        std::size_t bytes = 0;
-        std::size_t loop = 0; ///< it is sent from there, behind that loop's earlier tells
-    };
-    using Copies = WaitingCopies<Copy>;
     /// What a message takes of each window.
     struct Cost {
         std::size_t window = 0;
@@ -52,31 +45,49 @@ private:
         /// counts as that queue does, and shares the marks of the other.
         Window burst;
         /// The timer or the mark of this peer owns them, so that they fail when the node ends.
-        std::weak_ptr<Copies> waiting;
+        std::weak_ptr<WaitingCopies> waiting;
+        Instant swept_at{};            ///< when its cancelled copies were last removed
+        bool waits_for_window = false; ///< a copy waits for the next receipt, not for a full mailbox
+        bool is_replaying = false;     ///< one of a replay does, so later messages queue behind it
         std::uint64_t step = 0; ///< names the current timer or mark
         std::optional<std::chrono::milliseconds> timer_delay;
         bool is_silent = false; ///< a mark has found no response since the last receipt
+    };
+
+    /// Settles copies, and counts those that fail. Unlike the Publisher, it may wait in the node's queues.
+    struct Outcomes {
+        NodeServices::Messenger node;
+        Counter* dropped = nullptr;
+        /// `publication` may be null.
+        void settle(Publication* publication, result<void> outcome) const;
     };
 
     Cost cost_of(std::string_view topic, const Tell& message) const noexcept;
     void send_mark(const UniqueAddress& node, std::uint64_t step);
     void on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer);
 
+    /// Sends a copy that has room in the window. `publication` may be null.
+    static void send(const Outcomes& outcomes, std::string_view topic, const Tell& message, const UniqueAddress& to,
+                     std::shared_ptr<Publication> publication);
+
     // Under the mutex.
     Peer& peer_of(const UniqueAddress& node);
+    static bool is_behind_replay(const Peer& peer, TopicKey key);
     static bool may_publish(const Peer& peer, TopicKey key);
     static void charge(Peer& peer, TopicKey key, Cost cost);
     void schedule_mark(const UniqueAddress& node, Peer& peer);
-    void send_waiting(Peer& peer);
+    void send_waiting(const UniqueAddress& node, Peer& peer);
+    void drop_cancelled(Peer& peer, WaitingCopies& waiting) const;
     /// An error if a further copy of `key` must not wait for `node`.
-    result<void> check_wait(const UniqueAddress& node, const Peer& peer, Copies& waiting, TopicKey key) const;
+    result<void> check_wait(const UniqueAddress& node, const Peer& peer, WaitingCopies& waiting,
+                            TopicKey key) const;
     void on_mark_failed(const UniqueAddress& node, Peer& peer);
-    static void fail_waiting(const Peer& peer, const Error& why);
+    void fail_waiting(Peer& peer, const Error& why) const;
 
     const NodeServices services_;
     const NodeServices::Messenger messenger_ = services_.messenger();
     Counter* published_ = nullptr; ///< the counters are valid while the node runs
-    Counter* dropped_ = nullptr;
+    Outcomes outcomes_{messenger_};
 
     std::mutex mutex_;
     std::map<UniqueAddress, Peer> peers_;

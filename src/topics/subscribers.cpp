@@ -2,32 +2,56 @@
 #include "subscribers.hpp"
 
 #include "base/what_of.hpp"
+#include "paths.hpp"
 #include <muster/sharding/topics.hpp>
 
 namespace muster::topics {
+namespace {
+
+/// The owner behind the results of make_consumer(). Deliveries under way keep only the Consumer, so they do
+/// not delay the end of its mailbox, after which its executor may be destroyed.
+struct ConsumerUse {
+    ConsumerUse() = default;
+    ConsumerUse(const ConsumerUse&) = delete;
+    ConsumerUse& operator=(const ConsumerUse&) = delete;
+    ~ConsumerUse() { consumer->mailbox.end(); }
+
+    const std::shared_ptr<Consumer> consumer = std::make_shared<Consumer>();
+};
+
+} // namespace
 
 struct Subscribers::Subscriber final : Registration::Entry {
-    Subscriber(std::weak_ptr<Subscribers> table, std::string name, Dispatcher::Handler call, SinkMailbox box)
-        : owner(std::move(table)), topic(std::move(name)), handler(std::move(call)), mailbox(std::move(box)) {
-    }
+    Subscriber(std::weak_ptr<Subscribers> table, std::string name, Recipient recipient)
+        : owner(std::move(table)), topic(std::move(name)), handler(std::move(recipient.handler)),
+          mailbox(std::move(recipient.mailbox)), queue(std::move(recipient.queue)),
+          consumer(recipient.consumer ? recipient.consumer->shared_from_this() : nullptr),
+          consumer_use(std::move(recipient.consumer)) {}
 
     void end() noexcept override {
         if (has_ended.exchange(true, std::memory_order_acq_rel)) return;
         mailbox.end();
         if (queue) queue->close();
         if (const auto table = owner.lock()) table->remove(*this);
+        consumer_use.reset();
     }
     void wait() noexcept override {
         mailbox.end_and_wait();
         if (!handler) return;
-        if (const auto table = owner.lock()) const std::scoped_lock between_calls{table->call_mutex_};
+        if (consumer) {
+            const std::scoped_lock between_calls{consumer->call_mutex};
+        } else if (const auto table = owner.lock()) {
+            const std::scoped_lock between_calls{table->call_mutex_};
+        }
     }
 
     const std::weak_ptr<Subscribers> owner;
     const std::string topic;
     const Dispatcher::Handler handler;
     const SinkMailbox mailbox;
-    std::shared_ptr<SubscriptionQueue> queue; ///< what `handler` fills, or null
+    const std::shared_ptr<SubscriptionQueue> queue;
+    const std::shared_ptr<Consumer> consumer;
+    std::shared_ptr<Consumer> consumer_use; ///< keeps the consumer's mailbox open
     std::atomic<bool> has_ended{false};
     List::iterator place; ///< under the table's lock
 };
@@ -35,20 +59,36 @@ struct Subscribers::Subscriber final : Registration::Entry {
 Subscribers::Subscribers(NodeServices services, std::shared_ptr<Holds> holds, OnChange on_change)
     : services_(std::move(services)), holds_(std::move(holds)), on_change_(std::move(on_change)) {}
 
-result<Registration> Subscribers::add(const std::string& topic, Dispatcher::Handler handler,
-                                      SinkMailbox mailbox, std::shared_ptr<SubscriptionQueue> queue) {
-    const auto subscriber =
-        std::make_shared<Subscriber>(weak_from_this(), topic, std::move(handler), std::move(mailbox));
-    subscriber->queue = std::move(queue);
+result<std::shared_ptr<Consumer>> Subscribers::make_consumer(Dispatcher& dispatcher, std::string name,
+                                                             const MailboxOptions& options) {
+    const std::uint64_t id = ++last_consumer_;
+    const auto handle = [weak = weak_from_this(), id](const Delivery& message) {
+        if (const auto self = weak.lock()) self->on_consumed(id, message);
+    };
+    auto mailbox = dispatcher.make_mailbox(std::move(name), handle, options);
+    if (!mailbox) return std::move(mailbox).error();
+
+    const auto use = std::make_shared<ConsumerUse>();
+    use->consumer->id = id;
+    use->consumer->mailbox = *std::move(mailbox);
+    use->consumer->gate = holds_->make_gate();
+    return std::shared_ptr<Consumer>{use, use->consumer.get()};
+}
+
+result<Registration> Subscribers::add(const std::string& topic, Recipient recipient) {
+    const auto subscriber = std::make_shared<Subscriber>(weak_from_this(), topic, std::move(recipient));
     const std::scoped_lock lock{mutex_};
+    if (has_stopped_) return topics_stopped();
     if (topics_.size() == Topics::subscribed_max && !topics_.contains(topic))
         return Error{Errc::limit_reached, "topic " + topic,
                      "a node subscribes to at most " + std::to_string(Topics::subscribed_max) + " topics"};
     Topic& entry = topics_[topic];
     subscriber->place = entry.list.insert(entry.list.end(), subscriber);
     entry.audience.reset();
+    if (subscriber->consumer) subscriber->consumer->gate->add_topic(key_of(topic));
     if (entry.list.size() == 1) {
-        entry.gate = holds_->make_gate(key_of(topic));
+        entry.gate = holds_->make_gate();
+        entry.gate->add_topic(key_of(topic));
         on_change_(topic, true);
     }
     return Registration{subscriber};
@@ -61,7 +101,9 @@ void Subscribers::remove(const Subscriber& subscriber) {
     const auto found = topics_.find(subscriber.topic);
     found->second.list.erase(subscriber.place);
     found->second.audience.reset();
+    if (subscriber.consumer) subscriber.consumer->gate->remove_topic(key_of(subscriber.topic));
     if (!found->second.list.empty()) return;
+    found->second.gate->remove_topic(key_of(subscriber.topic));
     topics_.erase(found);
     on_change_(subscriber.topic, false);
 }
@@ -72,17 +114,52 @@ std::shared_ptr<const Subscribers::Audience> Subscribers::audience_of(std::strin
     if (found == topics_.end()) return nullptr;
     Topic& entry = found->second;
     if (entry.audience) return entry.audience;
+
     auto audience = std::make_shared<Audience>();
     audience->gate = entry.gate;
-    for (const auto& subscriber : entry.list)
-        (subscriber->handler ? audience->with_handler : audience->with_mailbox).push_back(subscriber);
+    for (const auto& subscriber : entry.list) {
+        if (!subscriber->consumer) {
+            (subscriber->handler ? audience->on_loop : audience->with_mailbox).push_back(subscriber);
+            continue;
+        }
+        Audience::OfConsumer& group = audience->consumers[subscriber->consumer->id];
+        group.consumer = subscriber->consumer;
+        group.gate = subscriber->consumer->gate;
+        group.subscribers.push_back(subscriber);
+    }
     entry.audience = audience;
     return audience;
 }
 
-void Subscribers::call_handlers(const Audience& audience, const Delivery& message) {
-    const std::scoped_lock calling{call_mutex_};
-    for (const auto& subscriber : audience.with_handler) {
+void Subscribers::deliver(ReceivedTell tell, std::string_view plain_path) {
+    const auto audience = audience_of(plain_path.substr(plain_front.size()));
+    if (!audience) return services_.count("sharding.topics.dropped.unsubscribed");
+    tell.target_path = plain_path;
+    tell.target_tag = nullptr;
+
+    for (const auto& [id, group] : audience->consumers) {
+        tell.gate = &group.gate;
+        group.consumer->mailbox.put(services_.delivery(tell, plain_path));
+    }
+    tell.gate = &audience->gate;
+    const Delivery message = services_.delivery(tell, plain_path);
+    for (const auto& subscriber : audience->with_mailbox)
+        if (!subscriber->has_ended.load(std::memory_order_acquire)) subscriber->mailbox.put(message);
+    if (!audience->on_loop.empty()) call_handlers(audience->on_loop, call_mutex_, message);
+}
+
+void Subscribers::on_consumed(std::uint64_t consumer, const Delivery& message) {
+    const auto audience = audience_of(message.path().substr(plain_front.size()));
+    if (!audience || !audience->consumers.contains(consumer))
+        return services_.count("sharding.topics.dropped.unsubscribed");
+    const Audience::OfConsumer& group = audience->consumers.at(consumer);
+    call_handlers(group.subscribers, group.consumer->call_mutex, message);
+}
+
+void Subscribers::call_handlers(const Some& subscribers, std::recursive_mutex& call_mutex,
+                                const Delivery& message) const {
+    const std::scoped_lock calling{call_mutex};
+    for (const auto& subscriber : subscribers) {
         if (has_stopped_ || subscriber->has_ended.load(std::memory_order_acquire)) continue;
         try {
             subscriber->handler(message);
@@ -92,11 +169,6 @@ void Subscribers::call_handlers(const Audience& audience, const Delivery& messag
                           {{"topic", subscriber->topic}, {"error", what_of(std::current_exception())}});
         }
     }
-}
-
-void Subscribers::fill_mailboxes(const Audience& audience, const Delivery& message) {
-    for (const auto& subscriber : audience.with_mailbox)
-        if (!subscriber->has_ended.load(std::memory_order_acquire)) subscriber->mailbox.put(message);
 }
 
 void Subscribers::close_queues() noexcept {
@@ -119,7 +191,10 @@ void Subscribers::stop() noexcept {
         ended.swap(topics_);
     }
     for (const auto& [name, topic] : ended)
-        for (const auto& subscriber : topic.list) subscriber->mailbox.end();
+        for (const auto& subscriber : topic.list) {
+            subscriber->mailbox.end();
+            if (subscriber->consumer) subscriber->consumer->mailbox.end();
+        }
 }
 
 } // namespace muster::topics

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The subscribers of one node, by topic.
+/// The subscribers of one node, by topic. A *consumer* is a mailbox that several subscribers share: that of
+/// Topics::start, or a Topics::SharedMailbox. It queues a message once for all of them.
 #include "holds.hpp"
 #include "subscription_queue.hpp"
 #include <atomic>
@@ -9,50 +10,76 @@
 
 namespace muster::topics {
 
+struct Consumer : std::enable_shared_from_this<Consumer> {
+    std::uint64_t id = 0;
+    SinkMailbox mailbox;
+    std::shared_ptr<Holds::Gate> gate;
+    std::recursive_mutex call_mutex; ///< held while its handlers run
+};
+
 /// Adding and ending a subscriber take constant time. Thread-safe. No subscriber runs or is destroyed under
 /// the table's lock.
 class Subscribers : public std::enable_shared_from_this<Subscribers> {
-    struct Subscriber;
-
 public:
     /// Told, under the table's lock, of a topic's first subscriber and of the end of its last.
     using OnChange = std::function<void(const std::string& topic, bool is_subscribed)>;
-    /// The subscribers of a topic at one time, in the order of their subscription.
-    struct Audience {
-        std::vector<std::shared_ptr<Subscriber>> with_handler;
-        std::vector<std::shared_ptr<Subscriber>> with_mailbox;
-        std::shared_ptr<DeliveryGate> gate; ///< for the mailboxes
+    /// Where a subscriber gets its messages: in a mailbox of its own, or by a handler.
+    struct Recipient {
+        SinkMailbox mailbox{};
+        Dispatcher::Handler handler{};
+        /// From make_consumer(). Without it the handler runs on the Runtime's thread.
+        std::shared_ptr<Consumer> consumer{};
+        std::shared_ptr<SubscriptionQueue> queue{}; ///< what the handler fills; the subscriber's end closes it
     };
 
     Subscribers(NodeServices services, std::shared_ptr<Holds> holds, OnChange on_change);
 
-    /// The subscriber is `mailbox` if `handler` is empty. Its end closes `queue`. Errors: limit_reached.
-    result<Registration> add(const std::string& topic, Dispatcher::Handler handler, SinkMailbox mailbox,
-                             std::shared_ptr<SubscriptionQueue> queue = {});
-    /// Null if the topic has no subscriber.
-    std::shared_ptr<const Audience> audience_of(std::string_view topic);
-    /// Call from one thread at a time.
-    void call_handlers(const Audience& audience, const Delivery& message);
-    static void fill_mailboxes(const Audience& audience, const Delivery& message);
+    /// Its mailbox ends with the last copy of the result. Errors: those of Dispatcher::make_mailbox.
+    result<std::shared_ptr<Consumer>> make_consumer(Dispatcher& dispatcher, std::string name,
+                                                    const MailboxOptions& options);
+    /// Errors: limit_reached, closed.
+    result<Registration> add(const std::string& topic, Recipient recipient);
+    /// `plain_path` names the topic. The Runtime's thread.
+    void deliver(ReceivedTell tell, std::string_view plain_path);
     void close_queues() noexcept;
     /// Ends all subscribers, without OnChange.
     void stop() noexcept;
 
 private:
+    struct Subscriber;
+    using Some = std::vector<std::shared_ptr<Subscriber>>;
+    /// The subscribers of a topic at one time, in the order of their subscription.
+    struct Audience {
+        struct OfConsumer {
+            std::shared_ptr<Consumer> consumer;
+            std::shared_ptr<DeliveryGate> gate;
+            Some subscribers;
+        };
+        Some on_loop;
+        Some with_mailbox;
+        std::shared_ptr<DeliveryGate> gate;            ///< for those mailboxes
+        std::map<std::uint64_t, OfConsumer> consumers; ///< by id
+    };
     using List = std::list<std::shared_ptr<Subscriber>>;
     struct Topic {
         List list;
-        std::shared_ptr<DeliveryGate> gate;
+        std::shared_ptr<Holds::Gate> gate;
         std::shared_ptr<const Audience> audience; ///< made by the first message after a change
     };
 
     void remove(const Subscriber& subscriber);
+    /// Null if the topic has no subscriber.
+    std::shared_ptr<const Audience> audience_of(std::string_view topic);
+    /// The handler of a consumer's mailbox, on its thread.
+    void on_consumed(std::uint64_t consumer, const Delivery& message);
+    void call_handlers(const Some& subscribers, std::recursive_mutex& call_mutex, const Delivery& message) const;
 
     const NodeServices services_;
     const std::shared_ptr<Holds> holds_;
     const OnChange on_change_;
-    std::recursive_mutex call_mutex_; ///< held while handlers run
+    std::recursive_mutex call_mutex_; ///< held while handlers run on the Runtime's thread
     std::atomic<bool> has_stopped_{false};
+    std::atomic<std::uint64_t> last_consumer_{0};
     std::mutex mutex_;
     std::map<std::string, Topic, std::less<>> topics_;
 };

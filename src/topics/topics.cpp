@@ -32,8 +32,6 @@ result<void> check_topic(std::string_view name) {
     return {};
 }
 
-Error topics_stopped() { return {Errc::closed, "topics", "they were stopped"}; }
-
 } // namespace
 
 /// Drives the directory, which the mutex guards, and connects it to the other parts.
@@ -69,7 +67,7 @@ public:
         confirmations_ = std::make_shared<topics::Confirmations>(
             services_, [weak](const std::string& topic, std::uint64_t since) {
                 const auto self = weak.lock();
-                return self ? self->find_unaware(topic, since) : topics_stopped();
+                return self ? self->find_unaware(topic, since) : topics::topics_stopped();
             });
         auto inlet = topics::Inlet::start(node, mailbox, inlet_listener());
         if (!inlet) return std::move(inlet).error();
@@ -108,15 +106,26 @@ public:
     }
 
     result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler,
-                                   std::optional<MailboxOptions> mailbox) {
+                                   std::optional<MailboxOptions> mailbox,
+                                   const std::shared_ptr<topics::Consumer>& consumer = {}) {
         if (auto ok = check_topic(topic); !ok) return std::move(ok).error();
         const std::string name{topic};
         if (!handler) return Error{Errc::invalid_argument, "subscriber of " + name, "give a handler"};
-        if (!mailbox) return inlet_->subscribers().add(name, std::move(handler), {});
+        if (!mailbox)
+            return inlet_->subscribers().add(
+                name, {.handler = std::move(handler), .consumer = consumer ? consumer : inlet_->default_consumer()});
         auto made =
             dispatcher_.make_mailbox(std::string{topics::plain_front} + name, std::move(handler), *mailbox);
         if (!made) return std::move(made).error();
-        return inlet_->subscribers().add(name, {}, *std::move(made));
+        return inlet_->subscribers().add(name, {.mailbox = *std::move(made)});
+    }
+
+    result<std::shared_ptr<topics::Consumer>> make_consumer(std::string_view name, const MailboxOptions& options) {
+        if (name.empty() || name.size() > name_bytes_max || !is_label(name))
+            return Error{Errc::invalid_argument, "mailbox name",
+                         "use 1 to " + std::to_string(name_bytes_max) + " bytes of UTF-8 without control characters"};
+        return inlet_->subscribers().make_consumer(
+            dispatcher_, std::string{topics::shared_mailbox_front}.append(name), options);
     }
 
     result<Queued> subscribe_queue(std::string_view topic, std::string_view manifest,
@@ -130,7 +139,7 @@ public:
         const auto fill = [queue, wanted = std::string{manifest}](const Delivery& message) {
             if (message.manifest() == wanted) queue->put(message.payload());
         };
-        auto added = inlet_->subscribers().add(name, fill, {}, queue);
+        auto added = inlet_->subscribers().add(name, {.handler = fill, .queue = queue});
         if (!added) return std::move(added).error();
         return Queued{queue, *std::move(added)};
     }
@@ -149,10 +158,12 @@ public:
         return publisher_->publish(topic, message, view_of(nodes));
     }
 
-    void publish_when_room(std::string_view topic, const Tell& message, topics::Publisher::Caller caller) {
+    void publish_when_room(std::string_view topic, const Tell& message, topics::Publication::Caller caller) {
         if (auto ok = check_topic(topic); !ok) return caller->complete(std::move(ok));
         const auto nodes = nodes_of(topic);
-        publisher_->publish_when_room(topic, message, view_of(nodes), std::move(caller));
+        const auto publication = std::make_shared<topics::Publication>(std::move(caller));
+        publisher_->publish_when_room(topic, message, view_of(nodes), publication);
+        publication->settle({});
     }
 
     std::shared_ptr<const topics::Directory::Nodes> nodes_of(std::string_view topic) const {
@@ -188,7 +199,7 @@ private:
         const DaemonSnapshot now = services_.snapshot();
         const std::optional<Instant> time = runtime_now();
         const std::scoped_lock lock{mutex_};
-        if (has_stopped_) return topics_stopped();
+        if (has_stopped_) return topics::topics_stopped();
         if (!directory_.subscribes_to(topic))
             return Error{Errc::not_found, "topic " + topic, "this node does not subscribe to it"};
         if (!now.state->latest().has_member(now.self())) return std::optional{now.self()};
@@ -322,6 +333,24 @@ result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handl
 result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handler handler,
                                        MailboxOptions mailbox) {
     return impl_->subscribe(topic, std::move(handler), std::move(mailbox));
+}
+
+struct Topics::SharedMailbox::State {
+    std::weak_ptr<Impl> owner;
+    std::shared_ptr<topics::Consumer> consumer;
+};
+
+result<Topics::SharedMailbox> Topics::make_mailbox(std::string_view name, const MailboxOptions& options) {
+    auto consumer = impl_->make_consumer(name, options);
+    if (!consumer) return std::move(consumer).error();
+    return SharedMailbox{std::make_shared<SharedMailbox::State>(SharedMailbox::State{impl_, *std::move(consumer)})};
+}
+
+result<Registration> Topics::SharedMailbox::subscribe(std::string_view topic,
+                                                      Dispatcher::Handler handler) const {
+    const std::shared_ptr<Impl> impl = state_ ? state_->owner.lock() : nullptr;
+    if (!impl) return topics::topics_stopped();
+    return impl->subscribe(topic, std::move(handler), std::nullopt, state_->consumer);
 }
 
 result<Topics::Queued> Topics::subscribe_queue(std::string_view topic, std::string_view manifest,

@@ -1,50 +1,67 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The publications that wait for one node's window.
+#include "base/shares.hpp"
+#include "publication.hpp"
 #include "window.hpp"
-#include <deque>
-#include <map>
-#include <utility>
+#include <functional>
+#include <list>
+#include <muster/transport/transport.hpp>
 
 namespace muster::topics {
 
-/// A queue with a limit in bytes. `Item` has a `key` and its size in `bytes`.
-template <class Item>
+/// A message that has memory of its own, so that it can wait.
+struct KeptMessage {
+    static KeptMessage of(std::string_view topic, const Tell& message);
+    /// What of() would count.
+    static std::size_t bytes_of(std::string_view topic, const Tell& message) noexcept;
+    std::string_view topic() const noexcept { return tell->view().target_path; }
+
+    std::shared_ptr<const KeptTell> tell;
+    TopicKey key{};
+    std::size_t bytes = 0; ///< with its bookkeeping, which also limits the number of messages
+};
+
+struct Copy {
+    KeptMessage message;
+    std::shared_ptr<Publication> publication{}; ///< null if no caller waits: it is part of a replay
+    std::size_t loop = 0;                       ///< it is sent from there, behind that loop's earlier tells
+
+    bool is_cancelled() const noexcept { return publication && publication->is_cancelled(); }
+};
+
+/// A queue for each topic, so that a receipt does not have to look at the copies of a held one.
 class WaitingCopies {
 public:
     static constexpr std::size_t bytes_max = std::size_t{256} << 20;
+    /// Each of the two reserves on top.
+    static constexpr std::size_t reserve_bytes = std::size_t{32} << 20;
 
-    /// A topic may hold as much as is still free, so it leaves room for others. One item may exceed that.
-    bool has_room(TopicKey topic) const {
-        const auto found = shares_.find(topic);
-        return bytes_ + (found == shares_.end() ? 0 : found->second) < bytes_max;
-    }
-    const std::deque<Item>& items() const noexcept { return items_; }
+    /// A topic may hold as much of bytes_max as is still free. Because many held topics can still use that
+    /// up, there is a reserve for the first copy of each topic, and another for topics that are not held. One
+    /// copy may exceed a limit.
+    bool has_room(TopicKey topic, bool is_held) const noexcept;
+    bool contains(TopicKey topic) const noexcept { return bytes_.of(topic) != 0; }
+    /// Null if the topic has no copy.
+    const Copy* oldest(TopicKey topic) const noexcept;
 
-    void push(Item item) {
-        bytes_ += item.bytes;
-        shares_[item.key] += item.bytes;
-        items_.push_back(std::move(item));
-    }
-    /// It must not be empty.
-    Item pop() {
-        Item item = std::move(items_.front());
-        items_.pop_front();
-        bytes_ -= item.bytes;
-        shares_[item.key] -= item.bytes;
-        if (shares_[item.key] == 0) shares_.erase(item.key);
-        return item;
-    }
-    std::deque<Item> take_all() {
-        bytes_ = 0;
-        shares_.clear();
-        return std::exchange(items_, {});
-    }
+    void push(Copy copy);
+    /// The topic must have a copy.
+    Copy pop(TopicKey topic);
+    /// Offers the copies, oldest first. Those for which `take` answers true are removed; after false it
+    /// gets no more of that topic.
+    void release(const std::function<bool(const Copy&)>& take);
+    std::vector<Copy> take_if(const std::function<bool(const Copy&)>& is_taken);
 
 private:
-    std::deque<Item> items_;
-    std::map<TopicKey, std::size_t> shares_;
-    std::size_t bytes_ = 0;
+    struct Entry {
+        std::uint64_t number = 0;
+        Copy copy;
+    };
+
+    std::map<TopicKey, std::list<Entry>> queues_; ///< none is empty
+    PartyHoldings<TopicKey> bytes_;
+    std::uint64_t last_number_ = 0;
 };
 
 } // namespace muster::topics

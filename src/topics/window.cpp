@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "window.hpp"
 
+#include "base/shares.hpp"
 #include <algorithm>
 #include <utility>
 
@@ -9,7 +10,25 @@ namespace {
 
 constexpr std::size_t topic_key_bytes = 4;
 constexpr std::size_t marks_per_window = 16;
+constexpr std::size_t mailbox_number_bytes = 2;
+constexpr char long_receipt_kind = 2;
 constexpr std::size_t held_windows_max = 4;
+/// A fixed share, because a dynamic one would shrink to nothing beside a thousand hung mailboxes. It bounds
+/// memory as the mailbox's own limits do: per mailbox.
+constexpr std::size_t mailbox_shares_per_window = 16;
+constexpr std::size_t reserves_per_window = 4;
+
+void put_receipt_number(std::string& out, std::uint32_t number, std::size_t bytes) {
+    for (std::size_t i = 0; i < bytes; ++i) out += static_cast<char>(number >> (8 * i));
+}
+
+std::uint32_t take_receipt_number(std::string_view& in, std::size_t bytes) {
+    std::uint32_t number = 0;
+    for (std::size_t i = 0; i < bytes; ++i)
+        number |= std::uint32_t{static_cast<unsigned char>(in[i])} << (8 * i);
+    in.remove_prefix(bytes);
+    return number;
+}
 
 } // namespace
 
@@ -19,41 +38,70 @@ TopicKey key_of(std::string_view topic) noexcept {
     return TopicKey{hash};
 }
 
+std::optional<std::size_t> HeldTopics::mailbox_of(TopicKey topic) const noexcept {
+    const auto found = std::ranges::lower_bound(held, topic);
+    if (found == held.end() || *found != topic) return std::nullopt;
+    const auto index = static_cast<std::size_t>(found - held.begin());
+    return mailboxes.empty() ? index : mailboxes[index];
+}
+
+HeldTopics HeldTopics::short_form() const {
+    if (holds_all || held.size() > held_max) return {.holds_all = true};
+    return {.held = held};
+}
+
 std::string HeldTopics::encode() const {
-    std::string out(1, static_cast<char>(holds_all));
-    for (const TopicKey key : held)
-        for (std::size_t i = 0; i < topic_key_bytes; ++i)
-            out += static_cast<char>(static_cast<std::uint32_t>(key) >> (8 * i));
+    std::string out(1, mailboxes.empty() ? static_cast<char>(holds_all) : long_receipt_kind);
+    for (std::size_t i = 0; i < held.size(); ++i) {
+        put_receipt_number(out, static_cast<std::uint32_t>(held[i]), topic_key_bytes);
+        if (!mailboxes.empty()) put_receipt_number(out, mailboxes[i], mailbox_number_bytes);
+    }
     return out;
 }
 
 std::optional<HeldTopics> HeldTopics::decode(std::string_view bytes) {
-    if (bytes.size() % topic_key_bytes != 1 || bytes.size() / topic_key_bytes > held_max ||
-        static_cast<unsigned char>(bytes[0]) > 1)
-        return std::nullopt;
+    if (bytes.empty() || static_cast<unsigned char>(bytes[0]) > long_receipt_kind) return std::nullopt;
+    const bool is_long = bytes[0] == long_receipt_kind;
     HeldTopics receipt{bytes[0] == 1};
-    for (std::size_t at = 1; at < bytes.size(); at += topic_key_bytes) {
-        std::uint32_t key = 0;
-        for (std::size_t i = 0; i < topic_key_bytes; ++i)
-            key |= std::uint32_t{static_cast<unsigned char>(bytes[at + i])} << (8 * i);
-        receipt.held.push_back(TopicKey{key});
+    bytes.remove_prefix(1);
+
+    const std::size_t entry_bytes = topic_key_bytes + (is_long ? mailbox_number_bytes : 0);
+    const std::size_t count = bytes.size() / entry_bytes;
+    if (bytes.size() % entry_bytes != 0 || count > (is_long ? listed_max : held_max) || (is_long && count == 0))
+        return std::nullopt;
+    while (!bytes.empty()) {
+        receipt.held.push_back(TopicKey{take_receipt_number(bytes, topic_key_bytes)});
+        if (!is_long) continue;
+        const std::uint32_t mailbox = take_receipt_number(bytes, mailbox_number_bytes);
+        if (mailbox >= count) return std::nullopt;
+        receipt.mailboxes.push_back(static_cast<std::uint16_t>(mailbox));
     }
     if (!std::ranges::is_sorted(receipt.held)) return std::nullopt;
     return receipt;
 }
 
-bool Window::has_room(TopicKey topic) const {
-    if (unmarked_ + unconfirmed_ >= bytes_) return false;
-    if (held_ == 0) return true;
-    const auto found = shares_.find(topic);
-    const Share share = found == shares_.end() ? Share{} : found->second;
-    if (share.unmarked + share.marked >= bytes_) return false;
-    return held_ < held_windows_max * bytes_ || !(share.is_held || holds_all_);
+Window::Room Window::room_for(TopicKey topic) const {
+    const std::size_t total = unmarked_ + unconfirmed_;
+    if (held_ == 0 && total < bytes_) return Room::Free;
+    const auto found = topics_.find(topic);
+    const std::size_t own = found == topics_.end() ? 0 : found->second.unmarked + found->second.marked;
+    if (is_stopped_by_hold(topic, own)) return Room::Held;
+    if (total < bytes_) return Room::Free;
+    return has_share(own, total - bytes_, bytes_ / reserves_per_window) ? Room::Reserve : Room::Full;
+}
+
+bool Window::is_stopped_by_hold(TopicKey topic, std::size_t own) const noexcept {
+    if (held_ == 0 || !is_held(topic)) return false;
+    if (own >= bytes_) return true;
+    if (held_ < held_windows_max * bytes_) return false;
+    const std::optional<std::size_t> mailbox = receipt_.mailbox_of(topic);
+    return !mailbox || mailbox_bytes_[*mailbox] >= bytes_ / mailbox_shares_per_window;
 }
 
 void Window::charge(TopicKey topic, std::size_t bytes) {
-    shares_[topic].unmarked += bytes;
+    topics_[topic].unmarked += bytes;
     unmarked_ += bytes;
+    if (const auto mailbox = receipt_.mailbox_of(topic)) mailbox_bytes_[*mailbox] += bytes;
 }
 
 std::optional<std::chrono::milliseconds> Window::mark_delay() const noexcept {
@@ -65,7 +113,7 @@ std::optional<std::chrono::milliseconds> Window::mark_delay() const noexcept {
 }
 
 void Window::on_mark_sent() {
-    for (auto& [topic, share] : shares_) share.marked += std::exchange(share.unmarked, 0);
+    for (auto& [topic, own] : topics_) own.marked += std::exchange(own.unmarked, 0);
     unconfirmed_ += std::exchange(unmarked_, 0);
     is_marking_ = true;
     is_resumed_ = false;
@@ -74,13 +122,15 @@ void Window::on_mark_sent() {
 void Window::on_receipt(const HeldTopics& receipt) {
     is_marking_ = false;
     unconfirmed_ = held_ = 0;
-    holds_all_ = receipt.holds_all;
-    for (auto& [topic, share] : shares_) {
-        share.is_held = holds_all_ || std::ranges::binary_search(receipt.held, topic);
-        if (!share.is_held) share.marked = 0;
-        held_ += share.marked;
+    receipt_ = receipt;
+    mailbox_bytes_.assign(receipt.held.size(), 0);
+    for (auto& [topic, own] : topics_) {
+        const std::optional<std::size_t> mailbox = receipt.mailbox_of(topic);
+        if (mailbox) mailbox_bytes_[*mailbox] += own.unmarked + own.marked;
+        if (!mailbox && !receipt.holds_all) own.marked = 0;
+        held_ += own.marked;
     }
-    std::erase_if(shares_, [](const auto& one) { return one.second.unmarked + one.second.marked == 0; });
+    std::erase_if(topics_, [](const auto& one) { return one.second.unmarked + one.second.marked == 0; });
 }
 
 void Window::on_mark_failed() noexcept { is_marking_ = false; }

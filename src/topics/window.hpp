@@ -18,10 +18,20 @@ TopicKey key_of(std::string_view topic) noexcept;
 
 /// The receipt of a mark: all earlier messages have reached the subscribers or their mailboxes.
 struct HeldTopics {
+    /// Of the short form, which is all that release 0.6.0 reads and writes.
     static constexpr std::size_t held_max = 500;
+    /// Of the long form.
+    static constexpr std::size_t listed_max = 16'384;
 
-    bool holds_all = false;       ///< the shared mailbox is full, or more than held_max topics are held
+    bool holds_all = false;       ///< only in the short form: the held topics are not listed
     std::vector<TopicKey> held{}; ///< topics with a full mailbox, in ascending order
+    /// Only in the long form: for each held topic a number below held.size(), which is the same for topics
+    /// that share a mailbox.
+    std::vector<std::uint16_t> mailboxes{};
+
+    /// The number of the topic's full mailbox; nothing if it is not listed.
+    std::optional<std::size_t> mailbox_of(TopicKey topic) const noexcept;
+    HeldTopics short_form() const;
 
     std::string encode() const;
     /// Nothing for malformed bytes.
@@ -39,11 +49,23 @@ public:
     /// Covers a lost resume.
     static constexpr std::chrono::milliseconds poll_delay{1000};
 
-    /// `bytes` limits each topic, and all messages without a receipt. Held topics stop when they have four
-    /// times as much together. One message may exceed a limit.
+    enum class Room : std::uint8_t {
+        Free,
+        Reserve, ///< the window is full, but this topic has its share of the reserve
+        Full,    ///< until the next receipt
+        Held,    ///< until its subscribers catch up
+    };
+
+    /// `bytes` limits each topic, and all messages without a receipt. Topics that have little outstanding
+    /// share a reserve of a quarter on top. Held topics stop when they have four windows together, but each
+    /// mailbox may always have a sixteenth of one. One message may exceed a limit.
     explicit Window(std::size_t bytes) noexcept : bytes_(bytes) {}
 
-    bool has_room(TopicKey topic) const;
+    /// Only a receipt makes more room.
+    Room room_for(TopicKey topic) const;
+    bool has_room(TopicKey topic) const { return room_for(topic) <= Room::Reserve; }
+    /// As of the last receipt.
+    bool is_held(TopicKey topic) const noexcept { return receipt_.holds_all || receipt_.mailbox_of(topic); }
     void charge(TopicKey topic, std::size_t bytes);
 
     /// When the next mark is due; nothing while none is needed.
@@ -55,18 +77,21 @@ public:
     void on_resume() noexcept { is_resumed_ = true; }
 
 private:
-    struct Share {
+    struct Outstanding {
         std::size_t unmarked = 0;
         std::size_t marked = 0;
-        bool is_held = false;
     };
 
+    /// Whether the limits of held topics stop one that has `own` bytes outstanding.
+    bool is_stopped_by_hold(TopicKey topic, std::size_t own) const noexcept;
+
     std::size_t bytes_;
-    std::map<TopicKey, Share> shares_; ///< none is empty
+    std::map<TopicKey, Outstanding> topics_; ///< none is empty
+    HeldTopics receipt_;                     ///< the last one
+    std::vector<std::size_t> mailbox_bytes_; ///< outstanding, by the numbers of that receipt
     std::size_t unmarked_ = 0;
     std::size_t unconfirmed_ = 0; ///< marked, and without a receipt
     std::size_t held_ = 0;        ///< as of the last receipt
-    bool holds_all_ = false;
     bool is_marking_ = false;
     bool is_resumed_ = false;
 };

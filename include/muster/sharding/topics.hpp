@@ -37,6 +37,20 @@ public:
         std::size_t dropped = 0; ///< their window or queue is full, the message is too large, or no route
     };
 
+    /// One queue for a consumer of many topics; see make_mailbox(). Copyable; any thread; it may outlive its
+    /// Topics. The mailbox lasts while a copy of this or one of its subscriptions lives.
+    class SharedMailbox {
+    public:
+        /// As Topics::subscribe(), behind this mailbox. Further error: closed (the Topics have ended).
+        result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler) const;
+
+    private:
+        friend class Topics;
+        struct State;
+        explicit SharedMailbox(std::shared_ptr<const State> state) noexcept : state_(std::move(state)) {}
+        std::shared_ptr<const State> state_;
+    };
+
     /// Subscribers run on the Runtime's thread, or else behind `mailbox`, which they all share. Errors:
     /// invalid_argument if the node has a Topics already, or for a mailbox option outside its range.
     static result<Topics> start(ClusterDaemonHandle& node, std::optional<MailboxOptions> mailbox = {});
@@ -65,6 +79,15 @@ public:
         if (!made) return std::move(made).error();
         return TopicSubscription<Message>{std::move(made->queue), std::move(made->registration)};
     }
+
+    /// A mailbox for several subscriptions. Their handlers run one at a time, in the order in which the
+    /// messages arrived, and the limits of `options` apply to all of them together. When it is full, it holds
+    /// back its own topics only. `name` is for the log. The context of an executor must outlive the result
+    /// and its subscriptions.
+    ///
+    /// Errors: invalid_argument for a name that a topic could not have, and those of
+    /// Dispatcher::make_mailbox.
+    result<SharedMailbox> make_mailbox(std::string_view name, const MailboxOptions& options);
 
     /// Completes when this node is a member, and every member knows that it subscribes to `topic`. What they
     /// publish from then on is sent here, so call this between subscribe() and the fetch of a snapshot. It

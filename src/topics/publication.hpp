@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// A call of Topics::async_publish that is under way.
+#include <muster/node/completion.hpp>
+#include <mutex>
+
+namespace muster::topics {
+
+/// It completes when each of its parts is settled, with the first error, or with closed if it is destroyed
+/// before. It begins with one part, which its creator settles after adding the others. Thread-safe.
+class Publication {
+public:
+    using Caller = std::shared_ptr<detail::Completable<result<void>>>;
+
+    explicit Publication(Caller caller) noexcept : complete_(std::move(caller)) {}
+
+    void add_parts(std::size_t count) {
+        const std::scoped_lock lock{mutex_};
+        unsettled_ += count;
+    }
+    /// For the owner of a part that is not settled.
+    bool is_cancelled() const noexcept { return complete_.pending->is_over(); }
+    void settle(result<void> outcome) {
+        const std::scoped_lock lock{mutex_};
+        if (outcome_) outcome_ = std::move(outcome);
+        if (--unsettled_ == 0) complete_(std::move(outcome_));
+    }
+
+private:
+    std::mutex mutex_;
+    std::size_t unsettled_ = 1;
+    detail::Completer<result<void>> complete_;
+    result<void> outcome_;
+};
+
+} // namespace muster::topics
