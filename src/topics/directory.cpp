@@ -28,6 +28,20 @@ std::optional<Instant> Directory::silent_since(const UniqueAddress& node) const 
     return found == peers_.end() ? std::nullopt : found->second.silent_since;
 }
 
+Directory::Progress Directory::progress_towards(const UniqueAddress& node) const {
+    const auto found = peers_.find(node);
+    if (found == peers_.end()) return Progress::Sending;
+    const Peer& peer = found->second;
+    const bool is_complete = !peer.is_absent && peer.unsent_subscribed.empty() && peer.unacknowledged.empty();
+    return is_complete ? Progress::Complete : Progress::Sending;
+}
+
+const Directory::Names& Directory::topics_of(const UniqueAddress& node) const {
+    static const Names none;
+    const auto found = peers_.find(node);
+    return found == peers_.end() ? none : found->second.topics;
+}
+
 std::vector<Directory::Send> Directory::goodbyes() const {
     std::vector<Send> sends;
     for (const auto& [node, peer] : peers_)
@@ -61,7 +75,13 @@ void Directory::add_member(const UniqueAddress& node) {
     if (node != self_) peers_.try_emplace(node);
 }
 
+void Directory::await_member(const UniqueAddress& node) {
+    const auto found = peers_.find(node);
+    if (node != self_ && (found == peers_.end() || !found->second.is_absent)) awaited_.try_emplace(node);
+}
+
 void Directory::remove_member(const UniqueAddress& node) {
+    awaited_.erase(node);
     const auto found = peers_.find(node);
     if (found == peers_.end()) return;
     reset(node, found->second);
@@ -85,6 +105,13 @@ bool Directory::on_update(const UniqueAddress& from, const Update& update) {
             return false;
         set_subscriber(change.topic, from, change.is_subscribed);
     }
+
+    const auto awaited = awaited_.find(from);
+    if (awaited == awaited_.end() || update.changes.empty()) return true;
+    if (update.changes.size() < changes_per_update_max)
+        awaited_.erase(awaited);
+    else
+        awaited->second.quiet_acknowledgements = 0;
     return true;
 }
 
@@ -94,28 +121,37 @@ void Directory::on_goodbye(const UniqueAddress& from, Instance instance) {
     reset(from, found->second);
     found->second.instance = instance;
     found->second.is_absent = true;
+    awaited_.erase(from);
 }
 
-void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance) {
-    Peer* const peer = awaited(by, id);
+void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance, Progress progress) {
+    Peer* const peer = take_in_flight(by, id);
     if (!peer) return;
     peer->unacknowledged.clear();
     peer->backoff = backoff_min;
     peer->silent_since.reset();
     peer->answered = id;
+    const bool was_probed = peer->is_probed;
     meet(by, *peer, instance);
+
+    const auto awaited = awaited_.find(by);
+    if (awaited == awaited_.end() || progress == Progress::Sending) return;
+    if (progress == Progress::Complete ||
+        (was_probed && ++awaited->second.quiet_acknowledgements == quiet_acknowledgements_min))
+        awaited_.erase(awaited);
 }
 
 void Directory::on_absent(const UniqueAddress& node, std::uint64_t id) {
-    Peer* const peer = awaited(node, id);
+    Peer* const peer = take_in_flight(node, id);
     if (!peer) return;
     reset(node, *peer);
     peer->is_absent = true;
+    awaited_.erase(node);
     peer->answered = id;
 }
 
 void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant now) {
-    Peer* const peer = awaited(node, id);
+    Peer* const peer = take_in_flight(node, id);
     if (!peer) return;
     peer->retry_at = now + peer->backoff;
     peer->backoff = std::min(2 * peer->backoff, backoff_max);
@@ -128,7 +164,11 @@ std::vector<Directory::Send> Directory::take_sends(Instant now) {
         if (peer.in_flight != 0 || (peer.retry_at && now < *peer.retry_at)) continue;
         peer.retry_at.reset();
         if (peer.unacknowledged.empty()) fill_update(peer);
-        if (peer.unacknowledged.empty() && peer.instance != Instance::None && !peer.is_absent) continue;
+        const auto awaited = awaited_.find(node);
+        const bool probes = awaited != awaited_.end() && awaited->second.probe_at.value_or(now) <= now;
+        if (peer.unacknowledged.empty() && peer.instance != Instance::None && !peer.is_absent && !probes) continue;
+        if (probes) awaited->second.probe_at = now + probe_interval;
+        peer.is_probed = probes;
         peer.in_flight = ++last_id_;
         if (!peer.silent_since) peer.silent_since = now;
         sends.push_back({node, peer.in_flight, {instance_, peer.instance, peer.unacknowledged}});
@@ -140,6 +180,11 @@ std::optional<Instant> Directory::next_retry() const {
     std::optional<Instant> next;
     for (const auto& [node, peer] : peers_)
         if (peer.retry_at && (!next || *peer.retry_at < *next)) next = peer.retry_at;
+    for (const auto& [node, awaited] : awaited_) {
+        const auto found = peers_.find(node);
+        if (found == peers_.end() || found->second.in_flight != 0 || found->second.retry_at) continue;
+        if (awaited.probe_at && (!next || *awaited.probe_at < *next)) next = awaited.probe_at;
+    }
     return next;
 }
 
@@ -170,7 +215,7 @@ void Directory::set_subscriber(const std::string& topic, const UniqueAddress& no
         subscribers_[topic] = std::make_shared<const Nodes>(std::move(nodes));
 }
 
-Directory::Peer* Directory::awaited(const UniqueAddress& node, std::uint64_t id) {
+Directory::Peer* Directory::take_in_flight(const UniqueAddress& node, std::uint64_t id) {
     const auto found = peers_.find(node);
     if (found == peers_.end() || found->second.in_flight != id) return nullptr;
     found->second.in_flight = 0;

@@ -16,10 +16,21 @@ namespace muster::topics {
 /// peer's instance, then changes addressed to that instance. One update per peer is in flight, and it is
 /// repeated until it is acknowledged. An idle directory sends nothing.
 ///
+/// A member is *awaited* from await_member() until all its subscriptions are known here. They are when it
+/// sends an update that is not full, or says so in an acknowledgement. An awaited member is greeted again
+/// every probe_interval.
+///
 /// After each input, send what take_sends() returns, and call it again at next_retry().
 class Directory {
 public:
     using Nodes = std::vector<UniqueAddress>;
+    using Names = std::set<std::string, std::less<>>;
+    /// What an acknowledgement says about its sender's own subscriptions.
+    enum class Progress : std::uint8_t {
+        Unknown, ///< release 0.6.0 does not say
+        Sending,
+        Complete,
+    };
     struct Send {
         UniqueAddress to;
         std::uint64_t id = 0; ///< for on_acknowledged, on_absent or on_failed
@@ -38,6 +49,11 @@ public:
     bool is_known_to(const UniqueAddress& node, const std::string& topic, std::uint64_t since) const;
     /// Since when `node` has left an update unanswered.
     std::optional<Instant> silent_since(const UniqueAddress& node) const;
+    /// For the acknowledgement of an update from `node`.
+    Progress progress_towards(const UniqueAddress& node) const;
+    /// The subscriptions of `node` that are known so far.
+    const Names& topics_of(const UniqueAddress& node) const;
+    bool is_awaited(const UniqueAddress& node) const { return awaited_.contains(node); }
     /// The peers that are known to run a directory, each with the goodbye for it.
     std::vector<Send> goodbyes() const;
 
@@ -49,11 +65,15 @@ public:
     void set_self(const UniqueAddress& self);
     void add_member(const UniqueAddress& node);
     void remove_member(const UniqueAddress& node);
+    /// It may come before add_member().
+    void await_member(const UniqueAddress& node);
+    void stop_awaiting() noexcept { awaited_.clear(); }
 
     /// False if `from` is not a member, or exceeds topics_max: the update must not be acknowledged.
     bool on_update(const UniqueAddress& from, const Update& update);
     void on_goodbye(const UniqueAddress& from, Instance instance);
-    void on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance);
+    void on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance,
+                         Progress progress = Progress::Unknown);
     /// The peer runs no directory. It greets this node when it starts one.
     void on_absent(const UniqueAddress& node, std::uint64_t id);
     void on_failed(const UniqueAddress& node, std::uint64_t id, Instant now);
@@ -64,17 +84,27 @@ public:
 private:
     static constexpr std::chrono::milliseconds backoff_min{50};
     static constexpr std::chrono::milliseconds backoff_max{5000};
+    static constexpr std::chrono::milliseconds probe_interval{100};
+    /// A member of 0.6.0 sends its next update as soon as the last is acknowledged. So it has none left if it
+    /// acknowledges this many probes in a row without sending one.
+    static constexpr std::size_t quiet_acknowledgements_min = 3;
+
+    struct Awaited {
+        std::optional<Instant> probe_at; ///< nothing: at once
+        std::size_t quiet_acknowledgements = 0;
+    };
 
     struct Peer {
         Instance instance{};
         bool is_absent = false;
         std::uint64_t answered = 0;   ///< the id of the last Send that got an answer
-        std::set<std::string> topics; ///< the peer's subscriptions
+        Names topics; ///< the peer's subscriptions
         /// Topics whose state here differs from what was sent. A change and its reversal cancel out, so this
         /// holds at most twice topics_max.
         std::set<std::string> unsent_subscribed, unsent_unsubscribed;
         std::vector<Change> unacknowledged;
         std::uint64_t in_flight = 0; ///< the id of a Send, or 0
+        bool is_probed = false;      ///< that Send counts as a probe
         std::optional<Instant> silent_since;
         std::optional<Instant> retry_at;
         std::chrono::milliseconds backoff = backoff_min;
@@ -85,7 +115,7 @@ private:
     /// Forgets everything but the instance.
     void reset(const UniqueAddress& node, Peer& peer);
     void set_subscriber(const std::string& topic, const UniqueAddress& node, bool is_subscribed);
-    Peer* awaited(const UniqueAddress& node, std::uint64_t id);
+    Peer* take_in_flight(const UniqueAddress& node, std::uint64_t id);
     static void fill_update(Peer& peer);
 
     UniqueAddress self_;
@@ -95,6 +125,7 @@ private:
     std::uint64_t recheck_id_ = 0; ///< an absence counts only if a later Send has found it
     std::set<std::string> own_;
     std::map<UniqueAddress, Peer> peers_;
+    std::map<UniqueAddress, Awaited> awaited_;
     std::map<std::string, std::shared_ptr<const Nodes>, std::less<>> subscribers_;
 };
 

@@ -2,6 +2,7 @@
 #include <muster/sharding/topics.hpp>
 
 #include "base/setting_limits.hpp"
+#include "catch_up.hpp"
 #include "confirmations.hpp"
 #include "directory.hpp"
 #include "inlet.hpp"
@@ -19,6 +20,13 @@ constexpr std::string_view topic_directory_path = "/temp/ask/muster/topics";
 /// "update" is reserved. A member that uses it is outside the upgrade window, and counts as without Topics.
 constexpr std::string_view topic_update_manifest = "update2";
 constexpr std::string_view topic_goodbye_manifest = "goodbye";
+/// Of acknowledgements. Release 0.6.0 sends topic_update_manifest, and ignores theirs.
+constexpr std::string_view topic_sending_manifest = "sending";
+constexpr std::string_view topic_complete_manifest = "complete";
+constexpr std::chrono::milliseconds catch_up_tick{500};
+/// How long a graceful leave waits for the catch-up and its replays.
+constexpr std::chrono::milliseconds catch_up_leave_wait_max{3000};
+constexpr std::chrono::milliseconds catch_up_leave_poll{20};
 constexpr std::chrono::seconds topic_update_timeout{30};
 /// How long async_subscribed waits for a silent non-voting member, whose link may have no failure detector.
 constexpr std::chrono::seconds non_voting_silence_max{2};
@@ -32,9 +40,15 @@ result<void> check_topic(std::string_view name) {
     return {};
 }
 
+topics::Directory::Progress topic_progress_of(std::string_view manifest) noexcept {
+    using enum topics::Directory::Progress;
+    if (manifest == topic_complete_manifest) return Complete;
+    return manifest == topic_sending_manifest ? Sending : Unknown;
+}
+
 } // namespace
 
-/// Drives the directory, which the mutex guards, and connects it to the other parts.
+/// Drives the directory and the catch-up, which the mutex guards, and connects them to the other parts.
 class Topics::Impl : public std::enable_shared_from_this<Impl> {
     /// A callback that changes the directory, unless this has stopped, and then sends what is due.
     template <class Change>
@@ -52,7 +66,10 @@ class Topics::Impl : public std::enable_shared_from_this<Impl> {
     /// Calls `input`, and then checks the subscriptions that wait for `member`.
     template <class Input>
     void with_progress(const UniqueAddress& member, const Input& input) {
-        directory_input([&input](Impl&) { input(); })();
+        directory_input([&input, &member](Impl& self) {
+            input();
+            self.catch_up_.on_progress(member);
+        })();
         confirmations_->on_progress(member);
     }
 
@@ -60,7 +77,8 @@ public:
     explicit Impl(ClusterDaemonHandle& node)
         : dispatcher_(node.dispatcher()), services_(node),
           publisher_(std::make_shared<topics::Publisher>(services_)),
-          directory_(node.unique_address(), topics::Instance{services_.next_number()}, subscribed_max) {}
+          directory_(node.unique_address(), topics::Instance{services_.next_number()}, subscribed_max),
+          catch_up_(services_, directory_, *publisher_) {}
 
     result<void> start(ClusterDaemonHandle& node, const std::optional<MailboxOptions>& mailbox) {
         const std::weak_ptr<Impl> weak = weak_from_this();
@@ -83,8 +101,17 @@ public:
                                            }},
                                            ClusterEventBus::InitialState::Events);
         node.on_stopped([weak](const auto&...) {
-            if (const auto self = weak.lock()) self->inlet_->subscribers().close_queues();
+            const auto self = weak.lock();
+            if (!self) return;
+            self->inlet_->subscribers().close_queues();
+            const std::scoped_lock lock{self->mutex_};
+            self->catch_up_.stop();
         });
+        node.add_shutdown_task(ShutdownPhase::ClusterExiting, std::string{topic_directory_path},
+                               [weak](UniqueFunction<void()> done) {
+                                   finish_replays(weak, std::make_shared<UniqueFunction<void()>>(std::move(done)),
+                                                  catch_up_leave_wait_max);
+                               });
         return {};
     }
 
@@ -93,10 +120,13 @@ public:
         updates_.end();
         members_.unsubscribe();
         inlet_->stop();
-        publisher_->stop();
+        services_.remove_shutdown_task(ShutdownPhase::ClusterExiting, std::string{topic_directory_path});
         const std::scoped_lock lock{mutex_};
         has_stopped_ = true;
+        catch_up_.stop();
+        publisher_->stop();
         retry_.end();
+        tick_.end();
         for (const auto& send : directory_.goodbyes()) {
             const std::string bytes = encode(send.update);
             static_cast<void>(
@@ -154,16 +184,19 @@ public:
 
     result<Published> publish(std::string_view topic, const Tell& message) {
         if (auto ok = check_topic(topic); !ok) return std::move(ok).error();
-        const auto nodes = nodes_of(topic);
-        return publisher_->publish(topic, message, view_of(nodes));
+        const Route route = route_of(topic, message, nullptr);
+        const Published direct = publisher_->publish(topic, message, view_of(route.direct));
+        return Published{direct.queued + route.awaited.queued, direct.dropped + route.awaited.dropped};
     }
 
     void publish_when_room(std::string_view topic, const Tell& message, topics::Publication::Caller caller) {
         if (auto ok = check_topic(topic); !ok) return caller->complete(std::move(ok));
-        const auto nodes = nodes_of(topic);
         const auto publication = std::make_shared<topics::Publication>(std::move(caller));
-        publisher_->publish_when_room(topic, message, view_of(nodes), publication);
-        publication->settle({});
+        const Route route = route_of(topic, message, publication);
+        publisher_->publish_when_room(topic, message, view_of(route.direct), publication);
+        if (route.awaited.dropped == 0) return publication->settle({});
+        publication->settle(Error{Errc::limit_reached, "topic " + std::string{topic},
+                                  "too many publications are kept for members whose subscriptions are not known yet"});
     }
 
     std::shared_ptr<const topics::Directory::Nodes> nodes_of(std::string_view topic) const {
@@ -173,6 +206,49 @@ public:
     boost::asio::any_io_executor executor() const { return services_.current_executor(); }
 
 private:
+    struct Route {
+        std::shared_ptr<const topics::Directory::Nodes> direct{};
+        Published awaited{}; ///< as CatchUp::Outcome
+    };
+
+    /// Also gives the message to the catch-up, while that lasts.
+    Route route_of(std::string_view topic, const Tell& message,
+                   const std::shared_ptr<topics::Publication>& publication) {
+        const std::scoped_lock lock{mutex_};
+        if (has_stopped_) return {};
+        if (catch_up_.is_over()) [[likely]]
+            return {directory_.subscribers(topic)};
+        auto outcome = catch_up_.keep(topic, message, publication, runtime_now().value_or(Instant{}));
+        return {std::make_shared<const topics::Directory::Nodes>(std::move(outcome.direct)), outcome.awaited};
+    }
+
+    /// Under the mutex.
+    void tick_catch_up() {
+        if (!catch_up_.awaits_members()) return;
+        tick_ = services_.call_after(catch_up_tick, directory_input([](Impl& self) {
+            if (const auto now = self.runtime_now()) self.catch_up_.on_tick(*now);
+            self.tick_catch_up();
+        }));
+    }
+
+    /// The shutdown task, so that a node may publish and leave right after its start.
+    static void finish_replays(const std::weak_ptr<Impl>& weak, const std::shared_ptr<UniqueFunction<void()>>& done,
+                               std::chrono::milliseconds time_left) {
+        const auto self = weak.lock();
+        if (!self || time_left.count() <= 0 || !self->owes_replays()) return (*done)();
+        auto again = [weak, done, time_left] { finish_replays(weak, done, time_left - catch_up_leave_poll); };
+        self->services_.call_after(catch_up_leave_poll, std::move(again)).detach();
+    }
+
+    bool owes_replays() const {
+        const DaemonSnapshot state = services_.snapshot();
+        const Member* const member = state.state->latest().find(state.self());
+        const std::optional<Instant> now = runtime_now();
+        if (!now || member == nullptr || member->status() == MemberStatus::Down) return false;
+        const std::scoped_lock lock{mutex_};
+        return catch_up_.owes_messages(*now) || publisher_->is_replaying();
+    }
+
     static std::span<const UniqueAddress>
     view_of(const std::shared_ptr<const topics::Directory::Nodes>& nodes) noexcept {
         if (!nodes) return {};
@@ -226,13 +302,17 @@ private:
         if (!member) return;
         const bool is_removed = std::holds_alternative<MemberRemoved>(event);
         with_progress(member->unique_address(), [&] {
-            directory_.set_self(services_.snapshot().self());
+            const DaemonSnapshot state = services_.snapshot();
+            directory_.set_self(state.self());
+            if (const auto now = runtime_now()) catch_up_.on_member(member->unique_address(), state, *now);
             if (is_removed)
                 directory_.remove_member(member->unique_address());
             else
                 directory_.add_member(member->unique_address());
         });
         if (is_removed) publisher_->forget_removed();
+        const std::scoped_lock lock{mutex_};
+        if (!tick_) tick_catch_up();
     }
 
     void on_update(const Delivery& message) {
@@ -241,20 +321,26 @@ private:
             services_.count("sharding.topics.dropped.malformed");
             return message.fail("the topic update is malformed");
         }
-        if (message.manifest() == topic_goodbye_manifest)
-            return directory_.on_goodbye(*message.from(), update->from);
+        if (message.manifest() == topic_goodbye_manifest) {
+            directory_.on_goodbye(*message.from(), update->from);
+            return catch_up_.on_progress(*message.from());
+        }
         if (message.manifest() != topic_update_manifest) return message.fail("this is no topic update");
         if (!directory_.on_update(*message.from(), *update))
             return message.fail("the sender is not a member here, or subscribes to too many topics");
         const std::string bytes = encode(topics::Update{directory_.instance(), update->from});
-        static_cast<void>(message.reply(directory_tell(topic_update_manifest, bytes)));
+        const bool is_complete =
+            directory_.progress_towards(*message.from()) == topics::Directory::Progress::Complete;
+        static_cast<void>(
+            message.reply(directory_tell(is_complete ? topic_complete_manifest : topic_sending_manifest, bytes)));
+        catch_up_.on_progress(*message.from());
     }
 
     void on_answer(const UniqueAddress& peer, std::uint64_t id, const result<Answer>& answer) {
         if (!answer && answer.error() == Errc::not_found) return directory_.on_absent(peer, id);
         const bool is_from_peer = answer && answer->from == peer;
         if (const auto ack = is_from_peer ? topics::decode_update(answer->payload.text()) : std::nullopt)
-            return directory_.on_acknowledged(peer, id, ack->from);
+            return directory_.on_acknowledged(peer, id, ack->from, topic_progress_of(answer->manifest));
         if (const auto now = runtime_now()) directory_.on_failed(peer, id, *now);
     }
 
@@ -301,6 +387,8 @@ private:
     mutable std::mutex mutex_;
     bool has_stopped_ = false;
     topics::Directory directory_;
+    topics::CatchUp catch_up_;
+    Registration tick_;
     Registration retry_;
     std::optional<Instant> retry_at_;
 };

@@ -19,6 +19,9 @@ namespace muster {
 /// order per publisher, while the session lasts. Nothing is stored for later subscribers, nor for a restarted
 /// process. A slow subscriber holds back the publishers of its topic, and no other tell or ask.
 ///
+/// A new Topics keeps what it publishes until it has joined and learned the members' subscriptions, and then
+/// sends it to them. So it can publish at once.
+///
 ///     auto topics = muster::Topics::start(node).value();
 ///     const auto news = topics.subscribe("news", [](const muster::Delivery& message) { .. }).value();
 ///     topics.publish("news", muster::text("hello"));
@@ -31,7 +34,8 @@ public:
     /// its payload, its texts and 64 bytes. publish() may be ahead by association_bytes_max more.
     static constexpr std::size_t window_bytes = std::size_t{4} << 20;
 
-    /// The outcome of publish(), in nodes.
+    /// The outcome of publish(), in nodes. A member whose subscriptions a new Topics has yet to learn is not
+    /// counted as queued, although it will get the message if it subscribes.
     struct Published {
         std::size_t queued = 0;
         std::size_t dropped = 0; ///< their window or queue is full, the message is too large, or no route

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "catch_up.hpp"
+
+#include "paths.hpp"
+#include <algorithm>
+#include <utility>
+
+namespace muster::topics {
+namespace {
+
+constexpr std::string_view catch_up_dropped_counter = "sharding.topics.dropped.catch_up";
+/// The member that admitted this node may not have known all others yet. A member that appears still later
+/// has joined after this node, and gets no old messages.
+constexpr std::chrono::seconds late_member_delay_max{2};
+
+} // namespace
+
+CatchUp::Outcome CatchUp::keep(std::string_view topic, const Tell& message,
+                               const std::shared_ptr<Publication>& publication, Instant now) {
+    Outcome outcome;
+    std::size_t known = 0; // awaited members that are known to subscribe
+    if (const auto nodes = directory_.subscribers(topic))
+        for (const UniqueAddress& node : *nodes) {
+            if (awaited_.contains(node))
+                ++known;
+            else
+                outcome.direct.push_back(node);
+        }
+
+    const TopicKey key = key_of(topic);
+    if (!has_share(bytes_.of(key), bytes_.total(), bytes_max)) {
+        const bool is_refused = !publication || !has_share(bytes_.of(key), bytes_.total(), 2 * bytes_max);
+        // A silent member may not subscribe at all, so only the counter tells of what it may miss.
+        const bool is_silent = is_stalled(now);
+        if (is_refused || is_silent) {
+            services_.count(catch_up_dropped_counter);
+            outcome.awaited.dropped = is_silent ? known : std::max<std::size_t>(known, 1);
+            return outcome;
+        }
+        publication->add_parts(1);
+        waiting_.push_back(publication);
+    }
+    kept_.push_back(KeptMessage::of(topic, message));
+    bytes_.add(key, kept_.back().bytes);
+    outcome.awaited.queued = known;
+    return outcome;
+}
+
+void CatchUp::on_member(const UniqueAddress& member, const DaemonSnapshot& state, Instant now) {
+    if (is_over_) return;
+    if (!deadline_) {
+        if (!state.state->latest().has_member(state.self())) return;
+        deadline_ = now + duration_max;
+        for (const Member& found : state.members()) await(found.unique_address());
+    }
+    const Instant joined = *deadline_ - duration_max;
+    if (now - joined <= late_member_delay_max && state.state->latest().has_member(member)) await(member);
+}
+
+void CatchUp::await(const UniqueAddress& member) {
+    if (!seen_.insert(member).second) return;
+    directory_.await_member(member);
+    if (directory_.is_awaited(member)) awaited_.insert(member);
+}
+
+void CatchUp::on_progress(const UniqueAddress& member) {
+    if (!awaits_members()) return;
+    if (!directory_.is_awaited(member) && awaited_.erase(member) != 0) replay_to(member);
+    if (awaited_.empty()) finish({});
+}
+
+void CatchUp::on_tick(Instant now) {
+    if (!deadline_ || is_over_) return;
+    if (now < *deadline_) {
+        if (is_stalled(now)) release_waiting({});
+        return;
+    }
+    report_loss();
+    for (const UniqueAddress& member : awaited_) replay_to(member);
+    finish({});
+}
+
+void CatchUp::stop() {
+    if (is_over_) return;
+    report_loss();
+    finish(topics_stopped());
+}
+
+bool CatchUp::is_stalled(Instant now) const {
+    return deadline_ && std::ranges::all_of(awaited_, [&](const UniqueAddress& member) {
+               const std::optional<Instant> since = directory_.silent_since(member);
+               return since && now - *since >= silence_max;
+           });
+}
+
+void CatchUp::replay_to(const UniqueAddress& member) {
+    const Directory::Names& topics = directory_.topics_of(member);
+    if (topics.empty()) return;
+    std::vector<KeptMessage> messages;
+    for (const KeptMessage& message : kept_)
+        if (topics.contains(message.topic())) messages.push_back(message);
+    publisher_.replay(member, std::move(messages));
+}
+
+void CatchUp::report_loss() const {
+    if (kept_.empty()) return;
+    services_.count(catch_up_dropped_counter, kept_.size());
+    if (awaited_.empty()) return;
+    services_.log(LogLevel::Warning, "sharding.topics.catch_up_incomplete",
+                  {{"member", awaited_.begin()->address().to_string()},
+                   {"members", std::to_string(awaited_.size())},
+                   {"publications", std::to_string(kept_.size())}});
+}
+
+void CatchUp::release_waiting(const result<void>& outcome) {
+    for (const auto& publication : std::exchange(waiting_, {})) publication->settle(outcome);
+}
+
+void CatchUp::finish(const result<void>& outcome) {
+    is_over_ = true;
+    directory_.stop_awaiting();
+    awaited_.clear();
+    seen_.clear();
+    kept_ = std::vector<KeptMessage>{}; // frees the capacity, too
+    bytes_ = {};
+    release_waiting(outcome);
+}
+
+} // namespace muster::topics

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The *catch-up* of a new Topics lasts from its start until it knows the subscriptions of the members that
+/// it has found. Meanwhile it keeps what it publishes. A member gets nothing while the Directory awaits it,
+/// and then a *replay* of the kept messages of its topics. So no member waits for another, and each gets a
+/// message once and in order.
+#include "directory.hpp"
+#include "publisher.hpp"
+
+namespace muster::topics {
+
+/// Not thread-safe: one lock must guard it and the Directory, so that no publication falls between a replay
+/// and the direct messages.
+class CatchUp {
+public:
+    /// A topic may keep as much of it as is still free.
+    static constexpr std::size_t bytes_max = std::size_t{128} << 20;
+    /// From the join. Members that are still awaited then get only what is known of their subscriptions.
+    static constexpr std::chrono::seconds duration_max{60};
+    /// A member that leaves a greeting unanswered for this long makes no publication wait or fail.
+    static constexpr std::chrono::seconds silence_max{2};
+
+    /// What becomes of a publication.
+    struct Outcome {
+        Directory::Nodes direct;     ///< the subscribing nodes to which the caller sends it
+        Topics::Published awaited{}; ///< for the other nodes
+    };
+
+    CatchUp(NodeServices services, Directory& directory, Publisher& publisher) noexcept
+        : services_(std::move(services)), directory_(directory), publisher_(publisher) {}
+
+    bool is_over() const noexcept { return is_over_; }
+    /// Whether it has begun to await members, and is not over.
+    bool awaits_members() const noexcept { return deadline_ && !is_over_; }
+    /// Whether kept messages wait for a member that responds.
+    bool owes_messages(Instant now) const { return awaits_members() && !kept_.empty() && !is_stalled(now); }
+
+    /// Keeps a publication. Beyond the limit, `publication` gets a part that waits for the end of the
+    /// catch-up; if it is null, the message is dropped.
+    Outcome keep(std::string_view topic, const Tell& message, const std::shared_ptr<Publication>& publication,
+                 Instant now);
+
+    // The Runtime's thread.
+    /// Call it before the Directory learns of the member. `state` is at least as new as that event.
+    void on_member(const UniqueAddress& member, const DaemonSnapshot& state, Instant now);
+    /// Call it after each input of the Directory that concerns `member`.
+    void on_progress(const UniqueAddress& member);
+    /// Call it periodically while awaits_members().
+    void on_tick(Instant now);
+
+    /// Drops what is kept, and fails what waits.
+    void stop();
+
+private:
+    /// Whether only silent members are awaited.
+    bool is_stalled(Instant now) const;
+    void await(const UniqueAddress& member);
+    void replay_to(const UniqueAddress& member);
+    void report_loss() const;
+    void release_waiting(const result<void>& outcome);
+    void finish(const result<void>& outcome);
+
+    const NodeServices services_;
+    Directory& directory_;
+    Publisher& publisher_;
+    std::optional<Instant> deadline_; ///< set by the join
+    bool is_over_ = false;
+    std::set<UniqueAddress> awaited_; ///< they have had no replay
+    std::set<UniqueAddress> seen_;    ///< a member is awaited only once
+    std::vector<KeptMessage> kept_;
+    PartyHoldings<TopicKey> bytes_;
+    std::vector<std::shared_ptr<Publication>> waiting_; ///< their messages are kept beyond the limit
+};
+
+} // namespace muster::topics
