@@ -124,7 +124,8 @@ void Directory::on_goodbye(const UniqueAddress& from, Instance instance) {
     awaited_.erase(from);
 }
 
-void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance, Progress progress) {
+void Directory::on_acknowledged(const UniqueAddress& by, std::uint64_t id, Instance instance,
+                                Progress progress) {
     Peer* const peer = take_in_flight(by, id);
     if (!peer) return;
     peer->unacknowledged.clear();
@@ -166,7 +167,8 @@ std::vector<Directory::Send> Directory::take_sends(Instant now) {
         if (peer.unacknowledged.empty()) fill_update(peer);
         const auto awaited = awaited_.find(node);
         const bool probes = awaited != awaited_.end() && awaited->second.probe_at.value_or(now) <= now;
-        if (peer.unacknowledged.empty() && peer.instance != Instance::None && !peer.is_absent && !probes) continue;
+        if (peer.unacknowledged.empty() && peer.instance != Instance::None && !peer.is_absent && !probes)
+            continue;
         if (probes) awaited->second.probe_at = now + probe_interval;
         peer.is_probed = probes;
         peer.in_flight = ++last_id_;

@@ -97,8 +97,8 @@ private:
     struct Peer {
         Instance instance{};
         bool is_absent = false;
-        std::uint64_t answered = 0;   ///< the id of the last Send that got an answer
-        Names topics; ///< the peer's subscriptions
+        std::uint64_t answered = 0; ///< the id of the last Send that got an answer
+        Names topics;               ///< the peer's subscriptions
         /// Topics whose state here differs from what was sent. A change and its reversal cancel out, so this
         /// holds at most twice topics_max.
         std::set<std::string> unsent_subscribed, unsent_unsubscribed;

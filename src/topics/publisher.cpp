@@ -110,7 +110,8 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
         const Peer& peer = peer_of(node);
         if (!is_behind_replay(peer, key)) {
             if (may_publish(peer, key)) with_room.push_back(&node);
-        } else if (const auto waiting = peer.waiting.lock(); waiting && check_wait(node, peer, *waiting, key)) {
+        } else if (const auto waiting = peer.waiting.lock();
+                   waiting && check_wait(node, peer, *waiting, key)) {
             waiting->push({KeptMessage::of(topic, message)});
             ++behind_replay;
         }
@@ -284,7 +285,8 @@ void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
     };
     // It waits in line, because a queue refuses everything else while any tell waits for it.
     services_.ask_when_room(
-        ActorAddress::of(node.address(), flow_path).value(), {.manifest = mark_manifest, .payload = payload_of(long_receipt_request)}, mark_timeout,
+        ActorAddress::of(node.address(), flow_path).value(),
+        {.manifest = mark_manifest, .payload = payload_of(long_receipt_request)}, mark_timeout,
         detail::pending_completion<result<Answer>>(std::move(on_answer), services_.executor()));
 }
 

@@ -49,7 +49,7 @@ private:
         Instant swept_at{};            ///< when its cancelled copies were last removed
         bool waits_for_window = false; ///< a copy waits for the next receipt, not for a full mailbox
         bool is_replaying = false;     ///< one of a replay does, so later messages queue behind it
-        std::uint64_t step = 0; ///< names the current timer or mark
+        std::uint64_t step = 0;        ///< names the current timer or mark
         std::optional<std::chrono::milliseconds> timer_delay;
         bool is_silent = false; ///< a mark has found no response since the last receipt
     };
@@ -67,8 +67,8 @@ private:
     void on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer);
 
     /// Sends a copy that has room in the window. `publication` may be null.
-    static void send(const Outcomes& outcomes, std::string_view topic, const Tell& message, const UniqueAddress& to,
-                     std::shared_ptr<Publication> publication);
+    static void send(const Outcomes& outcomes, std::string_view topic, const Tell& message,
+                     const UniqueAddress& to, std::shared_ptr<Publication> publication);
 
     // Under the mutex.
     Peer& peer_of(const UniqueAddress& node);

@@ -29,7 +29,8 @@ public:
         Dispatcher::Handler handler{};
         /// From make_consumer(). Without it the handler runs on the Runtime's thread.
         std::shared_ptr<Consumer> consumer{};
-        std::shared_ptr<SubscriptionQueue> queue{}; ///< what the handler fills; the subscriber's end closes it
+        std::shared_ptr<SubscriptionQueue>
+            queue{}; ///< what the handler fills; the subscriber's end closes it
     };
 
     Subscribers(NodeServices services, std::shared_ptr<Holds> holds, OnChange on_change);
@@ -72,7 +73,8 @@ private:
     std::shared_ptr<const Audience> audience_of(std::string_view topic);
     /// The handler of a consumer's mailbox, on its thread.
     void on_consumed(std::uint64_t consumer, const Delivery& message);
-    void call_handlers(const Some& subscribers, std::recursive_mutex& call_mutex, const Delivery& message) const;
+    void call_handlers(const Some& subscribers, std::recursive_mutex& call_mutex,
+                       const Delivery& message) const;
 
     const NodeServices services_;
     const std::shared_ptr<Holds> holds_;

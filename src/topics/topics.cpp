@@ -109,7 +109,8 @@ public:
         });
         node.add_shutdown_task(ShutdownPhase::ClusterExiting, std::string{topic_directory_path},
                                [weak](UniqueFunction<void()> done) {
-                                   finish_replays(weak, std::make_shared<UniqueFunction<void()>>(std::move(done)),
+                                   finish_replays(weak,
+                                                  std::make_shared<UniqueFunction<void()>>(std::move(done)),
                                                   catch_up_leave_wait_max);
                                });
         return {};
@@ -142,18 +143,21 @@ public:
         const std::string name{topic};
         if (!handler) return Error{Errc::invalid_argument, "subscriber of " + name, "give a handler"};
         if (!mailbox)
-            return inlet_->subscribers().add(
-                name, {.handler = std::move(handler), .consumer = consumer ? consumer : inlet_->default_consumer()});
+            return inlet_->subscribers().add(name,
+                                             {.handler = std::move(handler),
+                                              .consumer = consumer ? consumer : inlet_->default_consumer()});
         auto made =
             dispatcher_.make_mailbox(std::string{topics::plain_front} + name, std::move(handler), *mailbox);
         if (!made) return std::move(made).error();
         return inlet_->subscribers().add(name, {.mailbox = *std::move(made)});
     }
 
-    result<std::shared_ptr<topics::Consumer>> make_consumer(std::string_view name, const MailboxOptions& options) {
+    result<std::shared_ptr<topics::Consumer>> make_consumer(std::string_view name,
+                                                            const MailboxOptions& options) {
         if (name.empty() || name.size() > name_bytes_max || !is_label(name))
             return Error{Errc::invalid_argument, "mailbox name",
-                         "use 1 to " + std::to_string(name_bytes_max) + " bytes of UTF-8 without control characters"};
+                         "use 1 to " + std::to_string(name_bytes_max) +
+                             " bytes of UTF-8 without control characters"};
         return inlet_->subscribers().make_consumer(
             dispatcher_, std::string{topics::shared_mailbox_front}.append(name), options);
     }
@@ -195,8 +199,9 @@ public:
         const Route route = route_of(topic, message, publication);
         publisher_->publish_when_room(topic, message, view_of(route.direct), publication);
         if (route.awaited.dropped == 0) return publication->settle({});
-        publication->settle(Error{Errc::limit_reached, "topic " + std::string{topic},
-                                  "too many publications are kept for members whose subscriptions are not known yet"});
+        publication->settle(
+            Error{Errc::limit_reached, "topic " + std::string{topic},
+                  "too many publications are kept for members whose subscriptions are not known yet"});
     }
 
     std::shared_ptr<const topics::Directory::Nodes> nodes_of(std::string_view topic) const {
@@ -226,13 +231,15 @@ private:
     void tick_catch_up() {
         if (!catch_up_.awaits_members()) return;
         tick_ = services_.call_after(catch_up_tick, directory_input([](Impl& self) {
-            if (const auto now = self.runtime_now()) self.catch_up_.on_tick(*now);
-            self.tick_catch_up();
-        }));
+                                         if (const auto now = self.runtime_now())
+                                             self.catch_up_.on_tick(*now);
+                                         self.tick_catch_up();
+                                     }));
     }
 
     /// The shutdown task, so that a node may publish and leave right after its start.
-    static void finish_replays(const std::weak_ptr<Impl>& weak, const std::shared_ptr<UniqueFunction<void()>>& done,
+    static void finish_replays(const std::weak_ptr<Impl>& weak,
+                               const std::shared_ptr<UniqueFunction<void()>>& done,
                                std::chrono::milliseconds time_left) {
         const auto self = weak.lock();
         if (!self || time_left.count() <= 0 || !self->owes_replays()) return (*done)();
@@ -331,8 +338,8 @@ private:
         const std::string bytes = encode(topics::Update{directory_.instance(), update->from});
         const bool is_complete =
             directory_.progress_towards(*message.from()) == topics::Directory::Progress::Complete;
-        static_cast<void>(
-            message.reply(directory_tell(is_complete ? topic_complete_manifest : topic_sending_manifest, bytes)));
+        static_cast<void>(message.reply(
+            directory_tell(is_complete ? topic_complete_manifest : topic_sending_manifest, bytes)));
         catch_up_.on_progress(*message.from());
     }
 
@@ -431,7 +438,8 @@ struct Topics::SharedMailbox::State {
 result<Topics::SharedMailbox> Topics::make_mailbox(std::string_view name, const MailboxOptions& options) {
     auto consumer = impl_->make_consumer(name, options);
     if (!consumer) return std::move(consumer).error();
-    return SharedMailbox{std::make_shared<SharedMailbox::State>(SharedMailbox::State{impl_, *std::move(consumer)})};
+    return SharedMailbox{
+        std::make_shared<SharedMailbox::State>(SharedMailbox::State{impl_, *std::move(consumer)})};
 }
 
 result<Registration> Topics::SharedMailbox::subscribe(std::string_view topic,

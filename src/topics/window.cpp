@@ -67,7 +67,8 @@ std::optional<HeldTopics> HeldTopics::decode(std::string_view bytes) {
 
     const std::size_t entry_bytes = topic_key_bytes + (is_long ? mailbox_number_bytes : 0);
     const std::size_t count = bytes.size() / entry_bytes;
-    if (bytes.size() % entry_bytes != 0 || count > (is_long ? listed_max : held_max) || (is_long && count == 0))
+    if (bytes.size() % entry_bytes != 0 || count > (is_long ? listed_max : held_max) ||
+        (is_long && count == 0))
         return std::nullopt;
     while (!bytes.empty()) {
         receipt.held.push_back(TopicKey{take_receipt_number(bytes, topic_key_bytes)});
