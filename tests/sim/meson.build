@@ -33,6 +33,7 @@ sim_world_test_sources = files(
   'timeline_test.cpp',
   'tls_test.cpp',
   '../tls/pki.cpp',
+  'topic_scenario_test.cpp',
   'workers_test.cpp',
   'world_test.cpp',
 )

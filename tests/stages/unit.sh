@@ -40,6 +40,7 @@ stage_seeds() {
     counted move-seeds build-test/src/tools/muster-sim --scenario shard-moves --seeds 1..24 --shrink 0 --out "$logs"
     counted failover-seeds build-test/src/tools/muster-sim --scenario rolling-failover --seeds 1..24 --shrink 0 --out "$logs"
     counted metadata-seeds build-test/src/tools/muster-sim --scenario metadata --nodes 20 --seeds 1..8 --shrink 0 --out "$logs"
+    counted topic-seeds build-test/src/tools/muster-sim --scenario topics --nodes 8 --seeds 1..6 --shrink 0 --out "$logs"
     counted actor-seeds build-test/src/tools/muster-sim --scenario actors --seeds 1..24 --shrink 0 --out "$logs"
     counted fleet-seeds build-test/src/tools/muster-sim --scenario fleet --nodes 24 --seeds 1..6 --shrink 0 --out "$logs"
 }
@@ -74,6 +75,7 @@ stage_simulation() {
     counted sim-failover-seeds "$sim" --scenario rolling-failover --seeds 1..3000 --shrink 60 --out "$logs"
     counted sim-actor-seeds "$sim" --scenario actors --seeds 1..3000 --shrink 60 --out "$logs"
     counted sim-fleet-seeds "$sim" --scenario fleet --nodes 40 --seeds 1..20 --shrink 0 --out "$logs"
+    counted sim-topic-seeds "$sim" --scenario topics --nodes 8 --seeds 1..100 --shrink 60 --out "$logs"
     counted sim-metadata-seeds "$sim" --scenario metadata --nodes 30 --seeds 1..200 --shrink 60 --out "$logs"
     counted sim-worker-seeds "$sim" --scenario shards-on-workers --seeds 1..300 --shrink 60 --out "$logs"
     for name in $("$sim" --list); do

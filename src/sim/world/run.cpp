@@ -16,6 +16,7 @@
 #include "survival_scenario.hpp"
 #include "text.hpp"
 #include "tls/authority.hpp"
+#include "topic_workload.hpp"
 #include <algorithm>
 #include <deque>
 #include <fmt/format.h>
@@ -132,6 +133,7 @@ public:
             shards_ = s_.actors ? make_actor_workload(*world_, s_) : make_counter_workload(*world_, s_);
         if (s_.fleet) shards_ = make_fleet_workload(*world_, s_);
         if (s_.metadata_updates) metadata_.emplace(*world_, s_);
+        if (s_.topics) topics_.emplace(*world_, s_);
         if (recorder) world_->record(std::move(recorder));
         world_->checker().slow_exits(s_.exiting_tasks);
         if (s_.large_tells) world_->checker().slow_sinks(kept_for_max);
@@ -170,6 +172,7 @@ public:
             throw Violation("no-agreement", world_->disagreement(), world_->now());
         if (shards_) shards_->finish();
         if (metadata_) metadata_->finish();
+        if (topics_) topics_->finish();
         telling_ = false;
         operating_ = false;
         world_->run_for(2s);
@@ -206,6 +209,8 @@ private:
         o.make_sink = [this](std::size_t node) { return load_->make_sink(node); };
         if (s_.shards != 0 || s_.fleet)
             o.application = [this](std::size_t node, ClusterRemoteAdapter&) { return shards_->start(node); };
+        if (s_.topics)
+            o.application = [this](std::size_t node, ClusterRemoteAdapter&) { return topics_->start(node); };
         if (s_.metadata_updates)
             o.application = [this](std::size_t node, ClusterRemoteAdapter&) {
                 return metadata_->start(node);
@@ -1041,6 +1046,7 @@ private:
     std::optional<Load> load_;
     std::unique_ptr<ShardWorkload> shards_;    // before the World, whose processes refer to it
     std::optional<MetadataWorkload> metadata_; // likewise
+    std::optional<TopicWorkload> topics_;      // likewise
     std::optional<World> world_;
     std::optional<Strangers> strangers_;
     std::optional<HostFaults> hosts_;

@@ -10,6 +10,7 @@
 #include "promises.hpp"
 #include "shards/expectations.hpp"
 #include "survival_scenario.hpp"
+#include "topic_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
@@ -476,6 +477,7 @@ result<void> Scenario::validate() const {
             return wrong(subject, "use 100000000 ppb at most");
     }
     if (auto ok = validate_fleet(*this); !ok) return ok;
+    if (auto ok = validate_topic_traffic(*this); !ok) return ok;
     if (auto ok = validate_metadata_updates(*this); !ok) return ok;
     return validate_shards(*this);
 }

@@ -103,6 +103,9 @@ json::object to_object(const Scenario& s) {
             json::object{{"per_second", s.metadata_updates->per_second},
                          {"burst_max", s.metadata_updates->burst_max},
                          {"previous_release_permille", s.metadata_updates->previous_release_permille}};
+    if (s.topics)
+        o["topics"] = json::object{{"hung_topics", s.topics->hung_topics},
+                                   {"shares_mailbox", s.topics->shares_mailbox}};
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -286,6 +289,15 @@ Scenario::MetadataUpdates metadata_updates_from(const json::value& value) {
     return updates;
 }
 
+Scenario::TopicTraffic topic_traffic_from(const json::value& value) {
+    Scenario::TopicTraffic traffic;
+    Fields fields(value, "topics");
+    fields.integer("hung_topics", traffic.hung_topics);
+    fields.boolean("shares_mailbox", traffic.shares_mailbox);
+    fields.done();
+    return traffic;
+}
+
 Scenario scenario_from(const json::value& value) {
     Scenario s;
     std::string distance = "lan";
@@ -332,6 +344,7 @@ Scenario scenario_from(const json::value& value) {
     if (const json::value* fleet = fields.take("fleet")) s.fleet = fleet_from(*fleet);
     if (const json::value* updates = fields.take("metadata_updates"))
         s.metadata_updates = metadata_updates_from(*updates);
+    if (const json::value* traffic = fields.take("topics")) s.topics = topic_traffic_from(*traffic);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

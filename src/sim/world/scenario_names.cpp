@@ -11,6 +11,7 @@
 #include "split_brain_scenario.hpp"
 #include "survival_scenario.hpp"
 #include "text.hpp"
+#include "topic_scenario.hpp"
 #include "worker_scenario.hpp"
 #include <algorithm>
 #include <array>
@@ -149,6 +150,7 @@ constexpr std::array named_scenarios = {
               add_workers(s);
           }},
     Named{"metadata", draw_metadata_updates},
+    Named{"topics", draw_topic_traffic},
     Named{"actors", draw_actors},
     Named{"fleet", draw_fleet},
     Named{"rolling-failover", draw_rolling_failover},

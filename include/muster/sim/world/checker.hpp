@@ -71,6 +71,7 @@ namespace muster::sim {
 /// - metadata-wrong: a node reported a state that its owner never had, or one of a node that is no member
 /// - metadata-went-back: a node reported a state after a newer one, or after its owner's removal
 /// - metadata-missing: at rest, a node lacks the latest metadata of a member, or has that of a removed one
+/// - topic-lost: a healthy subscriber misses a publication, or gets one twice or out of order
 /// - traffic-not-idle: a fleet's traffic is not back at its idle level 60 s after the faults
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its
 ///   limit

@@ -153,6 +153,13 @@ struct Scenario {
         bool operator==(const MetadataUpdates&) const = default;
     };
 
+    /// A consumer on node 0 hangs while node 1 floods it, and all processes publish to healthy subscribers.
+    struct TopicTraffic {
+        std::size_t hung_topics = 1000; ///< 1 to 16 000
+        bool shares_mailbox = false;    ///< the hung subscriptions have one mailbox, not one each
+        bool operator==(const TopicTraffic&) const = default;
+    };
+
     std::string name; ///< of a named one
     std::uint64_t seed = 1;
     std::size_t nodes = 3;                  ///< 1 to nodes_max machines
@@ -206,6 +213,8 @@ struct Scenario {
     std::optional<Fleet> fleet{};
     /// If set, the guarantees of member metadata are checked (muster-sim.md, Metadata).
     std::optional<MetadataUpdates> metadata_updates{};
+    /// If set, the healthy subscribers must get every publication (muster-sim.md, Topics).
+    std::optional<TopicTraffic> topics{};
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

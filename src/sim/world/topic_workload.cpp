@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "topic_workload.hpp"
+
+#include <boost/asio/io_context.hpp>
+#include <charconv>
+#include <fmt/format.h>
+#include <muster/sharding/topics.hpp>
+#include <muster/sim/world/checker.hpp>
+
+namespace muster::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// It sorts behind the hung topics, so a joiner learns of it last.
+constexpr std::string_view healthy_topic = "orders";
+constexpr Duration healthy_topic_interval = 40ms;
+/// 64 MiB in 20 s, which is more than the windows of held topics take.
+constexpr std::size_t topic_flood_messages = 4096;
+constexpr std::size_t topic_flood_message_bytes = std::size_t{16} << 10U;
+constexpr Duration topic_flood_interval = 5ms;
+
+std::string hung_topic(std::size_t number) { return fmt::format("bars/{}", number); }
+
+} // namespace
+
+struct TopicWorkload::Program {
+    explicit Program(ClusterDaemonHandle& node) : topics(Topics::start(node).value()) {}
+
+    boost::asio::io_context hung; ///< nothing runs it
+    Topics topics;
+    std::vector<Registration> subscriptions;
+};
+
+TopicWorkload::TopicWorkload(World& world, const Scenario& scenario)
+    : world_(world), traffic_(scenario.topics.value()), traffic_end_(scenario.fault_time) {}
+
+std::shared_ptr<void> TopicWorkload::start(std::size_t node) {
+    auto program = std::make_shared<Program>(world_[node].daemon());
+    const std::size_t process = processes_.size();
+    processes_.push_back(
+        {.node = node, .program = program, .may_publish = confirmed_ == topic_subscribing_nodes});
+    if (node < topic_subscribing_nodes) subscribe(node, *program);
+    world_.after({}, [this, process] { publish(process); });
+    if (node == 1) world_.after(5s, [this, flooder = std::weak_ptr{program}] { flood(flooder, 0); });
+    return program;
+}
+
+void TopicWorkload::subscribe(std::size_t node, Program& program) {
+    if (node == 0) {
+        const MailboxOptions options{
+            .executor = program.hung.get_executor(), .tells_max = 1, .executor_timeout = 1h};
+        const Topics::SharedMailbox shared = program.topics.make_mailbox("bars", options).value();
+        const auto never = [](const Delivery&) {};
+        for (std::size_t i = 0; i < traffic_.hung_topics; ++i) {
+            auto made = traffic_.shares_mailbox ? shared.subscribe(hung_topic(i), never)
+                                                : program.topics.subscribe(hung_topic(i), never, options);
+            program.subscriptions.push_back(std::move(made).value());
+        }
+    }
+    const auto hear = [this, node](const Delivery& message) { check(node, message); };
+    program.subscriptions.push_back(program.topics.subscribe(healthy_topic, hear).value());
+    program.topics.async_subscribed(healthy_topic, 1min, [this](const result<void>& known) {
+        if (known) ++confirmed_;
+    });
+}
+
+void TopicWorkload::publish(std::size_t process) {
+    Process& self = processes_[process];
+    const std::shared_ptr<Program> program = self.program.lock();
+    if (!program || world_.elapsed() >= traffic_end_) return;
+    World::Node& node = world_[self.node];
+    if (node.snapshot().shutdown_reason) return;
+
+    if (program->topics.subscribing_nodes(healthy_topic) == topic_subscribing_nodes) self.may_publish = true;
+    if (self.may_publish && !node.runtime->paused()) {
+        const std::string payload = fmt::format("{} {}", process, ++self.published);
+        if (program->topics.publish(healthy_topic, text(payload)).value().dropped != 0)
+            fail(fmt::format("node {} dropped its publication {}", self.node, self.published));
+    }
+    world_.after(healthy_topic_interval, [this, process] { publish(process); });
+}
+
+void TopicWorkload::flood(const std::weak_ptr<Program>& flooder, std::size_t sent) {
+    const std::shared_ptr<Program> program = flooder.lock();
+    if (!program || sent == topic_flood_messages || world_.elapsed() >= traffic_end_) return;
+    if (!world_[1].runtime->paused()) {
+        const std::string payload(topic_flood_message_bytes, 'x');
+        program->topics.publish(hung_topic(sent++ % traffic_.hung_topics), text(payload)).value();
+    }
+    world_.after(topic_flood_interval, [this, flooder, sent] { flood(flooder, sent); });
+}
+
+void TopicWorkload::check(std::size_t node, const Delivery& message) {
+    const std::string_view said = message.text();
+    const char* const end = std::to_address(said.end());
+    std::size_t process = 0;
+    std::uint64_t number = 0;
+    std::from_chars(std::from_chars(std::to_address(said.begin()), end, process).ptr + 1, end, number);
+
+    Process& publisher = processes_.at(process);
+    std::uint64_t& heard = publisher.heard.at(node);
+    if (number != heard + 1)
+        fail(fmt::format("node {} got publication {} of node {} after {}", node, number, publisher.node,
+                         heard));
+    heard = number;
+}
+
+/// The node would catch an exception of a subscriber.
+void TopicWorkload::fail(std::string detail) {
+    world_.after({},
+                 [this, detail = std::move(detail)] { throw Violation("topic-lost", detail, world_.now()); });
+}
+
+void TopicWorkload::finish() const {
+    for (const Process& process : processes_)
+        for (std::size_t node = 0; node < topic_subscribing_nodes; ++node)
+            if (process.heard.at(node) != process.published)
+                throw Violation("topic-lost",
+                                fmt::format("node {} got {} of the {} publications of node {}", node,
+                                            process.heard.at(node), process.published, process.node),
+                                world_.now());
+}
+
+} // namespace muster::sim

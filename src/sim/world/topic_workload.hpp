@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Makes the traffic of Scenario::topics, and checks what the healthy subscribers receive. It knows only what
+/// applications observe.
+#include "topic_scenario.hpp"
+#include <array>
+#include <deque>
+#include <muster/sim/world.hpp>
+
+namespace muster::sim {
+
+/// It must outlive the World, which must not run afterwards.
+class TopicWorkload {
+public:
+    TopicWorkload(World& world, const Scenario& scenario);
+
+    /// For WorldOptions::application.
+    std::shared_ptr<void> start(std::size_t node);
+    /// Call it when the publications have had time to arrive. Throws Violation.
+    void finish() const;
+
+private:
+    struct Program;
+    struct Process {
+        std::size_t node = 0;
+        std::weak_ptr<Program> program{};
+        /// It started after the subscriptions were confirmed, or has learned of them.
+        bool may_publish = false;
+        std::uint64_t published = 0;
+        std::array<std::uint64_t, topic_subscribing_nodes> heard{}; ///< by each subscribing node
+    };
+
+    void subscribe(std::size_t node, Program& program);
+    void publish(std::size_t process);
+    void flood(const std::weak_ptr<Program>& flooder, std::size_t sent);
+    void check(std::size_t node, const Delivery& message);
+    void fail(std::string detail);
+
+    World& world_;
+    const Scenario::TopicTraffic traffic_;
+    const Duration traffic_end_;
+    std::size_t confirmed_ = 0; ///< subscribing nodes
+    std::deque<Process> processes_;
+};
+
+} // namespace muster::sim
