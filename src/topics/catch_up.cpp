@@ -34,6 +34,9 @@ CatchUp::Outcome CatchUp::keep(std::string_view topic, const Tell& message,
         const bool is_silent = is_stalled(now);
         if (is_refused || is_silent) {
             services_.count(catch_up_dropped_counter);
+            if (!std::exchange(has_overflowed_, true))
+                services_.log(LogLevel::Warning, "sharding.topics.catch_up_full",
+                              {{"topic", std::string{topic}}});
             outcome.awaited.dropped = is_silent ? known : std::max<std::size_t>(known, 1);
             return outcome;
         }
@@ -70,8 +73,8 @@ void CatchUp::on_progress(const UniqueAddress& member) {
 }
 
 void CatchUp::on_tick(Instant now) {
-    if (!deadline_ || is_over_) return;
-    if (now < *deadline_) {
+    if (is_over_) return;
+    if (!deadline_ || now < *deadline_) {
         if (is_stalled(now)) release_waiting({});
         return;
     }
@@ -87,10 +90,13 @@ void CatchUp::stop() {
 }
 
 bool CatchUp::is_stalled(Instant now) const {
-    return deadline_ && std::ranges::all_of(awaited_, [&](const UniqueAddress& member) {
-               const std::optional<Instant> since = directory_.silent_since(member);
-               return since && now - *since >= silence_max;
-           });
+    if (!deadline_) return now - started_ >= silence_max;
+    const DaemonSnapshot state = services_.snapshot();
+    return std::ranges::all_of(awaited_, [&](const UniqueAddress& member) {
+        const std::optional<Instant> since = directory_.silent_since(member);
+        return !state.state->latest().reachability().is_reachable(member) ||
+               (since && now - *since >= silence_max);
+    });
 }
 
 void CatchUp::replay_to(const UniqueAddress& member) {

@@ -17,7 +17,7 @@ public:
     static constexpr std::size_t bytes_max = std::size_t{128} << 20;
     /// From the join. Members that are still awaited then get only what is known of their subscriptions.
     static constexpr std::chrono::seconds duration_max{60};
-    /// A member that leaves a greeting unanswered for this long makes no publication wait or fail.
+    /// A join or an answer to a greeting that takes longer makes no publication wait or fail.
     static constexpr std::chrono::seconds silence_max{2};
 
     /// What becomes of a publication.
@@ -26,12 +26,10 @@ public:
         Topics::Published awaited{}; ///< for the other nodes
     };
 
-    CatchUp(NodeServices services, Directory& directory, Publisher& publisher) noexcept
-        : services_(std::move(services)), directory_(directory), publisher_(publisher) {}
+    CatchUp(NodeServices services, Directory& directory, Publisher& publisher, Instant now) noexcept
+        : services_(std::move(services)), directory_(directory), publisher_(publisher), started_(now) {}
 
     bool is_over() const noexcept { return is_over_; }
-    /// Whether it has begun to await members, and is not over.
-    bool awaits_members() const noexcept { return deadline_ && !is_over_; }
     /// Whether kept messages wait for a member that responds.
     bool owes_messages(Instant now) const { return awaits_members() && !kept_.empty() && !is_stalled(now); }
 
@@ -45,14 +43,15 @@ public:
     void on_member(const UniqueAddress& member, const DaemonSnapshot& state, Instant now);
     /// Call it after each input of the Directory that concerns `member`.
     void on_progress(const UniqueAddress& member);
-    /// Call it periodically while awaits_members().
+    /// Call it periodically until is_over().
     void on_tick(Instant now);
 
     /// Drops what is kept, and fails what waits.
     void stop();
 
 private:
-    /// Whether only silent members are awaited.
+    bool awaits_members() const noexcept { return deadline_ && !is_over_; }
+    /// Whether it waits only for unreachable or silent members, or for a join that takes long.
     bool is_stalled(Instant now) const;
     void await(const UniqueAddress& member);
     void replay_to(const UniqueAddress& member);
@@ -63,8 +62,10 @@ private:
     const NodeServices services_;
     Directory& directory_;
     Publisher& publisher_;
+    const Instant started_;
     std::optional<Instant> deadline_; ///< set by the join
     bool is_over_ = false;
+    bool has_overflowed_ = false;
     std::set<UniqueAddress> awaited_; ///< they have had no replay
     std::set<UniqueAddress> seen_;    ///< a member is awaited only once
     std::vector<KeptMessage> kept_;

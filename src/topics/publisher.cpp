@@ -15,6 +15,8 @@ constexpr std::size_t message_overhead_bytes = 64;
 /// Of a tell whose texts have numbers.
 constexpr std::size_t frame_overhead_bytes = 15;
 constexpr std::chrono::seconds mark_timeout{10};
+/// Of all that publish() ever queues behind the replay for one node.
+constexpr std::size_t behind_replay_bytes_max = std::size_t{128} << 20;
 /// Looking at every waiting copy is too expensive for each receipt.
 constexpr std::chrono::seconds cancelled_sweep_interval{1};
 
@@ -65,8 +67,7 @@ Publisher::Publisher(NodeServices services) : services_(std::move(services)) {
 
 /// A message that is too large will be refused, and must not take the room of others meanwhile.
 Publisher::Cost Publisher::cost_of(std::string_view topic, const Tell& message) const noexcept {
-    if (message.payload.size() > messenger_.tell_bytes_max())
-        return {message_overhead_bytes, frame_overhead_bytes};
+    if (is_too_large(message)) return {message_overhead_bytes, frame_overhead_bytes};
     return {message_overhead_bytes + topic.size() + content_bytes(message) - message.target_path.size(),
             frame_overhead_bytes + message.payload.size() + message.trace_context.size()};
 }
@@ -83,6 +84,20 @@ bool Publisher::is_behind_replay(const Peer& peer, TopicKey key) {
     const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
     const Copy* const oldest = waiting ? waiting->oldest(key) : nullptr;
     return oldest != nullptr && !oldest->publication;
+}
+
+/// The account is never paid back. Otherwise a flood would prolong the replay for ever, and with it the time
+/// in which all topics wait in one line.
+bool Publisher::queue_behind_replay(Peer& peer, std::string_view topic, const Tell& message) {
+    const TopicKey key = key_of(topic);
+    const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
+    if (!waiting ||
+        !has_share(peer.behind_replay.of(key), peer.behind_replay.total(), behind_replay_bytes_max))
+        return false;
+    KeptMessage kept = KeptMessage::of(topic, message);
+    peer.behind_replay.add(key, kept.bytes);
+    waiting->push({std::move(kept)});
+    return true;
 }
 
 /// A flood that stayed beyond the window would keep the waiting copies from ever finding room. Copies that
@@ -107,12 +122,10 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
     std::unique_lock lock{mutex_};
     std::size_t behind_replay = 0;
     for (const UniqueAddress& node : nodes) {
-        const Peer& peer = peer_of(node);
-        if (!is_behind_replay(peer, key)) {
+        Peer& peer = peer_of(node);
+        if (!is_behind_replay(peer, key) || is_too_large(message)) {
             if (may_publish(peer, key)) with_room.push_back(&node);
-        } else if (const auto waiting = peer.waiting.lock();
-                   waiting && check_wait(node, peer, *waiting, key)) {
-            waiting->push({KeptMessage::of(topic, message)});
+        } else if (queue_behind_replay(peer, topic, message)) {
             ++behind_replay;
         }
     }
@@ -319,7 +332,13 @@ void Publisher::on_mark_failed(const UniqueAddress& node, Peer& peer) {
         peers_.erase(node);
         return;
     }
-    if (is_out_of_reach(*state, node, peer.is_silent)) fail_waiting(peer, out_of_reach(node));
+    // A replay stays, as the tells in the transport's queue do.
+    const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
+    if (waiting && is_out_of_reach(*state, node, peer.is_silent)) {
+        peer.waits_for_window = false;
+        for (const Copy& copy : waiting->take_if([](const Copy& one) { return one.publication != nullptr; }))
+            outcomes_.settle(copy.publication.get(), out_of_reach(node));
+    }
     peer.window.on_mark_failed();
     schedule_mark(node, peer);
 }

@@ -23,6 +23,10 @@ public:
     /// Sends `messages` as the window allows, ahead of all later publications. Nothing may have been sent to
     /// `node` yet. The Runtime's thread.
     void replay(const UniqueAddress& node, std::vector<KeptMessage> messages);
+    /// Whether the transport is going to refuse it for every node.
+    bool is_too_large(const Tell& message) const noexcept {
+        return message.payload.size() > messenger_.tell_bytes_max();
+    }
     /// Whether a replay waits for anything but full mailboxes.
     bool is_replaying();
     void on_resume(const UniqueAddress& node);
@@ -46,10 +50,11 @@ private:
         Window burst;
         /// The timer or the mark of this peer owns them, so that they fail when the node ends.
         std::weak_ptr<WaitingCopies> waiting;
-        Instant swept_at{};            ///< when its cancelled copies were last removed
-        bool waits_for_window = false; ///< a copy waits for the next receipt, not for a full mailbox
-        bool is_replaying = false;     ///< one of a replay does, so later messages queue behind it
-        std::uint64_t step = 0;        ///< names the current timer or mark
+        Instant swept_at{};                    ///< when its cancelled copies were last removed
+        bool waits_for_window = false;         ///< a copy waits for the next receipt, not for a full mailbox
+        bool is_replaying = false;             ///< one of a replay does, so later messages queue behind it
+        PartyHoldings<TopicKey> behind_replay; ///< the bytes that publish() has queued so far
+        std::uint64_t step = 0;                ///< names the current timer or mark
         std::optional<std::chrono::milliseconds> timer_delay;
         bool is_silent = false; ///< a mark has found no response since the last receipt
     };
@@ -73,6 +78,8 @@ private:
     // Under the mutex.
     Peer& peer_of(const UniqueAddress& node);
     static bool is_behind_replay(const Peer& peer, TopicKey key);
+    /// False if the topic has used up its share of that.
+    static bool queue_behind_replay(Peer& peer, std::string_view topic, const Tell& message);
     static bool may_publish(const Peer& peer, TopicKey key);
     static void charge(Peer& peer, TopicKey key, Cost cost);
     void schedule_mark(const UniqueAddress& node, Peer& peer);

@@ -78,7 +78,7 @@ public:
         : dispatcher_(node.dispatcher()), services_(node),
           publisher_(std::make_shared<topics::Publisher>(services_)),
           directory_(node.unique_address(), topics::Instance{services_.next_number()}, subscribed_max),
-          catch_up_(services_, directory_, *publisher_) {}
+          catch_up_(services_, directory_, *publisher_, runtime_now().value_or(Instant{})) {}
 
     result<void> start(ClusterDaemonHandle& node, const std::optional<MailboxOptions>& mailbox) {
         const std::weak_ptr<Impl> weak = weak_from_this();
@@ -113,6 +113,8 @@ public:
                                                   std::make_shared<UniqueFunction<void()>>(std::move(done)),
                                                   catch_up_leave_wait_max);
                                });
+        const std::scoped_lock lock{mutex_};
+        tick_catch_up();
         return {};
     }
 
@@ -221,7 +223,7 @@ private:
                    const std::shared_ptr<topics::Publication>& publication) {
         const std::scoped_lock lock{mutex_};
         if (has_stopped_) return {};
-        if (catch_up_.is_over()) [[likely]]
+        if (catch_up_.is_over() || publisher_->is_too_large(message)) [[likely]]
             return {directory_.subscribers(topic)};
         auto outcome = catch_up_.keep(topic, message, publication, runtime_now().value_or(Instant{}));
         return {std::make_shared<const topics::Directory::Nodes>(std::move(outcome.direct)), outcome.awaited};
@@ -229,12 +231,12 @@ private:
 
     /// Under the mutex.
     void tick_catch_up() {
-        if (!catch_up_.awaits_members()) return;
-        tick_ = services_.call_after(catch_up_tick, directory_input([](Impl& self) {
-                                         if (const auto now = self.runtime_now())
-                                             self.catch_up_.on_tick(*now);
-                                         self.tick_catch_up();
-                                     }));
+        if (catch_up_.is_over()) return tick_.end();
+        const auto on_tick = [](Impl& self) {
+            if (const auto now = self.runtime_now()) self.catch_up_.on_tick(*now);
+            self.tick_catch_up();
+        };
+        tick_ = services_.call_after(catch_up_tick, directory_input(on_tick));
     }
 
     /// The shutdown task, so that a node may publish and leave right after its start.
@@ -318,8 +320,6 @@ private:
                 directory_.add_member(member->unique_address());
         });
         if (is_removed) publisher_->forget_removed();
-        const std::scoped_lock lock{mutex_};
-        if (!tick_) tick_catch_up();
     }
 
     void on_update(const Delivery& message) {

@@ -147,6 +147,39 @@ TEST_F(TopicCatchUp, BeyondItsShareATopicWaitsOrIsDroppedAndOthersAreStillKept) 
     EXPECT_TRUE(hears_all());
 }
 
+TEST_F(TopicCatchUp, ANodeThatNeverJoinsBlocksNoPublisher) {
+    start_joiner(false);
+    for (int i = 0; i < 140; ++i) ASSERT_TRUE(wait(publish_large())) << i;
+    EXPECT_EQ(topics[3]->publish("unheard", {}).value().dropped, 0U);
+    EXPECT_EQ(dropped(), 5);
+    EXPECT_EQ(world[3].log->count("sharding.topics.catch_up_full"), 1U);
+}
+
+TEST_F(TopicCatchUp, AFloodCannotProlongAReplayForEver) {
+    start_joiner(false);
+    publish(800, {});
+    world[3].daemon().join(world[0].address());
+    ASSERT_TRUE(world.run_until([&] { return heard != 0; }));
+    std::size_t queued = 0;
+    for (; topics[3]->publish("news", text(next_text())).value().queued == 1; ++queued)
+        ASSERT_LT(queued, 4000U);
+    --sent;
+    EXPECT_GT(queued, 3000U);
+    EXPECT_EQ(topics[3]->publish("bars/0", text(next_text())).value().queued, 1U);
+    EXPECT_TRUE(hears_all()) << heard;
+}
+
+TEST_F(TopicCatchUp, AMemberThatFreezesWithinItsReplayLosesNothing) {
+    start_joiner(false);
+    publish(800, {});
+    world[3].daemon().join(world[0].address());
+    ASSERT_TRUE(world.run_until([&] { return heard != 0; }));
+    world[1].runtime->pause();
+    world.network.run_for(25s);
+    world[1].runtime->resume();
+    EXPECT_TRUE(world.run_until([&] { return heard == sent; })) << heard;
+}
+
 TEST_F(TopicCatchUp, ANodeThatLeavesRightAfterItsJoinLosesNothing) {
     world[1].runtime->pause();
     start_joiner(false);

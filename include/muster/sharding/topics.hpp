@@ -120,6 +120,10 @@ public:
     /// As publish(), but waits for room, and completes when the message is queued for every subscribing
     /// node. To keep the order, wait for that before the next publication. Errors: those for the name, and
     /// the first one as of ClusterDaemonHandle::async_tell; the other nodes still get the message.
+    ///
+    /// On a new Topics it also completes when the message is kept for members whose subscriptions are not
+    /// known yet, or fails with limit_reached if too many are. Destroying the Topics drops such messages; a
+    /// graceful leave waits for them.
     template <boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_publish(std::string_view topic, const Tell& message, Token&& token) const {
         Tell named = message;
