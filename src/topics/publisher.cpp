@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "publisher.hpp"
 
+#include "mailbox/backlog_monitor.hpp"
 #include "paths.hpp"
 #include "wire/tell_bytes.hpp"
 #include <algorithm>
@@ -19,6 +20,8 @@ constexpr std::chrono::seconds mark_timeout{10};
 constexpr std::size_t behind_replay_bytes_max = std::size_t{128} << 20;
 /// Looking at every waiting copy is too expensive for each receipt.
 constexpr std::chrono::seconds cancelled_sweep_interval{1};
+/// Of the full topics of one peer. Further ones are not reported.
+constexpr std::size_t probed_topics_max = 1024;
 
 using SomeNodes = boost::container::small_vector<const UniqueAddress*, 16>;
 
@@ -123,11 +126,13 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
     std::size_t behind_replay = 0;
     for (const UniqueAddress& node : nodes) {
         Peer& peer = peer_of(node);
-        if (!is_behind_replay(peer, key) || is_too_large(message)) {
-            if (may_publish(peer, key)) with_room.push_back(&node);
-        } else if (queue_behind_replay(peer, topic, message)) {
+        const bool is_direct = !is_behind_replay(peer, key) || is_too_large(message);
+        if (is_direct && may_publish(peer, key))
+            with_room.push_back(&node);
+        else if (!is_direct && queue_behind_replay(peer, topic, message))
             ++behind_replay;
-        }
+        else
+            note_full(node, topic, true);
     }
     lock.unlock();
     TopicTell tell{topic, message};
@@ -172,7 +177,9 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
         }
         const std::shared_ptr<WaitingCopies> waiting = peer.waiting.lock();
         if (!waiting) continue; // the node has ended
-        if (auto ok = check_wait(node, peer, *waiting, key); !ok) {
+        auto ok = check_wait(node, peer, *waiting, key);
+        note_full(node, topic, !ok);
+        if (!ok) {
             outcomes_.settle(publication.get(), std::move(ok));
             continue;
         }
@@ -362,6 +369,39 @@ void Publisher::forget_removed() {
 void Publisher::stop() {
     const std::scoped_lock lock{mutex_};
     for (auto& [node, peer] : std::exchange(peers_, {})) fail_waiting(peer, topics_stopped());
+}
+
+void Publisher::note_full(const UniqueAddress& node, std::string_view topic, bool is_dropped) {
+    auto& topics = peer_of(node).full_topics;
+    auto found = topics.find(topic);
+    if (found == topics.end()) {
+        if (topics.size() == probed_topics_max) return;
+        found = topics.emplace(topic, 0).first;
+        messenger_.backlogs().watch([weak = weak_from_this(), node, name = found->first] {
+            const auto self = weak.lock();
+            return self ? self->sample_backlog(node, name) : std::nullopt;
+        });
+    }
+    if (is_dropped) ++found->second;
+}
+
+std::optional<detail::Backlog> Publisher::sample_backlog(const UniqueAddress& node,
+                                                         const std::string& topic) {
+    const std::scoped_lock lock{mutex_};
+    const auto peer = peers_.find(node);
+    if (peer == peers_.end()) return std::nullopt;
+    auto& topics = peer->second.full_topics;
+    const auto found = topics.find(topic);
+    if (found == topics.end()) return std::nullopt;
+    const Window& window = peer->second.window;
+    if (found->second == 0 && window.has_room(key_of(topic))) {
+        topics.erase(found);
+        return std::nullopt;
+    }
+    return detail::Backlog{.kind = detail::Backlog::Kind::Topic,
+                           .name = topic + " to " + node.address().host_port(),
+                           .bytes = window.bytes_of(key_of(topic)),
+                           .dropped = std::exchange(found->second, 0)};
 }
 
 } // namespace muster::topics

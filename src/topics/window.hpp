@@ -66,6 +66,11 @@ public:
     bool has_room(TopicKey topic) const { return room_for(topic) <= Room::Reserve; }
     /// As of the last receipt.
     bool is_held(TopicKey topic) const noexcept { return receipt_.holds_all || receipt_.mailbox_of(topic); }
+    /// What the topic has outstanding.
+    std::size_t bytes_of(TopicKey topic) const {
+        const auto found = topics_.find(topic);
+        return found == topics_.end() ? 0 : found->second.unmarked + found->second.marked;
+    }
     void charge(TopicKey topic, std::size_t bytes);
 
     /// When the next mark is due; nothing while none is needed.
