@@ -2,6 +2,7 @@
 #include <muster/sharding/topics.hpp>
 
 #include "base/setting_limits.hpp"
+#include "catch_up.hpp"
 #include "confirmations.hpp"
 #include "directory.hpp"
 #include "inlet.hpp"
@@ -19,6 +20,13 @@ constexpr std::string_view topic_directory_path = "/temp/ask/muster/topics";
 /// "update" is reserved. A member that uses it is outside the upgrade window, and counts as without Topics.
 constexpr std::string_view topic_update_manifest = "update2";
 constexpr std::string_view topic_goodbye_manifest = "goodbye";
+/// Of acknowledgements. Release 0.6.0 sends topic_update_manifest, and ignores theirs.
+constexpr std::string_view topic_sending_manifest = "sending";
+constexpr std::string_view topic_complete_manifest = "complete";
+constexpr std::chrono::milliseconds catch_up_tick{500};
+/// How long a graceful leave waits for the catch-up and its replays.
+constexpr std::chrono::milliseconds catch_up_leave_wait_max{3000};
+constexpr std::chrono::milliseconds catch_up_leave_poll{20};
 constexpr std::chrono::seconds topic_update_timeout{30};
 /// How long async_subscribed waits for a silent non-voting member, whose link may have no failure detector.
 constexpr std::chrono::seconds non_voting_silence_max{2};
@@ -32,11 +40,15 @@ result<void> check_topic(std::string_view name) {
     return {};
 }
 
-Error topics_stopped() { return {Errc::closed, "topics", "they were stopped"}; }
+topics::Directory::Progress topic_progress_of(std::string_view manifest) noexcept {
+    using enum topics::Directory::Progress;
+    if (manifest == topic_complete_manifest) return Complete;
+    return manifest == topic_sending_manifest ? Sending : Unknown;
+}
 
 } // namespace
 
-/// Drives the directory, which the mutex guards, and connects it to the other parts.
+/// Drives the directory and the catch-up, which the mutex guards, and connects them to the other parts.
 class Topics::Impl : public std::enable_shared_from_this<Impl> {
     /// A callback that changes the directory, unless this has stopped, and then sends what is due.
     template <class Change>
@@ -54,7 +66,10 @@ class Topics::Impl : public std::enable_shared_from_this<Impl> {
     /// Calls `input`, and then checks the subscriptions that wait for `member`.
     template <class Input>
     void with_progress(const UniqueAddress& member, const Input& input) {
-        directory_input([&input](Impl&) { input(); })();
+        directory_input([&input, &member](Impl& self) {
+            input();
+            self.catch_up_.on_progress(member);
+        })();
         confirmations_->on_progress(member);
     }
 
@@ -62,14 +77,15 @@ public:
     explicit Impl(ClusterDaemonHandle& node)
         : dispatcher_(node.dispatcher()), services_(node),
           publisher_(std::make_shared<topics::Publisher>(services_)),
-          directory_(node.unique_address(), topics::Instance{services_.next_number()}, subscribed_max) {}
+          directory_(node.unique_address(), topics::Instance{services_.next_number()}, subscribed_max),
+          catch_up_(services_, directory_, *publisher_, runtime_now().value_or(Instant{})) {}
 
     result<void> start(ClusterDaemonHandle& node, const std::optional<MailboxOptions>& mailbox) {
         const std::weak_ptr<Impl> weak = weak_from_this();
         confirmations_ = std::make_shared<topics::Confirmations>(
             services_, [weak](const std::string& topic, std::uint64_t since) {
                 const auto self = weak.lock();
-                return self ? self->find_unaware(topic, since) : topics_stopped();
+                return self ? self->find_unaware(topic, since) : topics::topics_stopped();
             });
         auto inlet = topics::Inlet::start(node, mailbox, inlet_listener());
         if (!inlet) return std::move(inlet).error();
@@ -85,8 +101,20 @@ public:
                                            }},
                                            ClusterEventBus::InitialState::Events);
         node.on_stopped([weak](const auto&...) {
-            if (const auto self = weak.lock()) self->inlet_->subscribers().close_queues();
+            const auto self = weak.lock();
+            if (!self) return;
+            self->inlet_->subscribers().close_queues();
+            const std::scoped_lock lock{self->mutex_};
+            self->catch_up_.stop();
         });
+        node.add_shutdown_task(ShutdownPhase::ClusterExiting, std::string{topic_directory_path},
+                               [weak](UniqueFunction<void()> done) {
+                                   finish_replays(weak,
+                                                  std::make_shared<UniqueFunction<void()>>(std::move(done)),
+                                                  catch_up_leave_wait_max);
+                               });
+        const std::scoped_lock lock{mutex_};
+        tick_catch_up();
         return {};
     }
 
@@ -95,10 +123,13 @@ public:
         updates_.end();
         members_.unsubscribe();
         inlet_->stop();
-        publisher_->stop();
+        services_.remove_shutdown_task(ShutdownPhase::ClusterExiting, std::string{topic_directory_path});
         const std::scoped_lock lock{mutex_};
         has_stopped_ = true;
+        catch_up_.stop();
+        publisher_->stop();
         retry_.end();
+        tick_.end();
         for (const auto& send : directory_.goodbyes()) {
             const std::string bytes = encode(send.update);
             static_cast<void>(
@@ -108,15 +139,29 @@ public:
     }
 
     result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler,
-                                   std::optional<MailboxOptions> mailbox) {
+                                   std::optional<MailboxOptions> mailbox,
+                                   const std::shared_ptr<topics::Consumer>& consumer = {}) {
         if (auto ok = check_topic(topic); !ok) return std::move(ok).error();
         const std::string name{topic};
         if (!handler) return Error{Errc::invalid_argument, "subscriber of " + name, "give a handler"};
-        if (!mailbox) return inlet_->subscribers().add(name, std::move(handler), {});
+        if (!mailbox)
+            return inlet_->subscribers().add(name,
+                                             {.handler = std::move(handler),
+                                              .consumer = consumer ? consumer : inlet_->default_consumer()});
         auto made =
             dispatcher_.make_mailbox(std::string{topics::plain_front} + name, std::move(handler), *mailbox);
         if (!made) return std::move(made).error();
-        return inlet_->subscribers().add(name, {}, *std::move(made));
+        return inlet_->subscribers().add(name, {.mailbox = *std::move(made)});
+    }
+
+    result<std::shared_ptr<topics::Consumer>> make_consumer(std::string_view name,
+                                                            const MailboxOptions& options) {
+        if (name.empty() || name.size() > name_bytes_max || !is_label(name))
+            return Error{Errc::invalid_argument, "mailbox name",
+                         "use 1 to " + std::to_string(name_bytes_max) +
+                             " bytes of UTF-8 without control characters"};
+        return inlet_->subscribers().make_consumer(
+            dispatcher_, std::string{topics::shared_mailbox_front}.append(name), options);
     }
 
     result<Queued> subscribe_queue(std::string_view topic, std::string_view manifest,
@@ -130,7 +175,7 @@ public:
         const auto fill = [queue, wanted = std::string{manifest}](const Delivery& message) {
             if (message.manifest() == wanted) queue->put(message.payload());
         };
-        auto added = inlet_->subscribers().add(name, fill, {}, queue);
+        auto added = inlet_->subscribers().add(name, {.handler = fill, .queue = queue});
         if (!added) return std::move(added).error();
         return Queued{queue, *std::move(added)};
     }
@@ -145,14 +190,20 @@ public:
 
     result<Published> publish(std::string_view topic, const Tell& message) {
         if (auto ok = check_topic(topic); !ok) return std::move(ok).error();
-        const auto nodes = nodes_of(topic);
-        return publisher_->publish(topic, message, view_of(nodes));
+        const Route route = route_of(topic, message, nullptr);
+        const Published direct = publisher_->publish(topic, message, view_of(route.direct));
+        return Published{direct.queued + route.awaited.queued, direct.dropped + route.awaited.dropped};
     }
 
-    void publish_when_room(std::string_view topic, const Tell& message, topics::Publisher::Caller caller) {
+    void publish_when_room(std::string_view topic, const Tell& message, topics::Publication::Caller caller) {
         if (auto ok = check_topic(topic); !ok) return caller->complete(std::move(ok));
-        const auto nodes = nodes_of(topic);
-        publisher_->publish_when_room(topic, message, view_of(nodes), std::move(caller));
+        const auto publication = std::make_shared<topics::Publication>(std::move(caller));
+        const Route route = route_of(topic, message, publication);
+        publisher_->publish_when_room(topic, message, view_of(route.direct), publication);
+        if (route.awaited.dropped == 0) return publication->settle({});
+        publication->settle(
+            Error{Errc::limit_reached, "topic " + std::string{topic},
+                  "too many publications are kept for members whose subscriptions are not known yet"});
     }
 
     std::shared_ptr<const topics::Directory::Nodes> nodes_of(std::string_view topic) const {
@@ -162,6 +213,51 @@ public:
     boost::asio::any_io_executor executor() const { return services_.current_executor(); }
 
 private:
+    struct Route {
+        std::shared_ptr<const topics::Directory::Nodes> direct{};
+        Published awaited{}; ///< as CatchUp::Outcome
+    };
+
+    /// Also gives the message to the catch-up, while that lasts.
+    Route route_of(std::string_view topic, const Tell& message,
+                   const std::shared_ptr<topics::Publication>& publication) {
+        const std::scoped_lock lock{mutex_};
+        if (has_stopped_) return {};
+        if (catch_up_.is_over() || publisher_->is_too_large(message)) [[likely]]
+            return {directory_.subscribers(topic)};
+        auto outcome = catch_up_.keep(topic, message, publication, runtime_now().value_or(Instant{}));
+        return {std::make_shared<const topics::Directory::Nodes>(std::move(outcome.direct)), outcome.awaited};
+    }
+
+    /// Under the mutex.
+    void tick_catch_up() {
+        if (catch_up_.is_over()) return tick_.end();
+        const auto on_tick = [](Impl& self) {
+            if (const auto now = self.runtime_now()) self.catch_up_.on_tick(*now);
+            self.tick_catch_up();
+        };
+        tick_ = services_.call_after(catch_up_tick, directory_input(on_tick));
+    }
+
+    /// The shutdown task, so that a node may publish and leave right after its start.
+    static void finish_replays(const std::weak_ptr<Impl>& weak,
+                               const std::shared_ptr<UniqueFunction<void()>>& done,
+                               std::chrono::milliseconds time_left) {
+        const auto self = weak.lock();
+        if (!self || time_left.count() <= 0 || !self->owes_replays()) return (*done)();
+        auto again = [weak, done, time_left] { finish_replays(weak, done, time_left - catch_up_leave_poll); };
+        self->services_.call_after(catch_up_leave_poll, std::move(again)).detach();
+    }
+
+    bool owes_replays() const {
+        const DaemonSnapshot state = services_.snapshot();
+        const Member* const member = state.state->latest().find(state.self());
+        const std::optional<Instant> now = runtime_now();
+        if (!now || member == nullptr || member->status() == MemberStatus::Down) return false;
+        const std::scoped_lock lock{mutex_};
+        return catch_up_.owes_messages(*now) || publisher_->is_replaying();
+    }
+
     static std::span<const UniqueAddress>
     view_of(const std::shared_ptr<const topics::Directory::Nodes>& nodes) noexcept {
         if (!nodes) return {};
@@ -188,7 +284,7 @@ private:
         const DaemonSnapshot now = services_.snapshot();
         const std::optional<Instant> time = runtime_now();
         const std::scoped_lock lock{mutex_};
-        if (has_stopped_) return topics_stopped();
+        if (has_stopped_) return topics::topics_stopped();
         if (!directory_.subscribes_to(topic))
             return Error{Errc::not_found, "topic " + topic, "this node does not subscribe to it"};
         if (!now.state->latest().has_member(now.self())) return std::optional{now.self()};
@@ -215,7 +311,9 @@ private:
         if (!member) return;
         const bool is_removed = std::holds_alternative<MemberRemoved>(event);
         with_progress(member->unique_address(), [&] {
-            directory_.set_self(services_.snapshot().self());
+            const DaemonSnapshot state = services_.snapshot();
+            directory_.set_self(state.self());
+            if (const auto now = runtime_now()) catch_up_.on_member(member->unique_address(), state, *now);
             if (is_removed)
                 directory_.remove_member(member->unique_address());
             else
@@ -230,20 +328,26 @@ private:
             services_.count("sharding.topics.dropped.malformed");
             return message.fail("the topic update is malformed");
         }
-        if (message.manifest() == topic_goodbye_manifest)
-            return directory_.on_goodbye(*message.from(), update->from);
+        if (message.manifest() == topic_goodbye_manifest) {
+            directory_.on_goodbye(*message.from(), update->from);
+            return catch_up_.on_progress(*message.from());
+        }
         if (message.manifest() != topic_update_manifest) return message.fail("this is no topic update");
         if (!directory_.on_update(*message.from(), *update))
             return message.fail("the sender is not a member here, or subscribes to too many topics");
         const std::string bytes = encode(topics::Update{directory_.instance(), update->from});
-        static_cast<void>(message.reply(directory_tell(topic_update_manifest, bytes)));
+        const bool is_complete =
+            directory_.progress_towards(*message.from()) == topics::Directory::Progress::Complete;
+        static_cast<void>(message.reply(
+            directory_tell(is_complete ? topic_complete_manifest : topic_sending_manifest, bytes)));
+        catch_up_.on_progress(*message.from());
     }
 
     void on_answer(const UniqueAddress& peer, std::uint64_t id, const result<Answer>& answer) {
         if (!answer && answer.error() == Errc::not_found) return directory_.on_absent(peer, id);
         const bool is_from_peer = answer && answer->from == peer;
         if (const auto ack = is_from_peer ? topics::decode_update(answer->payload.text()) : std::nullopt)
-            return directory_.on_acknowledged(peer, id, ack->from);
+            return directory_.on_acknowledged(peer, id, ack->from, topic_progress_of(answer->manifest));
         if (const auto now = runtime_now()) directory_.on_failed(peer, id, *now);
     }
 
@@ -290,6 +394,8 @@ private:
     mutable std::mutex mutex_;
     bool has_stopped_ = false;
     topics::Directory directory_;
+    topics::CatchUp catch_up_;
+    Registration tick_;
     Registration retry_;
     std::optional<Instant> retry_at_;
 };
@@ -322,6 +428,25 @@ result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handl
 result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handler handler,
                                        MailboxOptions mailbox) {
     return impl_->subscribe(topic, std::move(handler), std::move(mailbox));
+}
+
+struct Topics::SharedMailbox::State {
+    std::weak_ptr<Impl> owner;
+    std::shared_ptr<topics::Consumer> consumer;
+};
+
+result<Topics::SharedMailbox> Topics::make_mailbox(std::string_view name, const MailboxOptions& options) {
+    auto consumer = impl_->make_consumer(name, options);
+    if (!consumer) return std::move(consumer).error();
+    return SharedMailbox{
+        std::make_shared<SharedMailbox::State>(SharedMailbox::State{impl_, *std::move(consumer)})};
+}
+
+result<Registration> Topics::SharedMailbox::subscribe(std::string_view topic,
+                                                      Dispatcher::Handler handler) const {
+    const std::shared_ptr<Impl> impl = state_ ? state_->owner.lock() : nullptr;
+    if (!impl) return topics::topics_stopped();
+    return impl->subscribe(topic, std::move(handler), std::nullopt, state_->consumer);
 }
 
 result<Topics::Queued> Topics::subscribe_queue(std::string_view topic, std::string_view manifest,

@@ -19,6 +19,9 @@ namespace muster {
 /// order per publisher, while the session lasts. Nothing is stored for later subscribers, nor for a restarted
 /// process. A slow subscriber holds back the publishers of its topic, and no other tell or ask.
 ///
+/// A new Topics keeps what it publishes until it has joined and learned the members' subscriptions, and then
+/// sends it to them. So it can publish at once.
+///
 ///     auto topics = muster::Topics::start(node).value();
 ///     const auto news = topics.subscribe("news", [](const muster::Delivery& message) { .. }).value();
 ///     topics.publish("news", muster::text("hello"));
@@ -31,10 +34,25 @@ public:
     /// its payload, its texts and 64 bytes. publish() may be ahead by association_bytes_max more.
     static constexpr std::size_t window_bytes = std::size_t{4} << 20;
 
-    /// The outcome of publish(), in nodes.
+    /// The outcome of publish(), in nodes. A member whose subscriptions a new Topics has yet to learn is not
+    /// counted as queued, although it will get the message if it subscribes.
     struct Published {
         std::size_t queued = 0;
         std::size_t dropped = 0; ///< their window or queue is full, the message is too large, or no route
+    };
+
+    /// One queue for a consumer of many topics; see make_mailbox(). Copyable; any thread; it may outlive its
+    /// Topics. The mailbox lasts while a copy of this or one of its subscriptions lives.
+    class SharedMailbox {
+    public:
+        /// As Topics::subscribe(), behind this mailbox. Further error: closed (the Topics have ended).
+        result<Registration> subscribe(std::string_view topic, Dispatcher::Handler handler) const;
+
+    private:
+        friend class Topics;
+        struct State;
+        explicit SharedMailbox(std::shared_ptr<const State> state) noexcept : state_(std::move(state)) {}
+        std::shared_ptr<const State> state_;
     };
 
     /// Subscribers run on the Runtime's thread, or else behind `mailbox`, which they all share. Errors:
@@ -66,6 +84,15 @@ public:
         return TopicSubscription<Message>{std::move(made->queue), std::move(made->registration)};
     }
 
+    /// A mailbox for several subscriptions. Their handlers run one at a time, in the order in which the
+    /// messages arrived, and the limits of `options` apply to all of them together. When it is full, it holds
+    /// back its own topics only. `name` is for the log. The context of an executor must outlive the result
+    /// and its subscriptions.
+    ///
+    /// Errors: invalid_argument for a name that a topic could not have, and those of
+    /// Dispatcher::make_mailbox.
+    result<SharedMailbox> make_mailbox(std::string_view name, const MailboxOptions& options);
+
     /// Completes when this node is a member, and every member knows that it subscribes to `topic`. What they
     /// publish from then on is sent here, so call this between subscribe() and the fetch of a snapshot. It
     /// waits for an unreachable member, until that is back or Down.
@@ -93,6 +120,10 @@ public:
     /// As publish(), but waits for room, and completes when the message is queued for every subscribing
     /// node. To keep the order, wait for that before the next publication. Errors: those for the name, and
     /// the first one as of ClusterDaemonHandle::async_tell; the other nodes still get the message.
+    ///
+    /// On a new Topics it also completes when the message is kept for members whose subscriptions are not
+    /// known yet, or fails with limit_reached if too many are. Destroying the Topics drops such messages; a
+    /// graceful leave waits for them.
     template <boost::asio::completion_token_for<void(result<void>)> Token>
     auto async_publish(std::string_view topic, const Tell& message, Token&& token) const {
         Tell named = message;
