@@ -196,5 +196,39 @@ TEST_F(AsksTest, ClosingEndsAllAndTakesNoMore) {
     EXPECT_FALSE(ask().added);
 }
 
+TEST_F(AsksTest, NodesThatNeverReplyLeaveAShareForTheOthers) {
+    Asks few{metrics, 1, 64};
+    const auto fill = [&](int port) {
+        const auto target = ActorAddress::parse("akka.tcp://a@frozen:" + std::to_string(port) + "/user/x");
+        for (std::size_t added = 0;; ++added) {
+            Asks::Asker asker = std::make_shared<Asker>();
+            if (!few.add(target.value(), {}, now + 1s, asker)) return added;
+        }
+    };
+    for (int round = 0; round < 2; ++round) {
+        EXPECT_EQ(fill(1), 64U) << "a lone node has the whole limit";
+        EXPECT_EQ(fill(2), 32U);
+        EXPECT_EQ(fill(3), 16U);
+        for (int i = 0; i < 1000; ++i) {
+            const Asked healthy = ask(few);
+            ASSERT_TRUE(healthy.added);
+            few.answer(healthy.added->number, answer_of(peer));
+            ASSERT_TRUE(healthy.asker->first->has_value());
+        }
+        few.expire(now += 1s);
+    }
+}
+
+TEST_F(AsksTest, APlaceBeyondTheLimitIsNotTakenForALocalAsk) {
+    while (ask().added) continue;
+    const ActorAddress other = ActorAddress::parse("akka.tcp://a@other:1/user/x").value();
+    const auto replied = std::make_shared<Asker>();
+    Asks::Asker asker = replied;
+    const std::uint64_t number = asks.add(other, {}, now + 1s, asker).value().number;
+    EXPECT_EQ(number & Asks::local_bit, 0U);
+    asks.answer(number, answer_of({other.node(), Uid{9}}));
+    EXPECT_EQ(replied->answers, 1);
+}
+
 } // namespace
 } // namespace muster::test

@@ -9,7 +9,7 @@ namespace muster {
 namespace {
 
 /// The lower bits of a number say where its slot is, and whether the ask is local.
-constexpr unsigned slot_bits = 17;
+constexpr unsigned slot_bits = 18;
 /// Of the random beginning; a shorter text is written and read faster, at both ends.
 constexpr unsigned random_bits = 24;
 constexpr std::uint64_t slot_mask = Asks::local_bit - 1;
@@ -69,40 +69,58 @@ Asks::Slot* Asks::find(std::uint64_t number) noexcept {
     return &slots_[place];
 }
 
-/// A place that is free, new, or of a question that its caller has cancelled. The last kind is looked for in
-/// a few places only, so that a full table costs a constant time.
-Asks::Slot* Asks::free_slot() {
-    if (!free_.empty()) {
-        Slot& slot = slots_[free_.back()];
-        free_.pop_back();
-        return &slot;
+bool Asks::has_room_for(const ActorAddress& to) {
+    const std::size_t pending = slots_.size() - free_.size();
+    if (pending < max_) [[likely]]
+        return true;
+    if (!by_node_) {
+        PartyHoldings<const detail::ActorNode*> counted;
+        for (const Slot& slot : slots_)
+            if (slot.question) counted.add(detail::ActorAccess::node(slot.to));
+        by_node_ = std::move(counted);
     }
-    if (slots_.size() < max_) {
-        Slot& slot = slots_.emplace_back();
-        free_.reserve(slots_.capacity()); // release() must not fail
-        return &slot;
-    }
+    return fits_or_has_share(by_node_->of(detail::ActorAccess::node(to)) + 1, pending + 1, max_, max_);
+}
+
+/// Frees the places of asks that their callers have cancelled, until there is room. It looks in a few places
+/// only, so that a refusal costs a constant time.
+bool Asks::reclaim_cancelled(const ActorAddress& to, std::vector<Question>& cancelled) {
     constexpr std::size_t looks = 64;
     for (std::size_t i = 0; i < std::min(looks, slots_.size()); ++i) {
         looked_at_ = (looked_at_ + 1) % slots_.size();
-        if (Slot& slot = slots_[looked_at_]; slot.question->asker->is_over()) return &slot;
+        Slot& slot = slots_[looked_at_];
+        if (!slot.question || !slot.question->asker->is_over()) continue;
+        cancelled.push_back(release(slot));
+        if (has_room_for(to)) return true;
     }
-    return nullptr;
+    return false;
+}
+
+Asks::Slot& Asks::free_slot() {
+    if (!free_.empty()) {
+        Slot& slot = slots_[free_.back()];
+        free_.pop_back();
+        return slot;
+    }
+    Slot& slot = slots_.emplace_back();
+    free_.reserve(slots_.capacity()); // release() must not fail
+    return slot;
 }
 
 std::optional<Asks::Added> Asks::add(const ActorAddress& to, std::optional<Uid> uid, Instant deadline,
                                      Asker& asker, Kind kind, bool is_local, Receipt receipt) {
-    std::optional<Question> before; // destroyed without the lock
+    std::vector<Question> cancelled; // destroyed without the lock
     const std::scoped_lock lock{mutex_};
-    Slot* const slot = closed_ ? nullptr : free_slot();
-    if (!slot) {
+    if (closed_ || (!has_room_for(to) && !reclaim_cancelled(to, cancelled))) {
         refused_.add();
         return std::nullopt;
     }
+    if (by_node_) [[unlikely]]
+        by_node_->add(detail::ActorAccess::node(to));
+    Slot* const slot = &free_slot();
     const auto place = static_cast<std::uint64_t>(slot - slots_.data()) | (is_local ? local_bit : 0);
     std::uint64_t number = 0;
     while (number == 0) number = (sequence_++ << slot_bits | place) % number_limit;
-    before = std::move(slot->question);
     if (slot->to != to) slot->to = to;
     slot->question.emplace(ActorAddress{}, deadline, uid, std::move(asker), kind);
     slot->number = number;
@@ -126,6 +144,10 @@ void Asks::forget_answered() {
 
 Asks::Question Asks::release(Slot& slot, bool needs_target) noexcept {
     free_.push_back(static_cast<std::uint32_t>(&slot - slots_.data()));
+    if (by_node_) [[unlikely]] {
+        by_node_->remove(detail::ActorAccess::node(slot.to));
+        if (by_node_->total() <= max_ / 2) by_node_.reset();
+    }
     slot.number = 0;
     Question ended = *std::move(slot.question);
     slot.question.reset();

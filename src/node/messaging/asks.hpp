@@ -3,6 +3,7 @@
 /// The questions of one node that wait for an answer (wire.md, Questions).
 #include "ask_failure.hpp"
 #include "base/brief_mutex.hpp"
+#include "base/shares.hpp"
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -28,14 +29,15 @@ Error this_node_stopped(const ActorAddress& asked);
 class Asks {
 public:
     using Asker = std::shared_ptr<detail::Completable<result<Answer>>>;
-    /// Waiting questions of one node; a further one fails at once.
+    /// Pending asks to one node; a further one fails at once. The table has as many places again for the
+    /// shares of other nodes.
     static constexpr std::size_t asks_max = 65'536;
 
     /// Numbers are below it.
     static constexpr std::uint64_t number_limit = std::uint64_t{1} << 53U;
 
     /// Set in the number of an ask that was put straight into a queue of this node.
-    static constexpr std::uint64_t local_bit = asks_max;
+    static constexpr std::uint64_t local_bit = 2 * asks_max;
 
     /// `first`: random, so that an answer to an earlier incarnation finds nobody.
     Asks(Metrics& metrics, std::uint64_t first, std::size_t max = asks_max);
@@ -111,7 +113,9 @@ private:
     // Under mutex_:
     bool is_for(const Slot& slot, const ReceivedTell& tell) noexcept;
     Slot* find(std::uint64_t number) noexcept;
-    Slot* free_slot();
+    bool has_room_for(const ActorAddress& to);
+    bool reclaim_cancelled(const ActorAddress& to, std::vector<Question>& cancelled);
+    Slot& free_slot();
     Question release(Slot& slot, bool needs_target = true) noexcept;
     void forget_answered();
 
@@ -124,6 +128,9 @@ private:
     std::uint64_t sequence_; ///< the upper part of the next number
     std::vector<Slot> slots_;
     std::vector<std::uint32_t> free_;
+    /// Pending asks by the node that was asked. Kept only while the table is crowded, so that a usual ask
+    /// costs no look-up.
+    std::optional<PartyHoldings<const detail::ActorNode*>> by_node_;
     std::vector<Due> due_; ///< a heap; those answered meanwhile are passed over
     /// The last replier, and an address on its node: replies come in batches.
     UniqueAddress replier_;

@@ -33,7 +33,7 @@ std::shared_ptr<Delivery::Port> make_port(net::Runtime& runtime, std::span<net::
 
 Error refused_ask(const LoopMessaging& loop, const ActorAddress& to) {
     if (loop.is_stopped()) return this_node_stopped(to);
-    return {Errc::limit_reached, to.to_string(), "too many asks are pending on this node", {}};
+    return {Errc::limit_reached, to.to_string(), "too many asks are pending for that node", {}};
 }
 
 std::chrono::milliseconds within_setting_range(std::chrono::milliseconds duration) noexcept {
