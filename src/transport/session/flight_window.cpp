@@ -28,6 +28,7 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     const std::size_t lowest = flight < bytes_ / 2 ? bytes_ / 2 : 0;
     bytes_ = took <= target ? std::max(bytes_, fitting) : std::clamp(fitting, lowest, bytes_);
     bytes_ = std::clamp(bytes_, bytes_min, bytes_max);
+    if (unconfirmed_bytes_ != 0) restore(flight, took);
 
     if (bytes_ > bytes_min || took <= target) {
         starved_since_.reset();
@@ -39,8 +40,25 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     }
 }
 
+/// What `took` exceeds the round trip by is at least the time that the path needed for `flight`. The window
+/// returns to what passes at that rate within the margin, but not beyond its size before the pause.
+void FlightWindow::restore(std::size_t flight, Duration took) noexcept {
+    const Duration target = drain_time();
+    const Duration excess = std::max<Duration>(took - round_trip_min_, std::chrono::microseconds{1});
+    const double scale =
+        static_cast<double>((target - round_trip_min_).count()) / static_cast<double>(excess.count());
+    const double passing =
+        std::min(static_cast<double>(flight) * scale, static_cast<double>(unconfirmed_bytes_));
+    // Fewer bytes take no measurable time on a slow path either.
+    if (took <= target && flight >= bytes_initial / 2)
+        bytes_ = std::max(bytes_, static_cast<std::size_t>(passing));
+    if (took > target || bytes_ >= unconfirmed_bytes_) unconfirmed_bytes_ = 0;
+}
+
 void FlightWindow::age(Instant now) noexcept {
-    if (now - measured_at_ >= stale_after) bytes_ = std::min(bytes_, bytes_initial);
+    if (now - measured_at_ < stale_after || bytes_ <= bytes_initial) return;
+    unconfirmed_bytes_ = std::max(unconfirmed_bytes_, std::min(bytes_, restored_bytes_max));
+    bytes_ = bytes_initial;
 }
 
 } // namespace muster::transport

@@ -15,8 +15,11 @@ public:
     static constexpr Duration drain_time_min = std::chrono::milliseconds{60};
     /// A delay that lasts this long at the smallest window is assumed to belong to the path.
     static constexpr Duration starved_max = std::chrono::seconds{3};
-    /// A rate that was not measured for this long is forgotten.
+    /// A rate that was not measured for this long has to be confirmed, starting from bytes_initial.
     static constexpr Duration stale_after = std::chrono::seconds{5};
+    /// The most that one confirmation restores. A token bucket lets a short burst pass at any rate, so this
+    /// bounds the queue on a path that was throttled during the pause.
+    static constexpr std::size_t restored_bytes_max = 256 * 1024;
 
     explicit FlightWindow(Duration round_trip = {}) noexcept : round_trip_min_(round_trip) {}
 
@@ -29,7 +32,10 @@ public:
     void age(Instant now) noexcept;
 
 private:
+    void restore(std::size_t flight, Duration took) noexcept;
+
     std::size_t bytes_ = bytes_initial;
+    std::size_t unconfirmed_bytes_ = 0; ///< the window before a pause, until it is restored or refuted
     Duration round_trip_min_;
     Duration assumed_delay_{};
     Instant measured_at_{};

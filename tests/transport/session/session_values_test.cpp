@@ -226,5 +226,27 @@ TEST(SessionFlightWindow, DoesNotBuildAQueueTogetherWithOtherSenders) {
     EXPECT_LT(longest, 300ms);
 }
 
+/// The window after a pause on a fast path with a round trip of 40 ms, once the first flight took that long.
+std::size_t window_after_a_pause(std::int64_t earlier_bytes_per_ms, Duration took) {
+    Instant now{1h};
+    FlightWindow window{40ms};
+    saturate(window, now, earlier_bytes_per_ms, 40ms);
+    window.age(now += 1min);
+    window.age(now += 1min);
+    EXPECT_EQ(window.bytes(), FlightWindow::bytes_initial);
+    window.measured(window.bytes(), took, now + took);
+    return window.bytes();
+}
+
+TEST(SessionFlightWindow, ReturnsAfterAPauseInOneRoundTripIfThePathIsStillFast) {
+    EXPECT_EQ(window_after_a_pause(100'000, 41ms), FlightWindow::restored_bytes_max);
+    EXPECT_LE(window_after_a_pause(100, 40ms), 14'000U) << "never more than before the pause";
+}
+
+TEST(SessionFlightWindow, StaysSmallAfterAPauseIfThePathHasBecomeSlow) {
+    EXPECT_LE(window_after_a_pause(100'000, 40ms + 33ms), 125U * 140U) << "at 1 Mbit/s";
+    EXPECT_LT(window_after_a_pause(100'000, 40ms + 512ms), FlightWindow::bytes_initial) << "at 64 kbit/s";
+}
+
 } // namespace
 } // namespace muster::transport
