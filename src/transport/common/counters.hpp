@@ -78,6 +78,7 @@ struct Counters {
           frames_waited(m.counter("transport.frames.waited")),
           frames_timed_out(m.counter("transport.frames.timed_out")),
           credit_withheld(m.counter("transport.credit.withheld")),
+          frames_set_aside(m.counter("transport.frames.set_aside")),
           tells_too_large_for_peer(m.counter("transport.tells.dropped.too_large")),
           proofs_unknown(m.counter("transport.proofs.unknown")),
           peers_unproven(m.counter("transport.tls.refused")),
@@ -177,6 +178,7 @@ struct Counters {
     Counter& frames_waited;
     Counter& frames_timed_out;
     Counter& credit_withheld;
+    Counter& frames_set_aside;
     Counter& tells_too_large_for_peer;
     Counter& proofs_unknown;
     Counter& peers_unproven;

@@ -23,6 +23,10 @@ Assembly::Outcome Assembly::add(const wire::TellPartView& part, bool acquainted,
         if (part.offset != came_) return refuse("a fragment does not begin where the previous one ended");
     }
     came_ += part.bytes.size();
+    if (!progressed_at_ || came_ - progress_mark_ >= total_ / progress_parts) {
+        progressed_at_ = now;
+        progress_mark_ = came_;
+    }
     if (block_)
         put(part.bytes);
     else
@@ -48,8 +52,26 @@ Assembly::Outcome Assembly::begin(const wire::TellPartView& part, bool acquainte
 
 bool Assembly::make_block(bool acquainted) {
     if (!budget_.take(total_, acquainted)) return false;
+    give_back();
     reserved_ = total_;
+    if (block_) return true; // it was set aside, and counts as stalled until it shows progress
     block_ = Buffer::allocate(total_);
+    progressed_at_.reset();
+    return true;
+}
+
+void Assembly::give_back() noexcept {
+    (aside_ ? *aside_ : budget_).give_back(std::exchange(reserved_, 0));
+    aside_ = nullptr;
+}
+
+bool Assembly::set_aside_if_stalled(MemoryBudget& aside, Instant now) noexcept {
+    if (!is_under_way() || waits_for_room()) return false;
+    if (!progressed_at_) progressed_at_ = now;
+    if (now - *progressed_at_ < stall_time || !aside.take(filled_, true)) return false;
+    give_back();
+    aside_ = &aside;
+    reserved_ = filled_;
     return true;
 }
 
@@ -71,7 +93,7 @@ void Assembly::put_early() noexcept {
 
 Slice Assembly::take() noexcept {
     Buffer* const block = std::exchange(block_, nullptr);
-    budget_.give_back(std::exchange(reserved_, 0));
+    give_back();
     total_ = 0;
     return Slice::adopt(block, {block->data(), block->size()});
 }
@@ -79,7 +101,7 @@ Slice Assembly::take() noexcept {
 bool Assembly::forget() noexcept {
     const bool any = is_under_way();
     if (block_) std::exchange(block_, nullptr)->release();
-    budget_.give_back(std::exchange(reserved_, 0));
+    give_back();
     total_ = 0;
     std::vector<Slice>{}.swap(early_);
     return any;

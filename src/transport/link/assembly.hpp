@@ -7,6 +7,7 @@
 #include <muster/buffer.hpp>
 #include <muster/time.hpp>
 #include <muster/wire/tell.hpp>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -17,10 +18,16 @@ namespace muster::transport {
 ///
 /// The budget may have no room for a member's tell: then its parts are kept as they come, which the peer's
 /// credit bounds, until settle() finds room. A stranger's is refused.
+///
+/// A tell that makes too little progress can be *set aside*: it keeps its block, but gives its reservation
+/// back, and then waits for room like a new one. Only the written pages of that block take memory.
 class Assembly {
 public:
     /// A tell may take so long for each of these as a frame may.
     static constexpr std::size_t bytes_per_timeout = 16 * 1024 * 1024;
+    /// A tell has stalled if less than one of so many equal parts of it has arrived within stall_time.
+    static constexpr std::uint64_t progress_parts = 16;
+    static constexpr Duration stall_time = std::chrono::milliseconds{200};
 
     enum class Outcome : std::uint8_t {
         More,
@@ -38,6 +45,9 @@ public:
     Outcome add(const wire::TellPartView& part, bool acquainted, Instant now);
     /// Looks for room again, if a tell waits for it.
     Outcome settle(bool acquainted);
+    /// Gives the reservation of a stalled tell back, if `aside` has room for the bytes that have arrived.
+    /// `aside` must outlive this object. Returns whether it did.
+    bool set_aside_if_stalled(MemoryBudget& aside, Instant now) noexcept;
     /// The body of the frame that came in parts. The budget is not charged for it any more.
     Slice take() noexcept;
     /// What has come of a tell is given up. Whether there was any.
@@ -45,7 +55,7 @@ public:
 
     std::string_view wrong() const noexcept { return wrong_; }
     bool is_under_way() const noexcept { return total_ != 0; }
-    bool waits_for_room() const noexcept { return total_ != 0 && block_ == nullptr; }
+    bool waits_for_room() const noexcept { return total_ != 0 && (block_ == nullptr || aside_ != nullptr); }
     std::uint64_t total_bytes() const noexcept { return total_; }
     /// Whether the tell under way takes too long. `excused`: this node keeps its peer waiting.
     bool is_late(Instant now, Duration timeout, bool excused) noexcept;
@@ -56,6 +66,7 @@ private:
     bool make_block(bool acquainted);
     void put(std::span<const std::byte> bytes) noexcept;
     void put_early() noexcept;
+    void give_back() noexcept;
     Outcome outcome() const noexcept {
         return block_ != nullptr && filled_ == total_ ? Outcome::Complete : Outcome::More;
     }
@@ -66,7 +77,11 @@ private:
     std::uint64_t total_ = 0;  ///< 0: none is under way
     std::uint64_t came_ = 0;
     std::uint64_t filled_ = 0; ///< of the block
-    std::size_t reserved_ = 0; ///< of the budget
+    std::size_t reserved_ = 0; ///< of the budget, or of aside_
+    MemoryBudget* aside_ = nullptr; ///< not null while the tell is set aside
+    /// When came_ was progress_mark_. Empty after a wait for the block, which is not the sender's fault.
+    std::optional<Instant> progressed_at_;
+    std::uint64_t progress_mark_ = 0;
     Buffer* block_ = nullptr;
     std::vector<Slice> early_; ///< came before there was a block
     Instant since_{};          ///< came_ was looked_at_

@@ -23,10 +23,17 @@ LaneDelivery::LaneDelivery(Context& context, ReceiveBudget& budget, const TellOr
     budget_.window_changed(0, undelivered_.window());
 }
 
-LaneDelivery::~LaneDelivery() { budget_.window_changed(undelivered_.window(), 0); }
+LaneDelivery::~LaneDelivery() {
+    budget_.window_changed(undelivered_.window(), 0);
+    budget_.remove_assembly(decoder_.assembly());
+}
 
 void LaneDelivery::look_at_membership() {
-    acquainted_ = context_.reporter.acquainted(decoder_.origin().peer.address());
+    const bool is_acquainted = context_.reporter.acquainted(decoder_.origin().peer.address());
+    // A non-member's stalled tell times out instead.
+    if (is_acquainted && !acquainted_) budget_.add_assembly(decoder_.assembly());
+    if (!is_acquainted && acquainted_) budget_.remove_assembly(decoder_.assembly());
+    acquainted_ = is_acquainted;
     reader_.set_acquainted(acquainted_);
 }
 
@@ -41,6 +48,7 @@ DeliveryStop LaneDelivery::deliver(Instant deadline) {
     }
     tells_.let_go_of_buffer();
     if (closed_) return DeliveryStop::Idle;
+    if (stop == DeliveryStop::NoMemory) budget_.set_stalled_tells_aside();
 
     // The start of an incomplete frame counts as consumed, or a frame larger than the window would never end.
     // The last byte of a TellAll does not while recipients are left.

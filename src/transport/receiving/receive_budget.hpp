@@ -5,8 +5,11 @@
 #include "wire/session_frames.hpp"
 #include <functional>
 #include <map>
+#include <vector>
 
 namespace muster::transport {
+
+class Assembly;
 
 /// What sinks keep of the tells of one lane of one address, and whether they pause it. Thread-safe.
 class ReceiveAccount final : public DeliveryGate, public std::enable_shared_from_this<ReceiveAccount> {
@@ -58,6 +61,11 @@ public:
     /// The largest credit window for a lane that has `window` now.
     std::size_t window_max(std::size_t window, bool acquainted) const noexcept;
     void window_changed(std::size_t from, std::size_t to) noexcept { windows_ += to - from; }
+    /// A member's lane registers its assembly for as long as it lives.
+    void add_assembly(Assembly& assembly) { assemblies_.push_back(&assembly); }
+    void remove_assembly(Assembly& assembly) noexcept { std::erase(assemblies_, &assembly); }
+    /// For a lane that waits for assembly memory: takes the reservations of stalled tells back.
+    void set_stalled_tells_aside();
     /// Forgets accounts that neither a lane nor a sink uses.
     void sweep();
 
@@ -71,6 +79,9 @@ private:
     const std::shared_ptr<RetainedBytes> kept_;
     std::map<std::pair<Address, wire::Lane>, std::weak_ptr<ReceiveAccount>> accounts_;
     std::size_t windows_ = 0;
+    std::vector<Assembly*> assemblies_;
+    MemoryBudget aside_; ///< for what has arrived of stalled tells; on top of Context::assembly
+    Instant next_stall_check_{};
 };
 
 } // namespace muster::transport
