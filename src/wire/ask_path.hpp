@@ -80,6 +80,12 @@ inline bool is_ask_path(std::string_view text) noexcept {
            split_ask_path(text).has_value();
 }
 
+/// Whether a reply to `tell` completes an ask.
+inline bool is_ask(const Tell& tell) noexcept {
+    return tell.sender_path &&
+           (ends_with_number(*tell.sender_path, tell.ask) || is_ask_path(*tell.sender_path));
+}
+
 /// Of the number of an ask, as text.
 inline constexpr std::size_t ask_digits_max = 20;
 

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstring>
 #include <gtest/gtest.h>
+#include <muster/wire/frame.hpp>
 #include <span>
 #include <string>
 #include <thread>
@@ -317,6 +318,65 @@ TEST_F(OutboxTest, KeepsTheOrderOfEachThread) {
         all.erase(0, at);
     }
     for (auto& teller : tellers) teller.join();
+}
+
+struct FullOutbox : OutboxTest {
+    static constexpr std::size_t limit = 40'000;
+    static constexpr NamedParty stream = 1;
+
+    FullOutbox() { outbox.put(frame(limit)); }
+    /// Returns how many bytes of asks to `recipient` are accepted.
+    std::size_t flood(NamedParty recipient, std::size_t payload_bytes = 50) {
+        const std::string payload(payload_bytes, 'p');
+        const Tell ask{.target_path = "/user/x",
+                       .payload = std::as_bytes(std::span{payload}),
+                       .sender_path = "/temp/ask/1"};
+        const std::size_t before = outbox.bytes();
+        while (outbox.put_in_reserve(ask, wire::tell_frame_bytes(ask), recipient) != Outbox::Put::Full)
+            continue;
+        return outbox.bytes() - before;
+    }
+    bool wait(NamedParty recipient, std::size_t bytes) {
+        Outbox::Done done = [](TellResult) {};
+        return outbox.put_when_room(frame(bytes), done, recipient) != Outbox::Put::Full;
+    }
+
+    Outbox outbox{chunks, {.bytes_max = limit, .waiting_max = 16, .waiting_bytes_max = 1 << 20}};
+};
+
+TEST_F(FullOutbox, GivesEachRecipientsAsksHalfOfTheFreeReserve) {
+    for (int round = 0; round < 2; ++round) {
+        EXPECT_EQ(flood(2, AskReserve::ask_bytes_max), 0U);
+        EXPECT_NEAR(static_cast<double>(flood(2)), 5000, 100);
+        EXPECT_NEAR(static_cast<double>(flood(3)), 2500, 100);
+        const std::size_t taken = take(outbox).size();
+        outbox.trim();
+        EXPECT_EQ(flood(2), 0U) << "unconfirmed asks still count";
+        outbox.sent(taken);
+        outbox.put(frame(limit));
+    }
+}
+
+TEST_F(FullOutbox, LetsNoAskPassATellThatWaitsForItsRecipient) {
+    ASSERT_TRUE(wait(stream, 10));
+    EXPECT_EQ(flood(stream), 0U);
+    EXPECT_GT(flood(2), 0U);
+    outbox.sent(take(outbox).size());
+    EXPECT_GT(flood(stream), 0U);
+}
+
+TEST_F(FullOutbox, LetsNoAsksStarveAWaitingTell) {
+    ASSERT_TRUE(wait(stream, limit));
+    take(outbox);
+    ASSERT_GT(flood(2), 0U);
+    EXPECT_TRUE(outbox.sent(limit));
+}
+
+TEST_F(FullOutbox, KeepsPlacesForTheWaitingTellsOfOtherRecipients) {
+    std::size_t waiting = 0;
+    while (wait(stream, 10)) ++waiting;
+    EXPECT_EQ(waiting, 16U);
+    EXPECT_TRUE(wait(2, 10));
 }
 
 } // namespace

@@ -44,7 +44,7 @@ std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
         }
         hand_over();
         if (const Outbox::Put room = lane_.outbox_.probe(bytes); room != Outbox::Put::Queued)
-            return lane_.answer(room);
+            return lane_.answer(room, tell);
     }
     if (addressed_.add(tell)) return TellResult::Queued;
     hand_over_addressed();
@@ -59,7 +59,8 @@ TellResult AssociationTeller::tell(const Tell& tell) {
     if (tell.target_path.data() != plain_target_ || !addressed_.is_empty())
         if (const auto told = tell_addressed(tell)) return *told;
     if (!gathering_.has_room(tell.payload.size())) [[unlikely]] {
-        if (const TellResult room = make_room(tell.payload.size()); room != TellResult::Queued) return room;
+        if (const Outbox::Put room = make_room(tell.payload.size()); room != Outbox::Put::Queued)
+            return lane_.answer(room, tell);
     }
     if (tell.payload.size() <= Gathering::payload_bytes_max && gathering_.add(tell)) [[likely]]
         return TellResult::Queued;
@@ -71,7 +72,8 @@ TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payloa
                                             PayloadWriter write) {
     const bool gathers = payload_bytes <= Gathering::payload_bytes_max && !goes_alone(tell);
     if (gathers && !gathering_.has_room(payload_bytes)) [[unlikely]] {
-        if (const TellResult room = make_room(payload_bytes); room != TellResult::Queued) return room;
+        if (const Outbox::Put room = make_room(payload_bytes); room != Outbox::Put::Queued)
+            return lane_.answer(room);
     }
     if (gathers && gathering_.add(tell, payload_bytes, write)) [[likely]]
         return TellResult::Queued;
@@ -87,13 +89,12 @@ void AssociationTeller::flush() {
 }
 
 /// Whether there is room is asked once for all that gathers.
-TellResult AssociationTeller::make_room(std::size_t payload_bytes) {
+Outbox::Put AssociationTeller::make_room(std::size_t payload_bytes) {
     hand_over();
-    if (payload_bytes > Gathering::payload_bytes_max) return TellResult::Queued;
+    if (payload_bytes > Gathering::payload_bytes_max) return Outbox::Put::Queued;
     const Outbox::Put room = lane_.outbox_.probe(payload_bytes + InternedHead::written_min);
-    if (room != Outbox::Put::Queued) return lane_.answer(room);
-    gathering_.begin(payload_bytes);
-    return TellResult::Queued;
+    if (room == Outbox::Put::Queued) gathering_.begin(payload_bytes);
+    return room;
 }
 
 void AssociationTeller::hand_over_addressed() {

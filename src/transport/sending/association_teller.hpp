@@ -23,7 +23,7 @@ public:
 private:
     bool goes_alone(const Tell& tell) const noexcept;
     std::optional<TellResult> tell_addressed(const Tell& tell);
-    TellResult make_room(std::size_t payload_bytes);
+    Outbox::Put make_room(std::size_t payload_bytes);
     void hand_over();
     void hand_over_addressed();
 

@@ -1,9 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lane_queue.hpp"
 
+#include "wire/ask_path.hpp"
 #include "wire/shared_payloads.hpp"
 
 namespace muster::transport {
+namespace {
+
+NamedParty recipient_party(const Tell& tell) noexcept { return party_named(wire::path_of(tell.target_path)); }
+
+} // namespace
 
 // --- any thread
 
@@ -16,12 +22,10 @@ TellBatchResult LaneQueue::tell_batch(std::span<const Tell> tells) {
             puts = outbox_.put_interned(tells.subspan(done.queued));
         done.queued += puts.tells;
         if (puts.wake) wake_runner();
-        if (puts.refused != Outbox::Put::Queued) {
-            done.last = answer(puts.refused);
-        } else if (done.queued < tells.size()) {
-            done.last = tell_plain(tells[done.queued]);
-            if (done.last == TellResult::Queued) ++done.queued;
-        }
+        if (done.queued == tells.size()) break;
+        const Tell& next = tells[done.queued];
+        done.last = puts.refused == Outbox::Put::Queued ? tell_plain(next) : answer(puts.refused, next);
+        if (done.last == TellResult::Queued) ++done.queued;
     }
     return done;
 }
@@ -36,9 +40,9 @@ TellResult LaneQueue::tell_plain(const Tell& tell) {
     if (large_.takes(tell.target_path, bytes)) [[unlikely]]
         return answer(large_.put(tell, bytes));
     if (!tell.trace_context.empty()) [[unlikely]]
-        return answer(tell_whole(tell, bytes));
+        return answer(tell_whole(tell, bytes), tell);
     if (bytes <= Outbox::whole_bytes_max) [[likely]]
-        return answer(outbox_.put(tell, bytes));
+        return answer(outbox_.put(tell, bytes), tell);
     return answer(tell_large(tell, bytes));
 }
 
@@ -93,6 +97,14 @@ TellResult LaneQueue::answer(Outbox::Put put) {
     return TellResult::NoRoute;
 }
 
+TellResult LaneQueue::answer(Outbox::Put put, const Tell& tell) {
+    if (put != Outbox::Put::Full || !wire::is_ask(tell)) return answer(put);
+    const std::size_t bytes = wire::tell_frame_bytes(tell);
+    if (!wire::tell_is_sendable(tell, large_.tell_bytes_max()) || large_.takes(tell.target_path, bytes))
+        return answer(put);
+    return answer(outbox_.put_in_reserve(tell, bytes, recipient_party(tell)));
+}
+
 void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)> done) {
     const std::size_t bytes = wire::tell_frame_bytes(tell);
     const std::size_t tell_bytes_max = large_.tell_bytes_max();
@@ -104,7 +116,7 @@ void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)
     } else {
         Buffer* buffer = Buffer::allocate(bytes);
         wire::write_tell(buffer->data(), tell, bytes);
-        result = answer(outbox_.put_when_room(Slice::adopt(buffer, {buffer->data(), bytes}), done));
+        result = answer(outbox_.put_when_room(Slice::adopt(buffer, {buffer->data(), bytes}), done, recipient_party(tell)));
     }
     if (!done) return; // the tell waits, and complete_granted() answers
     lifeline_.use([&](net::Runtime& runtime, Counters&) {

@@ -38,7 +38,7 @@ public:
             const std::optional<Outbox::Put> put = outbox_.put_interned(tell);
             if (put == Outbox::Put::Queued) [[likely]]
                 return TellResult::Queued;
-            if (put) return answer(*put);
+            if (put) return answer(*put, tell);
         }
         return tell_plain(tell);
     }
@@ -91,6 +91,8 @@ private:
         return !large_.any() && large_.tell_bytes_max() >= Outbox::whole_bytes_max;
     }
     TellResult answer(Outbox::Put put);
+    /// The same for what the outbox has said of `tell`. A small ask that found it full tries the reserve.
+    TellResult answer(Outbox::Put put, const Tell& tell);
     TellResult tell_plain(const Tell& tell);
     TellResult refuse_unsendable(const Tell& tell, std::size_t bytes, std::size_t tell_bytes_max);
     Outbox::Put tell_large(const Tell& tell, std::size_t bytes);

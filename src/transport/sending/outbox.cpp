@@ -52,7 +52,7 @@ Outbox::Put Outbox::probe(std::size_t size) const {
 
 bool Outbox::is_worth_retrying(std::size_t size) const {
     const std::scoped_lock lock{mutex_};
-    return closed_ || (takes(size) && is_quarter_free());
+    return closed_ || (takes(size) && is_quarter_free(queued_bytes()));
 }
 
 Outbox::Put Outbox::put(Slice frame) {
@@ -118,19 +118,46 @@ Outbox::Put Outbox::put(std::span<const std::span<const std::byte>> parts) {
     return accepted();
 }
 
-Outbox::Put Outbox::put_when_room(Slice frame, Done& done) {
+Outbox::Shares& Outbox::shares() {
+    if (!shares_) shares_ = std::make_unique<Shares>();
+    shares_->asks.release(sealed_bytes_ - bytes_);
+    return *shares_;
+}
+
+Outbox::Put Outbox::put_in_reserve(const Tell& ask, std::size_t plain_bytes, NamedParty recipient) {
+    static_assert(AskReserve::ask_bytes_max <= whole_bytes_max);
+    const std::scoped_lock lock{mutex_};
+    if (closed_) return Put::Closed;
+    Shares& held = shares();
+    if (held.waiting_tells.of(recipient) != 0 ||
+        !held.asks.admits(recipient, plain_bytes, reserve_beside(limits_.bytes_max)))
+        return Put::Full;
+    std::byte* const frame = room_for(plain_bytes);
+    held.asks.add(recipient, plain_bytes, accepted_bytes() + plain_bytes);
+    wire::write_tell(frame, ask, plain_bytes);
+    wrote(plain_bytes, 1);
+    return accepted();
+}
+
+Outbox::Put Outbox::put_when_room(Slice frame, Done& done, NamedParty recipient) {
     const std::scoped_lock lock{mutex_};
     if (closed_) return Put::Closed;
     if (refusal(frame.size()) == Put::Queued) {
         push(std::move(frame), 1);
         return accepted();
     }
-    if (waiting_.size() - first_waiting_ >= limits_.waiting_max ||
-        waiting_bytes_ + frame.size() > limits_.waiting_bytes_max)
+    const auto admits = [recipient](const auto& holdings, std::size_t amount, std::size_t limit) {
+        return fits_or_has_share(holdings.of(recipient) + amount, holdings.total() + amount, limit,
+                                 reserve_beside(limit));
+    };
+    Shares& held = shares();
+    if (!admits(held.waiting_tells, 1, limits_.waiting_max) ||
+        !admits(held.waiting_bytes, frame.size(), limits_.waiting_bytes_max))
         return Put::Full;
     reserve_more(waiting_, 1);
-    waiting_bytes_ += frame.size();
-    waiting_.push_back({std::move(frame), std::move(done)});
+    held.waiting_tells.add(recipient);
+    held.waiting_bytes.add(recipient, frame.size());
+    waiting_.push_back({std::move(frame), std::move(done), recipient});
     ++waited_;
     return accepted();
 }
@@ -210,13 +237,19 @@ bool Outbox::sent(std::size_t bytes) {
 }
 
 /// Waiting tells come in when a quarter of the room is free: whoever waits then wakes once for many frames.
+/// The asks in the reserve do not count, or a steady flow of them could starve a waiting tell.
 void Outbox::admit_waiting() {
-    if (first_waiting_ == waiting_.size() || !is_quarter_free()) return;
-    while (first_waiting_ < waiting_.size() && has_room(waiting_[first_waiting_].frame.size())) {
+    if (first_waiting_ == waiting_.size()) return;
+    Shares& held = shares();
+    const auto queued = [&] { return queued_bytes() - std::min(queued_bytes(), held.asks.bytes()); };
+    if (!is_quarter_free(queued())) return;
+    while (first_waiting_ < waiting_.size() &&
+           has_room_beside(queued(), waiting_[first_waiting_].frame.size())) {
         reserve_more(pieces_, 2);
         reserve_more(granted_, 1);
         Waiting& next = waiting_[first_waiting_++];
-        waiting_bytes_ -= next.frame.size();
+        held.waiting_tells.remove(next.recipient);
+        held.waiting_bytes.remove(next.recipient, next.frame.size());
         push(std::move(next.frame), 1);
         granted_.push_back(std::move(next.done));
     }
@@ -294,23 +327,26 @@ Outbox::Batch Outbox::drop_before(std::uint64_t mark) {
 
 void Outbox::drop_waiting(std::vector<Done>& failed) {
     const std::scoped_lock lock{mutex_};
+    fail_waiting(failed);
+}
+
+void Outbox::fail_waiting(std::vector<Done>& failed) {
     for (; first_waiting_ < waiting_.size(); ++first_waiting_)
         failed.push_back(std::move(waiting_[first_waiting_].done));
-    waiting_bytes_ = 0;
     std::vector<Waiting>{}.swap(waiting_);
     first_waiting_ = 0;
+    if (!shares_) return;
+    shares_->waiting_tells = {};
+    shares_->waiting_bytes = {};
 }
 
 Outbox::Batch Outbox::drop_all(std::vector<Done>& failed) {
     const std::scoped_lock lock{mutex_};
     seal_tail();
     Batch dropped = drop_pieces(sealed_bytes_);
-    for (; first_waiting_ < waiting_.size(); ++first_waiting_) {
-        ++dropped.frames;
-        dropped.bytes += waiting_[first_waiting_].frame.size();
-        failed.push_back(std::move(waiting_[first_waiting_].done));
-    }
-    waiting_bytes_ = 0;
+    dropped.frames += waiting_.size() - first_waiting_;
+    if (shares_) dropped.bytes += shares_->waiting_bytes.total();
+    fail_waiting(failed);
     release_memory();
     return dropped;
 }
@@ -319,6 +355,7 @@ void Outbox::release_memory() noexcept {
     std::vector<Piece>{}.swap(pieces_);
     std::vector<Waiting>{}.swap(waiting_);
     first_piece_ = first_waiting_ = 0;
+    if (bytes_ == 0) shares_.reset();
     if (tail_) std::exchange(tail_, nullptr)->release();
     tail_begin_ = tail_end_ = tail_lead_ = 0;
     tail_frames_ = 0;

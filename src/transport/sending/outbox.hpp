@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The unsent tells of one association: written by any thread, emptied by its writer on the Runtime's thread.
+#include "base/ask_reserve.hpp"
 #include "base/brief_mutex.hpp"
 #include "base/mutants.hpp"
 #include "base/prefetch.hpp"
@@ -80,6 +81,10 @@ public:
     /// Puts a frame of which the payload is sent from where it lies; the rest, at most whole_bytes_max, is
     /// copied.
     Put put(std::span<const std::byte> head, Slice payload, std::span<const std::byte> tail);
+    /// Puts a sendable ask that has found no room, if `recipient` has a share of the reserve on top of
+    /// Limits::bytes_max. It passes the tells that wait for room, so it is refused if one of them is for
+    /// `recipient`.
+    Put put_in_reserve(const Tell& ask, std::size_t plain_bytes, NamedParty recipient);
     /// Whether put() of `size` bytes would be accepted now: before the work of encoding a large frame.
     Put probe(std::size_t size) const;
     /// Whether it is closed, or takes `size` bytes and has a quarter of its room free.
@@ -101,7 +106,7 @@ public:
 
     /// Queues an encoded frame, now or as soon as there is room, in the order of calls. Full: too many wait.
     /// `done` is taken only if the frame has to wait, and reaches the writer through take_granted().
-    Put put_when_room(Slice frame, Done& done);
+    Put put_when_room(Slice frame, Done& done, NamedParty recipient = 0);
 
     // --- the writer
     struct Batch {
@@ -173,6 +178,13 @@ private:
     struct Waiting {
         Slice frame;
         Done done;
+        NamedParty recipient = 0;
+    };
+    /// What each recipient holds of a full outbox.
+    struct Shares {
+        PartyHoldings<NamedParty> waiting_tells;
+        PartyHoldings<NamedParty> waiting_bytes;
+        AskReserve asks; ///< its positions are those of accepted_bytes()
     };
 
     struct Text;
@@ -207,14 +219,17 @@ private:
     std::byte* write_compact(const wire::CompactTell& frame, std::size_t bytes);
     Put put_compact(const wire::CompactTell& frame, bool has_room);
     void forget_unused_texts();
-    bool has_room(std::size_t size) const noexcept {
-        const std::size_t queued = queued_bytes();
+    bool has_room(std::size_t size) const noexcept { return has_room_beside(queued_bytes(), size); }
+    bool has_room_beside(std::size_t queued, std::size_t size) const noexcept {
         return MUSTER_MUTANT(queue_limit_ignored) || queued == 0 ||
                (size <= limits_.bytes_max && queued <= limits_.bytes_max - size);
     }
-    bool is_quarter_free() const noexcept {
-        return queued_bytes() <= limits_.bytes_max - limits_.bytes_max / 4;
+    bool is_quarter_free(std::size_t queued) const noexcept {
+        return queued <= limits_.bytes_max - limits_.bytes_max / 4;
     }
+    /// Up to date with what has left.
+    Shares& shares() ;
+    void fail_waiting(std::vector<Done>& failed);
     Put refusal(std::size_t size) const noexcept;
     Put accepted() noexcept { return std::exchange(asleep_, false) ? Put::Wake : Put::Queued; }
     void new_tail();
@@ -254,7 +269,7 @@ private:
     std::uint32_t tail_frames_ = 0;
 
     std::uint64_t waited_ = 0; // tells, ever
-    std::size_t waiting_bytes_ = 0;
+    std::unique_ptr<Shares> shares_; // made when the outbox is full
     std::vector<Waiting> waiting_; // from first_waiting_ on
     std::size_t first_waiting_ = 0;
     std::vector<Done> granted_;
