@@ -22,6 +22,7 @@ public:
     WaitingLine& operator=(const WaitingLine&) = delete;
 
     bool empty() const noexcept { return items_.empty(); }
+    std::size_t size() const noexcept { return items_.size(); }
     std::size_t bytes() const noexcept { return bytes_; }
     const Item& front() const noexcept { return items_.front(); }
     Position begin() const noexcept { return items_.begin(); }

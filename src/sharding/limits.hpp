@@ -59,6 +59,8 @@ inline constexpr std::size_t window_bytes = std::size_t{8} << 20;
 inline constexpr std::size_t unconfirmed_bytes_max = std::size_t{64} << 20;
 inline constexpr std::size_t messages_per_receipt = window_messages / 8;
 inline constexpr std::size_t bytes_per_receipt_max = std::size_t{64} << 10;
+/// What an ask counts at least in the reserve on top of a window, so that this also limits their number.
+inline constexpr std::size_t reserved_ask_bytes_min = window_bytes / window_messages;
 /// Beyond it a host drops the messages to a shard.
 inline constexpr std::size_t shard_mailbox_bytes_max = std::size_t{1} << 30U;
 

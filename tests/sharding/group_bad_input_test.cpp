@@ -342,7 +342,7 @@ TEST_F(GroupBadInput, AStuckExecutorFillsOneShardsWindowAndPausesNoLane) {
     for (; groups.at(1).tell(0, "", text(message)) == TellResult::Queued; ++queued)
         if (queued % 100 == 0) run_for(10ms);
     EXPECT_EQ(queued, sharding::limits::window_messages);
-    EXPECT_EQ(ask(1, 0).error(), Errc::limit_reached);
+    EXPECT_EQ(ask(1, 0, "key", 10ms).error(), Errc::timed_out) << "it has found room in the reserve";
     EXPECT_EQ(groups.at(1).tell(1, "", text(message)), TellResult::Queued);
     world[1].daemon().tell(world[0].address(), {.target_path = "/user/other"});
     EXPECT_TRUE(world.run_until([&] { return has_arrived; }, 100ms));

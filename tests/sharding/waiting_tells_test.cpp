@@ -218,5 +218,40 @@ TEST_P(WaitingTells, RefuseBadInputWithoutWaiting) {
 
 INSTANTIATE_TEST_SUITE_P(LocalSender, WaitingTells, testing::Bool(), testing::PrintToStringParamName{});
 
+TEST_P(WaitingTells, LetAsksToOtherKeysPassEachWithinItsShare) {
+    start_slow_host();
+    fill_window();
+    send("waits");
+    std::map<std::string, std::size_t> replies;
+    std::map<std::string, std::size_t> refusals;
+    for (const char* key : {"alice", "bob", "carol"})
+        for (std::size_t i = 0; i < window / 4; ++i)
+            groups.at(1).async_ask(0, key, text(""), 1h, [&, key](const result<Answer>& reply) {
+                EXPECT_TRUE(reply || reply.error() == Errc::limit_reached);
+                ++(reply ? replies : refusals)[key];
+            });
+    run_for(1ms);
+    EXPECT_EQ(refusals["alice"], window / 4) << "her tell must not be overtaken";
+    EXPECT_EQ(refusals["bob"], window / 4 - window / 8);
+    EXPECT_EQ(refusals["carol"], window / 4 - window / 16);
+    ASSERT_TRUE(drive([&] { return replies["bob"] == window / 8 && replies["carol"] == window / 16; }));
+    EXPECT_TRUE(drive([&] { return state(0) == "waits"; }));
+}
+
+TEST_F(WaitingTellsOfAProxy, LetAnAskToAnotherKeyIntoAFullBuffer) {
+    options.buffer_bytes_max = 100'000;
+    form(2, 0);
+    start_proxy(1);
+    const std::string expected = send_numbers(200, 1000);
+    std::optional<result<Answer>> reply;
+    groups.at(1).async_ask(0, "bob", text(""), 1h, [&](result<Answer> got) { reply = std::move(got); });
+    run_for(1s);
+    ASSERT_LT(queued, 200U);
+    start(0);
+    ASSERT_TRUE(world.run_until([&] { return reply && handled == 201; }));
+    EXPECT_TRUE(*reply);
+    EXPECT_TRUE(state(0) == expected);
+}
+
 } // namespace
 } // namespace muster::test

@@ -105,6 +105,8 @@ TellResult Router::submit(Shard shard, const Outgoing& out) {
         Path& path = used_path(shard);
         placed = path.traffic->tells.empty() || out.is_urgent ? place(shard, path, out)
                                                               : Placed{TellResult::Full, refused_backlog};
+        if (placed.told == TellResult::Full && out.asker) [[unlikely]]
+            placed = place_in_reserve(shard, path, out, placed);
     }
     if (placed.counter) node_.count(placed.counter);
     return placed.told;
@@ -130,6 +132,42 @@ Router::Placed Router::place(Shard shard, Path& path, const Outgoing& out) {
         return {TellResult::NoRoute};
     note_pause(shard, path);
     return buffer(shard, *path.traffic, out, now);
+}
+
+/// The ask keeps its place behind the accepted messages. It passes only tells that wait for other keys.
+Router::Placed Router::place_in_reserve(Shard shard, Path& path, const Outgoing& out, Placed refusal) {
+    Traffic& traffic = *path.traffic;
+    const NamedParty key = party_named(out.key);
+    if (traffic.tells_by_key.of(key) != 0) return refusal;
+    note_pause(shard, path);
+    const bool is_routed = path.owner && !path.owner->is_held && traffic.buffer.empty();
+    const bool is_buffered = !is_routed || traffic.is_paused || !send_gathered(path);
+    // The lane has a reserve of its own, which has just refused this ask.
+    if (!is_buffered && refusal.is_lane_full && !path.owner->is_congested) return refusal;
+
+    if (!traffic.asks) traffic.asks = std::make_unique<AskReserve>();
+    traffic.asks->release(traffic.sent.confirmed());
+    const std::size_t bytes = std::max(bytes_of(out.key, out.tell), limits::reserved_ask_bytes_min);
+    if (!traffic.asks->admits(key, bytes, reserve_bytes(is_buffered))) return refusal;
+    if (is_buffered) {
+        note_busy(shard, traffic);
+        note_buffered(traffic.buffer.emplace(traffic.buffer.end(), out));
+        if (is_routed) flush_soon(shard);
+    } else if (const TellResult told = send(shard, path, out); told != TellResult::Queued) {
+        return {told, nullptr, told == TellResult::Full};
+    }
+    traffic.asks->add(key, bytes, traffic.sent.last() + traffic.buffer.size());
+    return {};
+}
+
+/// Of one shard. Like its window, it shrinks once the whole group holds much.
+std::size_t Router::reserve_bytes(bool is_buffered) const noexcept {
+    const std::size_t buffered = buffered_bytes();
+    const std::size_t held = unconfirmed_bytes_.load(std::memory_order_relaxed) + buffered -
+                             std::min(buffered, buffer_bytes_max_);
+    const std::size_t bytes =
+        held < 2 * limits::unconfirmed_bytes_max ? reserve_beside(limits::window_bytes) : receipt_bytes_;
+    return is_buffered ? std::min(bytes, reserve_beside(buffer_bytes_max_)) : bytes;
 }
 
 /// Whether the transport would refuse it for every owner.
@@ -215,10 +253,10 @@ void Router::recharge(Traffic& traffic) noexcept {
 Router::Placed Router::buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now) {
     const std::size_t bytes = bytes_of(out.key, out.tell);
     const std::size_t all = buffered_bytes_ + bytes;
-    const bool has_share =
-        paths_.size() == 1 || traffic.buffer.empty() ||
-        traffic.buffer.bytes() + bytes <= std::max(buffer_share_min, buffer_bytes_max_ - all);
-    if (all > buffer_bytes_max_ || !has_share || now >= traffic.closes_at)
+    const std::size_t own = traffic.buffer.bytes() + bytes;
+    const bool may_grow = paths_.size() == 1 || traffic.buffer.empty() || own <= buffer_share_min ||
+                          has_share(own, all, buffer_bytes_max_);
+    if (all > buffer_bytes_max_ || !may_grow || now >= traffic.closes_at)
         return {TellResult::Full, "sharding.messages.refused.full"};
     note_busy(shard, traffic); // first, because the loop forgets the deadlines while no shard is busy
     note_buffered(traffic.buffer.emplace(traffic.buffer.end(), out));

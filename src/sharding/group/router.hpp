@@ -2,6 +2,7 @@
 #pragma once
 /// Router: sends messages to the owners of their shards. It keeps them until they are confirmed, sends them
 /// again after a move, and buffers those of paused shards.
+#include "base/ask_reserve.hpp"
 #include "base/brief_mutex.hpp"
 #include "base/waiting_line.hpp"
 #include "host_queue.hpp"
@@ -144,6 +145,8 @@ private:
         Buffer buffer;
         Instant closes_at = Instant::max(); ///< of a buffer that waits for room
         WaitingTells tells;
+        PartyHoldings<NamedParty> tells_by_key; ///< how many of `tells` each key has
+        std::unique_ptr<AskReserve> asks; ///< made for the first ask without room; by the numbers of `sent`
     };
     struct Path {
         HostRoute* owner = nullptr; ///< of the tenure
@@ -206,6 +209,9 @@ private:
     // The shard's mutex is held.
     Path& used_path(Shard shard);
     Placed place(Shard shard, Path& path, const Outgoing& out);
+    /// For an ask that has met `refusal`, which is returned unless its key has a share of the reserve.
+    Placed place_in_reserve(Shard shard, Path& path, const Outgoing& out, Placed refusal);
+    std::size_t reserve_bytes(bool is_buffered) const noexcept;
     bool has_room(const Path& path) const noexcept;
     /// A local shard sends no receipt to say that it is paused.
     static void note_pause(Shard shard, Path& path) noexcept;

@@ -263,6 +263,7 @@ void Router::scan() {
         if (traffic.is_empty()) {
             traffic.is_busy = false;
             traffic.feed = nullptr;
+            traffic.asks = nullptr;
             traffic.sent.trim(0);
             const std::scoped_lock busy_lock{mutex_};
             busy_.erase(shard);

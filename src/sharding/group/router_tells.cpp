@@ -56,8 +56,9 @@ bool Router::enlist(Shard shard, Traffic& traffic, const Outgoing& out, Caller& 
     const std::size_t bytes = bytes_of(out.key, out.tell);
     const std::size_t all = waiting_bytes_ + bytes;
     const std::size_t share = paths_.size() == 1 || traffic.tells.empty() ? 0 : traffic.tells.bytes() + bytes;
-    if (all > bytes && all + share > waiting_bytes_max) return false; // a single tell may have any size
+    if (all > bytes && !has_share(share, all, waiting_bytes_max)) return false; // one tell may have any size
     note_busy(shard, traffic); // first, because the loop forgets the deadlines while no shard is busy
+    traffic.tells_by_key.add(party_named(out.key));
     traffic.tells.emplace(traffic.tells.end(), out, std::move(caller));
     std::unique_lock lock{mutex_};
     const bool wakes = waiting_.insert(shard).second || out.deadline < next_deadline_;
@@ -106,6 +107,7 @@ bool Router::admit(Shard shard, Instant now, std::size_t budget) {
                 if (placed.told == TellResult::Full) break;
             }
             outcomes.push_back(placed);
+            traffic.tells_by_key.remove(party_named(next.message.key));
             ended.splice(ended.end(), traffic.tells.take(traffic.tells.begin()));
         }
         delist_if_empty(shard, traffic);
@@ -143,6 +145,7 @@ Instant Router::expire_tells(Instant now) {
                 next = std::min(next, tell.message.deadline);
                 return false;
             });
+            for (const WaitingTell& tell : ended) traffic.tells_by_key.remove(party_named(tell.message.key));
             delist_if_empty(shard, traffic);
         }
         for (const WaitingTell& tell : ended) fail_tell(shard, tell.message.key, tell.caller, no_room(shard));
@@ -157,6 +160,7 @@ void Router::fail_tells() {
             const std::scoped_lock lock{mutex_of(shard)};
             Traffic& traffic = *paths_[shard].traffic;
             ended = traffic.tells.take_all();
+            traffic.tells_by_key = {};
             delist_if_empty(shard, traffic);
         }
         for (const WaitingTell& tell : ended)
