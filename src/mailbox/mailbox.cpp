@@ -102,6 +102,11 @@ bool Mailbox::offer(const ReceivedTell& tell, const Origin& origin, LetterBatch&
     return true;
 }
 
+void Mailbox::put_beyond_limit(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch) {
+    batch.add(this, tell, origin);
+    queued_.fetch_add(cost_of(tell), std::memory_order_relaxed);
+}
+
 void Mailbox::put_token(Token token, LetterBatch* batch) {
     if (!inbox_) return add_token(std::move(token));
     (batch ? *batch : inbox_->from_loop()).add(this, std::move(token));

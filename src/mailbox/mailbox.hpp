@@ -71,6 +71,8 @@ public:
     void put(const ReceivedTell& tell, const Origin& origin);
     /// For a worker and its LetterBatch to inbox(). False if the sender has to try again later.
     bool offer(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch);
+    /// After offer() has refused: queues the tell all the same. The caller limits how often.
+    void put_beyond_limit(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch);
     /// Tokens are never refused. The LetterBatch is null for the thread of the node's loop.
     void put_token(Token token, LetterBatch* batch = nullptr);
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "actor_watches.hpp"
 
+#include "base/ask_reserve.hpp"
 #include "wire/ask_path.hpp"
 #include <iterator>
 
@@ -43,7 +44,9 @@ void ActorWatches::queue(const UniqueAddress& to, WatchMessage message) {
 // --- watching
 
 void ActorWatches::add(const std::shared_ptr<ActorWatch>& watch, const UniqueAddress& node) {
-    if (watching_ >= max_) {
+    const auto known = peers_.find(node);
+    const std::size_t held = known == peers_.end() ? 0 : known->second.watches.size();
+    if (!fits_or_has_share(held + 1, watching_ + 1, max_, reserve_beside(max_))) {
         notices_.emplace_back(watch, ActorFate::Refused);
         return;
     }
@@ -98,7 +101,8 @@ WatchMessage ActorWatches::accept(const UniqueAddress& from, const WatchMessage&
     if (const auto ended = peer.ended.find(watch.id); ended != peer.ended.end())
         return {Kind::Ended, watch.id, ended->second};
     if (peer.handlers.contains(watch.id)) return {Kind::Watching, watch.id};
-    if (watched_ >= max_) return {Kind::Full, watch.id};
+    const std::size_t held = peer.handlers.size() + peer.ended.size();
+    if (!fits_or_has_share(held + 1, watched_ + 1, max_, reserve_beside(max_))) return {Kind::Full, watch.id};
     const std::optional<std::uint64_t> handler = handler_of(watch.text);
     if (!handler) return {Kind::NoHandler, watch.id};
     peer.handlers.emplace(watch.id, *handler);

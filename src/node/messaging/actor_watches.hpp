@@ -58,7 +58,8 @@ struct ActorWatch final : Registration::Entry, std::enable_shared_from_this<Acto
 /// All peers are members, and are forgotten by on_removed().
 class ActorWatches {
 public:
-    /// Of this node's watches, and separately of the watches on its handlers.
+    /// Of this node's watches, and separately of the watches on its handlers. A further quarter is kept for
+    /// the shares of other peers.
     static constexpr std::size_t watches_max = std::size_t{1} << 18;
     /// A reachable peer that has answered no Watch for so many calls of repeat() does not support watches.
     static constexpr unsigned silent_rounds_max = 6;

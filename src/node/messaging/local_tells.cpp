@@ -3,6 +3,7 @@
 
 #include "base/what_of.hpp"
 #include "via_path.hpp"
+#include "wire/ask_path.hpp"
 #include <algorithm>
 #include <muster/wire/frame.hpp>
 
@@ -101,8 +102,22 @@ TellResult LocalTells::offer(mail::Mailbox& mailbox, mail::LetterBatch& batch, c
                                 .trace_context = tell.trace_context};
     if (mailbox.offer(received, origin, batch)) [[likely]]
         return TellResult::Queued;
+    if (&mailbox == via_loop_.get() && take_reserve(tell, port_->own_path(tell.target_path))) {
+        mailbox.put_beyond_limit(received, origin, batch);
+        return TellResult::Queued;
+    }
     batch.flush(); // the caller may wait for room without returning to its loop
     return TellResult::Full;
+}
+
+bool LocalTells::take_reserve(const Tell& tell, std::string_view path) {
+    if (!wire::is_ask(tell)) return false;
+    const NamedParty recipient = party_named(path);
+    const std::size_t bytes = mail::Mailbox::overhead_bytes + wire::tell_frame_bytes(tell);
+    asks_via_loop_.release(dispatched_->load(std::memory_order_acquire));
+    if (!asks_via_loop_.admits(recipient, bytes, reserve_beside(via_loop_limits.bytes_max))) return false;
+    asks_via_loop_.add(recipient, bytes, sent_via_loop_ + 1);
+    return true;
 }
 
 LocalTells::Route& LocalTells::route_to(std::string_view path) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// LocalTells: what one worker tells to its own node (internals/workers.md, Local tells).
+#include "base/ask_reserve.hpp"
 #include "delivery_port.hpp"
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <memory>
@@ -42,6 +43,8 @@ private:
     Route& route_to(std::string_view path);
     mail::LetterBatch& batch_of(std::size_t loop);
     void update_origins();
+    /// Whether `tell` is a small ask for which `path` has a share on top of via_loop_. If so, it is charged.
+    bool take_reserve(const Tell& tell, std::string_view path);
     TellResult offer(mail::Mailbox& mailbox, mail::LetterBatch& batch, const Tell& tell,
                      const mail::Origin& origin);
 
@@ -56,6 +59,7 @@ private:
     /// Cleared when it reaches its limit of bytes.
     boost::unordered_flat_map<std::string, Route, PathHash, std::equal_to<>> routes_;
     std::size_t route_bytes_ = 0;
+    AskReserve asks_via_loop_; ///< by the numbers of sent_via_loop_
     std::uint64_t sent_via_loop_ = 0;
     std::uint64_t marked_via_loop_ = 0;    ///< at the last flush
     std::uint64_t forgotten_via_loop_ = 0; ///< when routes_ was cleared

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outlet.hpp"
 
+#include "wire/ask_path.hpp"
 #include <utility>
 
 namespace muster {
@@ -39,6 +40,14 @@ Outlet::Peer& Outlet::peer_at(const Address& address) {
     return peers_.emplace(address, Peer{route.teller(), is_self}).first->second;
 }
 
+NamedParty Outlet::recipient_of(const Tell& tell) const noexcept {
+    return party_named(port_->own_path(tell.target_path));
+}
+
+bool Outlet::passes_waiting(const Tell& tell) const noexcept {
+    return wire::is_ask(tell) && waiting_by_recipient_.of(recipient_of(tell)) == 0;
+}
+
 inline TellResult Outlet::send(Peer& peer, const Tell& tell) {
     if (loop_.refuses_tells()) [[unlikely]]
         return TellResult::NoRoute;
@@ -46,7 +55,7 @@ inline TellResult Outlet::send(Peer& peer, const Tell& tell) {
         post_flush();
     peer.was_used = true;
     if (peer.is_self) {
-        if (!waiting_.empty() && !is_retrying_ && local_.is_ordinary(tell)) [[unlikely]]
+        if (!waiting_.empty() && !is_retrying_ && local_.is_ordinary(tell) && !passes_waiting(tell)) [[unlikely]]
             return TellResult::Full; // it must not overtake those that wait
         if (const auto told = local_.tell(tell)) return *told;
     }
@@ -76,7 +85,12 @@ void Outlet::tell_when_room(const Address& to, const Tell& tell, UniqueFunction<
         return;
     }
     const TellResult told = send(peer, tell);
-    if (told != TellResult::Full || waiting_.size() == waiting_local_tells_max) return done(told);
+    if (told != TellResult::Full) return done(told);
+    const NamedParty recipient = recipient_of(tell);
+    if (!fits_or_has_share(waiting_by_recipient_.of(recipient) + 1, waiting_.size() + 1,
+                           waiting_local_tells_max, reserve_beside(waiting_local_tells_max)))
+        return done(told);
+    waiting_by_recipient_.add(recipient);
     waiting_.emplace_back(KeptTell{tell}, std::move(done));
     if (waiting_.size() == 1)
         worker_.schedule(worker_.monotonic_now() + local_retry_interval,
@@ -95,6 +109,7 @@ void Outlet::retry_waiting() {
             return;
         }
         auto done = std::move(waiting_.front().done);
+        waiting_by_recipient_.remove(recipient_of(waiting_.front().tell.view()));
         waiting_.pop_front();
         done(told);
     }

@@ -56,6 +56,9 @@ private:
 
     Peer& peer_at(const Address& address);
     TellResult send(Peer& peer, const Tell& tell);
+    NamedParty recipient_of(const Tell& tell) const noexcept;
+    /// Whether it may overtake the waiting tells: as an ask to a recipient for which none waits.
+    bool passes_waiting(const Tell& tell) const noexcept;
     void post_flush();
     void retry_waiting();
 
@@ -70,6 +73,7 @@ private:
     bool is_flush_posted_ = false;
     bool is_retrying_ = false;    ///< the tell is the first of waiting_
     std::deque<Waiting> waiting_; ///< for room in a mailbox of this node
+    PartyHoldings<NamedParty> waiting_by_recipient_;
 };
 
 } // namespace muster

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "paused_keys.hpp"
 
+#include "base/ask_reserve.hpp"
 #include "base/setting_limits.hpp"
 #include "sharding/actors/common/back_off.hpp"
 #include "sharding/actors/common/callback_asker.hpp"
@@ -108,7 +109,9 @@ void PausedKeys::tell(detail::ActorRequest request, Caller caller) {
         lock.unlock();
         return send(request, request.timeout, std::move(caller));
     }
-    if (waiting_bytes_ + waiting_bytes_of(request) > paused_tell_bytes_max) {
+    const std::size_t bytes = waiting_bytes_of(request);
+    if (!fits_or_has_share(found->second.waiting.bytes() + bytes, waiting_bytes_ + bytes, paused_tell_bytes_max,
+                           reserve_beside(paused_tell_bytes_max))) {
         group_->node().count("sharding.messages.refused.key_busy");
         return caller->complete(
             error_of(request.key, Errc::limit_reached, "64 MiB of tells wait for busy keys"));
