@@ -51,6 +51,20 @@ TEST(SimActors, WithoutAResolverACutOffEntityRunsBesideItsSuccessor) {
     EXPECT_EQ(run(scenario).broken, "actor-two-owners");
 }
 
+TEST(SimActors, HealthyAsksSucceedBesideEachKindOfSlowParty) {
+    for (std::uint64_t seed = 0; seed < 4; ++seed) {
+        Scenario scenario;
+        scenario.seed = seed; // chooses the kind
+        scenario.nodes = 3;
+        scenario.shards = 4;
+        scenario.tells_per_second = 0;
+        scenario.actors = Scenario::ActorSettings{.has_drills = true};
+        scenario.fault_time = 1s;
+        scenario.quiet = 1s;
+        EXPECT_EQ(run(scenario).detail, "") << seed;
+    }
+}
+
 TEST(SimActors, ANodeThatStopsDuringACensusLeavesNoCoroutine) {
     const Outcome outcome = run(drawn_actors(165));
     EXPECT_TRUE(outcome.ok()) << outcome.detail;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs a Scenario: the faults, the application's tells, and an operator who restarts downed nodes.
 #include "actors/actor_workload.hpp"
+#include "actors/share_drills.hpp"
 #include "aim.hpp"
 #include "discovery_scenario.hpp"
 #include "fleet_workload.hpp"
@@ -240,6 +241,8 @@ private:
             config.transport.tls.mode = Tls::Require;
             config.transport.tls.credentials = credentials_of(node, foreign_.contains(node));
         }
+        if (s_.actors && s_.actors->has_drills)
+            config.transport.frame_bytes_max = drills::drill_frame_bytes_max;
         if (s_.association_bytes_max != 0) config.transport.association_bytes_max = s_.association_bytes_max;
         if (s_.idle_timeout != Duration{})
             config.transport.association_idle_timeout =

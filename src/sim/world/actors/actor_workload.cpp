@@ -4,6 +4,7 @@
 #include "../shards/cluster_trace.hpp"
 #include "actor_process.hpp"
 #include "overload_drill.hpp"
+#include "share_drills.hpp"
 #include "slow_store.hpp"
 #include "state_drills.hpp"
 #include <algorithm>
@@ -76,6 +77,7 @@ public:
         if (!stage_.settings.has_drills || ground_.emplace(world_, stage_.scenario).hosts.empty()) return;
         stage_.history.excuse_losses();
         drills::run_overload_drill(*ground_);
+        drills::run_share_drill(*ground_, stage_.scenario.seed);
         drills::run_state_drills(*ground_);
     }
 
