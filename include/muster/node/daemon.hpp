@@ -466,7 +466,7 @@ public:
     /// | not_found            | no handler is registered at the path, or the node has no route       |
     /// | reset                | the process that was asked has ended                                 |
     /// | closed               | the recipient failed, or this node has stopped                       |
-    /// | limit_reached        | the way there is full, or 65 536 questions of this loop wait         |
+    /// | limit_reached        | the way there is full, or too many asks to that node are pending     |
     /// | too_large, cancelled | as for async_tell                                                    |
     ///
     /// The recipient's node reports limit_reached for a full mailbox, and too_large, limit_reached or

@@ -100,7 +100,7 @@ struct TcpTransportOptions {
     std::size_t tell_bytes_max = 0;
     /// Unsent and unconfirmed tells per association; beyond it tells answer Full. Tells in parts have as much
     /// again (or room for one), and so have the small tells that wait behind one to keep their order. Replies
-    /// to asks have a queue of their own with the same limits.
+    /// to asks have a queue of their own with the same limits. Small asks share a further quarter.
     std::size_t association_bytes_max = 8 * 1024 * 1024;
     /// How far a peer's tells on one link may be ahead of the sink. 64 KiB to 1 GiB.
     std::size_t tell_window_bytes = 16 * 1024 * 1024;
@@ -121,7 +121,7 @@ struct TcpTransportOptions {
     std::size_t retained_bytes_max = 64 * 1024 * 1024;
     /// Memory for frames and tells of which only a part has arrived, over all links; strangers get half.
     /// Above it a stranger's link is closed and a member's waits. At least twice frame_bytes_max; 0: 16 times
-    /// frame_bytes_max.
+    /// frame_bytes_max. What has arrived of stalled tells may take as much again.
     std::size_t assembly_bytes_max = 0;
     /// Memory for the paths and manifests that peers intern, over all links; strangers get half. While half
     /// of it is in use, new links do not intern: each tell carries its texts. 0: no link interns.
