@@ -236,5 +236,18 @@ TEST_F(WatchTables, MessagesOfAWrongSizeOrKindAreRejected) {
         EXPECT_FALSE(WatchMessage::decode(payload_of(bad)));
 }
 
+TEST_F(WatchTables, KeepAShareForOtherPeers) {
+    ActorWatches shared{16};
+    const auto fill = [&shared](const UniqueAddress& from) {
+        const std::size_t before = shared.size();
+        for (std::uint64_t id = 1; id < 100; ++id)
+            shared.receive(from, {Kind::Watch, id, "/user/a"},
+                           [](std::string_view) { return std::uint64_t{1}; });
+        return shared.size() - before;
+    };
+    EXPECT_EQ(fill(peer), 16U);
+    EXPECT_EQ(fill({Address::remote("akka.tcp", "a", "other", 1), Uid{9}}), 2U);
+}
+
 } // namespace
 } // namespace muster::test

@@ -645,5 +645,31 @@ TEST_F(CgroupQuota, IsReadFromVersion1InAContainer) {
     EXPECT_EQ(cgroup_cpus(root), 4U);
 }
 
+TEST_F(Workers, AskOtherRecipientsWhileAStreamKeepsTheQueueFull) {
+    start_workers();
+    for (const std::size_t at : {0U, 1U}) {
+        const std::string echo = "/user/echo" + std::to_string(at);
+        const std::string stream = "/user/stream" + std::to_string(at);
+        record(echo, std::nullopt, at);
+        record(stream, std::nullopt, at);
+        Outcomes others;
+        Outcomes own;
+        Outcomes waited;
+        run_on(0, 0, [&] {
+            for (const std::size_t bytes : {4000U, 1U})
+                while (node(0).tell(actor(at, stream), text(std::string(bytes, 's'))) == TellResult::Queued)
+                    continue;
+            node(0).async_tell(actor(at, stream), text("last"), waited.token());
+            node(0).async_ask(actor(at, stream), text("overtakes"), 1h, own.token());
+            for (int i = 0; i < 100; ++i) node(0).async_ask(actor(at, echo), text("?"), 1h, others.token());
+        });
+        ASSERT_TRUE(wait_for(others, 100) && wait_for(own, 1) && wait_for(waited, 1)) << at;
+        world.network.run_for(1s);
+        EXPECT_EQ(others.succeeded, 100U) << at << ": " << others.last_error;
+        EXPECT_EQ(own.errors[Errc::limit_reached], 1U) << at;
+        EXPECT_EQ(seen[stream].back(), "last") << at;
+    }
+}
+
 } // namespace
 } // namespace muster::test

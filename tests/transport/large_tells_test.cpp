@@ -288,6 +288,66 @@ TEST_F(LargeTellsQueue, GivesAPeerWithoutPartsWholeFrames) {
     EXPECT_EQ(taken.frames, 1U);
 }
 
+class StalledTell : public testing::Test {
+protected:
+    static constexpr std::size_t total = 1600;
+
+    /// The next `bytes` of the assembly's first tell, whose bytes all are `fill`.
+    Assembly::Outcome add(Assembly& to, char fill, std::size_t bytes) {
+        const std::string part(bytes, fill);
+        const std::size_t offset = std::exchange(offsets[fill], offsets[fill] + bytes);
+        return to.add({1, total, offset, std::as_bytes(std::span{part})}, true, now);
+    }
+
+    MemoryBudget budget{total};
+    MemoryBudget aside{total};
+    Assembly stalled{budget, total};
+    Assembly healthy{budget, total};
+    std::map<char, std::size_t> offsets;
+    Instant now{std::chrono::hours{1}};
+};
+
+TEST_F(StalledTell, GivesItsReservationToAnotherAndArrivesWholeLater) {
+    add(stalled, 's', 500);
+    add(healthy, 'h', 100);
+    EXPECT_TRUE(healthy.waits_for_room());
+    EXPECT_FALSE(stalled.set_aside_if_stalled(aside, now + Assembly::stall_time / 2));
+    ASSERT_TRUE(stalled.set_aside_if_stalled(aside, now += Assembly::stall_time));
+    EXPECT_EQ(aside.bytes(), 500U);
+
+    healthy.settle(true);
+    stalled.settle(true);
+    EXPECT_TRUE(stalled.waits_for_room());
+    EXPECT_FALSE(healthy.set_aside_if_stalled(aside, now)) << "its wait is not held against it";
+    ASSERT_EQ(add(healthy, 'h', total - 100), Assembly::Outcome::Complete);
+    EXPECT_EQ(healthy.take().text(), std::string(total, 'h'));
+
+    stalled.settle(true);
+    EXPECT_EQ(aside.bytes(), 0U);
+    ASSERT_EQ(add(stalled, 's', total - 500), Assembly::Outcome::Complete);
+    EXPECT_EQ(stalled.take().text(), std::string(total, 's'));
+    EXPECT_EQ(budget.bytes(), 0U);
+}
+
+TEST_F(StalledTell, IsAlsoOneThatTrickles) {
+    add(stalled, 's', 1);
+    now += Assembly::stall_time;
+    add(stalled, 's', total / Assembly::progress_parts);
+    EXPECT_FALSE(stalled.set_aside_if_stalled(aside, now));
+    now += Assembly::stall_time;
+    add(stalled, 's', 1);
+    EXPECT_TRUE(stalled.set_aside_if_stalled(aside, now));
+    stalled.forget();
+    EXPECT_EQ(aside.bytes() + budget.bytes(), 0U);
+}
+
+TEST_F(StalledTell, KeepsItsReservationIfTooMuchIsSetAside) {
+    ASSERT_TRUE(aside.take(total - 499, true));
+    add(stalled, 's', 500);
+    EXPECT_FALSE(stalled.set_aside_if_stalled(aside, now + Assembly::stall_time));
+    EXPECT_EQ(budget.bytes(), total);
+}
+
 } // namespace
 } // namespace muster::transport
 
@@ -482,66 +542,6 @@ TEST_P(LargeTells, APeerThatStopsReadingCostsTheSenderItsLimits) {
     EXPECT_LE(told, 3 * options().association_bytes_max);
     EXPECT_GT(told, 3 * options().association_bytes_max - 2 * mebibyte);
     EXPECT_EQ(tell(there, "/c", 100'000), TellResult::Full);
-}
-
-class StalledTell : public testing::Test {
-protected:
-    static constexpr std::size_t total = 1600;
-
-    /// The next `bytes` of the assembly's first tell, whose bytes all are `fill`.
-    Assembly::Outcome add(Assembly& to, char fill, std::size_t bytes) {
-        const std::string part(bytes, fill);
-        const std::size_t offset = std::exchange(offsets[fill], offsets[fill] + bytes);
-        return to.add({1, total, offset, std::as_bytes(std::span{part})}, true, now);
-    }
-
-    MemoryBudget budget{total};
-    MemoryBudget aside{total};
-    Assembly stalled{budget, total};
-    Assembly healthy{budget, total};
-    std::map<char, std::size_t> offsets;
-    Instant now{std::chrono::hours{1}};
-};
-
-TEST_F(StalledTell, GivesItsReservationToAnotherAndArrivesWholeLater) {
-    add(stalled, 's', 500);
-    add(healthy, 'h', 100);
-    EXPECT_TRUE(healthy.waits_for_room());
-    EXPECT_FALSE(stalled.set_aside_if_stalled(aside, now + Assembly::stall_time / 2));
-    ASSERT_TRUE(stalled.set_aside_if_stalled(aside, now += Assembly::stall_time));
-    EXPECT_EQ(aside.bytes(), 500U);
-
-    healthy.settle(true);
-    stalled.settle(true);
-    EXPECT_TRUE(stalled.waits_for_room());
-    EXPECT_FALSE(healthy.set_aside_if_stalled(aside, now)) << "its wait is not held against it";
-    ASSERT_EQ(add(healthy, 'h', total - 100), Assembly::Outcome::Complete);
-    EXPECT_EQ(healthy.take().text(), std::string(total, 'h'));
-
-    stalled.settle(true);
-    EXPECT_EQ(aside.bytes(), 0U);
-    ASSERT_EQ(add(stalled, 's', total - 500), Assembly::Outcome::Complete);
-    EXPECT_EQ(stalled.take().text(), std::string(total, 's'));
-    EXPECT_EQ(budget.bytes(), 0U);
-}
-
-TEST_F(StalledTell, IsAlsoOneThatTrickles) {
-    add(stalled, 's', 1);
-    now += Assembly::stall_time;
-    add(stalled, 's', total / Assembly::progress_parts);
-    EXPECT_FALSE(stalled.set_aside_if_stalled(aside, now));
-    now += Assembly::stall_time;
-    add(stalled, 's', 1);
-    EXPECT_TRUE(stalled.set_aside_if_stalled(aside, now));
-    stalled.forget();
-    EXPECT_EQ(aside.bytes() + budget.bytes(), 0U);
-}
-
-TEST_F(StalledTell, KeepsItsReservationIfTooMuchIsSetAside) {
-    ASSERT_TRUE(aside.take(total - 499, true));
-    add(stalled, 's', 500);
-    EXPECT_FALSE(stalled.set_aside_if_stalled(aside, now + Assembly::stall_time));
-    EXPECT_EQ(budget.bytes(), total);
 }
 
 } // namespace

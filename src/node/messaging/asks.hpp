@@ -2,6 +2,7 @@
 #pragma once
 /// The questions of one node that wait for an answer (wire.md, Questions).
 #include "ask_failure.hpp"
+#include "base/actor_arena.hpp"
 #include "base/brief_mutex.hpp"
 #include "base/shares.hpp"
 #include <atomic>

@@ -55,7 +55,8 @@ inline TellResult Outlet::send(Peer& peer, const Tell& tell) {
         post_flush();
     peer.was_used = true;
     if (peer.is_self) {
-        if (!waiting_.empty() && !is_retrying_ && local_.is_ordinary(tell) && !passes_waiting(tell)) [[unlikely]]
+        if (!waiting_.empty() && !is_retrying_ && local_.is_ordinary(tell) && !passes_waiting(tell))
+            [[unlikely]]
             return TellResult::Full; // it must not overtake those that wait
         if (const auto told = local_.tell(tell)) return *told;
     }

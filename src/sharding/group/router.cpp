@@ -163,8 +163,8 @@ Router::Placed Router::place_in_reserve(Shard shard, Path& path, const Outgoing&
 /// Of one shard. Like its window, it shrinks once the whole group holds much.
 std::size_t Router::reserve_bytes(bool is_buffered) const noexcept {
     const std::size_t buffered = buffered_bytes();
-    const std::size_t held = unconfirmed_bytes_.load(std::memory_order_relaxed) + buffered -
-                             std::min(buffered, buffer_bytes_max_);
+    const std::size_t held =
+        unconfirmed_bytes_.load(std::memory_order_relaxed) + buffered - std::min(buffered, buffer_bytes_max_);
     const std::size_t bytes =
         held < 2 * limits::unconfirmed_bytes_max ? reserve_beside(limits::window_bytes) : receipt_bytes_;
     return is_buffered ? std::min(bytes, reserve_beside(buffer_bytes_max_)) : bytes;

@@ -76,8 +76,8 @@ private:
     std::uint64_t number_ = 0; ///< of the last tell that began
     std::uint64_t total_ = 0;  ///< 0: none is under way
     std::uint64_t came_ = 0;
-    std::uint64_t filled_ = 0; ///< of the block
-    std::size_t reserved_ = 0; ///< of the budget, or of aside_
+    std::uint64_t filled_ = 0;      ///< of the block
+    std::size_t reserved_ = 0;      ///< of the budget, or of aside_
     MemoryBudget* aside_ = nullptr; ///< not null while the tell is set aside
     /// When came_ was progress_mark_. Empty after a wait for the block, which is not the sender's fault.
     std::optional<Instant> progressed_at_;

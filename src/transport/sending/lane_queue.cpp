@@ -116,7 +116,8 @@ void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)
     } else {
         Buffer* buffer = Buffer::allocate(bytes);
         wire::write_tell(buffer->data(), tell, bytes);
-        result = answer(outbox_.put_when_room(Slice::adopt(buffer, {buffer->data(), bytes}), done, recipient_party(tell)));
+        result = answer(outbox_.put_when_room(Slice::adopt(buffer, {buffer->data(), bytes}), done,
+                                              recipient_party(tell)));
     }
     if (!done) return; // the tell waits, and complete_granted() answers
     lifeline_.use([&](net::Runtime& runtime, Counters&) {

@@ -228,7 +228,7 @@ private:
         return queued <= limits_.bytes_max - limits_.bytes_max / 4;
     }
     /// Up to date with what has left.
-    Shares& shares() ;
+    Shares& shares();
     void fail_waiting(std::vector<Done>& failed);
     Put refusal(std::size_t size) const noexcept;
     Put accepted() noexcept { return std::exchange(asleep_, false) ? Put::Wake : Put::Queued; }
@@ -268,9 +268,9 @@ private:
     std::size_t tail_lead_ = 0;
     std::uint32_t tail_frames_ = 0;
 
-    std::uint64_t waited_ = 0; // tells, ever
+    std::uint64_t waited_ = 0;       // tells, ever
     std::unique_ptr<Shares> shares_; // made when the outbox is full
-    std::vector<Waiting> waiting_; // from first_waiting_ on
+    std::vector<Waiting> waiting_;   // from first_waiting_ on
     std::size_t first_waiting_ = 0;
     std::vector<Done> granted_;
 };

@@ -110,8 +110,8 @@ void PausedKeys::tell(detail::ActorRequest request, Caller caller) {
         return send(request, request.timeout, std::move(caller));
     }
     const std::size_t bytes = waiting_bytes_of(request);
-    if (!fits_or_has_share(found->second.waiting.bytes() + bytes, waiting_bytes_ + bytes, paused_tell_bytes_max,
-                           reserve_beside(paused_tell_bytes_max))) {
+    if (!fits_or_has_share(found->second.waiting.bytes() + bytes, waiting_bytes_ + bytes,
+                           paused_tell_bytes_max, reserve_beside(paused_tell_bytes_max))) {
         group_->node().count("sharding.messages.refused.key_busy");
         return caller->complete(
             error_of(request.key, Errc::limit_reached, "64 MiB of tells wait for busy keys"));
