@@ -28,6 +28,7 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
     const std::size_t lowest = flight < bytes_ / 2 ? bytes_ / 2 : 0;
     bytes_ = took <= target ? std::max(bytes_, fitting) : std::clamp(fitting, lowest, bytes_);
     bytes_ = std::clamp(bytes_, bytes_min, bytes_max);
+    has_queued_ = has_queued_ || took - round_trip_min_ > (target - round_trip_min_) / 2;
     if (unconfirmed_bytes_ != 0) restore(flight, took);
 
     if (bytes_ > bytes_min || took <= target) {
@@ -41,7 +42,7 @@ void FlightWindow::measured(std::size_t flight, Duration took, Instant now) noex
 }
 
 /// What `took` exceeds the round trip by is at least the time that the path needed for `flight`. The window
-/// returns to what passes at that rate within the margin, but not beyond its size before the pause.
+/// returns to what passes at that rate within the margin, but not beyond unconfirmed_bytes_.
 void FlightWindow::restore(std::size_t flight, Duration took) noexcept {
     const Duration target = drain_time();
     const Duration excess = std::max<Duration>(took - round_trip_min_, std::chrono::microseconds{1});
@@ -56,9 +57,10 @@ void FlightWindow::restore(std::size_t flight, Duration took) noexcept {
 }
 
 void FlightWindow::age(Instant now) noexcept {
-    if (now - measured_at_ < stale_after || bytes_ <= bytes_initial) return;
-    unconfirmed_bytes_ = std::max(unconfirmed_bytes_, std::min(bytes_, restored_bytes_max));
-    bytes_ = bytes_initial;
+    if (now - measured_at_ < stale_after) return;
+    const std::size_t earlier = std::min(bytes_, restored_bytes_max);
+    unconfirmed_bytes_ = std::max({unconfirmed_bytes_, earlier, has_queued_ ? 0 : presumed_bytes});
+    bytes_ = std::min(bytes_, bytes_initial);
 }
 
 } // namespace muster::transport

@@ -20,6 +20,8 @@ public:
     /// The most that one confirmation restores. A token bucket lets a short burst pass at any rate, so this
     /// bounds the queue on a path that was throttled during the pause.
     static constexpr std::size_t restored_bytes_max = 256 * 1024;
+    /// The same for a path that has never been the bottleneck, however little it has carried.
+    static constexpr std::size_t presumed_bytes = 128 * 1024;
 
     explicit FlightWindow(Duration round_trip = {}) noexcept : round_trip_min_(round_trip) {}
 
@@ -35,7 +37,8 @@ private:
     void restore(std::size_t flight, Duration took) noexcept;
 
     std::size_t bytes_ = bytes_initial;
-    std::size_t unconfirmed_bytes_ = 0; ///< the window before a pause, until it is restored or refuted
+    std::size_t unconfirmed_bytes_ = 0; ///< what the window may return to, until it has or the path is slower
+    bool has_queued_ = false;           ///< a flight has used up half of the margin
     Duration round_trip_min_;
     Duration assumed_delay_{};
     Instant measured_at_{};

@@ -243,6 +243,14 @@ TEST(SessionFlightWindow, ReturnsAfterAPauseInOneRoundTripIfThePathIsStillFast) 
     EXPECT_LE(window_after_a_pause(100, 40ms), 14'000U) << "never more than before the pause";
 }
 
+TEST(SessionFlightWindow, NeedsNoHistoryOnAPathThatHasNeverQueued) {
+    const Instant now{1h};
+    FlightWindow window{40ms};
+    window.age(now);
+    window.measured(window.bytes(), 41ms, now + 41ms);
+    EXPECT_EQ(window.bytes(), FlightWindow::presumed_bytes);
+}
+
 TEST(SessionFlightWindow, StaysSmallAfterAPauseIfThePathHasBecomeSlow) {
     EXPECT_LE(window_after_a_pause(100'000, 40ms + 33ms), 125U * 140U) << "at 1 Mbit/s";
     EXPECT_LT(window_after_a_pause(100'000, 40ms + 512ms), FlightWindow::bytes_initial) << "at 64 kbit/s";
