@@ -341,6 +341,24 @@ TEST_F(StalledTell, IsAlsoOneThatTrickles) {
     EXPECT_EQ(aside.bytes() + budget.bytes(), 0U);
 }
 
+TEST_F(StalledTell, ThatHasWaitedForItsBlockLosesItSooner) {
+    add(healthy, 'h', 1);
+    add(stalled, 's', 1);
+    healthy.forget();
+    stalled.settle(true);
+    EXPECT_FALSE(stalled.set_aside_if_stalled(aside, now));
+    EXPECT_TRUE(stalled.set_aside_if_stalled(aside, now + Assembly::probation_time));
+}
+
+TEST_F(StalledTell, ThatTricklesLeavesHalfOfTheRoomToSilentOnes) {
+    ASSERT_TRUE(aside.take(total / 2, true));
+    add(stalled, 's', 1);
+    now += Assembly::stall_time;
+    add(stalled, 's', 1);
+    EXPECT_FALSE(stalled.set_aside_if_stalled(aside, now));
+    EXPECT_TRUE(stalled.set_aside_if_stalled(aside, now + Assembly::stall_time));
+}
+
 TEST_F(StalledTell, KeepsItsReservationIfTooMuchIsSetAside) {
     ASSERT_TRUE(aside.take(total - 499, true));
     add(stalled, 's', 500);

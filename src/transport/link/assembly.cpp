@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "assembly.hpp"
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -23,9 +24,12 @@ Assembly::Outcome Assembly::add(const wire::TellPartView& part, bool acquainted,
         if (part.offset != came_) return refuse("a fragment does not begin where the previous one ended");
     }
     came_ += part.bytes.size();
-    if (!progressed_at_ || came_ - progress_mark_ >= total_ / progress_parts) {
+    last_fragment_at_ = now;
+    const std::uint64_t step = std::min(total_ / progress_parts, is_on_probation_ ? probation_bytes : total_);
+    if (part.offset == 0 || came_ - progress_mark_ >= step) {
         progressed_at_ = now;
         progress_mark_ = came_;
+        is_on_probation_ = false;
     }
     if (block_)
         put(part.bytes);
@@ -57,6 +61,7 @@ bool Assembly::make_block(bool acquainted) {
     if (block_) return true; // it was set aside, and counts as stalled until it shows progress
     block_ = Buffer::allocate(total_);
     progressed_at_.reset();
+    is_on_probation_ = came_ != 0;
     return true;
 }
 
@@ -68,10 +73,13 @@ void Assembly::give_back() noexcept {
 bool Assembly::set_aside_if_stalled(MemoryBudget& aside, Instant now) noexcept {
     if (!is_under_way() || waits_for_room()) return false;
     if (!progressed_at_) progressed_at_ = now;
-    if (now - *progressed_at_ < stall_time || !aside.take(filled_, true)) return false;
+    if (now - *progressed_at_ < (is_on_probation_ ? probation_time : stall_time)) return false;
+    const std::size_t charged = std::max(filled_, total_ / progress_parts);
+    const bool is_silent = now - last_fragment_at_ >= stall_time;
+    if (!aside.take(charged, is_silent)) return false;
     give_back();
     aside_ = &aside;
-    reserved_ = filled_;
+    reserved_ = charged;
     return true;
 }
 

@@ -20,7 +20,8 @@ namespace muster::transport {
 /// credit bounds, until settle() finds room. A stranger's is refused.
 ///
 /// A tell that makes too little progress can be *set aside*: it keeps its block, but gives its reservation
-/// back, and then waits for room like a new one. Only the written pages of that block take memory.
+/// back, and then waits for room like a new one. It is charged for what has arrived, because the rest of
+/// that block is untouched.
 class Assembly {
 public:
     /// A tell may take so long for each of these as a frame may.
@@ -28,6 +29,10 @@ public:
     /// A tell has stalled if less than one of so many equal parts of it has arrived within stall_time.
     static constexpr std::uint64_t progress_parts = 16;
     static constexpr Duration stall_time = std::chrono::milliseconds{200};
+    /// A tell that has waited for its block has only this long to show that its sender still sends, by more
+    /// bytes than its credit was. Otherwise each wave of frozen senders would cost another stall_time.
+    static constexpr Duration probation_time = stall_time / 4;
+    static constexpr std::uint64_t probation_bytes = 1024 * 1024;
 
     enum class Outcome : std::uint8_t {
         More,
@@ -46,7 +51,8 @@ public:
     /// Looks for room again, if a tell waits for it.
     Outcome settle(bool acquainted);
     /// Gives the reservation of a stalled tell back, if `aside` has room for the bytes that have arrived.
-    /// `aside` must outlive this object. Returns whether it did.
+    /// A tell that still trickles may use only half of `aside`, which must outlive this object. Returns
+    /// whether it did.
     bool set_aside_if_stalled(MemoryBudget& aside, Instant now) noexcept;
     /// The body of the frame that came in parts. The budget is not charged for it any more.
     Slice take() noexcept;
@@ -82,6 +88,8 @@ private:
     /// When came_ was progress_mark_. Empty after a wait for the block, which is not the sender's fault.
     std::optional<Instant> progressed_at_;
     std::uint64_t progress_mark_ = 0;
+    Instant last_fragment_at_{};
+    bool is_on_probation_ = false;
     Buffer* block_ = nullptr;
     std::vector<Slice> early_; ///< came before there was a block
     Instant since_{};          ///< came_ was looked_at_
