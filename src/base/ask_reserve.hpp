@@ -9,7 +9,8 @@
 
 namespace muster {
 
-/// Stands for a path or a key. Two names with one hash would share a share, which is harmless.
+/// Stands for a path or a key. Two names with one hash would share a share. With 64 bits no result
+/// depends on the hash function.
 using NamedParty = std::size_t;
 inline NamedParty party_named(std::string_view name) noexcept { return std::hash<std::string_view>{}(name); }
 
@@ -34,7 +35,11 @@ public:
     /// Everything up to `position` has left the queue.
     void release(std::uint64_t position) noexcept {
         for (; !asks_.empty() && asks_.front().position <= position; asks_.pop_front())
-            if (const Ask& ask = asks_.front(); ask.bytes != 0) held_.remove(ask.recipient, ask.bytes);
+            discharge(asks_.front());
+    }
+    /// For an owner whose queue has changed beyond `position`, and who adds those asks anew.
+    void forget_beyond(std::uint64_t position) noexcept {
+        for (; !asks_.empty() && asks_.back().position > position; asks_.pop_back()) discharge(asks_.back());
     }
     std::size_t bytes() const noexcept { return held_.total(); }
 
@@ -44,6 +49,10 @@ private:
         std::size_t bytes = 0;
         std::uint64_t position = 0;
     };
+
+    void discharge(const Ask& ask) noexcept {
+        if (ask.bytes != 0) held_.remove(ask.recipient, ask.bytes);
+    }
 
     std::deque<Ask> asks_;
     PartyHoldings<NamedParty> held_;

@@ -243,6 +243,8 @@ TEST_F(WaitingTellsOfAProxy, LetAnAskToAnotherKeyIntoAFullBuffer) {
     form(2, 0);
     start_proxy(1);
     const std::string expected = send_numbers(200, 1000);
+    for (int i = 0; i < 20; ++i)
+        ASSERT_EQ(ask(1, 0, "bob", 50ms).error(), Errc::timed_out) << "expired asks hold no share";
     std::optional<result<Answer>> reply;
     groups.at(1).async_ask(0, "bob", text(""), 1h, [&](result<Answer> got) { reply = std::move(got); });
     run_for(1s);
@@ -251,6 +253,26 @@ TEST_F(WaitingTellsOfAProxy, LetAnAskToAnotherKeyIntoAFullBuffer) {
     ASSERT_TRUE(world.run_until([&] { return reply && handled == 201; }));
     EXPECT_TRUE(*reply);
     EXPECT_TRUE(state(0) == expected);
+}
+
+TEST_F(WaitingTellsOfAProxy, LetAsksPassWhileLargeOnesKeepTheLaneFull) {
+    form(2, 1);
+    start_proxy(1);
+    ASSERT_TRUE(ask(1, 0));
+    world[0].runtime->pause();
+    const std::string chunk(std::size_t{64} << 10, 'c');
+    for (std::size_t i = 0; i < 200; ++i) send(chunk, 1h, i % 2);
+    std::size_t replies = 0;
+    for (int round = 0; round < 3; ++round) {
+        for (std::size_t shard = 0; shard < 4; ++shard)
+            groups.at(1).async_ask(shard, "bob", text(""), 1h, [&](const result<Answer>& reply) {
+                EXPECT_TRUE(reply) << reply.error().message();
+                ++replies;
+            });
+        run_for(600ms); // the buffers close after a second
+    }
+    world[0].runtime->resume();
+    EXPECT_TRUE(world.run_until([&] { return replies == 12 && handled == 213; }));
 }
 
 } // namespace

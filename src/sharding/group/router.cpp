@@ -38,7 +38,7 @@ Router::Waiting::Waiting(const Outgoing& out)
                                                   .payload = out.tell.payload,
                                                   .sender_path = out.tell.sender_path,
                                                   .trace_context = out.tell.trace_context}})),
-      key(out.key), asker(out.asker), deadline(out.deadline) {}
+      key(out.key), asker(out.asker), deadline(out.deadline), reserved_bytes(out.reserved_bytes) {}
 
 std::size_t Router::bytes_of(std::string_view key, const Tell& tell) noexcept {
     return mail::Mailbox::overhead_bytes + key.size() + content_bytes(tell) - tell.target_path.size();
@@ -150,14 +150,26 @@ Router::Placed Router::place_in_reserve(Shard shard, Path& path, const Outgoing&
     const std::size_t bytes = std::max(bytes_of(out.key, out.tell), limits::reserved_ask_bytes_min);
     if (!traffic.asks->admits(key, bytes, reserve_bytes(is_buffered))) return refusal;
     if (is_buffered) {
+        Outgoing charged = out;
+        charged.reserved_bytes = bytes;
         note_busy(shard, traffic);
-        note_buffered(traffic.buffer.emplace(traffic.buffer.end(), out));
+        note_buffered(traffic.buffer.emplace(traffic.buffer.end(), charged));
         if (is_routed) flush_soon(shard);
     } else if (const TellResult told = send(shard, path, out); told != TellResult::Queued) {
         return {told, nullptr, told == TellResult::Full};
     }
     traffic.asks->add(key, bytes, traffic.sent.last() + traffic.buffer.size());
     return {};
+}
+
+void Router::recount_reserve(Traffic& traffic) {
+    std::uint64_t position = traffic.sent.last();
+    traffic.asks->forget_beyond(position);
+    for (const Waiting& waiting : traffic.buffer) {
+        ++position;
+        if (waiting.reserved_bytes != 0)
+            traffic.asks->add(party_named(waiting.key), waiting.reserved_bytes, position);
+    }
 }
 
 /// Of one shard. Like its window, it shrinks once the whole group holds much.

@@ -103,6 +103,7 @@ private:
         Instant now;        ///< of an ask
         Instant deadline;
         bool is_urgent = false;
+        std::size_t reserved_bytes = 0; ///< what it counts in Traffic::asks
     };
     struct Waiting {
         explicit Waiting(const Outgoing& out);
@@ -111,6 +112,7 @@ private:
         std::string key;
         Asker asker;
         Instant deadline;
+        std::size_t reserved_bytes; ///< as in Outgoing
     };
     /// An async_tell that waits for room. Unlike a buffered message, it has not been accepted.
     struct WaitingTell {
@@ -211,6 +213,8 @@ private:
     Placed place(Shard shard, Path& path, const Outgoing& out);
     /// For an ask that has met `refusal`, which is returned unless its key has a share of the reserve.
     Placed place_in_reserve(Shard shard, Path& path, const Outgoing& out, Placed refusal);
+    /// After asks have left the middle of the buffer.
+    static void recount_reserve(Traffic& traffic);
     std::size_t reserve_bytes(bool is_buffered) const noexcept;
     bool has_room(const Path& path) const noexcept;
     /// A local shard sends no receipt to say that it is paused.

@@ -219,7 +219,7 @@ void Router::expire(Instant now) {
     for (const Shard shard : busy_shards()) {
         const std::scoped_lock shard_lock{mutex_of(shard)};
         Traffic& traffic = *paths_[shard].traffic;
-        traffic.buffer.take_if([&](const Waiting& waiting) {
+        const Buffer::Items taken = traffic.buffer.take_if([&](const Waiting& waiting) {
             if (waiting.deadline > now) {
                 next = std::min(next, waiting.deadline);
                 return false;
@@ -227,6 +227,7 @@ void Router::expire(Instant now) {
             expired.emplace_back(shard, waiting.asker);
             return true;
         });
+        if (traffic.asks && !taken.empty()) recount_reserve(traffic);
         if (traffic.buffer.empty()) traffic.closes_at = Instant::max();
     }
     lock.lock();
