@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "share_drills.hpp"
 
-#include "sharding/protocol/placement.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
@@ -108,7 +107,6 @@ void drill_full_queue(Ground& ground) {
 
 void drill_full_window(Ground& ground) {
     const Actors<Account>& desks = *ground.any_host().types->desks;
-    const std::size_t shards = desks.group().count();
     const Pay pay = ground.mint("desks", "hot");
     ground.require_success(ground.ask(desks, "hot", pay), "an ask to an idle key");
     while (desks.tell("hot", pay)) continue;
@@ -117,8 +115,9 @@ void drill_full_window(Ground& ground) {
     HealthyAsks asks;
     for (std::size_t number = 0, asked = 0; asked < Ground::keys; ++number) {
         const std::string key = fmt::format("idle-{}", number);
-        if (sharding::shard_of_key(key, shards) != sharding::shard_of_key("hot", shards)) continue;
-        desks.async_ask(key, ground.mint("desks", key), 50s, asks.token());
+        const Pay own = ground.mint("desks", key);
+        if (desks.tell(key, own)) continue; // it is in another shard
+        desks.async_ask(key, own, 50s, asks.token());
         ++asked;
     }
     asks.require_replies(ground, "a hot key that fills its shard's window");
