@@ -218,5 +218,62 @@ TEST_P(WaitingTells, RefuseBadInputWithoutWaiting) {
 
 INSTANTIATE_TEST_SUITE_P(LocalSender, WaitingTells, testing::Bool(), testing::PrintToStringParamName{});
 
+TEST_P(WaitingTells, LetAsksToOtherKeysPassEachWithinItsShare) {
+    start_slow_host();
+    fill_window();
+    send("waits");
+    std::map<std::string, std::size_t> replies;
+    std::map<std::string, std::size_t> refusals;
+    for (const char* key : {"alice", "bob", "carol"})
+        for (std::size_t i = 0; i < window / 4; ++i)
+            groups.at(1).async_ask(0, key, text(""), 1h, [&, key](const result<Answer>& reply) {
+                EXPECT_TRUE(reply || reply.error() == Errc::limit_reached);
+                ++(reply ? replies : refusals)[key];
+            });
+    run_for(1ms);
+    EXPECT_EQ(refusals["alice"], window / 4) << "her tell must not be overtaken";
+    EXPECT_EQ(refusals["bob"], window / 4 - window / 8);
+    EXPECT_EQ(refusals["carol"], window / 4 - window / 16);
+    ASSERT_TRUE(drive([&] { return replies["bob"] == window / 8 && replies["carol"] == window / 16; }));
+    EXPECT_TRUE(drive([&] { return state(0) == "waits"; }));
+}
+
+TEST_F(WaitingTellsOfAProxy, LetAnAskToAnotherKeyIntoAFullBuffer) {
+    options.buffer_bytes_max = 100'000;
+    form(2, 0);
+    start_proxy(1);
+    const std::string expected = send_numbers(200, 1000);
+    for (int i = 0; i < 20; ++i)
+        ASSERT_EQ(ask(1, 0, "bob", 50ms).error(), Errc::timed_out) << "expired asks hold no share";
+    std::optional<result<Answer>> reply;
+    groups.at(1).async_ask(0, "bob", text(""), 1h, [&](result<Answer> got) { reply = std::move(got); });
+    run_for(1s);
+    ASSERT_LT(queued, 200U);
+    start(0);
+    ASSERT_TRUE(world.run_until([&] { return reply && handled == 201; }));
+    EXPECT_TRUE(*reply);
+    EXPECT_TRUE(state(0) == expected);
+}
+
+TEST_F(WaitingTellsOfAProxy, LetAsksPassWhileLargeOnesKeepTheLaneFull) {
+    form(2, 1);
+    start_proxy(1);
+    ASSERT_TRUE(ask(1, 0));
+    world[0].runtime->pause();
+    const std::string chunk(std::size_t{64} << 10, 'c');
+    for (std::size_t i = 0; i < 200; ++i) send(chunk, 1h, i % 2);
+    std::size_t replies = 0;
+    for (int round = 0; round < 3; ++round) {
+        for (std::size_t shard = 0; shard < 4; ++shard)
+            groups.at(1).async_ask(shard, "bob", text(""), 1h, [&](const result<Answer>& reply) {
+                EXPECT_TRUE(reply) << reply.error().message();
+                ++replies;
+            });
+        run_for(600ms); // the buffers close after a second
+    }
+    world[0].runtime->resume();
+    EXPECT_TRUE(world.run_until([&] { return replies == 12 && handled == 213; }));
+}
+
 } // namespace
 } // namespace muster::test

@@ -3,6 +3,7 @@
 /// Router: sends messages to the owners of their shards. It keeps them until they are confirmed, sends them
 /// again after a move, and buffers those of paused shards.
 #include "base/backlog.hpp"
+#include "base/ask_reserve.hpp"
 #include "base/brief_mutex.hpp"
 #include "base/waiting_line.hpp"
 #include "host_queue.hpp"
@@ -103,6 +104,7 @@ private:
         Instant now;        ///< of an ask
         Instant deadline;
         bool is_urgent = false;
+        std::size_t reserved_bytes = 0; ///< what it counts in Traffic::asks
     };
     struct Waiting {
         explicit Waiting(const Outgoing& out);
@@ -111,6 +113,7 @@ private:
         std::string key;
         Asker asker;
         Instant deadline;
+        std::size_t reserved_bytes; ///< as in Outgoing
     };
     /// An async_tell that waits for room. Unlike a buffered message, it has not been accepted.
     struct WaitingTell {
@@ -147,6 +150,8 @@ private:
         WaitingTells tells;
         std::uint64_t refused = 0; ///< since the last sample_backlog()
         bool has_probe = false;
+        PartyHoldings<NamedParty> tells_by_key; ///< how many of `tells` each key has
+        std::unique_ptr<AskReserve> asks; ///< made for the first ask without room; by the numbers of `sent`
     };
     struct Path {
         HostRoute* owner = nullptr; ///< of the tenure
@@ -215,6 +220,11 @@ private:
     // The shard's mutex is held.
     Path& used_path(Shard shard);
     Placed place(Shard shard, Path& path, const Outgoing& out);
+    /// For an ask that has met `refusal`, which is returned unless its key has a share of the reserve.
+    Placed place_in_reserve(Shard shard, Path& path, const Outgoing& out, Placed refusal);
+    /// After asks have left the middle of the buffer.
+    static void recount_reserve(Traffic& traffic);
+    std::size_t reserve_bytes(bool is_buffered) const noexcept;
     bool has_room(const Path& path) const noexcept;
     /// A local shard sends no receipt to say that it is paused.
     static void note_pause(Shard shard, Path& path) noexcept;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "assembly.hpp"
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -23,6 +24,13 @@ Assembly::Outcome Assembly::add(const wire::TellPartView& part, bool acquainted,
         if (part.offset != came_) return refuse("a fragment does not begin where the previous one ended");
     }
     came_ += part.bytes.size();
+    last_fragment_at_ = now;
+    const std::uint64_t step = std::min(total_ / progress_parts, is_on_probation_ ? probation_bytes : total_);
+    if (part.offset == 0 || came_ - progress_mark_ >= step) {
+        progressed_at_ = now;
+        progress_mark_ = came_;
+        is_on_probation_ = false;
+    }
     if (block_)
         put(part.bytes);
     else
@@ -48,8 +56,30 @@ Assembly::Outcome Assembly::begin(const wire::TellPartView& part, bool acquainte
 
 bool Assembly::make_block(bool acquainted) {
     if (!budget_.take(total_, acquainted)) return false;
+    give_back();
     reserved_ = total_;
+    if (block_) return true; // it was set aside, and counts as stalled until it shows progress
     block_ = Buffer::allocate(total_);
+    progressed_at_.reset();
+    is_on_probation_ = came_ != 0;
+    return true;
+}
+
+void Assembly::give_back() noexcept {
+    (aside_ ? *aside_ : budget_).give_back(std::exchange(reserved_, 0));
+    aside_ = nullptr;
+}
+
+bool Assembly::set_aside_if_stalled(MemoryBudget& aside, Instant now) noexcept {
+    if (!is_under_way() || waits_for_room()) return false;
+    if (!progressed_at_) progressed_at_ = now;
+    if (now - *progressed_at_ < (is_on_probation_ ? probation_time : stall_time)) return false;
+    const std::size_t charged = std::max(filled_, total_ / progress_parts);
+    const bool is_silent = now - last_fragment_at_ >= stall_time;
+    if (!aside.take(charged, is_silent)) return false;
+    give_back();
+    aside_ = &aside;
+    reserved_ = charged;
     return true;
 }
 
@@ -71,7 +101,7 @@ void Assembly::put_early() noexcept {
 
 Slice Assembly::take() noexcept {
     Buffer* const block = std::exchange(block_, nullptr);
-    budget_.give_back(std::exchange(reserved_, 0));
+    give_back();
     total_ = 0;
     return Slice::adopt(block, {block->data(), block->size()});
 }
@@ -79,7 +109,7 @@ Slice Assembly::take() noexcept {
 bool Assembly::forget() noexcept {
     const bool any = is_under_way();
     if (block_) std::exchange(block_, nullptr)->release();
-    budget_.give_back(std::exchange(reserved_, 0));
+    give_back();
     total_ = 0;
     std::vector<Slice>{}.swap(early_);
     return any;
