@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "line_writer.hpp"
 #include "own_thread.hpp"
+#include "uninterrupted.hpp"
 #include <algorithm>
 #include <cerrno>
 #include <condition_variable>
@@ -247,11 +248,13 @@ void wait_for_lines(std::chrono::milliseconds timeout) noexcept {
 
 void write_last_words(int descriptor, std::string_view text, std::chrono::milliseconds timeout) noexcept {
     pollfd writable{descriptor, POLLOUT, 0};
-    if (::poll(&writable, 1, static_cast<int>(timeout.count())) == 0) return;
+    if (poll_uninterrupted(writable, timeout) == 0) return;
     // Another process may fill the pipe between the look and the write.
+    const auto deadline = now() + timeout;
     interrupt_after(timeout);
     while (!text.empty()) {
         const auto written = ::write(descriptor, text.data(), text.size());
+        if (written < 0 && errno == EINTR && now() < deadline) continue; // another signal
         if (written <= 0) return;
         text.remove_prefix(static_cast<std::size_t>(written));
     }

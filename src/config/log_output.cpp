@@ -2,6 +2,7 @@
 #include "log_output.hpp"
 
 #include "base/line_writer.hpp"
+#include "base/uninterrupted.hpp"
 #include "base/utf8.hpp"
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
@@ -21,7 +22,7 @@ Error unusable_log_file(int why, const std::string& file) {
 }
 
 result<int> open_file(const std::string& file) {
-    const int descriptor = ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+    const int descriptor = uninterrupted([&] { return ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640); });
     if (descriptor < 0) return unusable_log_file(errno, file);
     return descriptor;
 }

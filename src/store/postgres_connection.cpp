@@ -2,6 +2,7 @@
 #include "postgres_connection.hpp"
 
 #include "base/own_thread.hpp"
+#include "base/uninterrupted.hpp"
 #include <array>
 #include <fmt/format.h>
 #include <poll.h>
@@ -108,7 +109,7 @@ std::optional<std::string> PostgresConnection::await_result(const std::stop_toke
         if (unsent < 0) return single_line(PQerrorMessage(connection));
         if (PQisBusy(connection) == 0) return std::nullopt;
         pollfd socket{PQsocket(connection), static_cast<short>(unsent == 0 ? POLLIN : POLLIN | POLLOUT), 0};
-        const bool has_moved = poll(&socket, 1, static_cast<int>(wait.count())) > 0;
+        const bool has_moved = poll_uninterrupted(socket, wait) > 0;
         silent = has_moved ? std::chrono::milliseconds{0} : silent + wait;
         wait = has_moved ? std::chrono::milliseconds{0} : poll_slice;
         if (PQconsumeInput(connection) == 0) return single_line(PQerrorMessage(connection));

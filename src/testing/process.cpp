@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/testing/process.hpp>
 
+#include "base/uninterrupted.hpp"
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -43,6 +44,10 @@ private:
     int number_;
 };
 
+void reap(pid_t pid) noexcept {
+    uninterrupted([pid] { return waitpid(pid, nullptr, 0); });
+}
+
 /// In the new process, which may only make system calls: the test may have had other threads.
 [[noreturn]] void become(const std::vector<char*>& words, pid_t parent, int input, int output, int failure) {
     sigset_t none;
@@ -80,8 +85,9 @@ result<Process> Process::start(const std::vector<std::string>& command) {
     if (pid == 0) become(words, parent, input.get(), output.get(), their_failure.get());
     their_failure.close();
     int why = 0;
-    if (::read(failure.get(), &why, sizeof why) == sizeof why) { // else it was closed by the program's start
-        waitpid(pid, nullptr, 0);
+    const ssize_t got = uninterrupted([&] { return ::read(failure.get(), &why, sizeof why); });
+    if (got == sizeof why) { // else it was closed by the program's start
+        reap(pid);
         return from_errno(why, "program " + command.front());
     }
     return Process{pid, output.release(), our_input.release()};
@@ -108,7 +114,7 @@ void Process::end() noexcept {
     if (pid_ < 0) return;
     if (!status_) {
         ::kill(pid_, SIGKILL);
-        waitpid(pid_, nullptr, 0);
+        reap(pid_);
     }
     ::close(output_);
     close_input();
@@ -151,9 +157,14 @@ void Process::say(std::string_view line) {
     sigemptyset(&pipe_signal);
     sigaddset(&pipe_signal, SIGPIPE);
     pthread_sigmask(SIG_BLOCK, &pipe_signal, &before);
-    if (::write(input_, whole.data(), whole.size()) < 0 && errno == EPIPE) {
-        const timespec at_once{};
-        sigtimedwait(&pipe_signal, nullptr, &at_once);
+    for (std::string_view rest = whole; !rest.empty();) {
+        const ssize_t written = uninterrupted([&] { return ::write(input_, rest.data(), rest.size()); });
+        if (written < 0) {
+            const timespec at_once{};
+            if (errno == EPIPE) sigtimedwait(&pipe_signal, nullptr, &at_once);
+            break;
+        }
+        rest.remove_prefix(static_cast<std::size_t>(written));
     }
     pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }

@@ -3,6 +3,7 @@
 #include <muster/node/file_lease.hpp>
 
 #include "base/setting_limits.hpp"
+#include "base/uninterrupted.hpp"
 #include "grant_watch.hpp"
 #include "lease_worker.hpp"
 #include "local_locks.hpp"
@@ -152,9 +153,9 @@ std::optional<LeaseAnswer> write_grant(int fd, const std::string& path, const Gr
         fmt::format("{}{}\n{}\n{}\n", magic, grant.owner, grant.serial, grant.time_to_live.count());
     if (!id.empty()) text += fmt::format("{}{}\n", id_prefix, id);
     errno = 0;
-    const ssize_t n = ::pwrite(fd, text.data(), text.size(), 0);
+    const ssize_t n = uninterrupted([&] { return ::pwrite(fd, text.data(), text.size(), 0); });
     // What may be left of a longer text behind the last line is never read, so the truncation is tidiness.
-    if (n != static_cast<ssize_t>(text.size()) || ::ftruncate(fd, n) != 0 || ::fdatasync(fd) != 0)
+    if (n != static_cast<ssize_t>(text.size()) || uninterrupted([&] { return ::ftruncate(fd, n); }) != 0 || uninterrupted([&] { return ::fdatasync(fd); }) != 0)
         return failed(n >= 0 && errno == 0 ? EIO : errno, "writing lease file " + path);
     return std::nullopt;
 }
@@ -256,7 +257,7 @@ struct FileLease::File {
 
 LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
     // flock is per open file: every operation opens its own, so threads exclude each other like processes do.
-    const Descriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0660));
+    const Descriptor file(uninterrupted([&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0660); }));
     if (file.get() < 0)
         return failed(errno, "opening lease file " + path,
                       "it must be a file, in a directory that exists and is writable");
@@ -284,7 +285,7 @@ LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
 
 std::optional<LeaseAnswer> FileLease::File::read(int descriptor, Content& content) const {
     std::array<char, file_bytes_max> bytes;
-    const ssize_t n = ::pread(descriptor, bytes.data(), bytes.size(), 0);
+    const ssize_t n = uninterrupted([&] { return ::pread(descriptor, bytes.data(), bytes.size(), 0); });
     if (n < 0) return failed(errno, "reading lease file " + path);
     auto parsed = parse(std::string_view(bytes.data(), static_cast<std::size_t>(n)), time_to_live);
     if (!parsed)
