@@ -4,15 +4,11 @@
 #include "base/line_writer.hpp"
 #include "effective_settings.hpp"
 #include "net/owned_run.hpp"
-#include "net/sockaddr.hpp"
+#include "net/port_wait.hpp"
 #include "service_impl.hpp"
-#include <cerrno>
 #include <cstdlib>
 #include <fmt/format.h>
 #include <muster/node/services.hpp>
-#include <sys/socket.h>
-#include <thread>
-#include <unistd.h>
 
 namespace muster::config {
 namespace {
@@ -30,29 +26,6 @@ ExitCode exit_code_of(ShutdownReason reason) {
     case ShutdownReason::InternalError: return ExitCode::Internal;
     }
     return ExitCode::Internal;
-}
-
-bool port_is_taken(const net::Endpoint& at) {
-    const int socket = ::socket(net::family_of(at), SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (socket < 0) return false;
-    const int one = 1;
-    ::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one); // as the listener does
-    const net::SocketAddress address{at};
-    const bool taken = ::bind(socket, address.get(), address.length) != 0 && errno == EADDRINUSE;
-    ::close(socket);
-    return taken;
-}
-
-/// The kernel closes the listening socket of a killed io_uring process in the background, so a node that
-/// restarts at once finds its port taken for a moment. A separate socket probes it, so that only the real
-/// attempt is logged.
-void wait_for_port(const std::string& host, std::uint16_t port) {
-    constexpr int retries = 4;
-    constexpr std::chrono::milliseconds pause{250};
-    const auto endpoint = net::Endpoint::parse(host, port);
-    if (!endpoint || port == 0) return;
-    for (int attempt = 0; attempt < retries && port_is_taken(*endpoint); ++attempt)
-        std::this_thread::sleep_for(pause);
 }
 
 } // namespace
@@ -87,9 +60,13 @@ result<void> Service::Impl::start_management() {
     if (!config.management) return {};
     management::ManagementOptions wanted = *config.management;
     if (!wanted.config) wanted.config = [this] { return to_json(config.settings); };
+    // Several nodes on one machine share the default port. A probe spares them the listener's long wait.
+    const auto endpoint = net::Endpoint::parse(wanted.host, wanted.port);
+    const bool has_choice = config.management_port_is_default && !wanted.probes_only;
+    if (has_choice && endpoint && net::stays_taken(*endpoint)) wanted.port = 0;
     auto started = management::ManagementServer::start(*runtime, *node, wanted);
-    if (!started && config.management_port_is_default && started.error() == Errc::address_in_use) {
-        wanted.port = 0; // several nodes on one machine
+    if (!started && has_choice && wanted.port != 0 && started.error() == Errc::address_in_use) {
+        wanted.port = 0; // another node took it after the probe
         started = management::ManagementServer::start(*runtime, *node, wanted);
     }
     if (!started) {
@@ -103,8 +80,6 @@ result<void> Service::Impl::start_management() {
 
 result<void> Service::Impl::start() {
     if (auto ok = start_runtime(); !ok) return ok;
-    wait_for_port(config.node.transport.listen_host, config.node.transport.listen_port);
-    wait_for_port(config.node.atomr.listen_host, config.node.atomr.listen_port);
     auto started = ClusterRemoteAdapter::start(*runtime, config.node, options.sink);
     if (!started) return started.error();
     node.emplace(std::move(*started));

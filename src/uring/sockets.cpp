@@ -2,6 +2,7 @@
 #include "sockets.hpp"
 
 #include "net/congestion.hpp"
+#include "net/port_wait.hpp"
 #include "net/silence.hpp"
 #include "net/sockaddr.hpp"
 #include "net/unix_socket.hpp"
@@ -313,8 +314,8 @@ result<std::unique_ptr<net::Listener>> listen(Context& context, const net::Endpo
     if (options.reuse_address) set_option(descriptor.get(), SOL_SOCKET, SO_REUSEADDR, 1);
     // [::] and 0.0.0.0 are different endpoints, whatever the system's default is.
     if (at.family == net::Endpoint::Family::V6) set_option(descriptor.get(), IPPROTO_IPV6, IPV6_V6ONLY, 1);
-    const net::SocketAddress address(is_unix(at) ? net::named_unix_socket(at) : at);
-    if (::bind(descriptor.get(), address.get(), address.length) != 0) return failed(errno);
+    if (const int error = net::bind_when_free(descriptor.get(), is_unix(at) ? net::named_unix_socket(at) : at))
+        return failed(error);
     if (::listen(descriptor.get(), options.backlog) != 0) return failed(errno);
     const net::Endpoint local = local_endpoint(descriptor.get());
     return std::unique_ptr<net::Listener>(

@@ -159,6 +159,8 @@ public:
     }
     /// TCP_NODELAY is on. Errors: refused, unreachable, timed_out, reset, no_descriptors, cancelled.
     virtual Task<result<std::unique_ptr<Connection>>> connect(Endpoint to, ConnectOptions options) = 0;
+    /// If the address is in use, it blocks for up to 0.8 s (0.1 s inside a handler), because the kernel may
+    /// free the port of a killed process late.
     /// Errors: address_in_use, address_not_available, permission_denied, no_descriptors, not_supported (a
     /// Unix socket in a simulated world); the subject names the endpoint.
     virtual result<std::unique_ptr<Listener>> listen(Endpoint at, ListenOptions options) = 0;

@@ -28,6 +28,7 @@ struct RemoteAdapterConfig {
 class ClusterRemoteAdapter : public ClusterDaemonHandle {
 public:
     /// Errors: settings, and the listener's (address_in_use, ..). Nothing is left behind on an error.
+    /// It waits briefly for a port that is in use, as net::Runtime::listen does.
     static result<ClusterRemoteAdapter> start(net::Runtime& runtime, RemoteAdapterConfig config,
                                               std::shared_ptr<RemoteMessageSink> sink = nullptr);
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "net/congestion.hpp"
+#include "net/port_wait.hpp"
 #include "net/sockaddr.hpp"
 #include "net/unix_socket.hpp"
 #include "sockets.hpp"
@@ -110,8 +111,8 @@ result<void> Acceptor::open(const Endpoint& at, const ListenOptions& options) {
     if (at.family == Endpoint::Family::V6 &&
         setsockopt(fd_.get(), IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof(one)) != 0)
         return listen_error(errno, at);
-    const SocketAddress address(is_unix(at) ? named_unix_socket(at) : at);
-    if (::bind(fd_.get(), address.get(), address.length) != 0) return listen_error(errno, at);
+    if (const int error = bind_when_free(fd_.get(), is_unix(at) ? named_unix_socket(at) : at))
+        return listen_error(error, at);
     if (::listen(fd_.get(), options.backlog) != 0) return listen_error(errno, at);
     SocketAddress bound;
     if (getsockname(fd_.get(), bound.fill(), &bound.length) != 0) return listen_error(errno, at);
