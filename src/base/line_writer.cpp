@@ -44,7 +44,8 @@ bool write_all(int descriptor, std::string_view rest) noexcept {
     return true;
 }
 
-/// Writes on the caller's thread, when no other can be started: only what the descriptor takes at once.
+} // namespace
+
 bool write_if_ready(int descriptor, std::string_view line) {
     pollfd writable{descriptor, POLLOUT, 0};
     if (::poll(&writable, 1, 0) != 1 || (writable.revents & POLLOUT) == 0) return false;
@@ -52,8 +53,6 @@ bool write_if_ready(int descriptor, std::string_view line) {
     text += '\n';
     return ::write(descriptor, text.data(), text.size()) == static_cast<ssize_t>(text.size());
 }
-
-} // namespace
 
 struct LineWriter::State {
     State(int d, Options o) : descriptor(d), options(std::move(o)) {}
@@ -100,7 +99,7 @@ bool LineWriter::State::start(const std::shared_ptr<State>& self) noexcept {
     try {
         // The thread may hang in a write, so nothing can join it. With its signals blocked, SIGTTOU does not
         // stop it for writing to its terminal and SIGPIPE does not end it.
-        own_thread(self->options.thread_name, [self] { run(self); }).detach();
+        expendable_thread(self->options.thread_name, [self] { run(self); }).detach();
         self->running = true;
         unwritten_process.store(self->process);
     } catch (...) {

@@ -56,6 +56,9 @@ private:
 /// lines in the same order. Ended when static objects are destroyed.
 LineWriter& stderr_lines();
 
+/// Writes `line` and a line break on the caller's thread, but only if the descriptor takes them at once.
+bool write_if_ready(int descriptor, std::string_view line);
+
 namespace detail {
 /// Waits until every LineWriter of this process has written its queue, or `timeout` has passed. Takes no lock
 /// and allocates nothing: for a process that is about to abort.

@@ -1,10 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/net/loop_context.hpp>
 
+#include "base/fork.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 
 namespace muster::net {
+namespace {
+
+/// A child that has returned from the handler that forked it must not run its parent's other handlers.
+void stop_forked_child(ForkStamp before_handler) noexcept {
+    if (before_handler.is_inherited()) [[unlikely]]
+        abort_after_fork(orphaned_by_fork("the Runtime"));
+}
+
+} // namespace
 
 LoopContext::Scope::Scope(LoopContext& loop) : loop_(loop), entry_(&loop, loop.recycled_) {
     MUSTER_ENSURE(!loop.running_.exchange(true, std::memory_order_acquire),
@@ -120,6 +130,7 @@ void LoopContext::run_timers() {
     if (timers_.empty()) return;
     const Instant time = now();
     const std::uint64_t mark = timers_.mark();
+    const ForkStamp process;
     while (!stop_requested()) {
         auto due = timers_.take_due(time, mark);
         if (!due) return;
@@ -128,15 +139,18 @@ void LoopContext::run_timers() {
                 static_cast<std::uint64_t>(std::max<Duration::rep>((time - due->when).count(), 0)));
         }
         due->action();
+        stop_forked_child(process);
         recycled_.rethrow_pending_exception();
     }
 }
 
 void LoopContext::run_ready() {
+    const ForkStamp process;
     for (std::size_t left = ready_per_turn_max; left > 0 && !stop_requested(); --left) {
         LoopTask* task = ready_.pop();
         if (!task) return;
         task->function_(task, LoopTask::Act::Run);
+        stop_forked_child(process);
         recycled_.rethrow_pending_exception();
     }
 }

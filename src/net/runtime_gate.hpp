@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The way from any thread to a node's Runtime and transport (architecture.md, Threads).
+#include "base/fork.hpp"
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -11,6 +12,7 @@ namespace muster {
 
 /// Lets calls through side by side until the node ends: a thread that copies a large tell holds up no other
 /// one. A std::shared_mutex would keep close() waiting for as long as some thread always tells.
+/// It is closed in a forked child that lacks the Runtime's threads.
 class RuntimeGate {
 public:
     explicit RuntimeGate(net::Runtime& runtime) noexcept : runtime_(runtime) {}
@@ -20,13 +22,18 @@ public:
     /// Calls `use(runtime)` unless the gate is closed; says whether it did. Any thread, also inside `use`.
     template <class Use>
     bool pass(Use&& use) {
+        if (is_orphaned()) [[unlikely]] {
+            report_orphaned_use();
+            return false;
+        }
         const Passage passage{*this};
         if (passage.is_open) use(runtime_);
         return passage.is_open;
     }
     bool is_closed() const noexcept {
-        return (stripes_[0].calls.load(std::memory_order_acquire) & closed) != 0;
+        return is_orphaned() || (stripes_[0].calls.load(std::memory_order_acquire) & closed) != 0;
     }
+    bool is_orphaned() const noexcept { return made_.is_orphaned(); }
     /// Lets no further call through, and waits for those inside. Once, and not inside pass().
     void close() noexcept {
         for (Stripe& stripe : stripes_) stripe.calls.fetch_or(closed, std::memory_order_acq_rel);
@@ -58,6 +65,7 @@ private:
     };
 
     net::Runtime& runtime_;
+    const ForkStamp made_{};
     std::array<Stripe, 1U << stripe_bits> stripes_;
 };
 

@@ -108,7 +108,7 @@ Instant Context::now() const noexcept {
 void Context::start(Operation& operation) {
     MUSTER_ENSURE(operation.idle(), "an operation is started once");
     operation.cancelled_ = false;
-    if (attached_) {
+    if (reaches_kernel()) {
         submit(operation);
     } else {
         operation.state_ = Operation::State::Waiting;
@@ -134,7 +134,7 @@ void Context::cancel(Operation& operation) {
         return;
     }
     // While a run ends everything is being cancelled anyway.
-    if (!attached_) return;
+    if (!reaches_kernel()) return;
     request_cancel(operation);
 }
 
@@ -147,6 +147,7 @@ void Context::request_cancel(const Operation& operation) {
 }
 
 void Context::begin_run() {
+    owner_.begin_run();
     bind_ring();
     ring_->register_descriptor();
     attached_ = true;
@@ -163,8 +164,8 @@ void Context::begin_run() {
 
 void Context::bind_ring() {
     const pid_t thread = gettid();
-    if (ring_thread_ == thread) return;
-    if (ring_thread_ != 0) {
+    if (ring_thread_ == thread && !ring_->is_inherited()) return;
+    if (ring_thread_ != 0 || ring_->is_inherited()) {
         for (const auto& group : buffers_) group->detach(*ring_);
         ring_.reset(); // its descriptor and memory may be the last that the limits allow
         auto created = Ring::create(ring_setup_);
@@ -182,6 +183,7 @@ void Context::bind_ring() {
 
 void Context::end_run() noexcept {
     attached_ = false;
+    if (!owner_.is_this_process()) return; // an exception leaves the handler that has forked this child
     while (!in_flight_.empty()) {
         // One by one: the kernel takes quadratic time for "everything".
         for (const Operation& operation : in_flight_) request_cancel(operation);
@@ -190,9 +192,11 @@ void Context::end_run() noexcept {
         reap();
     }
     ring_->unregister_descriptor();
+    owner_.end_run();
 }
 
 void Context::poll(Instant deadline) {
+    owner_.check_run();
     counters_.turns.add();
     ++turn_;
     run_turn_ends();

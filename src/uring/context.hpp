@@ -2,6 +2,7 @@
 #pragma once
 /// The event loop on one io_uring (architecture.md, The event loop).
 #include "net/loop_loan.hpp"
+#include "net/runtime_owner.hpp"
 #include "net/spinner.hpp"
 #include "operation.hpp"
 #include "receive_buffers.hpp"
@@ -66,6 +67,7 @@ public:
     /// Destroys all coroutines and queued work; the rest goes with the destructor. Nobody runs it any more.
     void shut_down() noexcept { close(); }
     using LoopContext::closing;
+    net::RuntimeOwner& owner() noexcept { return owner_; }
 
     /// Starts an idle operation: with the next enter, or with the next run when nobody runs.
     void start(Operation& operation);
@@ -134,6 +136,7 @@ private:
     static Buffers make_buffers(const Options& options, bool incremental);
     static result<int> make_wake_descriptor();
 
+    bool reaches_kernel() const noexcept { return attached_ && owner_.is_this_process(); }
     void bind_ring();
     void submit(Operation& operation);
     void run_turn_ends();
@@ -144,6 +147,7 @@ private:
     void dispatch(const Completion& completion);
     void request_cancel(const Operation& operation);
 
+    net::RuntimeOwner owner_;
     Counters counters_;
     net::ParkingLot& parking_lot_;
     const std::shared_ptr<net::LoopLoan> loan_ = net::LoopLoan::of(get_executor());

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ring.hpp"
 
+#include "base/parent_descriptors.hpp"
 #include <algorithm>
 #include <cerrno>
 #include <muster/ensure.hpp>
+#include <unistd.h>
 
 namespace muster::uring {
 namespace {
@@ -56,6 +58,9 @@ Ring::Created Ring::create(const Setup& setup) {
         params.cq_entries = setup.completion_entries;
         const int failed = io_uring_queue_init_params(setup.submission_entries, &ring->ring_, &params);
         if (failed == 0) {
+            // A child that held the ring would keep its requests, and their sockets, beyond the parent's end.
+            io_uring_ring_dontfork(&ring->ring_);
+            keep_from_children(ring->ring_.ring_fd);
             ring->task_run_ = step;
             ring->can_hide_iowait_ = (params.features & feature_no_iowait) != 0;
             return {std::move(ring), 0};
@@ -67,7 +72,11 @@ Ring::Created Ring::create(const Setup& setup) {
 }
 
 Ring::~Ring() {
-    if (ring_.ring_fd >= 0) io_uring_queue_exit(&ring_);
+    if (ring_.ring_fd < 0) return;
+    if (is_inherited())
+        ::close(ring_.ring_fd);
+    else
+        io_uring_queue_exit(&ring_);
 }
 
 int Ring::try_enter() const noexcept {
@@ -97,7 +106,7 @@ int Ring::register_buffers(void* memory, unsigned entries, std::uint16_t group,
 }
 
 void Ring::unregister_buffers(std::uint16_t group) noexcept {
-    change_group(ring_.ring_fd, IORING_UNREGISTER_PBUF_RING, {0, 0, group, 0, {}});
+    if (!is_inherited()) change_group(ring_.ring_fd, IORING_UNREGISTER_PBUF_RING, {0, 0, group, 0, {}});
 }
 
 io_uring_sqe* Ring::next_submission() {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// One io_uring instance: setting it up step by step, submitting, waiting, reading completions.
+#include "base/fork.hpp"
 #include <cstdint>
 #include <liburing.h>
 #include <memory>
@@ -42,6 +43,9 @@ public:
     Ring& operator=(const Ring&) = delete;
 
     TaskRun task_run() const noexcept { return task_run_; }
+    /// A forked child lacks the ring's memory. It may only destroy the ring and unregister its buffers, and
+    /// neither reaches the parent's ring.
+    bool is_inherited() const noexcept { return made_.is_inherited(); }
 
     /// Checks that this thread may call io_uring_enter, before enable(). Returns 0 or an errno value.
     int try_enter() const noexcept;
@@ -78,6 +82,7 @@ private:
     int enter_without_iowait(__kernel_timespec* limit) noexcept;
 
     io_uring ring_{};
+    const ForkStamp made_{};
     bool can_hide_iowait_ = false;
     TaskRun task_run_ = TaskRun::Interrupting;
 };

@@ -29,7 +29,7 @@ Runtime::Runtime(const Options& options)
 }
 
 result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
-    std::unique_ptr<Runtime> runtime(new Runtime(options));
+    std::unique_ptr<Runtime> runtime(::new Runtime(options));
     auto trusted = trusted_options(
         options, [](const Options& tried) { return self_test(tried); }, runtime->log_);
     if (!trusted) return trusted.error();
@@ -37,6 +37,7 @@ result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
     auto context = Context::create(*trusted, runtime->metrics_, found);
     if (!context) return context.error();
     runtime->context_ = std::move(*context);
+    runtime->context_->owner().allow_takeover();
     runtime->resolver_.emplace(*runtime, options.resolve_queue_max);
     runtime->metrics_.gauge("runtime.backend.uring").set(1);
     auto missing = found.missing();
@@ -48,6 +49,11 @@ result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
                            {{"kernel", found.kernel}, {"missing", boost::algorithm::join(missing, ", ")}});
     }
     return std::unique_ptr<net::Runtime>(std::move(runtime));
+}
+
+void Runtime::operator delete(Runtime* runtime, std::destroying_delete_t) noexcept {
+    // One without a Context has failed in create().
+    net::destroy_if_owned(runtime, !runtime->context_ || runtime->context_->owner().is_this_process());
 }
 
 Runtime::~Runtime() {
@@ -91,7 +97,28 @@ void Runtime::fill_entropy(std::span<std::byte> out) {
     }
 }
 
+void Runtime::post(UniqueFunction<void()> action) {
+    context_->owner().report_if_orphaned();
+    context_->post(std::move(action));
+}
+
+void Runtime::run() {
+    context_->owner().claim_or_abort();
+    context_->run();
+}
+
+void Runtime::run_until(Instant when) {
+    context_->owner().claim_or_abort();
+    context_->run_until(when);
+}
+
+result<net::Runtime*> Runtime::worker(std::size_t index) {
+    if (auto claimed = context_->owner().claim(); !claimed) return claimed.error();
+    return workers_.get(index);
+}
+
 void Runtime::start_thread() {
+    context_->owner().claim_or_abort();
     MUSTER_ENSURE(!thread_.joinable(), "a Runtime has one thread");
     thread_ = own_thread("muster-loop", [this] { net::run_logging_exceptions(*this); });
 }

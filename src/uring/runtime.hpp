@@ -5,6 +5,7 @@
 #include "net/worker_loops.hpp"
 #include <muster/net/resolver.hpp>
 #include <muster/net/runtime.hpp>
+#include <new>
 #include <thread>
 
 namespace muster::uring {
@@ -14,6 +15,7 @@ public:
     /// Errors: as uring::make_runtime().
     static result<std::unique_ptr<net::Runtime>> create(Options options);
     ~Runtime() override;
+    static void operator delete(Runtime* runtime, std::destroying_delete_t) noexcept;
 
     std::string_view backend() const noexcept override { return "uring"; }
     boost::asio::any_io_executor executor() noexcept override { return context_->get_executor(); }
@@ -27,16 +29,16 @@ public:
                                                                 net::ConnectOptions options) override;
     result<std::unique_ptr<net::Listener>> listen(net::Endpoint at, net::ListenOptions options) override;
     void fill_entropy(std::span<std::byte> out) override;
-    void post(UniqueFunction<void()> action) override { context_->post(std::move(action)); }
+    void post(UniqueFunction<void()> action) override;
     bool in_runtime_thread() const noexcept override { return context_->running_in_this_thread(); }
-    void run() override { context_->run(); }
-    void run_until(Instant when) override { context_->run_until(when); }
+    void run() override;
+    void run_until(Instant when) override;
     void stop() noexcept override { context_->stop(); }
     void start_thread() override;
     Logger& log() noexcept override { return log_; }
     Metrics& metrics() noexcept override { return metrics_; }
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
-    result<net::Runtime*> worker(std::size_t index) override { return workers_.get(index); }
+    result<net::Runtime*> worker(std::size_t index) override;
 
 private:
     explicit Runtime(const Options& options);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sockets.hpp"
 
+#include "base/parent_descriptors.hpp"
 #include "net/congestion.hpp"
 #include "net/port_wait.hpp"
 #include "net/silence.hpp"
@@ -45,7 +46,9 @@ private:
 };
 
 int open_socket(const net::Endpoint& endpoint) {
-    return ::socket(net::family_of(endpoint), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    const int descriptor = ::socket(net::family_of(endpoint), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    keep_from_children(descriptor);
+    return descriptor;
 }
 
 bool is_unix(const net::Endpoint& endpoint) noexcept {
@@ -203,7 +206,7 @@ public:
         if (!std::exchange(*open_, false)) return;
         readiness_->stop();
         // The poll still holds the socket for a moment: refuse newcomers from now on all the same.
-        ::shutdown(descriptor_.get(), SHUT_RDWR);
+        if (!made_.is_foreign()) ::shutdown(descriptor_.get(), SHUT_RDWR);
         descriptor_.reset();
         readiness_->waiter().complete(closed_error());
     }
@@ -221,6 +224,7 @@ private:
 
     Context* context_;
     Descriptor descriptor_;
+    const ForkStamp made_{}; ///< a forked child closes its copy of the socket, and does nothing else to it
     net::Endpoint local_;
     const net::ListenOptions options_;
     Readiness::Ptr readiness_;
@@ -252,6 +256,7 @@ std::optional<Listener::Accepted> Listener::try_accept() {
         net::SocketAddress peer;
         const int accepted = ::accept4(descriptor_.get(), peer.fill(), &peer.length, SOCK_CLOEXEC);
         if (accepted >= 0) {
+            keep_from_children(accepted);
             context_->counters().accepted.add();
             set_connection_options(accepted, local_, options_.notsent_lowat);
             Descriptor owned(accepted);
@@ -306,6 +311,7 @@ result<std::unique_ptr<net::Listener>> listen(Context& context, const net::Endpo
             advice = "use a port of 1024 or above, or grant CAP_NET_BIND_SERVICE";
         return from_errno(error, at.to_string(), std::move(advice));
     };
+    if (auto claimed = context.owner().claim(); !claimed) return claimed.error();
     Descriptor descriptor(open_socket(at));
     if (descriptor.get() < 0) return failed(errno);
     if (!is_unix(at))

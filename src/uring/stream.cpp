@@ -373,7 +373,8 @@ void Stream::drop_received() {
 }
 
 void Stream::send_fin() {
-    ::shutdown(descriptor_, SHUT_WR); // fails when the connection is gone already, which receiving will tell
+    // Fails when the connection is gone already, which receiving will tell.
+    if (!made_.is_foreign()) ::shutdown(descriptor_, SHUT_WR);
     end_if_done();
 }
 
@@ -383,6 +384,7 @@ void Stream::end_if_done() {
 
 /// The descriptor's close is a RST.
 void Stream::set_reset() noexcept {
+    if (made_.is_foreign()) return;
     const ::linger reset{.l_onoff = 1, .l_linger = 0};
     ::setsockopt(descriptor_, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
 }

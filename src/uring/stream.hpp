@@ -124,6 +124,7 @@ private:
 
     Context* context_; ///< null when the loop is gone
     int descriptor_;
+    const ForkStamp made_{}; ///< a forked child closes its copy of the socket, and does nothing else to it
     net::Endpoint local_, remote_;
     Phase phase_ = Phase::Open;
     bool send_closed_ = false; ///< FIN, once nothing is being sent any more

@@ -117,8 +117,12 @@ enum class NamedBy : std::uint8_t {
 /// Identifies one pending timer; never reused within a Runtime. 0 is no timer.
 enum class TimerId : std::uint64_t { None = 0 };
 
-/// Clock, timers, sockets, entropy and the thread that runs them. A forked child neither uses nor destroys a
-/// Runtime or what belongs to it: the system's part of both is still the parent's.
+/// Clock, timers, sockets, entropy and the thread that runs them.
+///
+/// Create it after daemon() or fork(). A child takes over an earlier Runtime only if muster had no thread and
+/// no running loop at the fork, and the parent has ended without using it again. Otherwise listen() and
+/// worker() fail with not_supported, and running the loop aborts with a message. A child may destroy its
+/// copy, which releases nothing (embedding.md, Forks and daemons).
 class Runtime {
 public:
     virtual ~Runtime() = default;

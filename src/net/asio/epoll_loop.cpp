@@ -44,7 +44,8 @@ int to_milliseconds(Duration wait) noexcept {
 void Fd::reset() noexcept {
     if (fd_ < 0) return;
     if (const auto epoll = epoll_.lock()) {
-        epoll_ctl(epoll->get(), EPOLL_CTL_DEL, fd_, nullptr);
+        // A forked child shares the instance with its parent.
+        if (!epoll->made.is_foreign()) epoll_ctl(epoll->get(), EPOLL_CTL_DEL, fd_, nullptr);
         --epoll->watched;
     }
     epoll_.reset();
@@ -108,6 +109,7 @@ Duration EpollLoop::until(Instant deadline) const noexcept {
 }
 
 void EpollLoop::poll(Instant deadline) {
+    owner_.check_run();
     const bool is_worker = current_worker().runtime != nullptr;
     if (is_worker) LoopLoan::allow_one();
     Duration wait = others_wait() ? Duration::zero() : until(deadline);

@@ -6,6 +6,7 @@
 /// would cost an operation and an epoll_ctl per wait, rounds timers up to milliseconds, and calls handlers
 /// back after the Runtime is gone. An io_context only sees that one epoll descriptor become readable.
 #include "net/loop_loan.hpp"
+#include "net/runtime_owner.hpp"
 #include "net/spinner.hpp"
 #include <atomic>
 #include <boost/intrusive/list.hpp>
@@ -51,6 +52,7 @@ struct EpollInstance {
     int get() const noexcept { return fd.get(); }
 
     const Fd fd;
+    const ForkStamp made{};
     std::atomic<std::size_t> watched{0}; ///< descriptors of EpollLoop::watch()
 };
 
@@ -96,10 +98,15 @@ public:
     virtual bool hosted() const noexcept { return false; }
     /// To be called when a timer is set from outside a turn.
     virtual void timer_set() noexcept {}
+    RuntimeOwner& owner() noexcept { return owner_; }
+    /// A forked child has given up its copy of the Runtime, which it does not destroy.
+    virtual void disown() noexcept {}
 
 protected:
     EpollLoop() = default;
     result<void> open();
+    void begin_run() override { owner_.begin_run(); }
+    void end_run() noexcept override { owner_.end_run(); }
     void poll(Instant deadline) override;
     void wake() noexcept override;
     /// Takes the events of epoll, waiting up to `wait` (negative: without limit), and dispatches them. False
@@ -116,6 +123,7 @@ private:
     /// As dispatch() without a wait. A loop without sockets, as most workers are, makes no system call.
     bool dispatch_ready();
 
+    RuntimeOwner owner_;
     List next_turn_;
     std::uint64_t turn_ = 0;
     bool nanosecond_wait_ = true;

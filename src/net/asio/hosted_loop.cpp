@@ -49,6 +49,8 @@ public:
         close();
     }
 
+    void disown() noexcept override { link_->loop = nullptr; }
+
     void timer_set() noexcept override {
         // Called from a user's handler: the next pump checks the timers.
         if (!running_in_this_thread() && next_timer() < armed_) wake();
@@ -61,15 +63,21 @@ private:
     };
 
     // The io_context waits, not poll().
-    void poll(Instant) override { dispatch(Duration::zero()); }
+    void poll(Instant) override {
+        owner().check_run();
+        dispatch(Duration::zero());
+    }
 
     void pump() {
+        owner().check_run();
         if (asleep_) awake();
         asleep_ = false;
         // A handler's exception leaves the user's io_context::run(); the loop goes on.
         struct Rearm {
             HostedLoop& loop;
-            ~Rearm() { loop.sleep(); }
+            ~Rearm() {
+                if (loop.owner().is_this_process()) loop.sleep();
+            }
         } rearm{*this};
         run_until(now(), AtLimit::Return);
     }

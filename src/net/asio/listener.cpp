@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "base/parent_descriptors.hpp"
 #include "net/congestion.hpp"
 #include "net/port_wait.hpp"
 #include "net/sockaddr.hpp"
@@ -51,7 +52,9 @@ private:
 };
 
 Fd make_socket(const Endpoint& endpoint) {
-    return Fd(::socket(family_of(endpoint), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    Fd fd(::socket(family_of(endpoint), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    keep_from_children(fd.get());
+    return fd;
 }
 
 bool is_unix(const Endpoint& endpoint) noexcept { return endpoint.family == Endpoint::Family::Unix; }
@@ -93,6 +96,7 @@ Task<result<std::unique_ptr<Connection>>> connect(std::shared_ptr<Shared> shared
 }
 
 result<std::unique_ptr<Listener>> listen(std::shared_ptr<Shared> shared, Endpoint at, ListenOptions options) {
+    if (auto claimed = shared->loop.owner().claim(); !claimed) return claimed.error();
     Fd fd = make_socket(at);
     if (!fd) return listen_error(errno, at);
     auto acceptor = std::make_shared<Acceptor>(std::move(shared), std::move(fd));
@@ -127,6 +131,8 @@ void Acceptor::on_events(std::uint32_t events) {
 
 void Acceptor::close() {
     if (!fd_) return;
+    // Frees the port even if a forked child still has the socket.
+    if (!made_.is_foreign()) ::shutdown(fd_.get(), SHUT_RDWR);
     fd_.reset();
     if (is_linked()) unlink();
     readable_.complete(Error{Errc::closed, local_.to_string(), {}, {}});
@@ -161,6 +167,7 @@ result<std::shared_ptr<Stream>> Acceptor::take() {
             break;
         }
         ++taken_;
+        keep_from_children(fd.get());
         auto stream = std::make_shared<Stream>(shared_, std::move(fd));
         // The connection may have been reset while it waited in the backlog: try the next one.
         if (!stream->open(local_, options_.notsent_lowat) ||

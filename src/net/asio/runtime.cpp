@@ -31,6 +31,13 @@ public:
         shared_->metrics.gauge("runtime.backend.epoll").set(1);
         log_.count_into(shared_->metrics);
         loop_->configure(options.idle, shared_->metrics);
+        loop_->owner().allow_takeover();
+    }
+
+    static void operator delete(AsioRuntime* runtime, std::destroying_delete_t) noexcept {
+        const bool is_owned = runtime->loop_->owner().is_this_process();
+        if (!is_owned) runtime->loop_->disown();
+        destroy_if_owned(runtime, is_owned);
     }
 
     ~AsioRuntime() override {
@@ -77,20 +84,28 @@ public:
         }
     }
 
-    void post(UniqueFunction<void()> action) override { loop_->post(std::move(action)); }
+    void post(UniqueFunction<void()> action) override {
+        loop_->owner().report_if_orphaned();
+        loop_->post(std::move(action));
+    }
     bool in_runtime_thread() const noexcept override { return loop_->running_in_this_thread(); }
 
     void run() override {
-        if (!loop_->hosted()) loop_->run();
+        if (loop_->hosted()) return;
+        loop_->owner().claim_or_abort();
+        loop_->run();
     }
     void run_until(Instant when) override {
-        if (!loop_->hosted()) loop_->run_until(when);
+        if (loop_->hosted()) return;
+        loop_->owner().claim_or_abort();
+        loop_->run_until(when);
     }
     void stop() noexcept override {
         if (!loop_->hosted()) loop_->stop();
     }
     void start_thread() override {
         if (loop_->hosted()) return;
+        loop_->owner().claim_or_abort();
         MUSTER_ENSURE(!thread_.joinable(), "a Runtime has one thread");
         thread_ = own_thread("muster-loop", [this] { run_logging_exceptions(*this); });
     }
@@ -98,7 +113,10 @@ public:
     Logger& log() noexcept override { return log_; }
     Metrics& metrics() noexcept override { return shared_->metrics; }
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
-    result<Runtime*> worker(std::size_t index) override { return workers_.get(index); }
+    result<Runtime*> worker(std::size_t index) override {
+        if (auto claimed = loop_->owner().claim(); !claimed) return claimed.error();
+        return workers_.get(index);
+    }
 
 private:
     std::unique_ptr<epoll::EpollLoop> loop_;
@@ -114,7 +132,7 @@ result<std::unique_ptr<Runtime>> make(result<std::unique_ptr<epoll::EpollLoop>> 
                                       RuntimeOptions options) {
     if (!loop) return loop.error();
     reserve_descriptor_table();
-    return std::make_unique<AsioRuntime>(std::move(*loop), std::move(options));
+    return std::unique_ptr<Runtime>(::new AsioRuntime(std::move(*loop), std::move(options)));
 }
 
 } // namespace

@@ -93,6 +93,7 @@ private:
 
     std::shared_ptr<Shared> shared_;
     Fd fd_;
+    const ForkStamp made_{}; ///< a forked child closes its copy of the socket, and does nothing else to it
     Endpoint local_;
     Endpoint remote_;
     Waiter<void> readable_;
@@ -130,6 +131,7 @@ private:
 
     std::shared_ptr<Shared> shared_;
     Fd fd_;
+    const ForkStamp made_{}; ///< a forked child closes its copy of the socket, and does nothing else to it
     Endpoint local_;
     ListenOptions options_;
     Waiter<void> readable_;

@@ -206,7 +206,7 @@ Task<result<Slice>> Stream::receive(std::shared_ptr<Stream> self) {
     }
 }
 
-bool Stream::try_receive(Slice& out) { return read(out) == Step::Done; }
+bool Stream::try_receive(Slice& out) { return !made_.is_foreign() && read(out) == Step::Done; }
 
 Stream::Step Stream::write(std::span<const Slice> parts, Cursor& cursor, Error& error) {
     constexpr std::size_t gathered_max = 128;
@@ -289,7 +289,7 @@ std::size_t Stream::send_directly(std::span<const Slice> parts) noexcept {
 
 /// Sends FIN, once no send is in progress.
 void Stream::finish_sending() noexcept {
-    if (send_closed_ && !sending_ && !shut_) ::shutdown(fd_.get(), SHUT_WR);
+    if (send_closed_ && !sending_ && !shut_ && !made_.is_foreign()) ::shutdown(fd_.get(), SHUT_WR);
 }
 
 void Stream::close(Close how) {
@@ -304,10 +304,11 @@ void Stream::abandon() { shut(!send_closed_); }
 void Stream::shut(bool reset) noexcept {
     if (std::exchange(shut_, true)) return;
     if (established_) shared_->open.add(-1);
-    if (reset) {
+    const bool is_ours = !made_.is_foreign();
+    if (is_ours && reset) {
         const linger now{.l_onoff = 1, .l_linger = 0};
         setsockopt(fd_.get(), SOL_SOCKET, SO_LINGER, &now, sizeof(now));
-    } else {
+    } else if (is_ours) {
         drop_unread();
     }
     fd_.reset();

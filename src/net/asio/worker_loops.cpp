@@ -74,7 +74,10 @@ public:
         return epoll::listen(shared_, at, options);
     }
     void fill_entropy(std::span<std::byte> out) override { parent_.fill_entropy(out); }
-    void post(UniqueFunction<void()> action) override { loop_->post(std::move(action)); }
+    void post(UniqueFunction<void()> action) override {
+        loop_->owner().report_if_orphaned();
+        loop_->post(std::move(action));
+    }
     bool in_runtime_thread() const noexcept override { return loop_->running_in_this_thread(); }
     void run() override {}
     void run_until(Instant) override {}

@@ -35,7 +35,7 @@ void SameHostSocket::close() {
     if (!listener_ || is_closed_) return;
     is_closed_ = true;
     listener_->close();
-    if (directory_) directory_->remove(listener_->local());
+    if (directory_ && !made_.is_foreign()) directory_->remove(listener_->local());
 }
 
 net::Endpoint SameHostSocket::socket(const std::array<std::uint8_t, 16>& number) const {

@@ -2,6 +2,7 @@
 #pragma once
 /// Moves links between two nodes of one host to a Unix socket, once both have proven that they share the
 /// host (architecture.md, On one host).
+#include "base/fork.hpp"
 #include "net/socket_directory.hpp"
 #include "wire/extensions.hpp"
 #include <array>
@@ -55,6 +56,7 @@ private:
     Context& context_;
     std::optional<net::SocketDirectory> directory_; ///< nothing: names are abstract
     std::unique_ptr<net::Listener> listener_;
+    const ForkStamp made_{}; ///< a forked child leaves the file to its parent
     bool is_closed_ = false;
 };
 
