@@ -115,9 +115,18 @@ void Service::Impl::stop_gracefully() {
 }
 
 Service::Service(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {}
-Service::~Service() = default;
+
+Service::~Service() {
+    // Stopping the signal thread would wake the parent's.
+    if (impl_ && impl_->made.is_inherited()) keep_for_ever(std::move(impl_));
+}
+
 Service::Service(Service&&) noexcept = default;
-Service& Service::operator=(Service&&) noexcept = default;
+
+Service& Service::operator=(Service&& other) noexcept {
+    if (this != &other) const Service old{std::exchange(impl_, std::move(other.impl_))};
+    return *this;
+}
 
 result<Service> Service::start(Config config, ServiceOptions options) {
     auto impl = std::make_unique<Impl>(std::move(config), std::move(options));
@@ -145,6 +154,7 @@ const Config& Service::config() const noexcept { return impl_->config; }
 
 int Service::run() {
     Impl* const impl = impl_.get();
+    if (impl->made.is_inherited()) abort_after_fork(orphaned_by_fork("the Service"));
     impl->node->on_started([impl](const result<void>& started) { impl->on_started(started); });
     // Registered last, so that the program's own callbacks run before the loop stops.
     impl->node->on_stopped([impl](ShutdownReason reason) {
@@ -165,6 +175,9 @@ void Service::stop() {
     impl_->runtime->post([impl = impl_.get()] { impl->stop_gracefully(); });
 }
 
-void Service::reload() { impl_->signals.raise(SIGHUP); }
+void Service::reload() {
+    if (impl_->made.is_inherited()) return report_orphaned_use();
+    impl_->signals.raise(SIGHUP);
+}
 
 } // namespace muster::config

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The state of a Service. Runtime's thread, unless a member says otherwise.
+#include "base/fork.hpp"
 #include "credential_reloader.hpp"
 #include "log_output.hpp"
 #include "signal_thread.hpp"
@@ -29,6 +30,7 @@ struct Service::Impl {
     /// False if the setting needs a restart.
     bool take_over_setting(const EffectiveSetting& setting, const Config& now);
 
+    const ForkStamp made{};
     Config config;
     const ServiceOptions options;
     const std::shared_ptr<const Sources> sources; ///< null if the Config was not loaded

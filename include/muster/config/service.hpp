@@ -35,7 +35,7 @@ public:
     static result<Service> start(Config config, ServiceOptions options = {});
     /// On an error, prints it and calls std::exit() with ExitCode::CannotStart.
     static Service start_or_exit(Config config, ServiceOptions options = {});
-    /// Not during run(). Does not leave the cluster.
+    /// Not during run(). Does not leave the cluster. In a forked child it does nothing.
     ~Service();
     Service(Service&&) noexcept;
     Service& operator=(Service&&) noexcept;
