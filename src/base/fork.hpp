@@ -15,9 +15,7 @@
 #include <cstdint>
 #include <memory>
 #include <muster/error.hpp>
-#include <string>
 #include <string_view>
-#include <type_traits>
 #include <utility>
 
 namespace muster {
@@ -79,6 +77,15 @@ void keep_reachable(const void* object) noexcept;
 template <class Owner>
 void keep_for_ever(Owner owner) noexcept {
     keep_reachable(new Owner(std::move(owner)));
+}
+
+/// For the destructor of a handle whose state, if any, has stop() and the ForkStamp `made`. In a child, stop()
+/// would wait for the calls of threads that are missing, and run the application's hooks a second time.
+template <class State>
+void stop_unless_foreign(std::shared_ptr<State>& state) noexcept {
+    if (!state) return;
+    if (state->made.is_foreign()) return keep_for_ever(std::move(state));
+    state->stop();
 }
 
 } // namespace muster

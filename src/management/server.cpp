@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/management/server.hpp>
 
+#include "base/fork.hpp"
 #include "http_server.hpp"
 #include "net/runtime_gate.hpp"
 #include "probes.hpp"
@@ -200,6 +201,10 @@ ManagementServer& ManagementServer::operator=(ManagementServer&& other) noexcept
 
 ManagementServer::~ManagementServer() {
     if (!impl_) return;
+    if (impl_->alive->is_orphaned()) {
+        keep_for_ever(std::move(impl_));
+        return;
+    }
     {
         const std::scoped_lock lock{impl_->gate};
         impl_->closed = true;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The handle: from any thread to the Runtime's.
+#include "base/fork.hpp"
 #include "base/setting_limits.hpp"
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
@@ -15,7 +16,11 @@ ClusterDaemonHandle::ClusterDaemonHandle(std::shared_ptr<Daemon> daemon) noexcep
     : daemon_(std::move(daemon)) {}
 
 ClusterDaemonHandle::~ClusterDaemonHandle() {
-    if (daemon_) daemon_->post([](Daemon& d) { d.abandon(); });
+    if (!daemon_) return;
+    if (daemon_->is_orphaned())
+        keep_for_ever(std::move(daemon_));
+    else
+        daemon_->post([](Daemon& d) { d.abandon(); });
 }
 
 ClusterDaemonHandle::ClusterDaemonHandle(ClusterDaemonHandle&&) noexcept = default;

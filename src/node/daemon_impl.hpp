@@ -67,6 +67,7 @@ public:
     void post_or_run(Action action) {
         if (!hand_over(action) && ended_) action(*this);
     }
+    bool is_orphaned() const noexcept { return gate_->is_orphaned(); }
     DaemonSnapshot snapshot() const;
     ClusterEventBus& events() noexcept { return bus_; }
     /// Calls `use(transport)` unless the daemon has ended or its Runtime is gone; says whether it did.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/event_bus.hpp>
 
+#include "base/fork.hpp"
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -81,6 +82,7 @@ struct SubscriptionHandle::Subscription {
     ClusterEventBus::Subscriber callbacks;
     std::atomic<EventCategory> categories{EventCategory::None};
     std::weak_ptr<ClusterEventBus::Impl> bus;
+    const ForkStamp made{};
 
     // Guarded by the bus's mutex.
     std::deque<Notice> queue;
@@ -290,6 +292,7 @@ void SubscriptionHandle::unsubscribe(EventCategory categories) noexcept {
     while (!subscription_->categories.compare_exchange_weak(now, now & ~categories)) {
     }
     if (subscription_->active()) return;
+    if (subscription_->made.is_orphaned()) return keep_for_ever(std::move(subscription_));
     const auto ended = std::exchange(subscription_, nullptr);
     if (const auto bus = ended->bus.lock()) bus->remove(*ended);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The calls of a store from their start to their completion, with the limits of their number, size and time.
+#include "base/fork.hpp"
 #include "entity_store/store_meter.hpp"
 #include "fair_order.hpp"
 #include <atomic>
@@ -56,6 +57,7 @@ public:
     /// Database::identity(), once a call has succeeded.
     std::atomic<std::uint64_t> database_identity{0};
     const std::shared_ptr<StoreMeter> meter;
+    const ForkStamp made{}; ///< push() fails in a forked child, which lacks the threads
 
 private:
     struct Waiting {

@@ -16,6 +16,10 @@ public:
     StoreThread& operator=(const StoreThread&) = delete;
     ~StoreThread() {
         if (!thread_.joinable()) return;
+        if (made_.is_orphaned()) {
+            keep_for_ever(std::pair{std::move(thread_), std::move(ended_)});
+            return;
+        }
         if (thread_.get_id() != std::this_thread::get_id() &&
             ended_.wait_for(std::chrono::milliseconds{250}) == std::future_status::ready)
             thread_.join();
@@ -34,6 +38,7 @@ public:
     }
 
 private:
+    const ForkStamp made_{};
     std::future<void> ended_;
     std::thread thread_;
 };
@@ -42,7 +47,12 @@ class DatabaseStore final : public EntityStore, public Metered {
 public:
     explicit DatabaseStore(std::shared_ptr<CallQueue> queue)
         : Metered{queue->meter}, queue_(std::move(queue)) {}
-    ~DatabaseStore() override { queue_->close(); }
+    ~DatabaseStore() override {
+        if (queue_->made.is_orphaned())
+            keep_for_ever(queue_);
+        else
+            queue_->close();
+    }
 
     void start(std::unique_ptr<Database> database, Timeouts timeouts) {
         clock_.start("muster-store-t", [queue = queue_] { queue->keep_time(); });

@@ -112,7 +112,8 @@ Process::~Process() { end(); }
 
 void Process::end() noexcept {
     if (pid_ < 0) return;
-    if (!status_) {
+    // 0: it still runs, and is a child of this process. A forked copy of this object must not kill it.
+    if (!status_ && waitpid(pid_, nullptr, WNOHANG) == 0) {
         ::kill(pid_, SIGKILL);
         reap(pid_);
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/tls/watcher.hpp>
 
+#include "base/fork.hpp"
 #include "base/own_thread.hpp"
 #include "base/setting_limits.hpp"
 #include "credentials_impl.hpp"
@@ -33,6 +34,7 @@ public:
     Impl& operator=(const Impl&) = delete;
 
     net::Runtime& runtime() const noexcept { return runtime_; }
+    bool is_orphaned() const noexcept { return alive_->is_orphaned(); }
 
     void add(std::string name, WatchedFiles::Paths paths, Reload reload, bool replaces) {
         const bool has_files = !paths().empty();
@@ -48,6 +50,7 @@ public:
     }
 
     result<void> reload() {
+        if (is_orphaned()) return orphaned_by_fork("the credential watcher");
         const std::scoped_lock lock{mutex_};
         result<void> first;
         const bool is_alive = alive_->pass([&](net::Runtime&) {
@@ -84,7 +87,9 @@ private:
 CredentialWatcher::CredentialWatcher(net::Runtime& runtime, std::chrono::milliseconds interval)
     : impl_(std::make_unique<Impl>(runtime, interval)) {}
 
-CredentialWatcher::~CredentialWatcher() = default;
+CredentialWatcher::~CredentialWatcher() {
+    if (impl_->is_orphaned()) keep_for_ever(std::move(impl_));
+}
 
 void CredentialWatcher::watch(std::shared_ptr<const Credentials> in_use) {
     if (!in_use) return;

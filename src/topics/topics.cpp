@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sharding/topics.hpp>
 
+#include "base/fork.hpp"
 #include "base/setting_limits.hpp"
 #include "confirmations.hpp"
 #include "directory.hpp"
@@ -161,6 +162,8 @@ public:
     }
     boost::asio::any_io_executor executor() const { return services_.current_executor(); }
 
+    const ForkStamp made{};
+
 private:
     static std::span<const UniqueAddress>
     view_of(const std::shared_ptr<const topics::Directory::Nodes>& nodes) noexcept {
@@ -305,14 +308,14 @@ result<Topics> Topics::start(ClusterDaemonHandle& node, std::optional<MailboxOpt
 
 Topics& Topics::operator=(Topics&& other) noexcept {
     if (this != &other) {
-        if (impl_) impl_->stop();
+        stop_unless_foreign(impl_);
         impl_ = std::move(other.impl_);
     }
     return *this;
 }
 
 Topics::~Topics() {
-    if (impl_) impl_->stop();
+    stop_unless_foreign(impl_);
 }
 
 result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handler handler) {

@@ -43,10 +43,15 @@ public:
     /// What it ends.
     class Entry {
     public:
+        Entry() noexcept;
         virtual ~Entry() = default;
         virtual void end() noexcept = 0;
         /// After end(): returns once no call is running on another thread.
         virtual void wait() noexcept {}
+
+    private:
+        friend class Registration;
+        std::uint32_t fork_generation_;
     };
 
     Registration() noexcept = default;
@@ -61,12 +66,12 @@ public:
         return *this;
     }
     void end() noexcept {
-        if (const auto entry = std::move(entry_)) entry->end();
+        if (const auto entry = take_entry()) entry->end();
     }
     /// Ends a handler or a topic's subscriber, and blocks until a call on another thread has returned. Then
     /// its state may be destroyed. That call must not wait for this thread. Other callbacks are only ended.
     void end_and_wait() noexcept {
-        if (const auto entry = std::move(entry_)) {
+        if (const auto entry = take_entry()) {
             entry->end();
             entry->wait();
         }
@@ -76,6 +81,9 @@ public:
     explicit operator bool() const noexcept { return entry_ != nullptr; }
 
 private:
+    /// Null also in a forked child that lacks the node's threads, whose locks end() would wait for.
+    std::shared_ptr<Entry> take_entry() noexcept;
+
     std::shared_ptr<Entry> entry_;
 };
 

@@ -42,14 +42,16 @@ constexpr milliseconds lock_patience{1000};
 /// A blocking lease may run on the loop.
 constexpr milliseconds blocking_lock_patience{100};
 
-/// Closes the file, and thereby releases its flock.
+/// Releases the flock and closes the file. Closing alone would leave it locked while a forked child has a copy.
 class Descriptor {
 public:
     explicit Descriptor(int fd) noexcept : fd_(fd) {}
     Descriptor(const Descriptor&) = delete;
     Descriptor& operator=(const Descriptor&) = delete;
     ~Descriptor() {
-        if (fd_ >= 0) ::close(fd_);
+        if (fd_ < 0) return;
+        ::flock(fd_, LOCK_UN);
+        ::close(fd_);
     }
     int get() const noexcept { return fd_; }
 

@@ -22,6 +22,7 @@ struct LeaseWorker::State {
 
     const std::string thread_name;
     const std::size_t queue_max;
+    const ForkStamp made{};
 
     std::mutex mutex;
     std::condition_variable changed;
@@ -78,6 +79,10 @@ LeaseWorker::LeaseWorker(std::string thread_name, std::size_t queue_max)
     : state_(std::make_shared<State>(std::move(thread_name), queue_max)) {}
 
 LeaseWorker::~LeaseWorker() {
+    if (state_->made.is_orphaned()) {
+        keep_for_ever(std::move(state_));
+        return;
+    }
     State& s = *state_;
     std::deque<State::Job> unanswered;
     {
@@ -100,6 +105,7 @@ LeaseWorker::~LeaseWorker() {
 void LeaseWorker::run(std::string what, Operation operation, Lease::Done done) {
     const std::shared_ptr<State> state = state_; // an answer may destroy this object at once
     const auto refused = [&]() -> std::optional<Error> {
+        if (state->made.is_orphaned()) return orphaned_by_fork(what);
         const std::lock_guard lock{state->mutex};
         if (state->queue.size() >= state->queue_max)
             return Error{Errc::limit_reached,

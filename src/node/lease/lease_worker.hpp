@@ -23,7 +23,7 @@ public:
     LeaseWorker& operator=(const LeaseWorker&) = delete;
 
     /// `what` names the operation in errors. `done` is called exactly once: on the thread, or before this
-    /// returns when the queue is full or the system has no thread for us.
+    /// returns when the queue is full, the system has no thread for us, or a fork has orphaned the worker.
     void run(std::string what, Operation operation, Lease::Done done);
 
 private:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store_lease.hpp"
 
+#include "base/fork.hpp"
 #include "base/setting_limits.hpp"
 #include "node/lease/lease_worker.hpp"
 #include "platform/http/tls_client.hpp"
@@ -52,6 +53,7 @@ public:
         gate_->protocol = &protocol_;
     }
     ~StoreLease() override {
+        if (made_.is_orphaned()) return; // the thread, which may have held the mutex, is missing
         loop_->cancel();
         const std::lock_guard lock{gate_->mutex};
         gate_->protocol = nullptr;
@@ -95,6 +97,7 @@ private:
         worker_.run(subject_, run, std::move(done));
     }
 
+    const ForkStamp made_{};
     std::string subject_;
     milliseconds time_to_live_;
     milliseconds timeout_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// ActorGroup: one type of Actors on one node. It connects a ShardGroup to the hosts of its loops.
 #include "actor_host.hpp"
+#include "base/fork.hpp"
 #include "base/setting_limits.hpp"
 #include "loans/census.hpp"
 #include "operating/commands.hpp"
@@ -88,6 +89,8 @@ public:
 
     detail::ActorLink link() const { return {context_.sender, context_.type.tag}; }
     const ShardGroup& group() const noexcept { return *group_; } // NOLINT(bugprone-unchecked-optional-access)
+
+    const ForkStamp made{};
 
 private:
     struct Part {
@@ -369,14 +372,14 @@ result<StartedActors> StartedActors::start(ClusterDaemonHandle& node, ActorOptio
 
 StartedActors& StartedActors::operator=(StartedActors&& other) noexcept {
     if (this != &other) {
-        if (group_) group_->stop();
+        stop_unless_foreign(group_);
         group_ = std::move(other.group_);
     }
     return *this;
 }
 
 StartedActors::~StartedActors() {
-    if (group_) group_->stop();
+    stop_unless_foreign(group_);
 }
 
 ActorLink StartedActors::link() const { return group_->link(); }

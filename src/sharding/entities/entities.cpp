@@ -3,6 +3,7 @@
 
 #include "../group/group_impl.hpp"
 #include "../group/message_subject.hpp"
+#include "base/fork.hpp"
 #include "base/setting_limits.hpp"
 #include "ending_shards.hpp"
 #include "hosted_entities.hpp"
@@ -77,6 +78,8 @@ public:
     std::atomic<bool> is_running{false};
     const ShardGroup* group_address = nullptr;
     sharding::EndingShards ending;
+
+    const ForkStamp made{};
 
 private:
     ShardHost shard_host() {
@@ -208,7 +211,7 @@ result<Entities> Entities::start_proxy(ClusterDaemonHandle& node, ShardGroupOpti
 
 Entities& Entities::operator=(Entities&& other) noexcept {
     if (this != &other) {
-        if (owned_) owned_->stop();
+        stop_unless_foreign(owned_);
         impl_ = other.impl_;
         owned_ = std::move(other.owned_);
     }
@@ -216,7 +219,7 @@ Entities& Entities::operator=(Entities&& other) noexcept {
 }
 
 Entities::~Entities() {
-    if (owned_) owned_->stop();
+    stop_unless_foreign(owned_);
 }
 
 TellResult Entities::tell(std::string_view key, const Tell& message) const {

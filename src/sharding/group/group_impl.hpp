@@ -3,6 +3,7 @@
 /// A running shard group: it feeds GroupCore on the Runtime's thread, and connects it to the node, the Router
 /// and the Hosting.
 #include "../protocol/group_core.hpp"
+#include "base/fork.hpp"
 #include "hosting.hpp"
 #include "net/timer_slot.hpp"
 #include "registry.hpp"
@@ -86,6 +87,8 @@ public:
     void demand_shards();
     /// On the Runtime's thread. Null until the node is a member.
     const sharding::GroupCore* core() const noexcept { return core_ ? &*core_ : nullptr; }
+
+    const ForkStamp made{};
 
 private:
     using NodeId = sharding::NodeId;

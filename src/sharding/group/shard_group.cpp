@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sharding/shard_group.hpp>
 
+#include "base/fork.hpp"
 #include "base/setting_limits.hpp"
 #include "group_impl.hpp"
 #include "named_ask.hpp"
@@ -80,14 +81,14 @@ std::vector<ShardGroupStatus> ShardGroup::statuses(const ClusterDaemonHandle& no
 
 ShardGroup& ShardGroup::operator=(ShardGroup&& other) noexcept {
     if (this != &other) {
-        if (impl_) impl_->stop();
+        stop_unless_foreign(impl_);
         impl_ = std::move(other.impl_);
     }
     return *this;
 }
 
 ShardGroup::~ShardGroup() {
-    if (impl_) impl_->stop();
+    stop_unless_foreign(impl_);
 }
 
 bool ShardGroup::runs(std::size_t shard) const noexcept { return impl_ && impl_->hosting().runs(shard); }

@@ -3,6 +3,7 @@
 #include <muster/node/shards.hpp>
 
 #include "../group/group_impl.hpp"
+#include "base/fork.hpp"
 #include "base/what_of.hpp"
 #include "local_shards.hpp"
 #include "wire/ask_path.hpp"
@@ -51,6 +52,8 @@ public:
     void stop() noexcept;
     bool runs(std::size_t shard) const noexcept { return local_.runs(shard) && lease_.is_valid(); }
     std::size_t count() const noexcept { return local_.count(); }
+
+    const ForkStamp made{};
 
 private:
     struct Assignment {
@@ -272,13 +275,13 @@ result<Shards> Shards::start(ClusterDaemonHandle& node, std::string_view name, s
 
 Shards& Shards::operator=(Shards&& other) noexcept {
     if (this != &other) {
-        if (impl_) impl_->stop();
+        stop_unless_foreign(impl_);
         impl_ = std::move(other.impl_);
     }
     return *this;
 }
 Shards::~Shards() {
-    if (impl_) impl_->stop();
+    stop_unless_foreign(impl_);
 }
 
 bool Shards::runs(std::size_t shard) const noexcept { return impl_ && impl_->runs(shard); }
