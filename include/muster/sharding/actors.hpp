@@ -2,6 +2,7 @@
 #pragma once
 /// Actors and SingletonActor: start the entities of a type on a node (guide/entities.md).
 #include <array>
+#include <muster/node/remote_adapter.hpp>
 #include <muster/sharding/actor.hpp>
 #include <muster/sharding/actor_ref.hpp>
 #include <muster/sharding/durable_actor.hpp>

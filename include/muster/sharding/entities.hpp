@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <muster/node/remote_adapter.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <optional>
 #include <string>

@@ -4,6 +4,7 @@
 /// to.
 #include <chrono>
 #include <functional>
+#include <muster/node/remote_adapter.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <optional>
 #include <string>

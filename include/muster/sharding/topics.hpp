@@ -4,7 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
-#include <muster/node/daemon.hpp>
+#include <muster/node/remote_adapter.hpp>
 #include <muster/sharding/topic_subscription.hpp>
 #include <optional>
 #include <string>
