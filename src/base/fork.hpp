@@ -5,9 +5,11 @@
 /// Each fork() starts a new *generation* in the child. An object of an earlier generation is *inherited*, and
 /// shares its descriptors with the parent.
 ///
-/// - A fork is *busy* if muster had a thread, or a loop was running. All that was inherited is then *orphaned*:
+/// - A fork is *busy* if muster had a thread, or a loop was running. All that was inherited is then
+/// *orphaned*:
 ///   its locks may be held for ever, and its state half changed. It is neither used nor destroyed.
-/// - After any other fork the copies are consistent. They are *foreign*, and must leave the shared descriptors
+/// - After any other fork the copies are consistent. They are *foreign*, and must leave the shared
+/// descriptors
 ///   alone, until a Runtime has taken over from a parent that has ended (net/runtime_owner.hpp).
 ///
 /// Every orphaned object is foreign, and every foreign one is inherited.
@@ -49,7 +51,8 @@ private:
 class ForkHazard {
 public:
     ForkHazard() noexcept;
-    ForkHazard(ForkHazard&& other) noexcept : made_(other.made_), counts_(std::exchange(other.counts_, false)) {}
+    ForkHazard(ForkHazard&& other) noexcept
+        : made_(other.made_), counts_(std::exchange(other.counts_, false)) {}
     ForkHazard& operator=(ForkHazard&&) = delete;
     ~ForkHazard();
 
@@ -79,12 +82,13 @@ void keep_for_ever(Owner owner) noexcept {
     keep_reachable(new Owner(std::move(owner)));
 }
 
-/// For the destructor of a handle whose state, if any, has stop() and the ForkStamp `made`. In a child, stop()
-/// would wait for the calls of threads that are missing, and run the application's hooks a second time.
+/// For the destructor of a handle whose state, if any, has stop() and the ForkStamp `fork_stamp`. In a child,
+/// stop() would wait for the calls of threads that are missing, and run the application's hooks a second
+/// time.
 template <class State>
 void stop_unless_foreign(std::shared_ptr<State>& state) noexcept {
     if (!state) return;
-    if (state->made.is_foreign()) return keep_for_ever(std::move(state));
+    if (state->fork_stamp.is_foreign()) return keep_for_ever(std::move(state));
     state->stop();
 }
 

@@ -18,8 +18,12 @@ constexpr int marked_descriptors_max = 1 << 20;
 
 /// By descriptor: the identity of the file that was marked last, or 0. A mark needs no removal, because a
 /// later file with that descriptor has another identity.
-constinit std::array<std::atomic<std::uint32_t>, marked_descriptors_max> marked_files{};
+std::array<std::uint32_t, marked_descriptors_max> marked_files;
 constinit std::atomic<int> marked_descriptors_end{0};
+
+std::atomic_ref<std::uint32_t> mark_of(int descriptor) noexcept {
+    return std::atomic_ref{marked_files[static_cast<std::size_t>(descriptor)]};
+}
 
 /// Each socket and each ring has an inode of its own. 0: the descriptor is not open.
 std::uint32_t file_identity(int descriptor) noexcept {
@@ -34,7 +38,7 @@ int open_placeholder() noexcept { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CL
 
 void keep_from_children(int descriptor) noexcept {
     if (descriptor < 0 || descriptor >= marked_descriptors_max) return;
-    marked_files[static_cast<std::size_t>(descriptor)] = file_identity(descriptor);
+    mark_of(descriptor).store(file_identity(descriptor));
     int end = marked_descriptors_end.load();
     while (end <= descriptor && !marked_descriptors_end.compare_exchange_weak(end, descriptor + 1)) {
     }
@@ -45,7 +49,7 @@ void release_parent_descriptors() noexcept {
     const int end = marked_descriptors_end.exchange(0);
     const int placeholder = end == 0 ? -1 : open_placeholder();
     for (int descriptor = 0; descriptor < end; ++descriptor) {
-        const std::uint32_t marked = marked_files[static_cast<std::size_t>(descriptor)].exchange(0);
+        const std::uint32_t marked = mark_of(descriptor).exchange(0);
         if (marked == 0 || marked != file_identity(descriptor)) continue;
         if (placeholder >= 0) {
             ::dup3(placeholder, descriptor, O_CLOEXEC);

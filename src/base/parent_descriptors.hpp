@@ -2,8 +2,8 @@
 #pragma once
 /// The sockets and rings that the child of a busy fork (fork.hpp) gives up at once.
 ///
-/// A child that kept them could write into its parent's connections. It would also hold them open: peers would
-/// not see the parent's end, and its successor would not get the port.
+/// A child that kept them could write into its parent's connections. It would also hold them open: peers
+/// would not see the parent's end, and its successor would not get the port.
 
 namespace muster {
 
@@ -11,8 +11,8 @@ namespace muster {
 /// Any thread.
 void keep_from_children(int descriptor) noexcept;
 
-/// In the child: puts an unconnected socket in the place of each marked descriptor. So its number stays taken,
-/// and its owner cannot hit another file. Async-signal-safe.
+/// In the child: puts an unconnected socket in the place of each marked descriptor. So its number stays
+/// taken, and its owner cannot hit another file. Async-signal-safe.
 void release_parent_descriptors() noexcept;
 
 } // namespace muster

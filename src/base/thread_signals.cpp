@@ -24,7 +24,8 @@ void restore_program_mask_in_child() {
 }
 
 /// glibc removes the handler when the library is unloaded.
-[[maybe_unused]] const int mask_handler_error = pthread_atfork(nullptr, nullptr, restore_program_mask_in_child);
+[[maybe_unused]] const int mask_handler_error =
+    pthread_atfork(nullptr, nullptr, restore_program_mask_in_child);
 
 } // namespace
 

@@ -22,7 +22,8 @@ Error unusable_log_file(int why, const std::string& file) {
 }
 
 result<int> open_file(const std::string& file) {
-    const int descriptor = uninterrupted([&] { return ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640); });
+    const int descriptor =
+        uninterrupted([&] { return ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640); });
     if (descriptor < 0) return unusable_log_file(errno, file);
     return descriptor;
 }

@@ -118,7 +118,7 @@ Service::Service(std::unique_ptr<Impl> impl) noexcept : impl_(std::move(impl)) {
 
 Service::~Service() {
     // Stopping the signal thread would wake the parent's.
-    if (impl_ && impl_->made.is_inherited()) keep_for_ever(std::move(impl_));
+    if (impl_ && impl_->fork_stamp.is_inherited()) keep_for_ever(std::move(impl_));
 }
 
 Service::Service(Service&&) noexcept = default;
@@ -154,7 +154,7 @@ const Config& Service::config() const noexcept { return impl_->config; }
 
 int Service::run() {
     Impl* const impl = impl_.get();
-    if (impl->made.is_inherited()) abort_after_fork(orphaned_by_fork("the Service"));
+    if (impl->fork_stamp.is_inherited()) abort_after_fork(orphaned_by_fork("the Service"));
     impl->node->on_started([impl](const result<void>& started) { impl->on_started(started); });
     // Registered last, so that the program's own callbacks run before the loop stops.
     impl->node->on_stopped([impl](ShutdownReason reason) {
@@ -176,7 +176,7 @@ void Service::stop() {
 }
 
 void Service::reload() {
-    if (impl_->made.is_inherited()) return report_orphaned_use();
+    if (impl_->fork_stamp.is_inherited()) return report_orphaned_use();
     impl_->signals.raise(SIGHUP);
 }
 

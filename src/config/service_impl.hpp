@@ -30,7 +30,7 @@ struct Service::Impl {
     /// False if the setting needs a restart.
     bool take_over_setting(const EffectiveSetting& setting, const Config& now);
 
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
     Config config;
     const ServiceOptions options;
     const std::shared_ptr<const Sources> sources; ///< null if the Config was not loaded

@@ -12,7 +12,8 @@
 namespace muster::config {
 namespace {
 
-/// The process in which a SignalThread handles the signals, or 0. A forked child inherits number and handlers.
+/// The process in which a SignalThread handles the signals, or 0. A forked child inherits number and
+/// handlers.
 std::atomic<pid_t> handling_process{0};
 std::array<struct sigaction, SignalThread::signals.size()> previous_actions{};
 // The handlers' pipe is never closed: a handler may still be running on another thread.
@@ -91,7 +92,8 @@ result<void> SignalThread::start(bool handles_signals, std::function<void(int)> 
         struct sigaction action {};
         action.sa_handler = forward_signal;
         action.sa_flags = SA_RESTART;
-        for (std::size_t i = 0; i < signals.size(); ++i) ::sigaction(signals[i], &action, &previous_actions[i]);
+        for (std::size_t i = 0; i < signals.size(); ++i)
+            ::sigaction(signals[i], &action, &previous_actions[i]);
     }
     try {
         thread_ = own_thread("muster-signals", [this, on_signal = std::move(on_signal)] { run(on_signal); });

@@ -20,8 +20,8 @@ public:
     SignalThread& operator=(const SignalThread&) = delete;
 
     /// With `handles_signals` it installs handlers, which work whichever threads block the signals. Errors:
-    /// limit_reached if another SignalThread handles them; no descriptor or thread left. A forked child reacts to
-    /// the signals as the process did before this call.
+    /// limit_reached if another SignalThread handles them; no descriptor or thread left. A forked child
+    /// reacts to the signals as the process did before this call.
     result<void> start(bool handles_signals, std::function<void(int signal)> on_signal);
     /// Calls `on_signal` on the thread, as if the signal had arrived. Any thread, after start().
     void raise(int signal) const noexcept;

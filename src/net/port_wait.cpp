@@ -18,7 +18,8 @@ constexpr std::chrono::milliseconds pause_between_binds{2};
 /// muster's loops are on Asio's call stack, as an io_context is.
 bool is_inside_a_handler() noexcept {
     namespace asio_detail = boost::asio::detail;
-    return asio_detail::call_stack<asio_detail::thread_context, asio_detail::thread_info_base>::top() != nullptr;
+    return asio_detail::call_stack<asio_detail::thread_context, asio_detail::thread_info_base>::top() !=
+           nullptr;
 }
 
 int bind_within(int socket, const Endpoint& at, std::chrono::milliseconds patience) {

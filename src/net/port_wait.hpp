@@ -2,8 +2,8 @@
 #pragma once
 /// Binds a listening socket whose address the previous process may still hold.
 ///
-/// A request of io_uring keeps its socket open, and the kernel cancels the requests of a killed process in the
-/// background. So its port is still taken for some milliseconds after waitpid() has reported its end. The
+/// A request of io_uring keeps its socket open, and the kernel cancels the requests of a killed process in
+/// the background. So its port is still taken for some milliseconds after waitpid() has reported its end. The
 /// successor has to wait for that on either back end.
 #include <chrono>
 #include <muster/net/endpoint.hpp>

@@ -2,9 +2,9 @@
 #pragma once
 /// The process that may run a loop. base/fork.hpp defines the terms.
 ///
-/// A forked child *takes over* a Runtime, as after daemon(), if the fork was not busy, the parent has ended, and
-/// no process has used the Runtime since the fork. At most one process owns a Runtime at any time: it holds a
-/// POSIX record lock, which a child does not inherit and which ends with its holder.
+/// A forked child *takes over* a Runtime, as after daemon(), if the fork was not busy, the parent has ended,
+/// and no process has used the Runtime since the fork. At most one process owns a Runtime at any time: it
+/// holds a POSIX record lock, which a child does not inherit and which ends with its holder.
 #include "base/fork.hpp"
 #include <atomic>
 #include <chrono>

@@ -82,7 +82,7 @@ struct SubscriptionHandle::Subscription {
     ClusterEventBus::Subscriber callbacks;
     std::atomic<EventCategory> categories{EventCategory::None};
     std::weak_ptr<ClusterEventBus::Impl> bus;
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
 
     // Guarded by the bus's mutex.
     std::deque<Notice> queue;
@@ -292,7 +292,7 @@ void SubscriptionHandle::unsubscribe(EventCategory categories) noexcept {
     while (!subscription_->categories.compare_exchange_weak(now, now & ~categories)) {
     }
     if (subscription_->active()) return;
-    if (subscription_->made.is_orphaned()) return keep_for_ever(std::move(subscription_));
+    if (subscription_->fork_stamp.is_orphaned()) return keep_for_ever(std::move(subscription_));
     const auto ended = std::exchange(subscription_, nullptr);
     if (const auto bus = ended->bus.lock()) bus->remove(*ended);
 }

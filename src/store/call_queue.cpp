@@ -44,7 +44,7 @@ CallQueue::CallQueue(std::string name, std::chrono::milliseconds timeout)
     : meter(meter_named(name)), name_(std::move(name)), timeout_(timeout) {}
 
 void CallQueue::push(Call call) {
-    if (made.is_orphaned()) return call.done(orphaned_by_fork(name_));
+    if (fork_stamp.is_orphaned()) return call.done(orphaned_by_fork(name_));
     if (auto ok = check_limits(call.request); !ok) return call.done(ok.error());
     auto job = std::make_shared<Job>();
     job->request = std::move(call.request);

@@ -57,7 +57,7 @@ public:
     /// Database::identity(), once a call has succeeded.
     std::atomic<std::uint64_t> database_identity{0};
     const std::shared_ptr<StoreMeter> meter;
-    const ForkStamp made{}; ///< push() fails in a forked child, which lacks the threads
+    const ForkStamp fork_stamp{}; ///< push() fails in a forked child, which lacks the threads
 
 private:
     struct Waiting {

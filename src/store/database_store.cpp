@@ -48,7 +48,7 @@ public:
     explicit DatabaseStore(std::shared_ptr<CallQueue> queue)
         : Metered{queue->meter}, queue_(std::move(queue)) {}
     ~DatabaseStore() override {
-        if (queue_->made.is_orphaned())
+        if (queue_->fork_stamp.is_orphaned())
             keep_for_ever(queue_);
         else
             queue_->close();

@@ -59,7 +59,8 @@ result<SecretMemory> read_file(const std::string& what, const std::string& path,
     const std::string subject = fmt::format("{} {}", what, path);
     if (path.empty()) return Error{Errc::invalid_argument, what, "the file name is empty", {}};
     // O_NONBLOCK: a fifo would wait for a writer.
-    const int fd = uninterrupted([&] { return ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK); });
+    const int fd =
+        uninterrupted([&] { return ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK); });
     if (fd < 0) return from_errno(errno, subject, errno == EACCES ? mount_advice : "");
     const File file{fd};
     struct stat before {};

@@ -162,7 +162,7 @@ public:
     }
     boost::asio::any_io_executor executor() const { return services_.current_executor(); }
 
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
 
 private:
     static std::span<const UniqueAddress>
@@ -314,9 +314,7 @@ Topics& Topics::operator=(Topics&& other) noexcept {
     return *this;
 }
 
-Topics::~Topics() {
-    stop_unless_foreign(impl_);
-}
+Topics::~Topics() { stop_unless_foreign(impl_); }
 
 result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handler handler) {
     return impl_->subscribe(topic, std::move(handler), std::nullopt);

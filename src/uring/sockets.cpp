@@ -320,7 +320,8 @@ result<std::unique_ptr<net::Listener>> listen(Context& context, const net::Endpo
     if (options.reuse_address) set_option(descriptor.get(), SOL_SOCKET, SO_REUSEADDR, 1);
     // [::] and 0.0.0.0 are different endpoints, whatever the system's default is.
     if (at.family == net::Endpoint::Family::V6) set_option(descriptor.get(), IPPROTO_IPV6, IPV6_V6ONLY, 1);
-    if (const int error = net::bind_when_free(descriptor.get(), is_unix(at) ? net::named_unix_socket(at) : at))
+    if (const int error =
+            net::bind_when_free(descriptor.get(), is_unix(at) ? net::named_unix_socket(at) : at))
         return failed(error);
     if (::listen(descriptor.get(), options.backlog) != 0) return failed(errno);
     const net::Endpoint local = local_endpoint(descriptor.get());

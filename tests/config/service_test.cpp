@@ -2,8 +2,12 @@
 /// A Service inside the test's process.
 #include <muster/config/service.hpp>
 
+#include "../support/forked.hpp"
+#include "../support/source_path.hpp"
 #include "scratch_file.hpp"
+#include <algorithm>
 #include <csignal>
+#include <fstream>
 #include <gtest/gtest.h>
 #include <muster/node/services.hpp>
 #include <thread>
@@ -68,6 +72,72 @@ TEST(Service, JoinsTheSeedsThatTheProgramAddsToItsConfig) {
     seed.stop();
     seed_thread.join();
     EXPECT_EQ(members, 2U);
+}
+
+/// Whether the Service still runs after it has handled everything that its pipes held.
+bool runs_after(const std::function<void(std::optional<Service>&)>& disturbance) {
+    int limit = 1;
+    Program program;
+    program.settings.add("limit", integer(limit), "Shows a reload.").reloadable();
+    const ScratchFile file{"limit = 1\n"};
+    std::optional<Service> service;
+    bool has_reloaded = false;
+    // The signal thread has stopped the node by the second reload if it got any other byte.
+    const auto on_reloaded = [&](const std::string&) {
+        if (limit == 2) {
+            file.write("limit = 3\n");
+            std::raise(SIGHUP);
+            return;
+        }
+        has_reloaded = !service->node().snapshot().shutdown_reason;
+        service->stop();
+    };
+    service = Service::start(quiet_config({"--config", file.path()}, program), {.on_reloaded = on_reloaded}).value();
+    disturbance(service);
+    file.write("limit = 2\n");
+    service->reload();
+    service->run();
+    return has_reloaded;
+}
+
+TEST(Service, GoesOnWhenAForkedChildIsTerminated) {
+    EXPECT_TRUE(runs_after([](auto&) {
+        const pid_t child = muster::test::fork_child(muster::test::sleep_until_killed);
+        ::kill(child, SIGTERM);
+        EXPECT_EQ(muster::test::end_of(child), -SIGTERM);
+    }));
+}
+
+TEST(Service, GoesOnWhenAForkedChildDestroysItsCopy) {
+    EXPECT_TRUE(runs_after([](std::optional<Service>& service) {
+        const pid_t child = muster::test::fork_child([&] {
+            service.reset();
+            return 0;
+        });
+        EXPECT_EQ(muster::test::end_of(child), 0);
+    }));
+}
+
+TEST(Service, RefusesToRunInAForkedChild) {
+    Service service = Service::start(quiet_config()).value();
+    EXPECT_EQ(muster::test::end_of(muster::test::fork_child([&] { return service.run(); })), -SIGABRT);
+}
+
+TEST(Service, KnowsEachSettingOfTheManualExceptThoseOfMusterNode) {
+    std::ifstream page{muster::test::source_path("src/doc/reference/all-settings.md")};
+    const Config config = quiet_config();
+    std::string exceptions;
+    std::size_t known = 0;
+    for (std::string line; std::getline(page, line) && line != "## Presets";) {
+        if (line.starts_with("Only muster-node has")) exceptions = line;
+        if (!line.starts_with("| `") && !line.starts_with("| **`")) continue;
+        const std::size_t begin = line.find('`') + 1;
+        const std::string name = line.substr(begin, line.find('`', begin) - begin);
+        const bool is_known = std::ranges::count(config.settings, name, &EffectiveSetting::name) == 1;
+        EXPECT_NE(is_known, exceptions.find('`' + name + '`') != std::string::npos) << name;
+        known += is_known ? 1 : 0;
+    }
+    EXPECT_EQ(known, config.settings.size());
 }
 
 TEST(Service, SharesNoSignalsWithAnother) {

@@ -47,6 +47,9 @@ stage_headers() {
             h=${1#include/}
             unit=build-headers/${h//\//-}
             printf "#include <%s>\n#include <%s>\n" "$h" "$h" >"$unit.cpp"
+            case $h in muster/sharding/actors.hpp | muster/sharding/entities.hpp | muster/sharding/singleton.hpp | muster/sharding/topics.hpp)
+                echo "static_assert(sizeof(muster::Node) > 0);" >>"$unit.cpp" ;;
+            esac
             if $COMPILE -c "$unit.cpp" -o "$unit.o" 2>&1
             then echo "compiles alone: $h"; else echo "does not compile alone: $h"; fi' _ @header@ <"$log.list" >"$log" 2>&1
     local good bad

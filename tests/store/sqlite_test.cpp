@@ -2,6 +2,7 @@
 /// The engines that need no server, and what can go wrong with an SQLite file.
 #include "support.hpp"
 
+#include "../support/forked.hpp"
 #include "checkpoint_spy.hpp"
 #include "queue_calls.hpp"
 #include "store/postgres_schema.hpp"
@@ -80,6 +81,25 @@ TEST(SqliteUpgrade, AFileOfAnOlderReleaseGainsTheQueueCallsAndKeepsItsVersion) {
     old_node.execute("UPDATE muster_entities SET version = 3, state = x'7a'");
     EXPECT_EQ(entity_row(*site.open(), owner(1)), "v3:z shape 0, 0 sends");
     EXPECT_EQ(site.sql("SELECT version FROM muster_schema"), "1");
+}
+
+TEST_F(SqliteFile, FailsTheCallsOfAForkedChildAndServesTheParent) {
+    // Keeps the store's thread out of the allocator, which under a sanitizer does not expect a fork.
+    std::promise<void> is_held;
+    std::promise<void> may_go_on;
+    store->load(owner(1), [&is_held, released = may_go_on.get_future()](const result<StoredState>&) {
+        is_held.set_value();
+        released.wait();
+    });
+    is_held.get_future().wait();
+    const pid_t child = muster::test::fork_child([this] {
+        const auto saved = save_now(*store, owner(1), 2, "of the child");
+        store.reset();
+        return !saved && saved.error().advice.starts_with("call daemon() or fork() first") ? 0 : 1;
+    });
+    EXPECT_EQ(muster::test::end_of(child), 0);
+    may_go_on.set_value();
+    EXPECT_THAT(save_now(*store, owner(1), 2, "of the parent"), Succeeds());
 }
 
 TEST_F(SqliteFile, AFrozenWriterIsReportedAndOutlasted) {

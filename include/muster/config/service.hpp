@@ -28,8 +28,8 @@ struct ServiceOptions {
 
 class Service {
 public:
-    /// Opens the log and the ports. The node joins once run() is called. May block for a second while a
-    /// previous process releases its port. Errors: those of the log file, make_runtime(),
+    /// Opens the log and the ports. The node joins once run() is called. May block for 0.8 s while a
+    /// previous process releases a port. Errors: those of the log file, make_runtime(),
     /// ClusterRemoteAdapter::start() and ManagementServer::start(); limit_reached if another Service handles
     /// signals.
     static result<Service> start(Config config, ServiceOptions options = {});

@@ -45,7 +45,7 @@ void Fd::reset() noexcept {
     if (fd_ < 0) return;
     if (const auto epoll = epoll_.lock()) {
         // A forked child shares the instance with its parent.
-        if (!epoll->made.is_foreign()) epoll_ctl(epoll->get(), EPOLL_CTL_DEL, fd_, nullptr);
+        if (!epoll->fork_stamp.is_foreign()) epoll_ctl(epoll->get(), EPOLL_CTL_DEL, fd_, nullptr);
         --epoll->watched;
     }
     epoll_.reset();

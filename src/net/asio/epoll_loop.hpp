@@ -52,7 +52,7 @@ struct EpollInstance {
     int get() const noexcept { return fd.get(); }
 
     const Fd fd;
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
     std::atomic<std::size_t> watched{0}; ///< descriptors of EpollLoop::watch()
 };
 

@@ -42,7 +42,8 @@ constexpr milliseconds lock_patience{1000};
 /// A blocking lease may run on the loop.
 constexpr milliseconds blocking_lock_patience{100};
 
-/// Releases the flock and closes the file. Closing alone would leave it locked while a forked child has a copy.
+/// Releases the flock and closes the file. Closing alone would leave it locked while a forked child has a
+/// copy.
 class Descriptor {
 public:
     explicit Descriptor(int fd) noexcept : fd_(fd) {}
@@ -157,7 +158,8 @@ std::optional<LeaseAnswer> write_grant(int fd, const std::string& path, const Gr
     errno = 0;
     const ssize_t n = uninterrupted([&] { return ::pwrite(fd, text.data(), text.size(), 0); });
     // What may be left of a longer text behind the last line is never read, so the truncation is tidiness.
-    if (n != static_cast<ssize_t>(text.size()) || uninterrupted([&] { return ::ftruncate(fd, n); }) != 0 || uninterrupted([&] { return ::fdatasync(fd); }) != 0)
+    if (n != static_cast<ssize_t>(text.size()) || uninterrupted([&] { return ::ftruncate(fd, n); }) != 0 ||
+        uninterrupted([&] { return ::fdatasync(fd); }) != 0)
         return failed(n >= 0 && errno == 0 ? EIO : errno, "writing lease file " + path);
     return std::nullopt;
 }
@@ -259,7 +261,8 @@ struct FileLease::File {
 
 LeaseAnswer FileLease::File::run_unlocked(Operation operation) {
     // flock is per open file: every operation opens its own, so threads exclude each other like processes do.
-    const Descriptor file(uninterrupted([&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0660); }));
+    const Descriptor file(uninterrupted(
+        [&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0660); }));
     if (file.get() < 0)
         return failed(errno, "opening lease file " + path,
                       "it must be a file, in a directory that exists and is writable");

@@ -22,7 +22,7 @@ struct LeaseWorker::State {
 
     const std::string thread_name;
     const std::size_t queue_max;
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
 
     std::mutex mutex;
     std::condition_variable changed;
@@ -79,7 +79,7 @@ LeaseWorker::LeaseWorker(std::string thread_name, std::size_t queue_max)
     : state_(std::make_shared<State>(std::move(thread_name), queue_max)) {}
 
 LeaseWorker::~LeaseWorker() {
-    if (state_->made.is_orphaned()) {
+    if (state_->fork_stamp.is_orphaned()) {
         keep_for_ever(std::move(state_));
         return;
     }
@@ -105,7 +105,7 @@ LeaseWorker::~LeaseWorker() {
 void LeaseWorker::run(std::string what, Operation operation, Lease::Done done) {
     const std::shared_ptr<State> state = state_; // an answer may destroy this object at once
     const auto refused = [&]() -> std::optional<Error> {
-        if (state->made.is_orphaned()) return orphaned_by_fork(what);
+        if (state->fork_stamp.is_orphaned()) return orphaned_by_fork(what);
         const std::lock_guard lock{state->mutex};
         if (state->queue.size() >= state->queue_max)
             return Error{Errc::limit_reached,

@@ -90,7 +90,7 @@ public:
     detail::ActorLink link() const { return {context_.sender, context_.type.tag}; }
     const ShardGroup& group() const noexcept { return *group_; } // NOLINT(bugprone-unchecked-optional-access)
 
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
 
 private:
     struct Part {
@@ -378,9 +378,7 @@ StartedActors& StartedActors::operator=(StartedActors&& other) noexcept {
     return *this;
 }
 
-StartedActors::~StartedActors() {
-    stop_unless_foreign(group_);
-}
+StartedActors::~StartedActors() { stop_unless_foreign(group_); }
 
 ActorLink StartedActors::link() const { return group_->link(); }
 

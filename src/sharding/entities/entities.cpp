@@ -79,7 +79,7 @@ public:
     const ShardGroup* group_address = nullptr;
     sharding::EndingShards ending;
 
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
 
 private:
     ShardHost shard_host() {
@@ -218,9 +218,7 @@ Entities& Entities::operator=(Entities&& other) noexcept {
     return *this;
 }
 
-Entities::~Entities() {
-    stop_unless_foreign(owned_);
-}
+Entities::~Entities() { stop_unless_foreign(owned_); }
 
 TellResult Entities::tell(std::string_view key, const Tell& message) const {
     if (!impl_->is_running) return TellResult::NoRoute;

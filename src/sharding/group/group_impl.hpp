@@ -88,7 +88,7 @@ public:
     /// On the Runtime's thread. Null until the node is a member.
     const sharding::GroupCore* core() const noexcept { return core_ ? &*core_ : nullptr; }
 
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
 
 private:
     using NodeId = sharding::NodeId;

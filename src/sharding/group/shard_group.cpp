@@ -87,9 +87,7 @@ ShardGroup& ShardGroup::operator=(ShardGroup&& other) noexcept {
     return *this;
 }
 
-ShardGroup::~ShardGroup() {
-    stop_unless_foreign(impl_);
-}
+ShardGroup::~ShardGroup() { stop_unless_foreign(impl_); }
 
 bool ShardGroup::runs(std::size_t shard) const noexcept { return impl_ && impl_->hosting().runs(shard); }
 

@@ -53,7 +53,7 @@ public:
     bool runs(std::size_t shard) const noexcept { return local_.runs(shard) && lease_.is_valid(); }
     std::size_t count() const noexcept { return local_.count(); }
 
-    const ForkStamp made{};
+    const ForkStamp fork_stamp{};
 
 private:
     struct Assignment {
@@ -280,9 +280,7 @@ Shards& Shards::operator=(Shards&& other) noexcept {
     }
     return *this;
 }
-Shards::~Shards() {
-    stop_unless_foreign(impl_);
-}
+Shards::~Shards() { stop_unless_foreign(impl_); }
 
 bool Shards::runs(std::size_t shard) const noexcept { return impl_ && impl_->runs(shard); }
 std::size_t Shards::count() const noexcept { return impl_ ? impl_->count() : 0; }
