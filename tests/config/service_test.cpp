@@ -92,7 +92,8 @@ bool runs_after(const std::function<void(std::optional<Service>&)>& disturbance)
         has_reloaded = !service->node().snapshot().shutdown_reason;
         service->stop();
     };
-    service = Service::start(quiet_config({"--config", file.path()}, program), {.on_reloaded = on_reloaded}).value();
+    service = Service::start(quiet_config({"--config", file.path()}, program), {.on_reloaded = on_reloaded})
+                  .value();
     disturbance(service);
     file.write("limit = 2\n");
     service->reload();

@@ -59,8 +59,8 @@ inline void kill_and_reap(pid_t child) {
 class SharedNumber {
 public:
     SharedNumber()
-        : number_(::new (::mmap(nullptr, sizeof(std::atomic<int>), PROT_READ | PROT_WRITE,
-                                MAP_SHARED | MAP_ANONYMOUS, -1, 0)) std::atomic<int>{0}) {}
+        : number_(::new(::mmap(nullptr, sizeof(std::atomic<int>), PROT_READ | PROT_WRITE,
+                               MAP_SHARED | MAP_ANONYMOUS, -1, 0)) std::atomic<int>{0}) {}
     ~SharedNumber() { ::munmap(number_, sizeof *number_); }
     SharedNumber(const SharedNumber&) = delete;
     SharedNumber& operator=(const SharedNumber&) = delete;

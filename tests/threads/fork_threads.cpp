@@ -82,7 +82,8 @@ TEST_P(Daemons, TakeOverANodeThatHasNotRun) {
 
 TEST_P(Daemons, TakeOverANodeWhoseRunHasReturned) {
     expect_in_new_process([] {
-        const Daemonized daemon{GetParam(), 0, [](auto& runtime, Node& node) { run_until_up(*runtime, node); }};
+        const Daemonized daemon{GetParam(), 0,
+                                [](auto& runtime, Node& node) { run_until_up(*runtime, node); }};
         demand(daemon.works(), "the daemon replies");
     });
 }
@@ -103,7 +104,8 @@ TEST_P(Daemons, AreRefusedANodeWithWorkers) {
 TEST_P(Daemons, AreRefusedANodeThatTheParentHasRunSince) {
     expect_in_new_process(
         [] {
-            const Daemonized daemon{GetParam(), 0, {}, [](auto& runtime, Node& node) { run_until_up(*runtime, node); }};
+            const Daemonized daemon{
+                GetParam(), 0, {}, [](auto& runtime, Node& node) { run_until_up(*runtime, node); }};
             demand(daemon.aborts(), "the daemon aborts");
         },
         "was created before fork");
@@ -170,7 +172,10 @@ struct BusyNodes {
                            },
                        .on_workers = true};
         group.emplace(ShardGroup::start(*server, {.name = "group", .count = 1}, std::move(host)).value());
-        stall = server->receive("/user/stall", [this](const Delivery&) { threads.hold(); }, on_worker()).value();
+        stall = server
+                    ->receive(
+                        "/user/stall", [this](const Delivery&) { threads.hold(); }, on_worker())
+                    .value();
         runtime->start_thread();
         demand(echoes(*client, port_of(*server)), "the nodes connect");
         demand(comes_true([this] { return begun != 0; }), "the shard begins");
@@ -271,7 +276,7 @@ TEST_P(ForkedNodes, AChildThatReturnsFromItsHandlerNeitherRepliesNorGoesOn) {
             std::string replier;
             client.async_ask(server.actor("/user/fork"), text("x"), std::chrono::seconds{40},
                              [&](const result<Answer>& reply) {
-                                 if (reply) replier = reply->text();
+                                 if (reply) replier = reply->payload.text();
                                  runtime->stop();
                              });
             runtime->run();
@@ -340,7 +345,8 @@ TEST(ForkedLease, FailsInTheChildAndStaysTheParents) {
         demand(thread.await(1), "the lease answers");
         const pid_t child = fork_child([&] {
             bool is_refused = false;
-            lease->release([&](const LeaseAnswer& answer) { is_refused = answer.error == Errc::not_supported; });
+            lease->release(
+                [&](const LeaseAnswer& answer) { is_refused = answer.error == Errc::not_supported; });
             lease.reset();
             return is_refused ? 0 : 1;
         });

@@ -97,8 +97,10 @@ TEST_P(OwnThreadSignals, AForkedChildHasTheProgramsMask) {
         block_here(SIGUSR1);
         net::Runtime& loop = start();
         const auto check_mask = [] { return is_blocked_here(SIGUSR1) && !is_blocked_here(SIGTERM) ? 0 : 1; };
-        demand(end_of(result_on(loop, [&] { return fork_child(check_mask); })) == 0, "it blocks only SIGUSR1");
-        demand(result_on(loop, [] { return is_blocked_here(SIGTERM); }), "the parent's thread keeps its mask");
+        demand(end_of(result_on(loop, [&] { return fork_child(check_mask); })) == 0,
+               "it blocks only SIGUSR1");
+        demand(result_on(loop, [] { return is_blocked_here(SIGTERM); }),
+               "the parent's thread keeps its mask");
     });
 }
 
