@@ -5,12 +5,11 @@
 /// Each fork() starts a new *generation* in the child. An object of an earlier generation is *inherited*, and
 /// shares its descriptors with the parent.
 ///
-/// - A fork is *busy* if muster had a thread, or a loop was running. All that was inherited is then
-/// *orphaned*:
-///   its locks may be held for ever, and its state half changed. It is neither used nor destroyed.
-/// - After any other fork the copies are consistent. They are *foreign*, and must leave the shared
-/// descriptors
-///   alone, until a Runtime has taken over from a parent that has ended (net/runtime_owner.hpp).
+/// A fork is *busy* if muster had a thread, or a loop was running. All that was inherited is then *orphaned*:
+/// its locks may be held for ever, and its state half changed. It is neither used nor destroyed.
+///
+/// After any other fork the copies are consistent. They are *foreign*, and must leave the shared descriptors
+/// alone, until a Runtime has taken over from a parent that has ended (net/runtime_owner.hpp).
 ///
 /// Every orphaned object is foreign, and every foreign one is inherited.
 #include <atomic>
@@ -33,11 +32,22 @@ extern ForkGenerations fork_generations;
 
 } // namespace detail
 
+/// For calls that cannot return orphaned_by_fork(): writes it to stderr, once in each process and without
+/// waiting.
+void report_orphaned_use() noexcept;
+
 /// The generation in which its owner was made. No query makes a system call. Any thread.
 struct ForkStamp {
     bool is_inherited() const noexcept { return is_before(detail::fork_generations.current); }
     bool is_foreign() const noexcept { return is_before(detail::fork_generations.first_not_foreign); }
     bool is_orphaned() const noexcept { return is_before(detail::fork_generations.first_not_orphaned); }
+    /// is_orphaned() for a call that then fails without a cause. It reports the cause.
+    bool refuses_use() const noexcept {
+        if (!is_orphaned()) [[likely]]
+            return false;
+        report_orphaned_use();
+        return true;
+    }
 
     std::uint32_t generation = detail::fork_generations.current.load(std::memory_order_relaxed);
 
@@ -68,9 +78,8 @@ void adopt_inherited_objects() noexcept;
 Error made_before_fork(std::string_view subject, std::string_view cause);
 /// The same for one whose threads are missing.
 Error orphaned_by_fork(std::string_view subject);
-/// For calls that cannot return that error: writes it to stderr, once in each process and without waiting.
-void report_orphaned_use() noexcept;
-/// For a loop, which must not go on: writes `why` to stderr, and aborts.
+/// For a loop, which must not go on: writes `why` to stderr, and aborts. If stderr is /dev/null, as
+/// after daemon(), it also goes to the system log.
 [[noreturn]] void abort_after_fork(const Error& why) noexcept;
 
 /// Keeps a pointer to an object that is never destroyed, so that a leak checker does not report it.

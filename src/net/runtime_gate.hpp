@@ -22,10 +22,7 @@ public:
     /// Calls `use(runtime)` unless the gate is closed; says whether it did. Any thread, also inside `use`.
     template <class Use>
     bool pass(Use&& use) {
-        if (is_orphaned()) [[unlikely]] {
-            report_orphaned_use();
-            return false;
-        }
+        if (made_.refuses_use()) return false;
         const Passage passage{*this};
         if (passage.is_open) use(runtime_);
         return passage.is_open;

@@ -37,8 +37,7 @@ public:
     void claim_or_abort();
     /// For work that is handed to the loop: says so on stderr if it can never run. Any thread.
     void report_if_orphaned() const noexcept {
-        if (since_.load(std::memory_order_relaxed).is_orphaned()) [[unlikely]]
-            report_orphaned_use();
+        static_cast<void>(since_.load(std::memory_order_relaxed).refuses_use());
     }
 
     /// Bracket a run of the loop. begin_run() aborts as claim_or_abort() does.

@@ -188,7 +188,12 @@ result<void> TcpTransportOptions::validate() const {
 
 TcpClusterTransport::TcpClusterTransport(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-TcpClusterTransport::~TcpClusterTransport() { impl_->abandon(); }
+TcpClusterTransport::~TcpClusterTransport() {
+    if (impl_->fork_stamp.is_orphaned())
+        keep_for_ever(std::move(impl_));
+    else
+        impl_->abandon();
+}
 
 result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Runtime& runtime,
                                                                          TcpTransportOptions options) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/transport/transport.hpp>
 
+#include "base/fork.hpp"
 #include "transport/sending/written_tell.hpp"
 #include <exception>
 #include <utility>
@@ -42,17 +43,24 @@ void GossipTransport::send_pdu(const Address& to, const GossipPdu& pdu) noexcept
     send(to, std::visit(Spell{}, pdu));
 }
 
+TellRoute::Target::Target() noexcept : fork_generation_(ForkStamp{}.generation) {}
+
+bool TellRoute::has_usable_target() const noexcept {
+    return target_ && !ForkStamp{target_->fork_generation_}.refuses_use();
+}
+
 TellResult TellRoute::tell(const Tell& tell) const {
-    return target_ ? target_->tell(tell) : TellResult::NoRoute;
+    return has_usable_target() ? target_->tell(tell) : TellResult::NoRoute;
 }
 
 TellBatchResult TellRoute::tell_batch(std::span<const Tell> tells) const {
-    return target_ ? target_->tell_batch(tells) : TellBatchResult{0, TellResult::NoRoute};
+    return has_usable_target() ? target_->tell_batch(tells) : TellBatchResult{0, TellResult::NoRoute};
 }
 
 result<void> TellRoute::when_room(const Tell& refused, UniqueFunction<void()> callback) const {
     if (!callback) return Error{Errc::invalid_argument, "when_room", "pass a non-empty callback"};
     if (!target_) return Error{Errc::closed, "when_room", "the route is empty, and its tells answer NoRoute"};
+    if (!has_usable_target()) return orphaned_by_fork("the route");
     return target_->when_room(refused, std::move(callback));
 }
 
@@ -80,12 +88,12 @@ private:
 } // namespace
 
 std::unique_ptr<Teller> TellRoute::teller() const {
-    std::unique_ptr<Teller> own = target_ ? target_->teller() : nullptr;
+    std::unique_ptr<Teller> own = has_usable_target() ? target_->teller() : nullptr;
     return own ? std::move(own) : std::make_unique<PlainTeller>(*this);
 }
 
 TellBatchResult TellRoute::tell_all(const Tell& tell, std::span<const std::string_view> targets) const {
-    return target_ ? target_->tell_all(tell, targets) : TellBatchResult{0, TellResult::NoRoute};
+    return has_usable_target() ? target_->tell_all(tell, targets) : TellBatchResult{0, TellResult::NoRoute};
 }
 
 TellBatchResult TellRoute::Target::tell_all(const Tell& tell, std::span<const std::string_view> targets) {

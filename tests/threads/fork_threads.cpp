@@ -229,7 +229,13 @@ TEST_P(ForkedNodes, AChildsCallsFailAndNameTheRemedy) {
     expect_in_new_process(
         [] {
             BusyNodes nodes{GetParam()};
+            const TellRoute route = nodes.client->route(nodes.server->address());
+            const auto teller = route.teller();
             const pid_t child = fork_child([&] {
+                const Tell hello{.target_path = "/user/echo"};
+                demand(route.tell(hello) == TellResult::NoRoute, "a route refuses");
+                demand(teller->tell(hello) == TellResult::NoRoute, "a Teller refuses");
+                demand(nodes.group->tell(0, "key", hello) == TellResult::NoRoute, "a shard group refuses");
                 const ActorAddress echo = nodes.server->actor("/user/echo");
                 demand(nodes.client->tell(echo, text("x")) == TellResult::NoRoute, "a tell has no route");
                 demand(!echoes(*nodes.client, port_of(*nodes.server)), "an ask fails");

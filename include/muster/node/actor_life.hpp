@@ -22,7 +22,7 @@ class ActorLife {
 public:
     static constexpr std::size_t reason_bytes_max = 1024;
 
-    ActorLife() = default;
+    ActorLife() noexcept;
     /// Ends it without a reason.
     ~ActorLife();
     ActorLife(const ActorLife&) = delete;
@@ -43,6 +43,7 @@ private:
         std::uint64_t id = 0;
     };
 
+    std::uint32_t fork_generation_;
     std::mutex mutex_;
     std::optional<std::string> reason_; ///< set once it has ended
     std::vector<Watched> watched_;

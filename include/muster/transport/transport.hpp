@@ -157,10 +157,14 @@ public:
     explicit operator bool() const noexcept { return target_ != nullptr; }
 
 private:
+    /// False if it is empty, and in a forked child that lacks the node's threads.
+    bool has_usable_target() const noexcept;
+
     std::shared_ptr<Target> target_;
 };
 class TellRoute::Target {
 public:
+    Target() noexcept;
     virtual ~Target() = default;
     virtual TellResult tell(const Tell& tell) = 0;
     virtual TellBatchResult tell_batch(std::span<const Tell> tells);
@@ -169,6 +173,10 @@ public:
     virtual result<void> when_room(const Tell& refused, UniqueFunction<void()> callback);
     /// Null if a Teller would be no faster than tell().
     virtual std::unique_ptr<Teller> teller() { return nullptr; }
+
+private:
+    friend class TellRoute;
+    std::uint32_t fork_generation_;
 };
 
 /// A session that ended before the peer had confirmed every tell that was answered Queued.

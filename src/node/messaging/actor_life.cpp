@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/node/actor_life.hpp>
 
+#include "base/fork.hpp"
 #include "watch_service.hpp"
 #include <fmt/format.h>
 
 namespace muster {
 
-ActorLife::~ActorLife() { static_cast<void>(end()); }
+ActorLife::ActorLife() noexcept : fork_generation_(ForkStamp{}.generation) {}
+
+ActorLife::~ActorLife() {
+    if (!ForkStamp{fork_generation_}.is_orphaned()) static_cast<void>(end());
+}
 
 result<void> ActorLife::end(std::string_view reason) {
     const bool fits = reason.size() <= reason_bytes_max;

@@ -406,12 +406,12 @@ result<SinkMailbox> Dispatcher::make_mailbox(std::string name, Handler handler, 
 }
 
 void SinkMailbox::end() const noexcept {
-    if (mailbox_ && !mailbox_->has_ended()) mailbox_->end(nullptr);
+    if (mailbox_ && !mailbox_->fork_stamp.is_orphaned() && !mailbox_->has_ended()) mailbox_->end(nullptr);
 }
 
 void SinkMailbox::end_and_wait() const noexcept {
     end();
-    if (mailbox_) mailbox_->wait();
+    if (mailbox_ && !mailbox_->fork_stamp.is_orphaned()) mailbox_->wait();
 }
 
 void SinkMailbox::put(const Delivery& tell) const {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// HandlerMailbox: an application's handler behind a mailbox, on a loop or on an executor.
+#include "base/fork.hpp"
 #include "delivery_port.hpp"
 #include "mailbox/executor_runner.hpp"
 #include <memory>
@@ -39,6 +40,8 @@ public:
     /// Whether it runs on a loop of the node of `port`.
     bool is_on_loop_of(const Delivery::Port* port) const noexcept { return port && port == home_.get(); }
     std::size_t loop() const noexcept { return loop_; }
+
+    const ForkStamp fork_stamp{};
 
 private:
     bool handle(const ReceivedTell& tell, const mail::Origin& origin,

@@ -67,6 +67,7 @@ TellResult Router::tell(std::size_t shard, std::string_view key, const Tell& mes
 }
 
 result<void> Router::check(std::size_t shard, std::string_view key) const {
+    if (fork_stamp_.refuses_use()) return orphaned_by_fork("the node");
     if (shard >= paths_.size())
         return error_of(shard, Errc::invalid_argument,
                         "the group has " + std::to_string(paths_.size()) + " shards");
@@ -98,6 +99,7 @@ void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
 }
 
 TellResult Router::submit(Shard shard, const Outgoing& out) {
+    if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
     Placed placed{TellResult::TooLarge, refused_too_large};
     if (!is_too_large(out)) [[likely]] {
         const Sending sending{*this, shard};

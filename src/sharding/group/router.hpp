@@ -3,6 +3,7 @@
 /// Router: sends messages to the owners of their shards. It keeps them until they are confirmed, sends them
 /// again after a move, and buffers those of paused shards.
 #include "base/brief_mutex.hpp"
+#include "base/fork.hpp"
 #include "base/waiting_line.hpp"
 #include "host_queue.hpp"
 #include "mailbox/inbox.hpp"
@@ -42,7 +43,7 @@ public:
     /// After close(). Also forgets the unconfirmed messages. Returns how many buffered ones were dropped.
     std::size_t drop_buffered();
     std::size_t buffered_bytes() const noexcept { return buffered_bytes_.load(std::memory_order_relaxed); }
-    bool is_closed() const noexcept { return is_closed_; }
+    bool is_closed() const noexcept { return is_closed_ || fork_stamp_.is_orphaned(); }
     bool has_unconfirmed() const;
     bool has_owner(std::size_t shard) const {
         const std::scoped_lock lock{mutex_of(shard)};
@@ -243,6 +244,7 @@ private:
     const std::weak_ptr<void> owner_;
     const std::function<void()> wake_;
     std::atomic<bool> is_closed_{false};
+    const ForkStamp fork_stamp_{};
     alignas(64) std::atomic<std::size_t> buffered_bytes_{0};
     std::atomic<std::size_t> waiting_bytes_{0};
     std::atomic<std::size_t> unconfirmed_bytes_{0}; ///< updated with each receipt and request for one

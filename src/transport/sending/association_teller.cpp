@@ -15,6 +15,7 @@ AssociationTeller::AssociationTeller(std::shared_ptr<TellQueues> queues)
       gathering_(lane_.outbox_) {}
 
 AssociationTeller::~AssociationTeller() {
+    if (fork_stamp_.is_orphaned()) return;
     try {
         hand_over();
     } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch)
@@ -52,6 +53,7 @@ std::optional<TellResult> AssociationTeller::tell_addressed(const Tell& tell) {
 }
 
 TellResult AssociationTeller::tell(const Tell& tell) {
+    if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
     if (goes_alone(tell)) [[unlikely]] {
         hand_over();
         return queues_->tell(tell);
@@ -69,6 +71,7 @@ TellResult AssociationTeller::tell(const Tell& tell) {
 
 TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payload_bytes,
                                             PayloadWriter write) {
+    if (fork_stamp_.refuses_use()) return TellResult::NoRoute;
     const bool gathers = payload_bytes <= Gathering::payload_bytes_max && !goes_alone(tell);
     if (gathers && !gathering_.has_room(payload_bytes)) [[unlikely]] {
         if (const TellResult room = make_room(payload_bytes); room != TellResult::Queued) return room;
@@ -81,6 +84,7 @@ TellResult AssociationTeller::tell_in_place(const Tell& tell, std::size_t payloa
 }
 
 void AssociationTeller::flush() {
+    if (fork_stamp_.refuses_use()) return;
     hand_over();
     addressed_.release();
     gathering_.release();

@@ -2,6 +2,7 @@
 #pragma once
 /// One thread's way into an association.
 #include "addressed_tells.hpp"
+#include "base/fork.hpp"
 #include "gathering.hpp"
 #include <memory>
 #include <muster/transport/transport.hpp>
@@ -28,6 +29,7 @@ private:
     void hand_over_addressed();
 
     const std::shared_ptr<TellQueues> queues_;
+    const ForkStamp fork_stamp_{};
     LaneQueue& lane_; ///< the ordinary one
     // At most one of these has tells.
     AddressedTells addressed_;
