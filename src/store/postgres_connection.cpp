@@ -2,6 +2,7 @@
 #include "postgres_connection.hpp"
 
 #include "base/own_thread.hpp"
+#include "base/parent_descriptors.hpp"
 #include "base/uninterrupted.hpp"
 #include <array>
 #include <fmt/format.h>
@@ -51,6 +52,8 @@ std::optional<std::string> PostgresConnection::open(const std::string& url) {
     connection_.reset(PQconnectdbParams(names.data(), values.data(), 1));
     if (PQstatus(connection_.get()) != CONNECTION_OK || PQsetnonblocking(connection_.get(), 1) != 0)
         return broken(single_line(PQerrorMessage(connection_.get()))).error;
+    // Or a forked helper would keep the session, and the locks of its transaction, beyond this process's end.
+    keep_from_children(PQsocket(connection_.get()));
     PQsetNoticeReceiver(connection_.get(), on_notice, this);
     return std::nullopt;
 }
