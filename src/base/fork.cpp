@@ -6,6 +6,8 @@
 #include <cstdlib>
 #include <fmt/format.h>
 #include <pthread.h>
+#include <sys/stat.h>
+#include <syslog.h>
 #include <unistd.h>
 
 namespace muster {
@@ -36,6 +38,13 @@ void begin_generation() {
 
 /// glibc removes the handler when the library is unloaded.
 [[maybe_unused]] const int generation_handler_error = pthread_atfork(nullptr, nullptr, begin_generation);
+
+bool is_stderr_discarded() noexcept {
+    struct stat output {};
+    struct stat null {};
+    if (::fstat(STDERR_FILENO, &output) != 0) return true;
+    return S_ISCHR(output.st_mode) && ::stat("/dev/null", &null) == 0 && output.st_rdev == null.st_rdev;
+}
 
 } // namespace
 
@@ -68,6 +77,7 @@ void report_orphaned_use() noexcept {
 void abort_after_fork(const Error& why) noexcept {
     constexpr std::chrono::milliseconds patience{500};
     detail::write_last_words(STDERR_FILENO, "muster: " + why.message() + '\n', patience);
+    if (is_stderr_discarded()) ::syslog(LOG_ERR, "muster: %s", why.message().c_str());
     std::abort();
 }
 

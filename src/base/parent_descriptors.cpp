@@ -25,16 +25,15 @@ std::atomic_ref<std::uint32_t> mark_of(int descriptor) noexcept {
     return std::atomic_ref{marked_files[static_cast<std::size_t>(descriptor)]};
 }
 
-/// Each socket and each ring has an inode of its own. 0: the descriptor is not open.
+int open_placeholder() noexcept { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); }
+
+} // namespace
+
 std::uint32_t file_identity(int descriptor) noexcept {
     struct stat file {};
     if (::fstat(descriptor, &file) != 0) return 0;
     return static_cast<std::uint32_t>(file.st_ino + file.st_dev * 0x9e37'79b9U);
 }
-
-int open_placeholder() noexcept { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); }
-
-} // namespace
 
 void keep_from_children(int descriptor) noexcept {
     if (descriptor < 0 || descriptor >= marked_descriptors_max) return;

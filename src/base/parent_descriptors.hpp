@@ -4,8 +4,12 @@
 ///
 /// A child that kept them could write into its parent's connections. It would also hold them open: peers
 /// would not see the parent's end, and its successor would not get the port.
+#include <cstdint>
 
 namespace muster {
+
+/// Tells apart the sockets, rings and other files that have had one descriptor. 0: it is not open.
+std::uint32_t file_identity(int descriptor) noexcept;
 
 /// Marks a socket or an io_uring until it is closed. Negative numbers, and those from 2^20 on, are ignored.
 /// Any thread.

@@ -8,7 +8,7 @@
 namespace muster::net {
 namespace {
 
-/// A child that has returned from the handler that forked it must not run its parent's other handlers.
+/// A child that has returned from the handler that forked it must not go on with its parent's next task.
 void stop_forked_child(ForkStamp before_handler) noexcept {
     if (before_handler.is_inherited()) [[unlikely]]
         abort_after_fork(orphaned_by_fork("the Runtime"));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime_owner.hpp"
 
+#include "base/parent_descriptors.hpp"
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <thread>
@@ -19,6 +20,7 @@ RuntimeOwner::~RuntimeOwner() {
 void RuntimeOwner::allow_takeover() noexcept {
     lock_file_ = ::memfd_create("muster-runtime", MFD_CLOEXEC);
     if (lock_file_ < 0 || !try_lock()) return;
+    lock_file_identity_ = file_identity(lock_file_);
     void* const shared =
         ::mmap(nullptr, sizeof *all_uses_, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared != MAP_FAILED) all_uses_ = ::new (shared) std::atomic<std::uint64_t>{known_uses_.load()};
@@ -46,6 +48,8 @@ result<void> RuntimeOwner::take_over() {
     const std::scoped_lock one_thread{takeover_mutex_};
     if (is_this_process()) return {};
     if (all_uses_ == nullptr) return made_before_fork(subject, "this system cannot hand it over");
+    if (file_identity(lock_file_) != lock_file_identity_)
+        return made_before_fork(subject, "this process has closed its descriptors");
 
     const auto is_unused = [this] { return all_uses_->load() == known_uses_.load(); };
     const auto deadline = std::chrono::steady_clock::now() + parent_patience;

@@ -56,6 +56,7 @@ private:
 
     std::atomic<ForkStamp> since_{ForkStamp{}};
     int lock_file_ = -1;
+    std::uint32_t lock_file_identity_ = 0;
     /// Uses by all processes, in memory that they share, and those that this process knows of.
     std::atomic<std::uint64_t>* all_uses_ = nullptr;
     std::atomic<std::uint64_t> known_uses_{0};

@@ -120,6 +120,20 @@ TEST_P(Daemons, AreRefusedARuntimeThatTheParentHasDestroyed) {
         "was created before fork");
 }
 
+TEST_P(Daemons, AreRefusedARuntimeWhoseDescriptorsTheyHaveClosed) {
+    expect_in_new_process(
+        [] {
+            const auto runtime = silent_runtime(GetParam());
+            const pid_t child = fork_child([&] {
+                ::closefrom(STDERR_FILENO + 1);
+                runtime->run();
+                return 0;
+            });
+            demand(end_of(child) == -SIGABRT, "the child aborts");
+        },
+        "has closed its descriptors");
+}
+
 TEST_P(Daemons, OnlyOneOfTwoTakesOver) {
     expect_in_new_process([] {
         const SharedNumber second;
