@@ -145,10 +145,10 @@ void LoopContext::run_timers() {
 }
 
 void LoopContext::run_ready() {
-    const ForkStamp process;
     for (std::size_t left = ready_per_turn_max; left > 0 && !stop_requested(); --left) {
         LoopTask* task = ready_.pop();
         if (!task) return;
+        const ForkStamp process;
         task->function_(task, LoopTask::Act::Run);
         stop_forked_child(process);
         recycled_.rethrow_pending_exception();

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The parts of one TcpClusterTransport, wired: associations, acceptor, claims, messages.
-#include "base/fork.hpp"
 #include "neighbours.hpp"
 #include "transport/association/association.hpp"
 #include "transport/association/association_table.hpp"
@@ -37,8 +36,6 @@ public:
     Pair* pair_with(const Address& address) override;
     std::optional<wire::Pairing> pairing_for(const Address& to) override;
     bool keeps(const UniqueAddress& peer) const override;
-
-    const ForkStamp fork_stamp{};
 
 private:
     Hub& hub_;

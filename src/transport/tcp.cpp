@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/transport/tcp.hpp>
 
+#include "base/fork.hpp"
 #include "base/incarnation_path.hpp"
 #include "base/setting_limits.hpp"
 #include "base/utf8.hpp"
@@ -18,6 +19,7 @@ namespace muster {
 
 struct TcpClusterTransport::Impl final : transport::Hub {
     using Hub::Hub;
+    const ForkStamp fork_stamp{};
 };
 
 namespace {
