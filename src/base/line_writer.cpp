@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "line_writer.hpp"
 #include "own_thread.hpp"
+#include "uninterrupted.hpp"
 #include <algorithm>
 #include <cerrno>
 #include <condition_variable>
@@ -43,7 +44,8 @@ bool write_all(int descriptor, std::string_view rest) noexcept {
     return true;
 }
 
-/// Writes on the caller's thread, when no other can be started: only what the descriptor takes at once.
+} // namespace
+
 bool write_if_ready(int descriptor, std::string_view line) {
     pollfd writable{descriptor, POLLOUT, 0};
     if (::poll(&writable, 1, 0) != 1 || (writable.revents & POLLOUT) == 0) return false;
@@ -51,8 +53,6 @@ bool write_if_ready(int descriptor, std::string_view line) {
     text += '\n';
     return ::write(descriptor, text.data(), text.size()) == static_cast<ssize_t>(text.size());
 }
-
-} // namespace
 
 struct LineWriter::State {
     State(int d, Options o) : descriptor(d), options(std::move(o)) {}
@@ -99,7 +99,7 @@ bool LineWriter::State::start(const std::shared_ptr<State>& self) noexcept {
     try {
         // The thread may hang in a write, so nothing can join it. With its signals blocked, SIGTTOU does not
         // stop it for writing to its terminal and SIGPIPE does not end it.
-        own_thread(self->options.thread_name, [self] { run(self); }).detach();
+        expendable_thread(self->options.thread_name, [self] { run(self); }).detach();
         self->running = true;
         unwritten_process.store(self->process);
     } catch (...) {
@@ -247,11 +247,13 @@ void wait_for_lines(std::chrono::milliseconds timeout) noexcept {
 
 void write_last_words(int descriptor, std::string_view text, std::chrono::milliseconds timeout) noexcept {
     pollfd writable{descriptor, POLLOUT, 0};
-    if (::poll(&writable, 1, static_cast<int>(timeout.count())) == 0) return;
+    if (poll_uninterrupted(writable, timeout) == 0) return;
     // Another process may fill the pipe between the look and the write.
+    const auto deadline = now() + timeout;
     interrupt_after(timeout);
     while (!text.empty()) {
         const auto written = ::write(descriptor, text.data(), text.size());
+        if (written < 0 && errno == EINTR && now() < deadline) continue; // another signal
         if (written <= 0) return;
         text.remove_prefix(static_cast<std::size_t>(written));
     }

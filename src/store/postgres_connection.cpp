@@ -2,6 +2,8 @@
 #include "postgres_connection.hpp"
 
 #include "base/own_thread.hpp"
+#include "base/parent_descriptors.hpp"
+#include "base/uninterrupted.hpp"
 #include <array>
 #include <fmt/format.h>
 #include <poll.h>
@@ -50,6 +52,8 @@ std::optional<std::string> PostgresConnection::open(const std::string& url) {
     connection_.reset(PQconnectdbParams(names.data(), values.data(), 1));
     if (PQstatus(connection_.get()) != CONNECTION_OK || PQsetnonblocking(connection_.get(), 1) != 0)
         return broken(single_line(PQerrorMessage(connection_.get()))).error;
+    // Or a forked helper would keep the session, and the locks of its transaction, beyond this process's end.
+    keep_from_children(PQsocket(connection_.get()));
     PQsetNoticeReceiver(connection_.get(), on_notice, this);
     return std::nullopt;
 }
@@ -108,7 +112,7 @@ std::optional<std::string> PostgresConnection::await_result(const std::stop_toke
         if (unsent < 0) return single_line(PQerrorMessage(connection));
         if (PQisBusy(connection) == 0) return std::nullopt;
         pollfd socket{PQsocket(connection), static_cast<short>(unsent == 0 ? POLLIN : POLLIN | POLLOUT), 0};
-        const bool has_moved = poll(&socket, 1, static_cast<int>(wait.count())) > 0;
+        const bool has_moved = poll_uninterrupted(socket, wait) > 0;
         silent = has_moved ? std::chrono::milliseconds{0} : silent + wait;
         wait = has_moved ? std::chrono::milliseconds{0} : poll_slice;
         if (PQconsumeInput(connection) == 0) return single_line(PQerrorMessage(connection));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sharding/topics.hpp>
 
+#include "base/fork.hpp"
 #include "base/setting_limits.hpp"
 #include "catch_up.hpp"
 #include "confirmations.hpp"
@@ -212,6 +213,8 @@ public:
     }
     boost::asio::any_io_executor executor() const { return services_.current_executor(); }
 
+    const ForkStamp fork_stamp{};
+
 private:
     struct Route {
         std::shared_ptr<const topics::Directory::Nodes> direct{};
@@ -411,15 +414,13 @@ result<Topics> Topics::start(ClusterDaemonHandle& node, std::optional<MailboxOpt
 
 Topics& Topics::operator=(Topics&& other) noexcept {
     if (this != &other) {
-        if (impl_) impl_->stop();
+        stop_unless_foreign(impl_);
         impl_ = std::move(other.impl_);
     }
     return *this;
 }
 
-Topics::~Topics() {
-    if (impl_) impl_->stop();
-}
+Topics::~Topics() { stop_unless_foreign(impl_); }
 
 result<Registration> Topics::subscribe(std::string_view topic, Dispatcher::Handler handler) {
     return impl_->subscribe(topic, std::move(handler), std::nullopt);

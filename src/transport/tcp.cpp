@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/transport/tcp.hpp>
 
+#include "base/fork.hpp"
 #include "base/incarnation_path.hpp"
 #include "base/setting_limits.hpp"
 #include "base/utf8.hpp"
@@ -18,6 +19,7 @@ namespace muster {
 
 struct TcpClusterTransport::Impl final : transport::Hub {
     using Hub::Hub;
+    const ForkStamp fork_stamp{};
 };
 
 namespace {
@@ -188,7 +190,12 @@ result<void> TcpTransportOptions::validate() const {
 
 TcpClusterTransport::TcpClusterTransport(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-TcpClusterTransport::~TcpClusterTransport() { impl_->abandon(); }
+TcpClusterTransport::~TcpClusterTransport() {
+    if (impl_->fork_stamp.is_orphaned())
+        keep_for_ever(std::move(impl_));
+    else
+        impl_->abandon();
+}
 
 result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Runtime& runtime,
                                                                          TcpTransportOptions options) {

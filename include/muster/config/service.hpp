@@ -28,14 +28,14 @@ struct ServiceOptions {
 
 class Service {
 public:
-    /// Opens the log and the ports. The node joins once run() is called. May block for a second while a
-    /// previous process releases its port. Errors: those of the log file, make_runtime(),
+    /// Opens the log and the ports. The node joins once run() is called. May block for 0.8 s while a
+    /// previous process releases a port. Errors: those of the log file, make_runtime(),
     /// ClusterRemoteAdapter::start() and ManagementServer::start(); limit_reached if another Service handles
     /// signals.
     static result<Service> start(Config config, ServiceOptions options = {});
     /// On an error, prints it and calls std::exit() with ExitCode::CannotStart.
     static Service start_or_exit(Config config, ServiceOptions options = {});
-    /// Not during run(). Does not leave the cluster.
+    /// Not during run(). Does not leave the cluster. In a forked child it does nothing.
     ~Service();
     Service(Service&&) noexcept;
     Service& operator=(Service&&) noexcept;

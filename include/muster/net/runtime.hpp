@@ -117,8 +117,12 @@ enum class NamedBy : std::uint8_t {
 /// Identifies one pending timer; never reused within a Runtime. 0 is no timer.
 enum class TimerId : std::uint64_t { None = 0 };
 
-/// Clock, timers, sockets, entropy and the thread that runs them. A forked child neither uses nor destroys a
-/// Runtime or what belongs to it: the system's part of both is still the parent's.
+/// Clock, timers, sockets, entropy and the thread that runs them.
+///
+/// Create it after daemon() or fork(). A child takes over an earlier Runtime only if muster had no thread and
+/// no running loop at the fork, and the parent has ended without using it again. Otherwise listen() and
+/// worker() fail with not_supported, and running the loop aborts with a message. A child may destroy its
+/// copy, which releases nothing (embedding.md, Forks and daemons).
 class Runtime {
 public:
     virtual ~Runtime() = default;
@@ -159,6 +163,8 @@ public:
     }
     /// TCP_NODELAY is on. Errors: refused, unreachable, timed_out, reset, no_descriptors, cancelled.
     virtual Task<result<std::unique_ptr<Connection>>> connect(Endpoint to, ConnectOptions options) = 0;
+    /// If the address is in use, it blocks for up to 0.8 s (0.1 s inside a handler), because the kernel may
+    /// free the port of a killed process late.
     /// Errors: address_in_use, address_not_available, permission_denied, no_descriptors, not_supported (a
     /// Unix socket in a simulated world); the subject names the endpoint.
     virtual result<std::unique_ptr<Listener>> listen(Endpoint at, ListenOptions options) = 0;
