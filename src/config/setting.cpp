@@ -231,7 +231,7 @@ Value size(std::optional<std::size_t>& field, std::uint64_t min) {
     return or_off(std::move(value), [&field] { field.reset(); });
 }
 
-Value integer(std::function<std::uint64_t()> get, std::function<void(std::uint64_t)> set, std::uint64_t min,
+Value integer(std::function<std::uint64_t()> get, SyncFunction<void(std::uint64_t)> set, std::uint64_t min,
               std::uint64_t max) {
     // A default below the range means that the setting is not set.
     const auto print = [get = std::move(get), min] {
@@ -244,7 +244,7 @@ Value host_port(std::string& host, std::uint16_t& port) { return place_of(host, 
 Value host_and_optional_port(std::string& host, std::uint16_t& port) { return place_of(host, port, false); }
 
 Value choice(std::vector<std::string> names, std::function<std::size_t()> get,
-             std::function<void(std::size_t)> set) {
+             SyncFunction<void(std::size_t)> set) {
     return single(
         Kind::Text, joined(names, "|"),
         [names, set = std::move(set)](const std::string& item) -> result<Parsed> {

@@ -74,7 +74,7 @@ MemberMetadata ClusterDaemonHandle::metadata_of(const UniqueAddress& member) con
     return member == unique_address() ? service.own() : service.of(member);
 }
 
-Registration ClusterDaemonHandle::on_metadata(std::function<void(const MetadataChanged&)> callback) {
+Registration ClusterDaemonHandle::on_metadata(SyncFunction<void(const MetadataChanged&)> callback) {
     return daemon_->member_metadata().observe(daemon_->guarded(std::move(callback)));
 }
 
@@ -87,11 +87,11 @@ std::function<void(GossipPdu)> ClusterDaemonHandle::gossip_inbox() const {
     };
 }
 
-void ClusterDaemonHandle::on_member_up(std::function<void()> callback) {
+void ClusterDaemonHandle::on_member_up(SyncFunction<void()> callback) {
     daemon_->events().on_member_up(std::move(callback));
 }
 
-void ClusterDaemonHandle::on_member_removed(std::function<void()> callback) {
+void ClusterDaemonHandle::on_member_removed(SyncFunction<void()> callback) {
     daemon_->events().on_member_removed(std::move(callback));
 }
 
@@ -117,8 +117,7 @@ void ClusterDaemonHandle::remove_shutdown_task(ShutdownPhase phase, std::string 
     daemon_->post([phase, name = std::move(name)](Daemon& d) { d.remove_shutdown_task(phase, name); });
 }
 
-Registration ClusterDaemonHandle::watch_node(const UniqueAddress& node,
-                                             std::function<void(NodeFate)> callback,
+Registration ClusterDaemonHandle::watch_node(const UniqueAddress& node, SyncFunction<void(NodeFate)> callback,
                                              std::optional<std::chrono::milliseconds> unreachable_for) {
     std::optional<Duration> patience;
     if (unreachable_for)
@@ -130,8 +129,7 @@ Registration ClusterDaemonHandle::watch_node(const UniqueAddress& node,
     return Registration(std::move(watch));
 }
 
-Registration ClusterDaemonHandle::call_after(std::chrono::milliseconds delay,
-                                             std::function<void()> callback) {
+Registration ClusterDaemonHandle::call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback) {
     const Messaging& messaging = daemon_->messaging();
     return messaging.call_after(messaging.current_loop(), delay, std::move(callback));
 }
@@ -142,7 +140,7 @@ Registration ClusterDaemonHandle::watch(const ActorAddress& actor, std::function
 }
 
 Registration ClusterDaemonHandle::start_watch(const ActorAddress& actor,
-                                              std::function<void(ActorFate, std::string_view)> callback) {
+                                              SyncFunction<void(ActorFate, std::string_view)> callback) {
     return daemon_->messaging().watch(actor, std::move(callback));
 }
 
@@ -154,7 +152,7 @@ std::vector<WorkerStatus> ClusterDaemonHandle::worker_statuses() const {
     return daemon_->messaging().worker_statuses();
 }
 
-Registration ClusterDaemonHandle::on_session_ended(std::function<void(const SessionEnd&)> callback) {
+Registration ClusterDaemonHandle::on_session_ended(SyncFunction<void(const SessionEnd&)> callback) {
     return daemon_->messaging().session_observers().add(daemon_->guarded(std::move(callback)));
 }
 

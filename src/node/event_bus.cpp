@@ -323,7 +323,7 @@ SubscriptionHandle ClusterEventBus::subscribe(Subscriber subscriber) {
     return SubscriptionHandle{impl_->subscribe(std::move(subscriber))};
 }
 
-void ClusterEventBus::on_member_up(std::function<void()> callback) {
+void ClusterEventBus::on_member_up(SyncFunction<void()> callback) {
     {
         const std::lock_guard lock{impl_->mutex};
         if (impl_->state == nullptr || impl_->state->self_status() != MemberStatus::Up) {
@@ -334,7 +334,7 @@ void ClusterEventBus::on_member_up(std::function<void()> callback) {
     impl_->run_once(std::move(callback));
 }
 
-void ClusterEventBus::on_member_removed(std::function<void()> callback) {
+void ClusterEventBus::on_member_removed(SyncFunction<void()> callback) {
     {
         const std::lock_guard lock{impl_->mutex};
         if (!impl_->removed) {

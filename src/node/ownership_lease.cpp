@@ -22,7 +22,7 @@ public:
     ownership::Service& service() const noexcept { return *service_; }
     /// What `function` throws is counted and logged.
     template <class Argument>
-    auto guard(std::function<void(Argument)> function) const {
+    auto guard(SyncFunction<void(Argument)> function) const {
         return std::make_shared<ownership::Callback<Argument>>(
             [gate = gate_, function = std::move(function)](Argument argument) {
                 try {
@@ -32,7 +32,7 @@ public:
                 }
             });
     }
-    Registration claim(Epoch floor, bool takes_over, std::function<void(Epoch)> function) const {
+    Registration claim(Epoch floor, bool takes_over, SyncFunction<void(Epoch)> function) const {
         auto callback = guard(std::move(function));
         service_->post([floor, takes_over, callback](ownership::Service& service) {
             service.add_call(std::min(floor, floor_max), takes_over, callback);
@@ -50,17 +50,17 @@ OwnershipLease::OwnershipLease(const ClusterDaemonHandle& node)
 
 bool OwnershipLease::is_valid() const noexcept { return share_->service().is_valid(); }
 
-Registration OwnershipLease::on_change(std::function<void(bool)> callback) const {
+Registration OwnershipLease::on_change(SyncFunction<void(bool)> callback) const {
     auto observer = share_->guard(std::move(callback));
     share_->service().post([observer](ownership::Service& service) { service.add_observer(observer); });
     return Registration{std::move(observer)};
 }
 
-Registration OwnershipLease::raise_epoch(Epoch floor, std::function<void(Epoch)> callback) const {
+Registration OwnershipLease::raise_epoch(Epoch floor, SyncFunction<void(Epoch)> callback) const {
     return share_->claim(floor, false, std::move(callback));
 }
 
-Registration OwnershipLease::take_over(Epoch floor, std::function<void(Epoch)> callback) const {
+Registration OwnershipLease::take_over(Epoch floor, SyncFunction<void(Epoch)> callback) const {
     return share_->claim(floor, true, std::move(callback));
 }
 

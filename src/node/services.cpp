@@ -13,7 +13,7 @@ namespace muster {
 NodeServices::NodeServices(const ClusterDaemonHandle& node)
     : daemon_(ClusterDaemonHandle::Daemon::of(node)) {}
 
-bool NodeServices::with_runtime(const std::function<void(net::Runtime&)>& use) const {
+bool NodeServices::with_runtime(const SyncFunction<void(net::Runtime&)>& use) const {
     return daemon_->with_runtime(use);
 }
 
@@ -36,7 +36,7 @@ boost::asio::any_io_executor NodeServices::current_executor() const {
     return messaging().current_loop().lasting_executor();
 }
 
-Registration NodeServices::call_after(std::chrono::milliseconds delay, std::function<void()> callback) const {
+Registration NodeServices::call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback) const {
     return messaging().call_after(*messaging().loops().front(), delay, std::move(callback));
 }
 
@@ -186,7 +186,7 @@ const std::shared_ptr<mail::Inbox>& NodeServices::Messenger::inbox(std::size_t l
     return port_->loops[loop]->inbox();
 }
 
-bool NodeServices::Messenger::with_runtime(const std::function<void(net::Runtime&)>& use) const {
+bool NodeServices::Messenger::with_runtime(const SyncFunction<void(net::Runtime&)>& use) const {
     return port_->node.gate->pass(use);
 }
 

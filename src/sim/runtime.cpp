@@ -420,11 +420,11 @@ std::uint64_t Network::trace_hash() const noexcept { return fabric_->trace_hash(
 
 std::uint64_t Network::trace_count() const noexcept { return fabric_->trace_count(); }
 
-void Network::on_trace(std::function<void(const TraceEvent&)> observer) {
+void Network::on_trace(SyncFunction<void(const TraceEvent&)> observer) {
     fabric_->set_observer(std::move(observer));
 }
 
-void Network::on_turn(std::function<void(Runtime&)> observer) {
+void Network::on_turn(SyncFunction<void(Runtime&)> observer) {
     fabric_->set_turn_observer(std::move(observer));
 }
 

@@ -12,6 +12,7 @@
 #include <memory>
 #include <muster/config/config.hpp>
 #include <muster/management/server.hpp>
+#include <muster/sync_function.hpp>
 #include <string>
 
 namespace muster::config {
@@ -23,7 +24,7 @@ struct ServiceOptions {
     /// signals. The previous handlers are restored when it is destroyed.
     bool handles_signals = true;
     /// Called on the Runtime's thread after a reload has stored a new value in one of the program's settings.
-    std::function<void(const std::string& setting)> on_reloaded{};
+    SyncFunction<void(const std::string& setting)> on_reloaded{};
 };
 
 class Service {

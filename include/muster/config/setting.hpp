@@ -12,6 +12,7 @@
 #include <functional>
 #include <limits>
 #include <muster/error.hpp>
+#include <muster/sync_function.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,9 +26,9 @@ using Items = std::vector<std::string>;
 
 /// A value that has been checked but not yet stored.
 struct Parsed {
-    Items text;                   ///< the canonical form, which parses to the same value
-    std::function<void()> assign; ///< stores it in the field; may be called repeatedly
-    std::string warning{};        ///< a sentence, if the text is accepted but probably a mistake
+    Items text;                  ///< the canonical form, which parses to the same value
+    SyncFunction<void()> assign; ///< stores it in the field; may be called repeatedly
+    std::string warning{};       ///< a sentence, if the text is accepted but probably a mistake
 };
 
 /// The type, unit and range of a setting, bound to its field. The field's initial value is the default. The
@@ -71,8 +72,8 @@ Value host_and_optional_port(std::string& host, std::uint16_t& port);
 Value choice(std::string& field, std::vector<std::string> names);
 /// One of `names`, by index. An index beyond the names means that it is not set.
 Value choice(std::vector<std::string> names, std::function<std::size_t()> get,
-             std::function<void(std::size_t)> set);
-Value integer(std::function<std::uint64_t()> get, std::function<void(std::uint64_t)> set, std::uint64_t min,
+             SyncFunction<void(std::size_t)> set);
+Value integer(std::function<std::uint64_t()> get, SyncFunction<void(std::uint64_t)> set, std::uint64_t min,
               std::uint64_t max);
 
 /// `names` are in the order of the enumerators, which count from 0.

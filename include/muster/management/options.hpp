@@ -7,6 +7,7 @@
 #include <memory>
 #include <muster/error.hpp>
 #include <muster/node/coordinated_shutdown.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/unique_function.hpp>
 #include <string>
 #include <vector>
@@ -52,7 +53,7 @@ struct AccessOptions {
 /// counts as false, and so does an exception.
 struct HealthCheck {
     std::string name; ///< shown to those who have a token
-    std::function<void(UniqueFunction<void(bool healthy)> done)> run;
+    SyncFunction<void(UniqueFunction<void(bool healthy)> done)> run;
 };
 
 struct ManagementOptions {

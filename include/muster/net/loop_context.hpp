@@ -16,6 +16,7 @@
 #include <memory>
 #include <muster/metrics.hpp>
 #include <muster/net/timer_heap.hpp>
+#include <muster/sync_function.hpp>
 #include <type_traits>
 #include <utility>
 
@@ -294,6 +295,7 @@ private:
 
 template <class F>
 void LoopContext::post(F&& function) {
+    muster::detail::refuse_coroutine<std::decay_t<F>>();
     enqueue(HandlerTask<std::decay_t<F>>::create(std::forward<F>(function)));
 }
 

@@ -35,19 +35,17 @@ struct ErrorCodeSignature<void> {
     using Type = void(boost::system::error_code);
 };
 
-/// Takes a result and hands its parts to `handler`.
+/// Takes a result and hands its parts to `handler`. It returns what that does, for refuse_coroutine().
 template <class Handler>
 struct ErrorCodeHandler {
     Handler handler;
-    void operator()(result<void> value) {
-        std::move(handler)(value ? boost::system::error_code{} : make_error_code(value.error().code));
+    decltype(auto) operator()(result<void> value) {
+        return std::move(handler)(value ? boost::system::error_code{} : make_error_code(value.error().code));
     }
     template <class T>
-    void operator()(result<T> value) {
-        if (value)
-            std::move(handler)(boost::system::error_code{}, *std::move(value));
-        else
-            std::move(handler)(make_error_code(value.error().code), T{});
+    decltype(auto) operator()(result<T> value) {
+        if (value) return std::move(handler)(boost::system::error_code{}, *std::move(value));
+        return std::move(handler)(make_error_code(value.error().code), T{});
     }
 };
 

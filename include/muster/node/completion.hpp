@@ -17,6 +17,7 @@
 #include <exception>
 #include <memory>
 #include <muster/error.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/unique_function.hpp>
 #include <optional>
 #include <type_traits>
@@ -160,6 +161,7 @@ void note_future(const boost::asio::any_io_executor& loop);
 template <class T, class Handler>
 std::shared_ptr<Completable<T>> pending_completion(Handler handler,
                                                    const boost::asio::any_io_executor& fallback) {
+    refuse_coroutine<Handler, T>();
     if constexpr (is_future_executor<boost::asio::associated_executor_t<Handler>>) note_future(fallback);
     const auto allocator = boost::asio::get_associated_allocator(handler);
     auto pending =

@@ -26,6 +26,7 @@
 #include <muster/node/file_lease.hpp>      // IWYU pragma: export
 #include <muster/node/in_memory_lease.hpp> // IWYU pragma: export
 #include <muster/node/metadata.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/transport/transport.hpp>
 #include <optional>
 #include <span>
@@ -66,7 +67,7 @@ struct DaemonCmd {
 
 /// A work item of a coordinated shutdown phase: called on the Runtime's thread, calls `done` when finished
 /// (any thread). The phase's timeout bounds it. It has failed if it throws (ShutdownPhaseSettings::recover).
-using ShutdownTask = std::function<void(UniqueFunction<void()> done)>;
+using ShutdownTask = SyncFunction<void(UniqueFunction<void()> done)>;
 
 /// The configuration of spawn_daemon.
 struct DaemonConfig {
@@ -130,7 +131,7 @@ struct DaemonConfig {
     /// Called with every published state, on the Runtime's thread, before readers, subscribers and peers know
     /// of it. Sees also states that snapshot() and events skip because they were replaced at once. For
     /// checkers and tools; must neither throw nor call the daemon.
-    std::function<void(const std::shared_ptr<const MembershipState>&)> observer;
+    SyncFunction<void(const std::shared_ptr<const MembershipState>&)> observer;
     /// How long Delivery::reply() lets a reply to an ask wait for room. More than 0, at most a year.
     std::chrono::milliseconds reply_timeout{30'000};
     /// Memory for replies that wait for room, over all peers. Beyond it only a peer whose waiting replies
@@ -299,7 +300,7 @@ public:
     MemberMetadata metadata_of(const UniqueAddress& member) const;
     /// Calls back on the Runtime's thread: first for each member that has metadata, then with every change,
     /// this node's included. A member's calls follow its first event of events(), and end with its removal.
-    Registration on_metadata(std::function<void(const MetadataChanged&)> callback);
+    Registration on_metadata(SyncFunction<void(const MetadataChanged&)> callback);
 
     /// A function that passes PDUs to the daemon, for an application's own transport; a no-op once the daemon
     /// is gone.
@@ -311,8 +312,8 @@ public:
     void on_started(UniqueFunction<void(result<void>)> callback);
     /// Call back once, when self becomes Up (soon if it is) / was removed or the node stopped (soon if that
     /// has happened).
-    void on_member_up(std::function<void()> callback);
-    void on_member_removed(std::function<void()> callback);
+    void on_member_up(SyncFunction<void()> callback);
+    void on_member_removed(SyncFunction<void()> callback);
     /// Calls back once, when this daemon has ended completely, for whatever reason. Never if the Runtime is
     /// destroyed first.
     void on_stopped(UniqueFunction<void(ShutdownReason)> callback);
@@ -341,7 +342,7 @@ public:
     /// Calls back once, when this incarnation is removed (soon, if it is no member as far as this node
     /// knows), or has been unreachable for `unreachable_for`. Whoever watches this node itself is told when
     /// it stops, or has stopped; all other watches end then.
-    Registration watch_node(const UniqueAddress& node, std::function<void(NodeFate)> callback,
+    Registration watch_node(const UniqueAddress& node, SyncFunction<void(NodeFate)> callback,
                             std::optional<std::chrono::milliseconds> unreachable_for = {});
     /// Calls back once, when the handler that serves `actor` has ended or its node is removed. That is after
     /// the ordinary tells that the actor has sent to this node were delivered. Both nodes must be members,
@@ -356,10 +357,17 @@ public:
     Registration watch(const ActorAddress& actor, Callback callback) {
         return start_watch(actor, std::move(callback));
     }
+    /// Refuses a coroutine, which the first form would drop.
+    template <class Callback>
+        requires detail::LazyCoroutine<std::invoke_result_t<Callback&, ActorFate>>
+    Registration watch(const ActorAddress& /*actor*/, Callback /*callback*/) {
+        detail::refuse_coroutine<Callback&, ActorFate>();
+        return {};
+    }
 
     /// Calls back once, on the Runtime's thread, after this time, unless the Registration or the node ends
     /// before. In a simulated world that is the world's time. Called on a worker, it calls back there.
-    Registration call_after(std::chrono::milliseconds delay, std::function<void()> callback);
+    Registration call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback);
 
     /// The DaemonConfig::workers loops of this node, for coroutines and timers. They live as long as the
     /// node's Runtime. An async_ function that is called on a worker completes there by default.
@@ -383,7 +391,7 @@ public:
     }
     /// Calls back, on the Runtime's thread, whenever a session ends with unconfirmed tells of this node.
     /// That includes this node's own shutdown, before on_stopped().
-    Registration on_session_ended(std::function<void(const SessionEnd&)> callback);
+    Registration on_session_ended(SyncFunction<void(const SessionEnd&)> callback);
     Dispatcher& dispatcher() const;
     /// Copies `message` into the queue to the node `to`, for the handler of `message.target_path`. It never
     /// waits: check the result for Full, or use async_tell(). A worker gathers its tells, and sends them when
@@ -525,7 +533,7 @@ private:
     static void start_ask(const std::shared_ptr<Daemon>& daemon, const ActorAddress& to, const Tell& question,
                           std::chrono::milliseconds timeout, Asker asker);
     Registration start_watch(const ActorAddress& actor,
-                             std::function<void(ActorFate, std::string_view)> callback);
+                             SyncFunction<void(ActorFate, std::string_view)> callback);
     boost::asio::any_io_executor executor() const;
     detail::StartReply start_reply(const ActorAddress& to) const;
     static void start_leave(const std::shared_ptr<Daemon>& daemon, Done done);

@@ -21,6 +21,7 @@
 #include <muster/node/completion.hpp>
 #include <muster/node/mailbox_options.hpp>
 #include <muster/node/responder.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/transport/transport.hpp>
 #include <optional>
 #include <span>
@@ -226,7 +227,7 @@ private:
 /// exception fails the question that it was asked, is counted and logged, and harms no other tell.
 class Dispatcher final : public RemoteMessageSink {
 public:
-    using Handler = std::function<void(const Delivery&)>;
+    using Handler = SyncFunction<void(const Delivery&)>;
 
     /// `rest` receives what no handler takes, in batches and in order, with the tags of interned texts.
     explicit Dispatcher(std::shared_ptr<RemoteMessageSink> rest = nullptr);

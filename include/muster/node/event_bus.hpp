@@ -9,6 +9,7 @@
 #include <memory>
 #include <muster/cluster/state/events.hpp>
 #include <muster/cluster/state/membership.hpp>
+#include <muster/sync_function.hpp>
 #include <optional>
 #include <string>
 #include <vector>
@@ -92,10 +93,10 @@ private:
 /// the others.
 class ClusterEventBus {
 public:
-    using EventCallback = std::function<void(const ClusterEvent&)>;
-    using SnapshotCallback = std::function<void(const CurrentClusterState&)>;
+    using EventCallback = SyncFunction<void(const ClusterEvent&)>;
+    using SnapshotCallback = SyncFunction<void(const CurrentClusterState&)>;
     /// Runs the given function once, soon; several may run concurrently.
-    using Executor = std::function<void(std::function<void()>)>;
+    using Executor = SyncFunction<void(std::function<void()>)>;
 
     struct Options {
         /// For subscribers without an executor, and for on_member_up() and on_member_removed(); absent:
@@ -104,7 +105,7 @@ public:
         /// Publications that may wait per subscriber, at least 1, before they are folded into one.
         std::size_t queue_max = 1024;
         /// Called with what a subscriber threw. Must not throw.
-        std::function<void(std::exception_ptr)> on_failure;
+        SyncFunction<void(std::exception_ptr)> on_failure;
     };
 
     enum class InitialState : std::uint8_t {
@@ -146,9 +147,9 @@ public:
     [[nodiscard]] SubscriptionHandle subscribe(Subscriber subscriber);
 
     /// Calls back once, when self becomes Up; soon if it is.
-    void on_member_up(std::function<void()> callback);
+    void on_member_up(SyncFunction<void()> callback);
     /// Calls back once, when self was removed or the service stopped; soon if that has happened.
-    void on_member_removed(std::function<void()> callback);
+    void on_member_removed(SyncFunction<void()> callback);
     /// Tells the bus that the service has stopped: runs the callbacks that still wait for the removal of
     /// self. Idempotent.
     void close();

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <muster/node/daemon.hpp>
+#include <muster/sync_function.hpp>
 
 namespace muster {
 
@@ -32,15 +33,15 @@ public:
     bool is_valid() const noexcept;
     /// Calls back with each change of is_valid(), and soon if it is true already. An expiry during a stall is
     /// reported after the stall.
-    Registration on_change(std::function<void(bool is_valid)> callback) const;
+    Registration on_change(SyncFunction<void(bool is_valid)> callback) const;
 
     /// Calls back once, with an epoch above `floor` and above all earlier ones, when every member has
     /// recorded it. That takes one round trip, or lasts until an unreachable member is removed. It waits
     /// while this node is joining.
-    Registration raise_epoch(Epoch floor, std::function<void(Epoch)> callback) const;
+    Registration raise_epoch(Epoch floor, SyncFunction<void(Epoch)> callback) const;
     /// As raise_epoch(), but also waits until no removed member has a valid lease. That covers every removal
     /// in the snapshot at the time of the callback, including those before this node joined.
-    Registration take_over(Epoch floor, std::function<void(Epoch)> callback) const;
+    Registration take_over(Epoch floor, SyncFunction<void(Epoch)> callback) const;
 
 private:
     class Share;

@@ -8,6 +8,7 @@
 #include <memory>
 #include <muster/log.hpp>
 #include <muster/node/daemon.hpp>
+#include <muster/sync_function.hpp>
 #include <string_view>
 
 namespace muster {
@@ -29,7 +30,7 @@ public:
 
     /// Calls `use` inside this call, unless the node has ended; says whether it did. The Runtime and its
     /// metrics stay valid until `use` returns. `use` must not block.
-    bool with_runtime(const std::function<void(net::Runtime&)>& use) const;
+    bool with_runtime(const SyncFunction<void(net::Runtime&)>& use) const;
     /// Runs `action` on the Runtime's thread, never inside this call. False once the node has ended.
     bool post(UniqueFunction<void()> action) const;
     /// Nothing once the node has ended.
@@ -42,7 +43,7 @@ public:
     /// nothing.
     boost::asio::any_io_executor current_executor() const;
     /// As ClusterDaemonHandle::call_after, but always on the Runtime's thread.
-    Registration call_after(std::chrono::milliseconds delay, std::function<void()> callback) const;
+    Registration call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback) const;
     const DaemonConfig& config() const noexcept;
     /// Whether `member` runs 0.2.0, which has no services and may never answer. That is known from the
     /// first connection with it. On the Runtime's thread only.
@@ -106,7 +107,7 @@ public:
         /// It runs the mailboxes of that loop.
         const std::shared_ptr<detail::mail::Inbox>& inbox(std::size_t loop) const noexcept;
         /// As NodeServices::with_runtime.
-        bool with_runtime(const std::function<void(net::Runtime&)>& use) const;
+        bool with_runtime(const SyncFunction<void(net::Runtime&)>& use) const;
 
         /// Of the transport. For an application's own they are SIZE_MAX and the default.
         std::size_t tell_bytes_max() const noexcept;

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <muster/node/daemon.hpp>
+#include <muster/sync_function.hpp>
 #include <string>
 #include <string_view>
 
@@ -16,7 +17,7 @@ struct ShardWork {
     /// `shard` is this node's from now on. `state` is what end() said on the node that had it before, and
     /// empty for the first one. After a crash it is what the lost node began with, older, or empty. If this
     /// throws, it is logged and called again after a pause.
-    std::function<void(std::size_t shard, std::string state)> begin;
+    SyncFunction<void(std::size_t shard, std::string state)> begin;
     /// `shard` is no longer this node's. What this returns goes to the next one. If it throws, that one
     /// begins as after a crash.
     std::function<std::string(std::size_t shard)> end;

@@ -9,6 +9,7 @@
 #include <concepts>
 #include <memory>
 #include <muster/node/daemon.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/wire/codec.hpp>
 #include <muster/wire/payload_sink.hpp>
 #include <optional>
@@ -30,11 +31,6 @@ inline constexpr bool has_address_sanitizer = __has_feature(address_sanitizer);
 #else
 inline constexpr bool has_address_sanitizer = false;
 #endif
-
-/// Asio's awaitable, or the task type of another coroutine library.
-template <class T>
-concept Awaitable =
-    requires(T value) { value.await_ready(); } || requires(T value) { std::move(value).operator co_await(); };
 
 /// Borrows the calling thread's T. Empty in a nested call, and once the thread has destroyed its T.
 template <class T>
@@ -146,16 +142,16 @@ struct ReusedValue {
     T value{};
 };
 
-/// Takes an Answer and hands the Reply in it to `handler`.
+/// Takes an Answer and hands the Reply in it to `handler`. It returns what that does, for refuse_coroutine().
 template <class Reply, class Handler>
 struct DecodingHandler {
     Handler handler;
     std::shared_ptr<const wire::Codec> codec;
-    void operator()(result<Answer> answer) {
+    decltype(auto) operator()(result<Answer> answer) {
         result<Reply> reply = answer
                                   ? codec->template decode<Reply>(answer->manifest, answer->payload.bytes())
                                   : result<Reply>{std::move(answer).error()};
-        std::move(handler)(std::move(reply));
+        return std::move(handler)(std::move(reply));
     }
 };
 

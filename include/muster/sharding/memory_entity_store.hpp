@@ -3,6 +3,7 @@
 /// An EntityStore in memory, with faults and delays, for tests and simulations.
 #include <functional>
 #include <muster/sharding/entity_store.hpp>
+#include <muster/sync_function.hpp>
 #include <string_view>
 
 namespace muster {
@@ -42,7 +43,7 @@ public:
         std::function<Fault(const Call&)> fault{};
         /// Gets each step, to run it once on any thread, now or later. A call whose step is dropped waits
         /// until the client is destroyed. An effect may run after that, like the write of a crashed process.
-        std::function<void(const Call&, Step, UniqueFunction<void()>)> schedule{};
+        SyncFunction<void(const Call&, Step, UniqueFunction<void()>)> schedule{};
     };
 
     struct Row {

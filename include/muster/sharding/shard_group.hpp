@@ -9,6 +9,7 @@
 #include <memory>
 #include <muster/node/daemon.hpp>
 #include <muster/sharding/shard_types.hpp>
+#include <muster/sync_function.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,7 +24,7 @@ namespace muster {
 struct ShardHost {
     /// If it throws or times out, the group keeps the state and tries again after a pause, with a new token.
     /// After three failures the shard tries another host.
-    std::function<void(ShardStart)> begin{};
+    SyncFunction<void(ShardStart)> begin{};
     /// Returns the state for the next owner. If it throws or times out, that one gets StateOrigin::Lost.
     /// It is also called when the node or the group stops; then the state may go nowhere.
     std::function<std::string(std::size_t shard)> end{};
@@ -32,7 +33,7 @@ struct ShardHost {
     std::function<boost::asio::awaitable<std::string>(std::size_t shard)> async_end{};
     /// Handles a message. The Delivery replies to the original sender. An exception is counted, and fails the
     /// ask. Optional.
-    std::function<void(std::size_t shard, std::string_view key, const Delivery&)> receive{};
+    SyncFunction<void(std::size_t shard, std::string_view key, const Delivery&)> receive{};
     /// For ShardGroupStatus::entities. Optional. Called on any thread, at any time.
     std::function<std::size_t()> entities{};
     /// Absent: the Runtime's thread. It may be a thread pool. Its context must outlive the group.

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <functional>
 #include <muster/sharding/shard_group.hpp>
+#include <muster/sync_function.hpp>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,11 +14,11 @@ namespace muster {
 
 /// ShardHost for the one shard of a Singleton, with the same rules. Give one form of begin and one of end.
 struct SingletonHost {
-    std::function<void(ShardStart)> begin{};
+    SyncFunction<void(ShardStart)> begin{};
     std::function<std::string()> end{};
     std::function<boost::asio::awaitable<void>(ShardStart)> async_begin{};
     std::function<boost::asio::awaitable<std::string>()> async_end{};
-    std::function<void(const Delivery&)> receive{}; ///< optional
+    SyncFunction<void(const Delivery&)> receive{}; ///< optional
     boost::asio::any_io_executor executor{};
     bool on_workers = false; ///< on the first one
 };

@@ -31,7 +31,8 @@ public:
 /// Takes the message only once the wait has succeeded, so that a cancellation loses none.
 template <class Message, class Handler>
 struct TopicReader {
-    void operator()(const result<void>& waited) { std::move(handler)(read(waited)); }
+    /// Returns what the handler does, for refuse_coroutine().
+    decltype(auto) operator()(const result<void>& waited) { return std::move(handler)(read(waited)); }
     result<Message> read(const result<void>& waited) const {
         if (!waited) return waited.error();
         const result<Slice> payload = queue->take();

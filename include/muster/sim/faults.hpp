@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <muster/sim/link_model.hpp>
+#include <muster/sync_function.hpp>
 #include <optional>
 #include <set>
 #include <span>
@@ -89,7 +90,7 @@ public:
     bool is_open(HostId from, HostId to) const;
 
     /// Told of each machine at an end of a link whose faults are set, before the change takes effect.
-    void on_fault(std::function<void(HostId)> told) { told_ = std::move(told); }
+    void on_fault(SyncFunction<void(HostId)> told) { told_ = std::move(told); }
 
     Fate decide(const Segment& segment, Instant now, Random& random) override;
     void corrupt(const Segment& segment, std::span<std::byte> payload, Random& random) override;
@@ -111,7 +112,7 @@ private:
     std::map<HostId, LinkFaults> ingress_;
     std::map<HostId, LinkFaults> egress_;
     std::map<Pair, Instant> busy_until_;
-    std::function<void(HostId)> told_;
+    SyncFunction<void(HostId)> told_;
 };
 
 } // namespace muster::sim

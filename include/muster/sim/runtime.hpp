@@ -8,6 +8,7 @@
 #include <muster/net/runtime.hpp>
 #include <muster/sim/link_model.hpp>
 #include <muster/sim/random.hpp>
+#include <muster/sync_function.hpp>
 #include <span>
 #include <string>
 #include <vector>
@@ -194,10 +195,10 @@ public:
     std::uint64_t trace_hash() const noexcept;
     std::uint64_t trace_count() const noexcept;
     /// Called with every trace event.
-    void on_trace(std::function<void(const TraceEvent&)> observer);
+    void on_trace(SyncFunction<void(const TraceEvent&)> observer);
     /// Called after each turn of a process, outside of it: the callback may destroy the process, and what it
     /// throws leaves run().
-    void on_turn(std::function<void(Runtime& process)> observer);
+    void on_turn(SyncFunction<void(Runtime& process)> observer);
 
 private:
     std::unique_ptr<Fabric> fabric_;

@@ -19,6 +19,7 @@
 #include <muster/node/remote_adapter.hpp>
 #include <muster/sim/faults.hpp>
 #include <muster/sim/runtime.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/transport/recording_sink.hpp>
 #include <optional>
 #include <set>
@@ -42,7 +43,7 @@ struct WorldOptions {
     /// resolver is keep-majority with 3 s of stable-after unless set otherwise.
     RemoteAdapterConfig config = default_config();
     /// Changes the configuration of one node before each start of it: roles, data center, strategy, lease.
-    std::function<void(std::size_t node, RemoteAdapterConfig& config)> configure{};
+    SyncFunction<void(std::size_t node, RemoteAdapterConfig& config)> configure{};
     /// Receives what no handler of a node takes; absent: that is recorded (World::Node::received). A sink
     /// copies whatever it keeps beyond the process's end: payloads share the process's receive buffers.
     std::function<std::shared_ptr<RemoteMessageSink>(std::size_t node)> make_sink{};

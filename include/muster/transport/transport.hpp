@@ -13,6 +13,7 @@
 #include <muster/cluster/protocol/gossip_pdu.hpp>
 #include <muster/cluster/protocol/messages.hpp>
 #include <muster/error.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/time.hpp>
 #include <muster/unique_function.hpp>
 #include <muster/wire/tell.hpp>
@@ -101,7 +102,9 @@ public:
         : write_(const_cast<void*>(static_cast<const void*>(std::addressof(write)))),
           call_([](void* what, std::span<std::byte> payload) {
               (*static_cast<std::remove_reference_t<Write>*>(what))(payload);
-          }) {}
+          }) {
+        detail::refuse_coroutine<Write&, std::span<std::byte>>();
+    }
     void operator()(std::span<std::byte> payload) const { call_(write_, payload); }
 
 private:

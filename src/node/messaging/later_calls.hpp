@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <muster/node/dispatcher.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/time.hpp>
 #include <optional>
 #include <utility>
@@ -16,9 +17,9 @@
 namespace muster {
 
 struct LaterCall final : Registration::Entry {
-    explicit LaterCall(std::function<void()> c) : callback(std::move(c)) {}
+    explicit LaterCall(SyncFunction<void()> c) : callback(std::move(c)) {}
     void end() noexcept override { is_over = true; }
-    const std::function<void()> callback;
+    const SyncFunction<void()> callback;
     std::atomic<bool> is_over{false};
 };
 

@@ -122,7 +122,7 @@ void LoopMessaging::expire_asks() {
 
 // --- timers
 
-Registration LoopMessaging::call_after(Duration delay, std::function<void()> callback) {
+Registration LoopMessaging::call_after(Duration delay, SyncFunction<void()> callback) {
     auto call = std::make_shared<LaterCall>(std::move(callback));
     post([weak = weak_from_this(), call, delay] {
         const auto self = weak.lock();

@@ -33,7 +33,7 @@ public:
     /// False once the loop is closed; for the node's loop, once the node has ended.
     bool post(UniqueFunction<void()> action) const;
     /// As ClusterDaemonHandle::call_after. `callback` must not throw.
-    Registration call_after(Duration delay, std::function<void()> callback);
+    Registration call_after(Duration delay, SyncFunction<void()> callback);
 
     /// The ask's number; nothing, and `asker` is left, when too many wait.
     std::optional<std::uint64_t> add_ask(const ActorAddress& to, const PublishedState& members,

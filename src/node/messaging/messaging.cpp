@@ -22,7 +22,7 @@ std::shared_ptr<Delivery::Port> make_port(net::Runtime& runtime, std::span<net::
     Loops loops{LoopMessaging::make(runtime, node.gate, 0, random)};
     for (net::Runtime* const worker : workers)
         loops.push_back(LoopMessaging::make(*worker, node.gate, loops.size(), random));
-    node.call_after = [own = loops.front()](Duration delay, std::function<void()> callback) {
+    node.call_after = [own = loops.front()](Duration delay, SyncFunction<void()> callback) {
         return own->call_after(delay, std::move(callback));
     };
     auto replies = std::make_shared<Replies>(node, runtime.metrics(), config.reply_timeout,
@@ -177,7 +177,7 @@ Registration Messaging::watch(const ActorAddress& actor, ActorWatch::Callback ca
 }
 
 Registration Messaging::call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
-                                   std::function<void()> callback) const {
+                                   SyncFunction<void()> callback) const {
     return loop.call_after(within_setting_range(delay), guarded(port_->node.gate, std::move(callback)));
 }
 

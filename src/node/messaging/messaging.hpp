@@ -42,7 +42,7 @@ public:
     Registration watch(const ActorAddress& actor, ActorWatch::Callback callback) const;
     /// On `loop`.
     Registration call_after(LoopMessaging& loop, std::chrono::milliseconds delay,
-                            std::function<void()> callback) const;
+                            SyncFunction<void()> callback) const;
     std::span<net::Runtime* const> workers() const noexcept { return workers_; }
     std::vector<WorkerStatus> worker_statuses() const { return monitor_->statuses(); }
 

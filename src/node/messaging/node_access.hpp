@@ -21,7 +21,7 @@ struct NodeAccess {
     ClusterTransport* transport = nullptr; ///< valid inside pass()
     const Sender* sender = nullptr;        ///< valid inside pass()
     /// As ClusterDaemonHandle::call_after: the callback runs on the Runtime's thread, never inside this call.
-    std::function<Registration(Duration, std::function<void()>)> call_after;
+    std::function<Registration(Duration, SyncFunction<void()>)> call_after;
 };
 
 } // namespace muster
