@@ -4,6 +4,7 @@
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
+#include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/net/runtime.hpp>
@@ -215,6 +216,7 @@ TellRoute ClusterDaemonHandle::route(const Address& to) const { return daemon_->
 std::size_t ClusterDaemonHandle::tell_members(std::string_view path, Tell message,
                                               std::string_view role) const {
     message.target_path = path;
+    const Slice shared = wire::give_payload_an_owner(message);
     std::size_t accepted = 0;
     for (const Member& member : snapshot().up_members(role))
         accepted += tell(member.address(), message) == TellResult::Queued ? 1 : 0;

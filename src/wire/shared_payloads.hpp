@@ -15,6 +15,35 @@ inline constexpr std::size_t shared_payload_bytes_min = 1024;
 /// frame, into which it is copied.
 inline constexpr std::size_t referred_payload_bytes_min = std::size_t{8} << 10;
 
+/// The buffer that keeps the payload of `tell` alive, or null. text() sets no payload_owner, because a
+/// program may give its result another payload; its copy counts only while the payload lies in it.
+inline Buffer* owner_of_payload(const Tell& tell) noexcept {
+    Buffer* const held = tell.hold.buffer();
+    if (tell.payload_owner != nullptr || held == nullptr) [[likely]]
+        return tell.payload_owner;
+    const std::size_t offset = reinterpret_cast<std::uintptr_t>(tell.payload.data()) -
+                               reinterpret_cast<std::uintptr_t>(held->data());
+    return offset < held->size() && tell.payload.size() <= held->size() - offset ? held : nullptr;
+}
+
+/// The payload of `tell` if the transport sends it from where it lies. Empty if it is copied into its frame.
+inline Slice referred_payload(const Tell& tell) noexcept {
+    Buffer* const owner =
+        tell.payload.size() >= referred_payload_bytes_min ? owner_of_payload(tell) : nullptr;
+    return owner != nullptr ? Slice{tell.payload, owner} : Slice{};
+}
+
+/// For a tell that is sent many times: copies a large borrowed payload once, so that no queue has to. Keep
+/// the result for as long as `tell` is used.
+[[nodiscard]] inline Slice give_payload_an_owner(Tell& tell) {
+    if (tell.payload.size() < referred_payload_bytes_min) return {};
+    Slice payload = referred_payload(tell);
+    if (payload.empty()) payload = Slice::copy_of(tell.payload);
+    tell.payload = payload.bytes();
+    tell.payload_owner = payload.owner();
+    return payload;
+}
+
 /// Whether a queue may keep the payload of `tell` where it lies, however long the queue is.
 inline bool may_borrow_payload(const ReceivedTell& tell) noexcept {
     if (tell.payload_owner == nullptr) return false;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "field_cursor.hpp"
+#include "shared_payloads.hpp"
 #include <cstring>
 #include <fmt/format.h>
 #include <muster/wire/frame.hpp>
@@ -245,8 +246,8 @@ KeptTell::KeptTell(const KeptTell& other)
     const std::size_t sender_bytes = tell_.sender_path ? tell_.sender_path->size() : 0;
     const std::size_t bytes =
         tell_.target_path.size() + tell_.manifest.size() + sender_bytes + tell_.trace_context.size();
-    payload_ =
-        tell_.payload_owner ? Slice{tell_.payload, tell_.payload_owner} : Slice::copy_of(tell_.payload);
+    Buffer* const owner = wire::owner_of_payload(tell_);
+    payload_ = owner ? Slice{tell_.payload, owner} : Slice::copy_of(tell_.payload);
     tell_.payload = payload_.bytes();
     tell_.payload_owner = payload_.owner();
     if (bytes == 0) return;

@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/// What a tell costs on its way to a worker and back: copies of its payload, and sends.
+/// What a tell costs on its way to the socket, to a worker and back: copies of its payload, and sends.
 #include "node_pair.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/shared_payloads.hpp"
 #include <algorithm>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/use_awaitable.hpp>
 
 namespace muster::test {
 namespace {
+
+constexpr std::string_view payload_mark = "<payload>";
 
 /// The memory that the connections of one node have received into and sent from. It keeps the received
 /// buffers, so no address is used twice.
@@ -21,6 +26,7 @@ struct SocketMemory {
 
     std::vector<Slice> received;
     std::set<const std::byte*> sent;
+    std::vector<const void*> marked; ///< the sent parts that begin with payload_mark, in order
 };
 
 class ObservedConnection final : public net::Connection {
@@ -35,7 +41,10 @@ public:
     }
     bool try_receive(Slice& /*out*/) override { return false; }
     net::Task<result<void>> send(std::span<const Slice> parts) override {
-        for (const Slice& part : parts) memory_.sent.insert(part.data());
+        for (const Slice& part : parts) {
+            memory_.sent.insert(part.data());
+            if (part.text().starts_with(payload_mark)) memory_.marked.push_back(part.data());
+        }
         return inner_->send(parts);
     }
     void close(net::Close how) override { inner_->close(how); }
@@ -55,9 +64,10 @@ struct ObservedNodes {
 /// Node 0 sends to a handler on the worker of node 1.
 class WorkerPath : public ObservedNodes, public NodePair {
 public:
-    void start_nodes(std::size_t retained_bytes_max = 64 * mib) {
+    void start_nodes(std::size_t retained_bytes_max = 64 * mib, const Configure& further = {}) {
         std::size_t index = 0;
         const auto configure = [&](RemoteAdapterConfig& config) {
+            if (further) further(config);
             config.daemon.workers = 1;
             config.transport.retained_bytes_max = retained_bytes_max;
             config.transport.decorate_connection =
@@ -205,6 +215,223 @@ TEST_F(WorkerPath, ARoundTripTakesTwoSends) {
     const std::int64_t idle = sends() - before - busy; // heartbeats and gossip
     EXPECT_GE(busy, 2 * asks_in_turn);
     EXPECT_LE(busy - idle, 2 * asks_in_turn + 5);
+}
+
+/// Follows the buffers of an application to the sockets.
+class ZeroCopy : public WorkerPath {
+public:
+    /// The smallest that is not copied, one within a frame, and one that travels in fragments.
+    static constexpr std::array<std::size_t, 3> sizes{wire::referred_payload_bytes_min, 100 * kib, mib};
+
+    void start_readers(const Configure& configure = {}) {
+        start_nodes(64 * mib, configure);
+        const auto read = [this](const Delivery& tell) {
+            arrived.emplace_back(tell.text());
+            if (tell.is_question()) tell.reply(text("read"));
+        };
+        for (std::size_t i = 0; i < memory.size(); ++i)
+            readers.push_back(node(i).receive(path, read).value());
+    }
+    /// Content that differs from all before it, and in each of its parts.
+    std::string content(std::size_t bytes) {
+        std::string made{payload_mark};
+        while (made.size() < bytes) made += std::to_string(++counter);
+        made.resize(bytes);
+        contents.push_back(made);
+        return made;
+    }
+    Tell moved(std::size_t bytes) {
+        std::string payload = content(bytes);
+        addresses.push_back(payload.data());
+        return zero_copy_tell("text", std::move(payload));
+    }
+    void expect_sent_uncopied_by(std::size_t sender) {
+        ASSERT_TRUE(world.run_until([&] { return arrived.size() == contents.size(); }));
+        EXPECT_TRUE(arrived == contents);
+        EXPECT_EQ(memory.at(sender).marked, addresses);
+    }
+    /// Sends a shared block to node 1, and keeps no reference to it.
+    std::weak_ptr<std::string> tell_shared(std::size_t bytes, TellResult expected = TellResult::Queued) {
+        const auto block = std::make_shared<std::string>(content(bytes));
+        addresses.push_back(block->data());
+        EXPECT_EQ(node(0).tell(worker(1), zero_copy_tell("text", block, std::span{*block})), expected);
+        return block;
+    }
+
+    std::size_t counter = 0;
+    std::vector<std::string> contents;
+    std::vector<const void*> addresses; ///< of the application's buffers
+    std::vector<std::string> arrived;
+    std::vector<Registration> readers;
+};
+
+TEST_F(ZeroCopy, ATellIsSentFromAStringAVectorOrASharedBlock) {
+    start_readers();
+    for (const std::size_t bytes : sizes) {
+        EXPECT_EQ(node(0).tell(worker(1), moved(bytes)), TellResult::Queued);
+        const std::string characters = content(bytes);
+        std::vector<char> elements(characters.begin(), characters.end());
+        addresses.push_back(elements.data());
+        EXPECT_EQ(node(0).tell(worker(1), zero_copy_tell("text", std::move(elements))), TellResult::Queued);
+        tell_shared(bytes);
+    }
+    expect_sent_uncopied_by(0);
+}
+
+TEST_F(ZeroCopy, ATellBehindAFragmentedOneIsNotCopied) {
+    start_readers();
+    for (const std::size_t bytes : {mib, 100 * kib, 8 * kib})
+        EXPECT_EQ(node(0).tell(worker(1), moved(bytes)), TellResult::Queued);
+    expect_sent_uncopied_by(0);
+}
+
+TEST_F(ZeroCopy, ATellWithATraceContextIsNotCopied) {
+    start_readers();
+    std::vector<std::string> traces;
+    readers[1].end();
+    on_tell([&](const Delivery& tell) {
+        arrived.emplace_back(tell.text());
+        traces.emplace_back(Slice{tell.trace_context()}.text());
+    });
+    for (const std::size_t bytes : sizes) {
+        Tell traced = moved(bytes);
+        traced.trace_context = payload_of("trace");
+        EXPECT_EQ(node(0).tell(worker(1), traced), TellResult::Queued);
+    }
+    expect_sent_uncopied_by(0);
+    EXPECT_EQ(traces, std::vector<std::string>(sizes.size(), "trace"));
+}
+
+TEST_F(ZeroCopy, ATellFromAWorkerIsNotCopied) {
+    start_readers();
+    node(0).workers()[0]->post([this] {
+        for (const std::size_t bytes : sizes)
+            EXPECT_EQ(node(0).tell(worker(1), moved(bytes)), TellResult::Queued);
+    });
+    ASSERT_TRUE(world.run_until([&] { return !contents.empty(); }));
+    expect_sent_uncopied_by(0);
+}
+
+TEST_F(ZeroCopy, TellsThatWaitForRoomAreNotCopied) {
+    start_readers(small_queues);
+    Outcomes queued;
+    for (int i = 0; i < 10; ++i) node(0).async_tell(worker(1), moved(100 * kib), queued.token());
+    EXPECT_EQ(node(0).tell(worker(1), text("more")), TellResult::Full);
+    node(0).async_tell(worker(1), moved(mib), queued.token());
+    expect_sent_uncopied_by(0);
+    EXPECT_EQ(queued.succeeded, 11U);
+}
+
+TEST_F(ZeroCopy, AnAskIsNotCopiedEvenIfItBeginsAfterItsTellIsGone) {
+    start_readers();
+    for (const std::size_t bytes : sizes) {
+        node(0).async_ask(worker(1), moved(bytes), 1h, asks.token());
+        auto later = node(0).async_ask(worker(1), moved(bytes), 1h, boost::asio::deferred);
+        std::move(later)(asks.token());
+    }
+    expect_sent_uncopied_by(0);
+    ASSERT_TRUE(wait_for(asks, 2 * sizes.size()));
+    EXPECT_EQ(asks.succeeded, asks.ended);
+}
+
+TEST_F(ZeroCopy, NoFormOfReplyIsCopiedEvenIfItWaitsForRoom) {
+    start_nodes(64 * mib, small_queues);
+    std::size_t bytes = 0;
+    handler = node(1)
+                  .receive(path,
+                           [&](const Delivery& request) {
+                               if (request.text() == "now")
+                                   request.reply(moved(bytes));
+                               else if (request.text() == "later")
+                                   request.responder().reply(moved(bytes));
+                               else
+                                   request.async_reply(moved(bytes), 1h, replies.token());
+                           })
+                  .value();
+    const auto keep = [this](const result<Answer>& answer) {
+        arrived.emplace_back(answer.value().payload.text());
+    };
+    for (const std::size_t size : sizes) {
+        bytes = size;
+        const std::size_t before = arrived.size();
+        for (const char* const form : {"now", "later", "awaited", "now", "later", "awaited"})
+            node(0).async_ask(worker(1), text(form), 1h, keep);
+        ASSERT_TRUE(world.run_until([&] { return arrived.size() == before + 6; }));
+    }
+    expect_sent_uncopied_by(1);
+    EXPECT_GT(metric(1, "node.replies.waited"), 0);
+}
+
+TEST_F(ZeroCopy, TellMembersSendsOneBufferToAll) {
+    start_readers();
+    for (const std::size_t bytes : sizes) {
+        memory[0].marked.clear();
+        arrived.clear();
+        EXPECT_EQ(node(0).tell_members(path, moved(bytes)), 3U);
+        ASSERT_TRUE(world.run_until([&] { return arrived.size() == 3; }));
+        EXPECT_TRUE(arrived == std::vector<std::string>(3, contents.back()));
+        EXPECT_EQ(memory[0].marked, std::vector<const void*>(2, addresses.back()));
+    }
+}
+
+TEST_F(ZeroCopy, TellMembersCopiesABorrowedPayloadOnce) {
+    start_readers();
+    for (const std::size_t bytes : sizes) {
+        memory[0].marked.clear();
+        arrived.clear();
+        std::string borrowed = content(bytes);
+        EXPECT_EQ(node(0).tell_members(path, text(borrowed)), 3U);
+        std::ranges::fill(borrowed, '!');
+        ASSERT_TRUE(world.run_until([&] { return arrived.size() == 3; }));
+        EXPECT_TRUE(arrived == std::vector<std::string>(3, contents.back()));
+        ASSERT_EQ(memory[0].marked.size(), 2U);
+        EXPECT_EQ(memory[0].marked[0], memory[0].marked[1]);
+    }
+}
+
+TEST_F(ZeroCopy, ABufferIsReleasedAfterItsConfirmationAndNotBefore) {
+    start_readers();
+    for (const std::size_t bytes : sizes) {
+        cut(0, 1);
+        const std::weak_ptr<std::string> block = tell_shared(bytes);
+        world.network.run_for(1s);
+        EXPECT_FALSE(block.expired());
+        world.links->heal();
+        ASSERT_TRUE(world.run_until([&] { return block.expired(); }));
+        EXPECT_TRUE(arrived == contents);
+    }
+}
+
+TEST_F(ZeroCopy, ABufferIsReleasedWhenItsTellIsRefusedOrItsSessionEnds) {
+    start_readers(small_queues);
+    cut(0, 1);
+    const std::weak_ptr<std::string> queued = tell_shared(200 * kib);
+    EXPECT_TRUE(tell_shared(200 * kib, TellResult::Full).expired());
+    EXPECT_FALSE(queued.expired());
+    EXPECT_TRUE(world.run_until([&] { return queued.expired(); }, 120s));
+    EXPECT_TRUE(arrived.empty());
+}
+
+boost::asio::awaitable<void> ask_for_prices(ClusterDaemonHandle& node, ActorAddress to, std::string symbol) {
+    const Tell named = text("the last price of " + symbol);
+    (co_await node.async_ask(to, named, 1h, boost::asio::use_awaitable)).value();
+    (co_await node.async_ask(to, text("the first price of " + symbol), 1h, boost::asio::use_awaitable))
+        .value();
+    (co_await node.async_ask(to, {.payload = payload_of(symbol)}, 1h, boost::asio::use_awaitable)).value();
+    // Released programs may have a conditional here, which g++ 12 mishandles for types with a destructor.
+    const bool is_known = symbol == "ACME";
+    (co_await node.async_ask(to, is_known ? text("known") : text("new"), 1h, boost::asio::use_awaitable))
+        .value();
+}
+
+TEST_F(ZeroCopy, ACoroutineAsksWithTheTextOfATemporaryString) {
+    start_readers();
+    bool has_ended = false;
+    co_spawn(world[0].runtime->executor(), ask_for_prices(node(0), worker(1), "ACME"),
+             [&](const std::exception_ptr& thrown) { has_ended = !thrown; });
+    ASSERT_TRUE(world.run_until([&] { return has_ended; }));
+    EXPECT_EQ(arrived, (std::vector<std::string>{"the last price of ACME", "the first price of ACME", "ACME",
+                                                 "known"}));
 }
 
 } // namespace

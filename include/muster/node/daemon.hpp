@@ -403,7 +403,8 @@ public:
     /// those of tell(). It answers NoRoute once this node has ended.
     TellRoute route(const Address& to) const;
     /// Tells the actors with this path on all members of this data center that are Up and have `role` (empty:
-    /// any), this node among them. How many of these tells were accepted.
+    /// any), this node among them. How many of these tells were accepted. Their queues share a payload of 8
+    /// KiB or more: a borrowed one is copied once, and that of zero_copy_tell() not at all.
     std::size_t tell_members(std::string_view path, Tell message, std::string_view role = {}) const;
 
     /// Coordinated shutdown with reason Requested: leaves if it is a member, then closes the transport.

@@ -23,19 +23,13 @@
 #include <muster/node/responder.hpp>
 #include <muster/sync_function.hpp>
 #include <muster/transport/transport.hpp>
+#include <muster/wire/payload.hpp> // IWYU pragma: export
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
 namespace muster {
-
-/// Text as the payload of a tell.
-inline std::span<const std::byte> payload_of(std::string_view text) noexcept {
-    return std::as_bytes(std::span{text});
-}
-/// A tell that says `text`, with the manifest "text". For whom it is, the function that takes it knows.
-inline Tell text(std::string_view text) noexcept { return {.manifest = "text", .payload = payload_of(text)}; }
 
 /// Ends a handler or a watch when it is destroyed. After its destructor no call begins; one that runs on
 /// another thread may still be running. Movable; any thread; also inside the call, and after the node.

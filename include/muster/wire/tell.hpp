@@ -26,9 +26,44 @@ struct AskNumber {
     std::uint64_t value = 0;
 };
 
+/// A reference on a Buffer, or nothing. Only the object that took the reference releases it: g++ 12 may copy
+/// a temporary in the operand of co_await bit by bit, and destroy both.
+class BufferHold {
+public:
+    constexpr BufferHold() noexcept = default;
+    explicit BufferHold(Buffer* buffer) noexcept { take(buffer); }
+    constexpr BufferHold(const BufferHold& other) noexcept { take(other.buffer_); }
+    constexpr BufferHold& operator=(const BufferHold& other) noexcept {
+        if (this == &other || (buffer_ == nullptr && other.buffer_ == nullptr)) [[likely]]
+            return *this;
+        Buffer* const before = taken_by_ == this ? buffer_ : nullptr;
+        take(other.buffer_);
+        if (before != nullptr) before->release();
+        return *this;
+    }
+    constexpr ~BufferHold() {
+        if (buffer_ != nullptr && taken_by_ == this) [[unlikely]]
+            buffer_->release();
+    }
+
+    Buffer* buffer() const noexcept { return buffer_; }
+
+private:
+    constexpr void take(Buffer* buffer) noexcept {
+        buffer_ = buffer;
+        taken_by_ = buffer != nullptr ? this : nullptr;
+        if (buffer != nullptr) [[unlikely]]
+            buffer->retain();
+    }
+
+    Buffer* buffer_ = nullptr;
+    const BufferHold* taken_by_ = nullptr;
+};
+
 } // namespace detail
 
 /// One tell, as views: into the caller's memory when it is sent, into the frame's body when it was parsed.
+/// It borrows that memory, unless zero_copy_tell() made it, or text() of a temporary string.
 struct Tell {
     std::string_view target_path{};
     std::string_view manifest{};
@@ -50,7 +85,8 @@ struct Tell {
     /// for it with a full mailbox. Set it only where the recipient has asked for the tell, because nothing
     /// else limits their number. `priority` takes precedence.
     bool reply = false;
-    detail::AskNumber ask{}; ///< set by muster
+    detail::AskNumber ask{};   ///< set by muster
+    detail::BufferHold hold{}; ///< set by muster: the memory that this Tell and its copies own
 };
 
 /// A tell for later. It borrows what its Tell borrows; a copy of it, which is also what it is moved to, has

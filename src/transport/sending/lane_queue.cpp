@@ -2,8 +2,29 @@
 #include "lane_queue.hpp"
 
 #include "wire/shared_payloads.hpp"
+#include <algorithm>
 
 namespace muster::transport {
+namespace {
+
+/// What comes before a payload, and what comes after it, is written into a chunk up to this size each.
+constexpr std::size_t around_payload_bytes_max = 1024;
+
+Outbox::Frame frame_for_waiting(const Tell& tell, std::size_t bytes) {
+    Slice referred = wire::referred_payload(tell);
+    if (referred.empty() ||
+        std::max(wire::tell_head_bytes(tell), wire::tell_tail_bytes(tell)) > around_payload_bytes_max) {
+        Buffer* const whole = Buffer::allocate(bytes);
+        wire::write_tell(whole->data(), tell, bytes);
+        return Slice::adopt(whole, {whole->data(), bytes});
+    }
+    Buffer* const around = Buffer::allocate(bytes - referred.size());
+    std::byte* const tail = wire::write_tell_head(around->data(), tell, bytes);
+    return {Slice::adopt(around, {around->data(), tail}), std::move(referred),
+            Slice{{tail, wire::write_tell_tail(tail, tell)}, around}};
+}
+
+} // namespace
 
 // --- any thread
 
@@ -35,7 +56,7 @@ TellResult LaneQueue::tell_plain(const Tell& tell) {
     }
     if (large_.takes(tell.target_path, bytes)) [[unlikely]]
         return answer(large_.put(tell, bytes));
-    if (!tell.trace_context.empty()) [[unlikely]]
+    if (!tell.trace_context.empty() && wire::referred_payload(tell).empty()) [[unlikely]]
         return answer(tell_whole(tell, bytes));
     if (bytes <= Outbox::whole_bytes_max) [[likely]]
         return answer(outbox_.put(tell, bytes));
@@ -52,17 +73,18 @@ TellResult LaneQueue::refuse_unsendable(const Tell& tell, std::size_t bytes, std
 }
 
 Outbox::Put LaneQueue::tell_large(const Tell& tell, std::size_t bytes) {
-    std::array<std::byte, 1024> head;
-    std::array<std::byte, 1024> tail;
+    std::array<std::byte, around_payload_bytes_max> head;
+    std::array<std::byte, around_payload_bytes_max> tail;
     const std::size_t head_bytes = wire::tell_head_bytes(tell);
     const std::size_t tail_bytes = wire::tell_tail_bytes(tell);
-    const bool refers = tell.payload_owner && tell.payload.size() >= wire::referred_payload_bytes_min;
+    Slice referred = wire::referred_payload(tell);
+    const bool refers = !referred.empty();
     if ((refers || bytes <= Outbox::chunked_bytes_max) && head_bytes <= head.size() &&
         tail_bytes <= tail.size()) {
         wire::write_tell_head(head.data(), tell, bytes);
         wire::write_tell_tail(tail.data(), tell);
         if (refers)
-            return outbox_.put(std::span{head}.first(head_bytes), Slice{tell.payload, tell.payload_owner},
+            return outbox_.put(std::span{head}.first(head_bytes), std::move(referred),
                                std::span{tail}.first(tail_bytes));
         const std::array<std::span<const std::byte>, 3> parts{std::span{head}.first(head_bytes), tell.payload,
                                                               std::span{tail}.first(tail_bytes)};
@@ -102,9 +124,7 @@ void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)
     } else if (large_.takes(tell.target_path, bytes)) {
         result = answer(large_.put_when_room(tell, bytes, done));
     } else {
-        Buffer* buffer = Buffer::allocate(bytes);
-        wire::write_tell(buffer->data(), tell, bytes);
-        result = answer(outbox_.put_when_room(Slice::adopt(buffer, {buffer->data(), bytes}), done));
+        result = answer(outbox_.put_when_room(frame_for_waiting(tell, bytes), done));
     }
     if (!done) return; // the tell waits, and complete_granted() answers
     lifeline_.use([&](net::Runtime& runtime, Counters&) {
@@ -148,8 +168,9 @@ void LaneQueue::wake_runner() {
 
 TellBatchResult LaneQueue::tell_all(const Tell& tell, std::span<const std::string_view> targets) {
     Tell one = tell;
+    one.payload_owner = wire::owner_of_payload(tell);
     Slice payload;
-    if (!tell.payload_owner && tell.payload.size() > Outbox::whole_bytes_max / 2) {
+    if (!one.payload_owner && tell.payload.size() > Outbox::whole_bytes_max / 2) {
         payload = Slice::copy_of(tell.payload);
         one.payload = payload.bytes();
         one.payload_owner = payload.owner();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "large_queue.hpp"
 
+#include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <cstring>
 #include <initializer_list>
@@ -48,7 +49,8 @@ LargeQueue::Frame LargeQueue::frame_of(const Tell& tell, std::size_t bytes, bool
     const std::size_t chunk_bytes = chunks_->chunk_bytes();
     const bool packs =
         bytes >= chunk_bytes && bytes <= packed_bytes_max && part_bytes_max_ >= chunk_bytes / 2;
-    if (!is_large || (!packs && !tell.payload_owner)) {
+    const Slice referred = wire::referred_payload(tell);
+    if (referred.empty() && !(is_large && packs)) {
         Buffer* const whole = Buffer::allocate(bytes);
         wire::write_tell(whole->data(), tell, bytes);
         return {{Slice::adopt(whole, {whole->data(), bytes})}, bytes, is_large};
@@ -57,7 +59,7 @@ LargeQueue::Frame LargeQueue::frame_of(const Tell& tell, std::size_t bytes, bool
     std::byte* const tail = wire::write_tell_head(around->data(), tell, bytes);
     const Slice head = Slice::adopt(around, {around->data(), tail});
     const Slice end{{tail, wire::write_tell_tail(tail, tell)}, around};
-    if (tell.payload_owner) return {{head, Slice{tell.payload, tell.payload_owner}, end}, bytes, true};
+    if (!referred.empty()) return {{head, referred, end}, bytes, is_large};
     return {packed(*chunks_, part_bytes_max_, {head.bytes(), tell.payload, end.bytes()}), bytes, true};
 }
 

@@ -118,11 +118,11 @@ Outbox::Put Outbox::put(std::span<const std::span<const std::byte>> parts) {
     return accepted();
 }
 
-Outbox::Put Outbox::put_when_room(Slice frame, Done& done) {
+Outbox::Put Outbox::put_when_room(Frame frame, Done& done) {
     const std::scoped_lock lock{mutex_};
     if (closed_) return Put::Closed;
     if (refusal(frame.size()) == Put::Queued) {
-        push(std::move(frame), 1);
+        push(frame);
         return accepted();
     }
     if (waiting_.size() - first_waiting_ >= limits_.waiting_max ||
@@ -172,6 +172,11 @@ void Outbox::push(Slice frames, std::uint32_t tells) {
     pieces_.push_back({std::move(frames), 0, tells});
 }
 
+void Outbox::push(const Frame& frame) {
+    if (frame.payload.empty()) return push(frame.head, 1);
+    push(frame.head.bytes(), frame.payload, frame.tail.bytes(), 1);
+}
+
 Outbox::Batch Outbox::take(std::vector<Slice>& out, std::size_t bytes_max) {
     const std::scoped_lock lock{mutex_};
     seal_tail();
@@ -213,11 +218,12 @@ bool Outbox::sent(std::size_t bytes) {
 void Outbox::admit_waiting() {
     if (first_waiting_ == waiting_.size() || !is_quarter_free()) return;
     while (first_waiting_ < waiting_.size() && has_room(waiting_[first_waiting_].frame.size())) {
-        reserve_more(pieces_, 2);
         reserve_more(granted_, 1);
-        Waiting& next = waiting_[first_waiting_++];
+        Waiting& next = waiting_[first_waiting_];
+        push(next.frame); // first: without memory the tell goes on waiting
+        ++first_waiting_;
         waiting_bytes_ -= next.frame.size();
-        push(std::move(next.frame), 1);
+        next.frame = Slice{}; // the entry may stay for long
         granted_.push_back(std::move(next.done));
     }
     forget_passed(waiting_, first_waiting_);

@@ -99,9 +99,20 @@ public:
                                     std::span<const NumberedText> texts);
     const std::shared_ptr<ChunkPool>& chunks() const noexcept { return chunks_; }
 
+    /// An encoded frame: whole in `head`, or around a payload that is sent from where it lies.
+    struct Frame {
+        Frame(Slice whole) noexcept : head(std::move(whole)) {}
+        Frame(Slice before, Slice referred, Slice after) noexcept
+            : head(std::move(before)), payload(std::move(referred)), tail(std::move(after)) {}
+        std::size_t size() const noexcept { return head.size() + payload.size() + tail.size(); }
+
+        Slice head;
+        Slice payload;
+        Slice tail;
+    };
     /// Queues an encoded frame, now or as soon as there is room, in the order of calls. Full: too many wait.
     /// `done` is taken only if the frame has to wait, and reaches the writer through take_granted().
-    Put put_when_room(Slice frame, Done& done);
+    Put put_when_room(Frame frame, Done& done);
 
     // --- the writer
     struct Batch {
@@ -171,7 +182,7 @@ private:
         std::uint32_t frames = 0; ///< that end here
     };
     struct Waiting {
-        Slice frame;
+        Frame frame;
         Done done;
     };
 
@@ -221,6 +232,7 @@ private:
     void begin_tail(Buffer& chunk) noexcept;
     void seal_tail();
     void push(Slice frames, std::uint32_t tells);
+    void push(const Frame& frame);
     void push(std::span<const std::byte> head, Slice payload, std::span<const std::byte> tail,
               std::uint32_t tells);
     void admit_waiting();
