@@ -14,19 +14,14 @@
 
 namespace muster::detail {
 
-/// Asio's awaitable, or the task type of another coroutine library.
 template <class T>
-concept Awaitable =
-    requires(T value) { value.await_ready(); } || requires(T value) { std::move(value).operator co_await(); };
+using InitialSuspend =
+    decltype(std::declval<typename std::coroutine_traits<T>::promise_type&>().initial_suspend());
 
-template <class T, class Suspend>
-concept StartsWith =
-    std::is_same_v<decltype(std::declval<typename T::promise_type&>().initial_suspend()), Suspend>;
-
-/// A result that loses its work if it is discarded. A coroutine that starts by itself is left alone.
+/// A result that is known to lose its work if it is discarded. A future or a coroutine that may have started
+/// by itself is left alone, because a program that discards one works.
 template <class T>
-concept LazyCoroutine = std::is_class_v<T> && !StartsWith<T, std::suspend_never> &&
-                        (Awaitable<T> || StartsWith<T, std::suspend_always>);
+concept LazyCoroutine = std::is_class_v<T> && std::is_same_v<InitialSuspend<T>, std::suspend_always>;
 
 /// Fails to compile if calling `Callback` with `Args` only creates a coroutine.
 template <class Callback, class... Args>

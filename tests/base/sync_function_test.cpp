@@ -31,6 +31,17 @@ TEST(SyncFunction, RunsACoroutineThatStartsByItself) {
     EXPECT_EQ(calls, 1);
 }
 
+TEST(SyncFunction, IgnoresAFutureThatCouldBeAwaited) {
+    struct Future : std::suspend_always {};
+    int submitted = 0;
+    const SyncFunction<void()> function = [&submitted] {
+        ++submitted;
+        return Future{};
+    };
+    function();
+    EXPECT_EQ(submitted, 1);
+}
+
 TEST(SyncFunction, IgnoresAnOrdinaryResult) {
     int calls = 0;
     const SyncFunction<void()> function = [&calls] { return ++calls; };

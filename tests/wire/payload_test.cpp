@@ -5,6 +5,7 @@
 #include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <array>
+#include <boost/core/detail/string_view.hpp>
 #include <gtest/gtest.h>
 #include <memory_resource>
 #include <new>
@@ -47,6 +48,7 @@ TEST(TextTell, BorrowsAVariableAViewAndAPointer) {
         EXPECT_EQ(payload_text(tell).data(), line.data());
         EXPECT_EQ(tell.payload.size(), line.size());
     }
+    EXPECT_EQ(payload_text(text(boost::core::string_view{line})).data(), line.data());
     EXPECT_TRUE(text({}).payload.empty());
 }
 

@@ -9,7 +9,6 @@
 #include <concepts>
 #include <memory>
 #include <muster/node/daemon.hpp>
-#include <muster/sync_function.hpp>
 #include <muster/wire/codec.hpp>
 #include <muster/wire/payload_sink.hpp>
 #include <optional>
@@ -31,6 +30,11 @@ inline constexpr bool has_address_sanitizer = __has_feature(address_sanitizer);
 #else
 inline constexpr bool has_address_sanitizer = false;
 #endif
+
+/// Asio's awaitable, or the task type of another coroutine library.
+template <class T>
+concept Awaitable =
+    requires(T value) { value.await_ready(); } || requires(T value) { std::move(value).operator co_await(); };
 
 /// Borrows the calling thread's T. Empty in a nested call, and once the thread has destroyed its T.
 template <class T>
