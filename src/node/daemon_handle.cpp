@@ -5,6 +5,7 @@
 #include "daemon_impl.hpp"
 #include "metadata/service.hpp"
 #include "node/common/downing.hpp"
+#include "wire/shared_payloads.hpp"
 #include <algorithm>
 #include <muster/cluster/state/gossip_limits.hpp>
 #include <muster/net/runtime.hpp>
@@ -79,7 +80,7 @@ MemberMetadata ClusterDaemonHandle::metadata_of(const UniqueAddress& member) con
     return member == unique_address() ? service.own() : service.of(member);
 }
 
-Registration ClusterDaemonHandle::on_metadata(std::function<void(const MetadataChanged&)> callback) {
+Registration ClusterDaemonHandle::on_metadata(SyncFunction<void(const MetadataChanged&)> callback) {
     return daemon_->member_metadata().observe(daemon_->guarded(std::move(callback)));
 }
 
@@ -92,11 +93,11 @@ std::function<void(GossipPdu)> ClusterDaemonHandle::gossip_inbox() const {
     };
 }
 
-void ClusterDaemonHandle::on_member_up(std::function<void()> callback) {
+void ClusterDaemonHandle::on_member_up(SyncFunction<void()> callback) {
     daemon_->events().on_member_up(std::move(callback));
 }
 
-void ClusterDaemonHandle::on_member_removed(std::function<void()> callback) {
+void ClusterDaemonHandle::on_member_removed(SyncFunction<void()> callback) {
     daemon_->events().on_member_removed(std::move(callback));
 }
 
@@ -122,8 +123,7 @@ void ClusterDaemonHandle::remove_shutdown_task(ShutdownPhase phase, std::string 
     daemon_->post([phase, name = std::move(name)](Daemon& d) { d.remove_shutdown_task(phase, name); });
 }
 
-Registration ClusterDaemonHandle::watch_node(const UniqueAddress& node,
-                                             std::function<void(NodeFate)> callback,
+Registration ClusterDaemonHandle::watch_node(const UniqueAddress& node, SyncFunction<void(NodeFate)> callback,
                                              std::optional<std::chrono::milliseconds> unreachable_for) {
     std::optional<Duration> patience;
     if (unreachable_for)
@@ -135,8 +135,7 @@ Registration ClusterDaemonHandle::watch_node(const UniqueAddress& node,
     return Registration(std::move(watch));
 }
 
-Registration ClusterDaemonHandle::call_after(std::chrono::milliseconds delay,
-                                             std::function<void()> callback) {
+Registration ClusterDaemonHandle::call_after(std::chrono::milliseconds delay, SyncFunction<void()> callback) {
     const Messaging& messaging = daemon_->messaging();
     return messaging.call_after(messaging.current_loop(), delay, std::move(callback));
 }
@@ -147,7 +146,7 @@ Registration ClusterDaemonHandle::watch(const ActorAddress& actor, std::function
 }
 
 Registration ClusterDaemonHandle::start_watch(const ActorAddress& actor,
-                                              std::function<void(ActorFate, std::string_view)> callback) {
+                                              SyncFunction<void(ActorFate, std::string_view)> callback) {
     return daemon_->messaging().watch(actor, std::move(callback));
 }
 
@@ -159,7 +158,7 @@ std::vector<WorkerStatus> ClusterDaemonHandle::worker_statuses() const {
     return daemon_->messaging().worker_statuses();
 }
 
-Registration ClusterDaemonHandle::on_session_ended(std::function<void(const SessionEnd&)> callback) {
+Registration ClusterDaemonHandle::on_session_ended(SyncFunction<void(const SessionEnd&)> callback) {
     return daemon_->messaging().session_observers().add(daemon_->guarded(std::move(callback)));
 }
 
@@ -222,6 +221,7 @@ TellRoute ClusterDaemonHandle::route(const Address& to) const { return daemon_->
 std::size_t ClusterDaemonHandle::tell_members(std::string_view path, Tell message,
                                               std::string_view role) const {
     message.target_path = path;
+    const Slice shared = wire::give_payload_an_owner(message);
     std::size_t accepted = 0;
     for (const Member& member : snapshot().up_members(role))
         accepted += tell(member.address(), message) == TellResult::Queued ? 1 : 0;

@@ -22,20 +22,15 @@
 #include <muster/node/completion.hpp>
 #include <muster/node/mailbox_options.hpp>
 #include <muster/node/responder.hpp>
+#include <muster/sync_function.hpp>
 #include <muster/transport/transport.hpp>
+#include <muster/wire/payload.hpp> // IWYU pragma: export
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
 namespace muster {
-
-/// Text as the payload of a tell.
-inline std::span<const std::byte> payload_of(std::string_view text) noexcept {
-    return std::as_bytes(std::span{text});
-}
-/// A tell that says `text`, with the manifest "text". For whom it is, the function that takes it knows.
-inline Tell text(std::string_view text) noexcept { return {.manifest = "text", .payload = payload_of(text)}; }
 
 /// Ends a handler or a watch when it is destroyed. After its destructor no call begins; one that runs on
 /// another thread may still be running. Movable; any thread; also inside the call, and after the node.
@@ -235,7 +230,7 @@ private:
 /// exception fails the question that it was asked, is counted and logged, and harms no other tell.
 class Dispatcher final : public RemoteMessageSink {
 public:
-    using Handler = std::function<void(const Delivery&)>;
+    using Handler = SyncFunction<void(const Delivery&)>;
 
     /// `rest` receives what no handler takes, in batches and in order, with the tags of interned texts.
     explicit Dispatcher(std::shared_ptr<RemoteMessageSink> rest = nullptr);

@@ -146,16 +146,16 @@ struct ReusedValue {
     T value{};
 };
 
-/// Takes an Answer and hands the Reply in it to `handler`.
+/// Takes an Answer and hands the Reply in it to `handler`. It returns what that does, for refuse_coroutine().
 template <class Reply, class Handler>
 struct DecodingHandler {
     Handler handler;
     std::shared_ptr<const wire::Codec> codec;
-    void operator()(result<Answer> answer) {
+    decltype(auto) operator()(result<Answer> answer) {
         result<Reply> reply = answer
                                   ? codec->template decode<Reply>(answer->manifest, answer->payload.bytes())
                                   : result<Reply>{std::move(answer).error()};
-        std::move(handler)(std::move(reply));
+        return std::move(handler)(std::move(reply));
     }
 };
 
