@@ -280,6 +280,24 @@ Call take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTi
     return call;
 }
 
+Call take_due_rows(std::shared_ptr<const StoreScope> scope, const DueRowQuery& query,
+                   EntityStore::Done<std::vector<DueRowName>> done) {
+    const WallTime expired_by = std::min(query.replies_expired_by, query.now);
+    // Unsigned, because the difference may exceed 63 bits.
+    const std::uint64_t lead_ms =
+        static_cast<std::uint64_t>(query.now.ms) - static_cast<std::uint64_t>(expired_by.ms);
+    const auto parking_ms_max = static_cast<std::uint64_t>(parked_until(query.now).ms - query.now.ms);
+    const WallTime parked_to{query.now.ms + static_cast<std::int64_t>(std::min(lead_ms, parking_ms_max))};
+    return typed_call<std::vector<DueRowName>>(
+        {.kind = Kind::TakeDueRows,
+         .claim = {std::move(scope), {}, {}},
+         .number = std::min<std::uint64_t>(query.count_max, stored_number_max),
+         .time = query.now,
+         .retry_at = query.retry_at,
+         .details = ReplyExpiry{expired_by, parked_to}},
+        std::move(done));
+}
+
 Call list_upcoming_rows(std::shared_ptr<const StoreScope> scope, const UpcomingRowQuery& query,
                         EntityStore::Done<UpcomingRowPage> done) {
     Request request{.kind = Kind::ListUpcoming,

@@ -55,13 +55,16 @@ enum class Kind : std::uint8_t {
     TakeDueKeys,
     ListUpcoming, ///< from the row with its `retry_at` as wake_at, its key and its name
     ListOverdue,
+    TakeDueRows,
 };
 
 constexpr bool claims_row(Kind kind) noexcept { return kind == Kind::Load || kind == Kind::LoadRow; }
-constexpr bool takes_due(Kind kind) noexcept { return kind == Kind::TakeDue || kind == Kind::TakeDueKeys; }
+constexpr bool takes_due(Kind kind) noexcept {
+    return kind == Kind::TakeDue || kind == Kind::TakeDueKeys || kind == Kind::TakeDueRows;
+}
 /// Whether it only reads reminders, sends or replies.
 constexpr bool reads_rows(Kind kind) noexcept {
-    return kind == Kind::RemindersOf || (kind > Kind::LoadRow && kind != Kind::TakeDueKeys);
+    return kind == Kind::RemindersOf || (kind > Kind::LoadRow && !takes_due(kind));
 }
 
 constexpr bool raises_version(Kind kind) noexcept {
@@ -70,7 +73,7 @@ constexpr bool raises_version(Kind kind) noexcept {
 
 /// What a call returns: the alternative of its EntityStore::Done, or std::monostate for void.
 using Reply = std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
-                           std::vector<std::string>, StoredKeyPage, StoredEntityRow, CommitVerdict,
+                           std::vector<DueRowName>, std::vector<std::string>, StoredKeyPage, StoredEntityRow, CommitVerdict,
                            WaitingRowPage, WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>>;
 using Outcome = result<Reply>;
 
@@ -84,6 +87,12 @@ struct CommitChecks {
     std::optional<std::string> erased_reply{};
 };
 
+/// What TakeDueRows adds to TakeDueKeys.
+struct ReplyExpiry {
+    WallTime by{};           ///< at most the call's `now`
+    WallTime parked_until{}; ///< for the replies that are due only at `now`
+};
+
 /// The arguments of a call. A Generation has its cluster in the scope, and its identity as the key.
 struct Request {
     Kind kind{};
@@ -95,10 +104,15 @@ struct Request {
     WallTime retry_at{};
     std::optional<std::uint64_t> shard{};    ///< of a Release, and of a Load that heeds releases
     std::vector<ReminderChange> reminders{}; ///< changed if, and only if, this call raises the version
-    /// Of a checked commit, a ReadWaiting, or a FindArchived, whose names are sorted.
-    std::variant<std::monostate, CommitChecks, WaitingRowQuery, std::vector<std::string>> details{};
+    /// Of a checked commit, a ReadWaiting, a FindArchived, whose names are sorted, or a TakeDueRows.
+    std::variant<std::monostate, CommitChecks, WaitingRowQuery, std::vector<std::string>, ReplyExpiry>
+        details{};
 
     const CommitChecks* checks() const noexcept { return std::get_if<CommitChecks>(&details); }
+    ReplyExpiry reply_expiry() const noexcept {
+        const auto* const expiry = std::get_if<ReplyExpiry>(&details);
+        return expiry ? *expiry : ReplyExpiry{time, time};
+    }
     bool is_queue_call() const noexcept { return kind >= Kind::LoadRow || checks() != nullptr; }
 };
 
@@ -141,6 +155,8 @@ Call find_archived_replies(KeyClaim claim, std::vector<std::string> names,
                            EntityStore::Done<std::vector<StoredReminder>> done);
 Call take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
                    std::size_t count_max, EntityStore::Done<std::vector<std::string>> done);
+Call take_due_rows(std::shared_ptr<const StoreScope> scope, const DueRowQuery& query,
+                   EntityStore::Done<std::vector<DueRowName>> done);
 Call list_upcoming_rows(std::shared_ptr<const StoreScope> scope, const UpcomingRowQuery& query,
                         EntityStore::Done<UpcomingRowPage> done);
 Call list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,

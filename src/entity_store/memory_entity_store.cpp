@@ -11,6 +11,8 @@ struct MemoryEntityStore::Database {
     std::mutex mutex;
     store::MemoryTables tables;
     std::atomic<std::uint64_t> identity{0};
+    const std::shared_ptr<std::atomic<std::uint32_t>> reconnects =
+        std::make_shared<std::atomic<std::uint32_t>>(0);
 };
 
 struct MemoryEntityStore::Backup {
@@ -26,6 +28,13 @@ public:
         auto replacement = std::make_shared<const Hooks>(std::move(hooks));
         const std::scoped_lock lock{mutex_};
         hooks_.swap(replacement);
+    }
+
+    std::optional<WallTime> read_clock() {
+        std::unique_lock lock{mutex_};
+        const auto hooks = hooks_;
+        lock.unlock();
+        return hooks && hooks->clock ? std::optional{hooks->clock()} : std::nullopt;
     }
 
     /// Hooks do not see a call without a kind.
@@ -134,6 +143,14 @@ void MemoryEntityStore::restore_database(const Backup& backup) {
     client_->database->tables.restore(backup.tables);
 }
 
+void MemoryEntityStore::reconnect_clients() { ++*client_->database->reconnects; }
+
+std::shared_ptr<const std::atomic<std::uint32_t>> MemoryEntityStore::database_reconnects() const {
+    return client_->database->reconnects;
+}
+
+std::optional<WallTime> MemoryEntityStore::database_clock() const { return client_->read_clock(); }
+
 void MemoryEntityStore::identify_database(std::uint64_t proposal, Done<std::uint64_t> done) {
     std::uint64_t known = 0;
     done(client_->database->identity.compare_exchange_strong(known, proposal) ? proposal : known);
@@ -228,6 +245,11 @@ void MemoryEntityStore::find_archived_replies(KeyClaim claim, std::vector<std::s
                                               Done<std::vector<StoredReminder>> done) {
     client_->start(CallKind::RemindersOf,
                    store::find_archived_replies(std::move(claim), std::move(names), std::move(done)));
+}
+
+void MemoryEntityStore::take_due_rows(std::shared_ptr<const StoreScope> scope, DueRowQuery query,
+                                      Done<std::vector<DueRowName>> done) {
+    client_->start(CallKind::TakeDue, store::take_due_rows(std::move(scope), query, std::move(done)));
 }
 
 void MemoryEntityStore::take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now,

@@ -142,15 +142,21 @@ std::vector<StoredReminder> MemoryTables::find_archived(const Entity& entity,
 }
 
 std::vector<std::string> MemoryTables::take_due_keys(const Request& request) {
+    std::vector<std::string> keys;
+    for (DueRowName& row : take_due_rows(request)) keys.push_back(std::move(row.key));
+    return keys;
+}
+
+std::vector<DueRowName> MemoryTables::take_due_rows(const Request& request) {
     Scope& scope = scopes_[*request.claim.scope];
-    expire_archive(scope, request.time);
+    expire_archive(scope, request.reply_expiry().by);
     std::vector<Wake> taken;
     std::size_t swept = 0;
     auto next = scope.wakes.begin();
     while (next != scope.wakes.end() && std::get<WallTime>(*next) <= request.time &&
            taken.size() < request.number && swept < swept_rows_max) {
         Wake wake = *next++; // a copy, since a sweep removes the entry
-        if (sweep(scope, wake, request.time))
+        if (sweep(scope, wake, request))
             swept += is_send_name(std::get<2>(wake)) ? parking_cost : 1;
         else
             taken.push_back(std::move(wake));
@@ -167,12 +173,12 @@ std::vector<std::string> MemoryTables::take_due_keys(const Request& request) {
         }
     }
 
-    std::vector<std::string> keys;
+    std::vector<DueRowName> rows;
     for (const Wake& wake : taken) {
         postpone(scope, wake, request.retry_at);
-        keys.push_back(std::get<1>(wake));
+        rows.push_back({std::get<1>(wake), std::get<2>(wake)});
     }
-    return keys;
+    return rows;
 }
 
 void MemoryTables::expire_archive(Scope& scope, WallTime now) {
@@ -184,13 +190,16 @@ void MemoryTables::expire_archive(Scope& scope, WallTime now) {
     }
 }
 
-bool MemoryTables::sweep(Scope& scope, const Wake& wake, WallTime now) {
+bool MemoryTables::sweep(Scope& scope, const Wake& wake, const Request& request) {
     const auto& [wake_at, key, name] = wake;
     Entity& entity = scope.entities.at(key);
-    if (is_reply_name(name))
+    Reminder& row = entity.reminders.at(name);
+    if (is_reply_name(name) && row.stored.due <= request.reply_expiry().by)
         remove_reminder(scope, entity, name);
+    else if (is_reply_name(name))
+        set_wake(scope, row, request.reply_expiry().parked_until);
     else if (is_behind_earlier_send(entity, name))
-        set_wake(scope, entity.reminders.at(name), parked_until(now));
+        set_wake(scope, row, parked_until(request.time));
     else
         return false;
     return true;

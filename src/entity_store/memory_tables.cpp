@@ -43,6 +43,7 @@ Outcome MemoryTables::apply(Request request) {
     case Kind::RecentReplies: return Reply{recent_replies(entity_of(claim))};
     case Kind::FindArchived:
         return Reply{find_archived(entity_of(claim), std::get<std::vector<std::string>>(request.details))};
+    case Kind::TakeDueRows: return Reply{take_due_rows(request)};
     case Kind::TakeDueKeys: return Reply{take_due_keys(request)};
     case Kind::ListUpcoming: return Reply{list_upcoming(request)};
     case Kind::ListOverdue: return Reply{list_overdue(request)};

@@ -73,9 +73,10 @@ private:
     static std::vector<StoredReminder> find_archived(const Entity& entity,
                                                      const std::vector<std::string>& names);
     std::vector<std::string> take_due_keys(const Request& request);
+    std::vector<DueRowName> take_due_rows(const Request& request);
     static void expire_archive(Scope& scope, WallTime now);
     /// Deletes or parks the row, unless its key must be woken.
-    static bool sweep(Scope& scope, const Wake& wake, WallTime now);
+    static bool sweep(Scope& scope, const Wake& wake, const Request& request);
     static void postpone(Scope& scope, const Wake& wake, WallTime retry_at);
     UpcomingRowPage list_upcoming(const Request& request);
     std::vector<OverdueEntityType> list_overdue(const Request& request) const;

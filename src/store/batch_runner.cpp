@@ -47,7 +47,8 @@ void BatchRunner::run_round() {
             return;
         }
         if (queue_.database_identity == 0) queue_.database_identity = database_.identity();
-        if (const auto refusal = database_.queue_call_refusal()) refuse_queue_calls(*refusal);
+        if (role_ == Role::Main) queue_.set_server(database_.server());
+        refuse_unsupported_calls();
         std::erase_if(jobs_, [](const auto& job) { return job->is_completed.load(); });
         std::vector<const Request*> batch;
         std::size_t bytes = 0;
@@ -72,10 +73,14 @@ void BatchRunner::run_round() {
     }
 }
 
-void BatchRunner::refuse_queue_calls(const Error& error) {
+void BatchRunner::refuse_unsupported_calls() {
+    const std::optional<Error> of_all = database_.queue_call_refusal();
+    const std::optional<Error> error = of_all ? of_all : database_.row_poll_refusal();
+    if (!error) return;
     std::vector<std::pair<std::uint64_t, Outcome>> outcomes;
     for (const auto& job : jobs_)
-        if (job->request.is_queue_call()) outcomes.emplace_back(job->id, error);
+        if (of_all ? job->request.is_queue_call() : job->request.kind == Kind::TakeDueRows)
+            outcomes.emplace_back(job->id, *error);
     queue_.complete(std::move(outcomes));
 }
 

@@ -24,7 +24,7 @@ public:
 
 private:
     void run_round();
-    void refuse_queue_calls(const Error& error);
+    void refuse_unsupported_calls();
     void finish(Committed committed);
     /// False if the rest of the round must wait.
     bool recover(const Failure& failure, std::size_t calls_sent);

@@ -107,6 +107,17 @@ void CallQueue::set_problem(std::optional<Error> problem) {
     problem_ = std::move(problem);
 }
 
+void CallQueue::set_server(const ServerView& server) noexcept {
+    if (*reconnects_ != server.reconnects) *reconnects_ = server.reconnects;
+    clock_offset_.store(server.clock_offset.value_or(unknown_clock), std::memory_order_relaxed);
+}
+
+std::optional<WallTime> CallQueue::database_clock() const noexcept {
+    const std::chrono::milliseconds offset = clock_offset_.load(std::memory_order_relaxed);
+    if (offset == unknown_clock) return std::nullopt;
+    return WallTime{(steady_time() + offset).count()};
+}
+
 void CallQueue::keep_time() {
     const auto is_closed = [this] { return stop_.stop_requested(); };
     while (true) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The calls of a store from their start to their completion, with the limits of their number, size and time.
+#include "database.hpp"
 #include "entity_store/store_meter.hpp"
 #include "fair_order.hpp"
 #include <atomic>
@@ -53,6 +54,11 @@ public:
     void close();
     std::stop_token stop_token() const noexcept { return stop_.get_token(); }
 
+    /// Call it before any call completes on a new connection.
+    void set_server(const ServerView& server) noexcept;
+    std::shared_ptr<const std::atomic<std::uint32_t>> reconnects() const noexcept { return reconnects_; }
+    std::optional<WallTime> database_clock() const noexcept;
+
     /// Database::identity(), once a call has succeeded.
     std::atomic<std::uint64_t> database_identity{0};
     const std::shared_ptr<StoreMeter> meter;
@@ -69,6 +75,8 @@ private:
     using Table = std::map<std::uint64_t, Waiting>;
     using Completions = std::vector<std::pair<UniqueFunction<void(Outcome)>, Outcome>>;
 
+    static constexpr std::chrono::milliseconds unknown_clock = std::chrono::milliseconds::min();
+
     bool has_room_for(const Job& job) const;
     void remove(Table::iterator entry, Outcome outcome, Completions& completions);
     Error timeout_of(const Job& job) const;
@@ -76,6 +84,10 @@ private:
 
     const std::string name_;
     const std::chrono::milliseconds timeout_;
+    /// Entities read it for every message, so it is written only when it changes.
+    const std::shared_ptr<std::atomic<std::uint32_t>> reconnects_ =
+        std::make_shared<std::atomic<std::uint32_t>>(0);
+    std::atomic<std::chrono::milliseconds> clock_offset_{unknown_clock};
     std::stop_source stop_;
     std::mutex mutex_;
     std::condition_variable has_work_;

@@ -20,7 +20,8 @@ struct Timeouts {
     std::chrono::milliseconds extra_connections{30'000};
 };
 
-/// The first `calls` calls of a batch are durable. The others have not run, because the rows grew too large.
+/// The first `calls` calls of a batch are durable. The others have not run, because the rows grew too large
+/// or because they need another statement.
 struct Committed {
     std::size_t calls = 0;
     std::vector<Row> rows; ///< in the order of the calls
@@ -47,6 +48,18 @@ struct Failure {
 
 using BatchResult = std::variant<Committed, Failure>;
 
+/// What a connection knows of the server behind it.
+struct ServerView {
+    /// Rises with each connection after the first, and when another server answers on the same one.
+    std::uint32_t reconnects = 0;
+    /// The server's wall clock less this host's steady clock.
+    std::optional<std::chrono::milliseconds> clock_offset{};
+};
+
+inline std::chrono::milliseconds steady_time() noexcept {
+    return std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now().time_since_epoch());
+}
+
 /// Belongs to one thread, and blocks it. A stop request ends a wait for the network.
 class Database {
 public:
@@ -64,6 +77,10 @@ public:
     /// The error of all queue calls, if the schema lacks their parts; run() then gets none. connect() has
     /// succeeded, and the answer never changes.
     virtual std::optional<Error> queue_call_refusal() const { return std::nullopt; }
+    /// The same for TakeDueRows alone, but the answer may change with a new connection.
+    virtual std::optional<Error> row_poll_refusal() const { return std::nullopt; }
+    /// connect() has succeeded.
+    virtual ServerView server() const { return {}; }
     /// Runs the calls in order, in one transaction. connect() has succeeded.
     virtual BatchResult run(std::span<const Request* const> batch, const std::stop_token& stop) = 0;
     /// One for another thread, not yet connected, which accepts only the same tables. Null if it would not

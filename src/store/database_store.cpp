@@ -60,6 +60,10 @@ public:
                          done(queue->database_identity.load());
                      });
     }
+    std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const override {
+        return queue_->reconnects();
+    }
+    std::optional<WallTime> database_clock() const override { return queue_->database_clock(); }
     void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
         queue_->push(store::generation(std::move(cluster), std::move(identity), std::move(done)));
     }
@@ -122,6 +126,10 @@ public:
     void find_archived_replies(KeyClaim claim, std::vector<std::string> names,
                                Done<std::vector<StoredReminder>> done) override {
         queue_->push(store::find_archived_replies(std::move(claim), std::move(names), std::move(done)));
+    }
+    void take_due_rows(std::shared_ptr<const StoreScope> scope, DueRowQuery query,
+                       Done<std::vector<DueRowName>> done) override {
+        queue_->push(store::take_due_rows(std::move(scope), query, std::move(done)));
     }
     void take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
                        std::size_t count_max, Done<std::vector<std::string>> done) override {

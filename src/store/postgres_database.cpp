@@ -27,12 +27,17 @@ constexpr std::string_view class_access_rule = "42";
 constexpr std::string_view class_program_limit = "54";
 constexpr std::size_t sqlstate_size = 5;
 
+/// Behind a pooler the server can change while the connection stays open.
+constexpr std::chrono::seconds server_observed_every{5};
+
 constexpr const char* administrator_advice =
     "have an administrator run the SQL that `muster store-sql USER` prints";
 
 bool is_any_of(std::string_view sqlstate, std::initializer_list<std::string_view> prefixes) {
     return std::ranges::any_of(prefixes, [sqlstate](auto prefix) { return sqlstate.starts_with(prefix); });
 }
+
+bool is_row_poll(const Request* request) noexcept { return request->kind == Kind::TakeDueRows; }
 
 Errc code_of_sqlstate(std::string_view sqlstate) {
     if (sqlstate == insufficient_privilege) return Errc::permission_denied;
@@ -52,7 +57,8 @@ public:
     }
 
     std::optional<Failure> connect(const std::stop_token& stop) override {
-        if (connection_.is_open()) return std::nullopt;
+        if (connection_.is_open())
+            return steady_time() < observed_at_ + server_observed_every ? std::nullopt : observe_server(stop);
         if (auto message = connection_.open(url_.for_libpq)) return connect_failure(std::move(*message));
         if (is_extra_ && connection_.query(postgres_has_free_connections, {}, stop).column(0) != "t")
             return disconnect(Cause::Unavailable, Errc::limit_reached,
@@ -60,14 +66,23 @@ public:
         auto problem = check_schema(stop);
         if (!problem && !queue_call_refusal_) problem = check_queue_parts(stop);
         if (!problem) problem = check_procedure_2(stop);
+        if (!problem && has_queue_calls_) problem = check_poll_procedure(stop);
+        if (!problem) problem = observe_server(stop);
         if (problem) connection_.close();
+        if (!problem && std::exchange(was_connected_, true)) ++server_.reconnects;
         return problem;
     }
+
+    ServerView server() const override { return server_; }
+    std::optional<Error> row_poll_refusal() const override { return row_poll_refusal_; }
 
     std::optional<Error> queue_call_refusal() const override { return queue_call_refusal_; }
 
     BatchResult run(std::span<const Request* const> batch, const std::stop_token& stop) override {
         if (queue_call_refusal_) return run_with_older_procedures(batch, stop);
+        if (is_row_poll(batch.front()))
+            return run_polls({batch.begin(), std::ranges::find_if_not(batch, is_row_poll)}, stop);
+        batch = {batch.begin(), std::ranges::find_if(batch, is_row_poll)};
         StepArrays arrays = encode_steps(batch, true);
         QueryResult reply = apply(arrays, stop);
         // It was rolled back. A run does not tell which call is locked or bad.
@@ -90,6 +105,15 @@ public:
 
 private:
     using Cause = Failure::Cause;
+
+    BatchResult run_polls(std::span<const Request* const> polls, const std::stop_token& stop) {
+        PollArrays arrays = encode_polls(polls);
+        const std::array parameters{parameter_of(arrays.numbers), parameter_of(arrays.texts)};
+        const QueryResult reply = connection_.query(postgres_poll_4, parameters, stop);
+        if (reply.sqlstate == insufficient_privilege) // reconnects without it
+            return disconnect(Cause::Unavailable, Errc::permission_denied, reply.error);
+        return result_of(reply, polls.size());
+    }
 
     BatchResult run_with_older_procedures(std::span<const Request* const> batch,
                                           const std::stop_token& stop) {
@@ -265,22 +289,65 @@ private:
         return std::nullopt;
     }
 
+    /// Creates the procedure if it is missing. `obstacle` stays empty if this user may call it.
+    std::optional<Failure> find_procedure(const std::string& name, const char* may_call, const char* create,
+                                          std::string& obstacle, const std::stop_token& stop) {
+        QueryResult found = connection_.query(may_call, {}, stop);
+        std::string reason = "this user lacks EXECUTE on " + name;
+        if (!found.has_failed() && !found.column(0)) {
+            const QueryResult created = connection_.query(create, {}, stop);
+            if (!connection_.is_open()) return schema_failure(created);
+            reason = "cannot create the procedure " + name + ": " + created.error;
+            found = connection_.query(may_call, {}, stop); // another node may have been faster
+        }
+        if (found.has_failed()) return schema_failure(found);
+        if (found.column(0) != "t") obstacle = std::move(reason);
+        return std::nullopt;
+    }
+
+    void warn_of_slow_schema(const std::string& reason) {
+        if (!is_extra_ && !std::exchange(has_warned_, true))
+            log_warning("sharding.store.slow_schema",
+                        {{"store", name_}, {"reason", reason}, {"advice", administrator_advice}});
+    }
+
     /// A user who may not create or call it goes on with muster_apply_1, so that an upgrade needs no new
     /// right.
     std::optional<Failure> check_procedure_2(const std::stop_token& stop) {
-        QueryResult found = connection_.query(postgres_may_call_2, {}, stop);
-        std::string reason = "this user lacks EXECUTE on muster_apply_2";
-        if (!found.has_failed() && !found.column(0)) {
-            const QueryResult created = connection_.query(postgres_procedure_2, {}, stop);
-            if (!connection_.is_open()) return schema_failure(created);
-            reason = "cannot create the procedure muster_apply_2: " + created.error;
-            found = connection_.query(postgres_may_call_2, {}, stop); // another node may have been faster
-        }
-        if (found.has_failed()) return schema_failure(found);
-        may_call_2_ = found.column(0) == "t";
-        if (!may_call_2_ && !has_queue_calls_ && !is_extra_ && !std::exchange(has_warned_, true))
-            log_warning("sharding.store.slow_schema",
-                        {{"store", name_}, {"reason", reason}, {"advice", administrator_advice}});
+        std::string obstacle;
+        if (auto problem =
+                find_procedure("muster_apply_2", postgres_may_call_2, postgres_procedure_2, obstacle, stop))
+            return problem;
+        may_call_2_ = obstacle.empty();
+        if (!may_call_2_ && !has_queue_calls_) warn_of_slow_schema(obstacle);
+        return std::nullopt;
+    }
+
+    /// Without it, nodes poll with take_due_keys().
+    std::optional<Failure> check_poll_procedure(const std::stop_token& stop) {
+        std::string obstacle;
+        if (auto problem =
+                find_procedure("muster_poll_4", postgres_may_poll_4, postgres_poll_procedure, obstacle, stop))
+            return problem;
+        row_poll_refusal_.reset();
+        if (obstacle.empty()) return std::nullopt;
+        row_poll_refusal_ = Error{Errc::not_supported, name_, obstacle + "; " + administrator_advice};
+        warn_of_slow_schema(obstacle);
+        return std::nullopt;
+    }
+
+    /// A server that refuses the query is used all the same.
+    std::optional<Failure> observe_server(const std::stop_token& stop) {
+        if (is_extra_) return std::nullopt;
+        const QueryResult seen = connection_.query(postgres_observe_server, {}, stop);
+        if (!connection_.is_open()) return disconnect(Cause::Unavailable, Errc::unreachable, seen.error);
+        observed_at_ = steady_time();
+        if (seen.has_failed()) return std::nullopt;
+        const std::string clock{seen.column(0).value_or("")};
+        server_.clock_offset =
+            std::chrono::milliseconds{std::strtoll(clock.c_str(), nullptr, 10)} - observed_at_;
+        const std::string before = std::exchange(server_started_at_, seen.column(1).value_or(""));
+        if (!before.empty() && before != server_started_at_) ++server_.reconnects;
         return std::nullopt;
     }
 
@@ -323,6 +390,11 @@ private:
     // After the first connection, exactly one of these is set.
     bool has_queue_calls_ = false;
     std::optional<Error> queue_call_refusal_;
+    std::optional<Error> row_poll_refusal_;
+    ServerView server_;
+    std::string server_started_at_;
+    std::chrono::milliseconds observed_at_{}; ///< by steady_time()
+    bool was_connected_ = false;
     bool is_extra_ = false;
     bool may_call_2_ = false;
     bool has_warned_ = false;

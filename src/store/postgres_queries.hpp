@@ -17,6 +17,12 @@ SELECT has_function_privilege(oid, 'EXECUTE') FROM pg_proc
 WHERE proname = 'muster_apply_2' AND pg_function_is_visible(oid)
 )sql";
 
+/// The server's clock in milliseconds, and a value that tells it from other servers and from its own earlier
+/// runs.
+inline constexpr const char* postgres_observe_server = R"sql(
+SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint, extract(epoch FROM pg_postmaster_start_time())
+)sql";
+
 /// Whether at least half of the connections are free, by the limits of the server, the user and the database.
 inline constexpr const char* postgres_has_free_connections = R"sql(
 SELECT 2 * count(*) <= least(current_setting('max_connections')::integer,

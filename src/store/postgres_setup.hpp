@@ -2,6 +2,7 @@
 #pragma once
 /// What the queue calls add to the schema in PostgreSQL, and the script for an administrator. The schema
 /// keeps its version, since nodes of 0.5.0 work beside all of this (operations/entity-store.md, The schema).
+#include "postgres_poll_4.hpp"
 #include "postgres_procedure_3.hpp"
 #include "postgres_schema.hpp"
 #include <string>
@@ -124,12 +125,14 @@ inline std::string postgres_setup_script(const std::string& user) {
     script += create_if_null("to_regproc('muster_apply_1')", postgres_procedure_1);
     script += create_if_null("to_regproc('muster_apply_2')", postgres_procedure_2);
     script += postgres_migration(attempts_in_a_minute);
+    script += create_if_null("to_regproc('muster_poll_4')", postgres_poll_procedure);
     script += postgres_grant_usage(user);
     script += "GRANT SELECT, INSERT, UPDATE, DELETE\n";
     script += "    ON muster_schema, muster_generations, muster_entities, muster_reminders, muster_replies" +
               to_user;
     script += "GRANT EXECUTE ON PROCEDURE muster_apply_1, muster_apply_2" + to_user;
     script += "GRANT EXECUTE ON PROCEDURE muster_apply_3" + to_user;
+    script += "GRANT EXECUTE ON PROCEDURE muster_poll_4" + to_user;
     script += std::string{"GRANT EXECUTE ON FUNCTION "} + postgres_function_names + to_user;
     return script + "COMMIT;\n";
 }

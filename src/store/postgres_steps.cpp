@@ -129,4 +129,17 @@ StepArrays encode_steps(std::span<const Request* const> batch, bool makes_runs) 
     return std::move(writer.arrays);
 }
 
+PollArrays encode_polls(std::span<const Request* const> polls) {
+    PollArrays arrays;
+    for (const Request* poll : polls) {
+        const ReplyExpiry expiry = poll->reply_expiry();
+        arrays.numbers.add_numbers({static_cast<std::int64_t>(poll->number), poll->time.ms, poll->retry_at.ms,
+                                    expiry.by.ms, expiry.parked_until.ms});
+        const StoreScope& scope = *poll->claim.scope;
+        for (const std::string* text : {&scope.cluster, &scope.data_center, &scope.type})
+            arrays.texts.add(*text);
+    }
+    return arrays;
+}
+
 } // namespace muster::store

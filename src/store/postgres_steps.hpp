@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// A batch as the arrays of muster_apply_3.
+/// A batch as the arrays of muster_apply_3 and muster_poll_4.
 ///
 /// A *step* is one call, or a run of writes to different keys. An *item* belongs to a call: a change of one
 /// row, a name to look up, or a range to read. Its texts are a scope, a key, a name and a value.
@@ -19,5 +19,13 @@ struct StepArrays {
 
 /// The calls of one key are adjacent in `batch`. Without runs, a failure names its call.
 StepArrays encode_steps(std::span<const Request* const> batch, bool makes_runs);
+
+struct PollArrays {
+    BinaryArray numbers{bigint_oid};
+    BinaryArray texts{bytea_oid};
+};
+
+/// All calls are TakeDueRows.
+PollArrays encode_polls(std::span<const Request* const> polls);
 
 } // namespace muster::store

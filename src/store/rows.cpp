@@ -132,6 +132,11 @@ Outcome outcome_of(const Request& request, std::span<Row> rows, bool is_repeated
         for (Row& row : rows) types.push_back({std::move(row.name), WallTime{row.time}});
         return Reply{std::move(types)};
     }
+    case Kind::TakeDueRows: {
+        std::vector<DueRowName> names;
+        for (Row& row : rows) names.push_back({std::move(row.name), std::move(row.value).value_or("")});
+        return Reply{std::move(names)};
+    }
     case Kind::TakeDue:
     case Kind::TakeDueKeys: {
         std::vector<std::string> keys;

@@ -16,6 +16,7 @@ namespace muster::store {
 /// | CountWaiting   | first        | sends                           | their bytes  |             |         |
 /// |                | second       | reminders                       | replies      |             |         |
 /// | TakeDue(Keys)  | per row      |                                 |              | key         |         |
+/// | TakeDueRows    | per row      |                                 |              | key         | name    |
 /// | Peek           | 0 or 1       | version                         |              |             | state   |
 /// | List           | per key      | version                         | size         | key         |         |
 /// | ListUpcoming   | two per row  |                                 |              | key         |         |

@@ -22,6 +22,8 @@ public:
 
     std::uint64_t identity() const override { return schema_id_.value_or(0); }
 
+    ServerView server() const override { return {.reconnects = connections_ - 1}; }
+
     std::optional<Failure> connect(const std::stop_token& /*stop*/) override {
         // Commits to a deleted file would succeed, and be lost.
         if (connection_ && !connection_->has_moved()) return std::nullopt;
@@ -33,6 +35,7 @@ public:
             problem = failure_of(error, Cause::Refused);
         }
         if (problem) connection_.reset();
+        connections_ += problem ? 0 : 1;
         return problem;
     }
 
@@ -138,6 +141,7 @@ private:
     const std::string path_;
     const std::string name_;
     std::optional<SqliteConnection> connection_;
+    std::uint32_t connections_ = 0;
     std::optional<std::int64_t> schema_id_; ///< once it has seen the schema
 };
 

@@ -99,13 +99,15 @@ public:
     explicit SqliteSweep(const SqliteStatements& statements)
         : sql_(statements), request_(statements.request()) {}
 
-    std::vector<Row> take_due_keys() && {
+    std::vector<Row> take_due_rows() && {
         change(static_cast<std::int64_t>(swept_rows_max), R"(
             DELETE FROM muster_replies WHERE rowid IN (
                 SELECT rowid FROM muster_replies INDEXED BY muster_replies_due
-                WHERE (cluster, data_center, type) = (?1, ?2, ?3) AND due <= ?9 ORDER BY due LIMIT ?6))");
+                WHERE (cluster, data_center, type) = (?1, ?2, ?3) AND due <= ?16 ORDER BY due LIMIT ?6))");
         scan_oldest();
-        for (const std::int64_t row : expired_) change(row, "DELETE FROM muster_reminders WHERE rowid = ?6");
+        for (const std::int64_t row : replies_)
+            if (!change(row, "DELETE FROM muster_reminders WHERE rowid = ?6 AND due <= ?16"))
+                change(row, "UPDATE muster_reminders SET wake_at = max(due, ?17) WHERE rowid = ?6");
         for (const std::int64_t row : parked_)
             change(row, "UPDATE muster_reminders SET wake_at = max(due, ?15) WHERE rowid = ?6");
         if (is_sweep_full()) scan_newest();
@@ -119,14 +121,17 @@ public:
 
 private:
     bool is_sweep_full() const noexcept {
-        return expired_.size() + parking_cost * parked_.size() >= swept_rows_max;
+        return replies_.size() + parking_cost * parked_.size() >= swept_rows_max;
     }
 
-    void change(std::int64_t number, const char* sql) const {
+    /// False if no row has changed.
+    bool change(std::int64_t number, const char* sql) const {
         SqliteQuery bound = query_with_names(sql_, sql);
         bound.bind(6, number);
         bound.bind(15, parked_until(request_.time).ms);
-        bound.next();
+        bound.bind(16, request_.reply_expiry().by.ms);
+        bound.bind(17, request_.reply_expiry().parked_until.ms);
+        return bound.changes();
     }
 
     void scan_oldest() {
@@ -137,11 +142,11 @@ private:
             std::string key = due.bytes(1).value_or("");
             const std::string name = due.bytes(2).value_or("");
             if (is_reply_name(name))
-                expired_.push_back(due.number(0));
+                replies_.push_back(due.number(0));
             else if (follows_earlier_send(sql_, key, name))
                 parked_.push_back(due.number(0));
             else
-                taken_.push_back(sql_.row(due.number(0), 0, std::move(key)));
+                taken_.push_back(sql_.row(due.number(0), 0, std::move(key), name));
         }
     }
 
@@ -156,14 +161,14 @@ private:
             const std::string name = due.bytes(2).value_or("");
             if (!is_reply_name(name) && !follows_earlier_send(sql_, key, name) &&
                 std::ranges::find(taken_, due.number(0), &Row::number) == taken_.end())
-                taken_.push_back(sql_.row(due.number(0), 0, std::move(key)));
+                taken_.push_back(sql_.row(due.number(0), 0, std::move(key), name));
         }
     }
 
     const SqliteStatements& sql_;
     const Request& request_;
     std::vector<Row> taken_; ///< each has its rowid as its number
-    std::vector<std::int64_t> expired_;
+    std::vector<std::int64_t> replies_;
     std::vector<std::int64_t> parked_;
 };
 
@@ -274,7 +279,8 @@ std::vector<Row> run_sqlite_queue_call(const SqliteStatements& statements) {
     case Kind::CountWaiting: return count_sqlite_rows(statements);
     case Kind::RecentReplies: return read_sqlite_replies(statements);
     case Kind::FindArchived: return find_sqlite_replies(statements);
-    case Kind::TakeDueKeys: return SqliteSweep{statements}.take_due_keys();
+    case Kind::TakeDueKeys:
+    case Kind::TakeDueRows: return SqliteSweep{statements}.take_due_rows();
     case Kind::ListUpcoming: return list_sqlite_upcoming(statements);
     default: return list_sqlite_overdue(statements);
     }

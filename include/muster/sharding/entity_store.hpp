@@ -2,6 +2,7 @@
 #pragma once
 /// EntityStore: the database behind the states and reminders of Actors (guide/persistence.md). Applications
 /// only open one and pass it on; its functions are for muster and for further implementations.
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -167,6 +168,17 @@ struct WaitingRowCounts {
     std::uint64_t kept_replies = 0;
 };
 
+struct DueRowQuery {
+    WallTime now{};
+    WallTime retry_at{};
+    WallTime replies_expired_by{}; ///< counts as `now` if it is later
+    std::size_t count_max = 0;
+};
+struct DueRowName {
+    std::string key{};
+    std::string name{};
+};
+
 /// The reminders and sends of a type that take_due_keys() will return by `wake_by`.
 struct UpcomingRowQuery {
     WallTime wake_by{};
@@ -232,6 +244,14 @@ public:
     virtual void identify_database(std::uint64_t /*proposal*/, Done<std::uint64_t> done) {
         done(std::uint64_t{0});
     }
+
+    /// A counter that rises whenever the database may have lost acknowledged commits, as when the store has
+    /// connected anew. It rises before any call completes on the new connection. Each entity then verifies
+    /// its row before its next turn. Every call returns the same counter, or null.
+    virtual std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const { return nullptr; }
+    /// What the database's clock shows now, estimated from an earlier reading. A kept reply expires only when
+    /// both this clock and the host's have passed its time. Without it, hosts compare their own clocks.
+    virtual std::optional<WallTime> database_clock() const { return std::nullopt; }
 
     /// As load(). A key without a row is also fenced if a later owner of `shard` has released a claim.
     virtual void load_in_shard(KeyClaim claim, std::uint64_t /*shard*/, Done<StoredState> done) {
@@ -302,6 +322,14 @@ public:
                                WallTime /*retry_at*/, std::size_t /*count_max*/,
                                Done<std::vector<std::string>> done) {
         done(without_queue_calls());
+    }
+    /// Optional, also beside the other queue calls. As take_due_keys(), with two differences. It names each
+    /// row, so that a key need not read its other sends. And it deletes only the kept replies that are due at
+    /// `replies_expired_by`. It parks the others that are due at `now` for the time between the two, but for
+    /// at most an hour.
+    virtual void take_due_rows(std::shared_ptr<const StoreScope> /*scope*/, DueRowQuery /*query*/,
+                               Done<std::vector<DueRowName>> done) {
+        done(Error{Errc::not_supported, "entity store", "it does not implement take_due_rows()"});
     }
     /// The work of one call is bounded.
     virtual void list_upcoming_rows(std::shared_ptr<const StoreScope> /*scope*/, UpcomingRowQuery /*query*/,

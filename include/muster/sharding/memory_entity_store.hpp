@@ -43,6 +43,8 @@ public:
         /// Gets each step, to run it once on any thread, now or later. A call whose step is dropped waits
         /// until the client is destroyed. An effect may run after that, like the write of a crashed process.
         std::function<void(const Call&, Step, UniqueFunction<void()>)> schedule{};
+        /// For database_clock().
+        std::function<WallTime()> clock{};
     };
 
     struct Row {
@@ -69,6 +71,11 @@ public:
     std::shared_ptr<const Backup> back_up_database() const;
     /// All clients lose what they have committed since, as after the promotion of an asynchronous standby.
     void restore_database(const Backup& backup);
+    /// Raises database_reconnects() of all clients, as a failover does.
+    void reconnect_clients();
+
+    std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const override;
+    std::optional<WallTime> database_clock() const override;
 
     void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override;
     void load(KeyClaim claim, Done<StoredState> done) override;
@@ -101,7 +108,9 @@ public:
     void read_recent_replies(KeyClaim claim, Done<std::vector<StoredReminder>> done) override;
     void find_archived_replies(KeyClaim claim, std::vector<std::string> names,
                                Done<std::vector<StoredReminder>> done) override;
-    /// Hooks see it as a TakeDue.
+    // Hooks see these as a TakeDue.
+    void take_due_rows(std::shared_ptr<const StoreScope> scope, DueRowQuery query,
+                       Done<std::vector<DueRowName>> done) override;
     void take_due_keys(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
                        std::size_t count_max, Done<std::vector<std::string>> done) override;
     // These call no hook.
