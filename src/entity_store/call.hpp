@@ -73,8 +73,9 @@ constexpr bool raises_version(Kind kind) noexcept {
 
 /// What a call returns: the alternative of its EntityStore::Done, or std::monostate for void.
 using Reply = std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
-                           std::vector<DueRowName>, std::vector<std::string>, StoredKeyPage, StoredEntityRow, CommitVerdict,
-                           WaitingRowPage, WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>>;
+                           std::vector<DueRowName>, std::vector<std::string>, StoredKeyPage, StoredEntityRow,
+                           CommitVerdict, WaitingRowPage, WaitingRowCounts, UpcomingRowPage,
+                           std::vector<OverdueEntityType>>;
 using Outcome = result<Reply>;
 
 /// What CheckedTurnChanges adds to TurnChanges.
