@@ -95,6 +95,42 @@ TEST_F(PostgresUpgrade, SetsTheOptionsForAQueueAndCompressesWithLz4) {
               "lz4");
 }
 
+TEST_F(PostgresUpgrade, AUserWhoMayNotAddThePollProcedureKeepsTheQueueCalls) {
+    site.sql(postgres_setup_script("muster") + "DROP PROCEDURE muster_poll_4");
+    const auto node = site.open();
+    EXPECT_EQ(taken_rows(*node, {{30}, {40}, {30}, 10}), "error: not supported");
+    EXPECT_EQ(taken_keys(*node, 30, 40), "alice");
+    site.sql(postgres_setup_script("muster"));
+    EXPECT_EQ(taken_rows(*site.open(), {{40}, {50}, {40}, 10}), "alice/a1");
+}
+
+TEST_F(PostgresUpgrade, ARunningStoreGoesOnIfItLosesThePollProcedure) {
+    allow_upgrade();
+    const auto node = site.open();
+    ASSERT_EQ(taken_rows(*node, {{30}, {40}, {30}, 10}), "alice/a1");
+    site.sql("DROP PROCEDURE muster_poll_4");
+    EXPECT_EQ(taken_rows(*node, {{40}, {50}, {40}, 10}), "alice/a1");
+    site.sql("REVOKE EXECUTE ON PROCEDURE muster_poll_4 FROM PUBLIC, muster");
+    EXPECT_EQ(taken_rows(*node, {{50}, {60}, {50}, 10}), "error: not supported");
+    EXPECT_EQ(taken_keys(*node, 50, 60), "alice");
+}
+
+TEST(PostgresServer, ReportsItsClockAndEachNewConnectionBeforeACallCompletes) {
+    PostgresSite site;
+    const auto store = site.open();
+    ASSERT_THAT(load_now(*store, owner(1)), Succeeds());
+    const auto reconnects = store->database_reconnects();
+    EXPECT_EQ(reconnects->load(), 0U);
+    const std::string clock = site.sql("SELECT (extract(epoch FROM now()) * 1000)::bigint");
+    EXPECT_LT(std::abs(store->database_clock().value().ms - std::stoll(clock)), 60'000);
+
+    site.sql("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usename = 'muster'");
+    eventually(
+        [&] { return site.sql("SELECT count(*) FROM pg_stat_activity WHERE usename = 'muster'") == "0"; });
+    ASSERT_THAT(load_now(*store, owner(1)), Succeeds());
+    EXPECT_EQ(reconnects->load(), 1U);
+}
+
 TEST(PostgresSetupScript, SufficesInASchemaOfTheAdministratorAndMayRunTwice) {
     PostgresSite site;
     site.sql("DROP SCHEMA IF EXISTS \"my app\" CASCADE; CREATE SCHEMA \"my app\";"
@@ -105,6 +141,7 @@ TEST(PostgresSetupScript, SufficesInASchemaOfTheAdministratorAndMayRunTwice) {
     const auto store = site.open();
     EXPECT_EQ(entity_row(*store, owner(1)), "v0 shape 0, 0 sends");
     EXPECT_EQ(commit_checked(*store, owner(1), 1, {.erased_reply = ""}), "applied");
+    EXPECT_EQ(taken_rows(*store, {.count_max = 1}), "");
     site.sql("DROP SCHEMA \"my app\" CASCADE");
 }
 

@@ -141,6 +141,17 @@ std::string taken_keys(EntityStore& store, std::int64_t now, std::int64_t retry_
     return text_or_error(call, sorted_words);
 }
 
+std::string taken_rows(EntityStore& store, const DueRowQuery& query) {
+    Later<std::vector<DueRowName>> call;
+    store.take_due_rows(accounts(), query, call.done());
+    return text_or_error(call, [](const std::vector<DueRowName>& rows) {
+        std::vector<std::string> words;
+        words.reserve(rows.size());
+        for (const DueRowName& row : rows) words.push_back(row.key + '/' + short_name(row.name));
+        return sorted_words(words);
+    });
+}
+
 std::vector<std::vector<std::string>> upcoming_pages(EntityStore& store, std::int64_t wake_by) {
     std::vector<std::vector<std::string>> pages;
     for (std::optional<std::string> from = ""; from;) {

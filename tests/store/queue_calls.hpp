@@ -35,6 +35,8 @@ std::string archived_replies(EntityStore& store, const std::vector<std::string>&
                              std::string key = "alice");
 std::string taken_keys(EntityStore& store, std::int64_t now, std::int64_t retry_at,
                        std::size_t count_max = 1000);
+/// "KEY/NAME" for each, sorted.
+std::string taken_rows(EntityStore& store, const DueRowQuery& query);
 /// The pages of accounts(), each with "KEY/NAME" for its rows.
 std::vector<std::vector<std::string>> upcoming_pages(EntityStore& store, std::int64_t wake_by);
 /// "TYPE@WAKE_AT" for each.

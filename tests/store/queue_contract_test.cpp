@@ -37,6 +37,38 @@ protected:
 INSTANTIATE_TEST_SUITE_P(Engines, QueueContract, testing::ValuesIn(queue_engines()),
                          testing::PrintToStringParamName());
 
+TEST_P(QueueContract, APollForRowsNamesRemindersAndFirstSendsAndParksTheOthers) {
+    send('a', 1, 2);
+    send('b', 1, 1);
+    set_rows({due_row("early", 10), due_row("late", 5000)});
+    EXPECT_EQ(taken_rows(store, {{100}, {200}, {100}, 0}), "");
+    EXPECT_EQ(taken_rows(store, {{100}, {200}, {100}, 10}), "alice/a1 alice/b1 alice/early");
+    EXPECT_EQ(taken_rows(store, {{199}, {300}, {199}, 10}), "");
+    EXPECT_EQ(commit({.consumed_sends = {send_name('a', 1)}, .next_send_wake_at = {150}}), "applied");
+    EXPECT_EQ(taken_rows(store, {{199}, {300}, {199}, 10}), "alice/a2");
+}
+
+TEST_P(QueueContract, APollForRowsDeletesRepliesOnlyByTheirOwnTime) {
+    set_rows({due_row(reply_name("a"), 50), due_row(reply_name("b"), 51), due_row(reply_name("c"), 50),
+              due_row(reply_name("d"), 51), due_row("r", 90)});
+    ASSERT_EQ(commit({.archived_replies = {reply_name("c"), reply_name("d")}}), "applied");
+    EXPECT_EQ(taken_rows(store, {{100}, {1000}, {50}, 10}), "alice/r");
+    EXPECT_THAT(row_counts(store), HasSubstr("2 replies"));
+    // The recent one is parked for the 50 ms between the two times.
+    EXPECT_EQ(taken_rows(store, {{149}, {1000}, {999}, 10}), "");
+    EXPECT_THAT(row_counts(store), HasSubstr("1 replies"));
+    EXPECT_EQ(taken_rows(store, {{150}, {1000}, {150}, 10}), "");
+    EXPECT_THAT(row_counts(store), HasSubstr("0 replies"));
+}
+
+TEST_P(QueueContract, APollForRowsFindsANewReminderBehindManyRepliesThatMustStay) {
+    std::vector<ReminderChange> rows{due_row("r", 90)};
+    for (int id = 0; id < 9000; ++id) rows.push_back(due_row(reply_name(std::to_string(id)), 60));
+    set_rows(std::move(rows));
+    EXPECT_EQ(taken_rows(store, {{100}, {1000}, {50}, 10}), "alice/r");
+    EXPECT_THAT(row_counts(store), HasSubstr("9000 replies"));
+}
+
 TEST_P(QueueContract, LoadingARowClaimsItAndCountsItsSendsUpToALimit) {
     send('a', 1, 3);
     set_rows({due_row("r", 10), due_row(reply_name("x"), 10)});

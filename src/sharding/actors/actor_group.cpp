@@ -258,10 +258,10 @@ private:
     }
 
     void resolve(Resolution::Action action, const Delivery& message) {
-        auto target = parse_row_address(message.text());
+        auto target = parse_resolution(action, message.text());
         if (!target) return message.responder().fail(for_asker(target.error()));
-        const auto operation = [action, name = target->name](Cell& cell, Responder asker) {
-            resolve_stored_message(cell, action, name, std::move(asker));
+        const auto operation = [resolution = target->resolution](Cell& cell, Responder asker) {
+            resolve_stored_messages(cell, resolution, std::move(asker));
         };
         operate(std::move(target->key), operation, message.responder());
     }
@@ -277,6 +277,8 @@ private:
             operate(std::string{message.text()}, erase_entity, message.responder());
         else if (manifest == retry_manifest)
             resolve(Resolution::Action::Retry, message);
+        else if (manifest == retry_failing_manifest)
+            resolve(Resolution::Action::RetryFailing, message);
         else if (manifest == discard_manifest)
             resolve(Resolution::Action::Discard, message);
         else if (manifest == failing_manifest)

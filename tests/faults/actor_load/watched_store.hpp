@@ -99,6 +99,14 @@ public:
                                Done<std::vector<muster::StoredReminder>> done) override {
         store_->find_archived_replies(std::move(claim), std::move(names), std::move(done));
     }
+    std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const override {
+        return store_->database_reconnects();
+    }
+    std::optional<muster::WallTime> database_clock() const override { return store_->database_clock(); }
+    void take_due_rows(std::shared_ptr<const muster::StoreScope> scope, muster::DueRowQuery query,
+                       Done<std::vector<muster::DueRowName>> done) override {
+        store_->take_due_rows(std::move(scope), query, std::move(done));
+    }
     void take_due_keys(std::shared_ptr<const muster::StoreScope> scope, muster::WallTime now,
                        muster::WallTime retry_at, std::size_t count_max,
                        Done<std::vector<std::string>> done) override {

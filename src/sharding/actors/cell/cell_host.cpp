@@ -7,7 +7,10 @@ namespace muster::sharding {
 
 CellHost::CellHost(ActorContext& context, std::shared_ptr<ActorLoop> loop, std::size_t index)
     : context_(context), loop_(std::move(loop)), index_(index),
-      saving_services_{starts_, send_wakes_, [this](const TurnOwner& owner) { turns_.on_verified(owner); },
+      saving_services_{starts_,
+                       verifications_,
+                       send_wakes_,
+                       [this](const TurnOwner& owner) { turns_.on_verified(owner); },
                        [](EntityPort& entity, const Error& why) {
                            static_cast<Cell&>(entity).pending().drop_idempotent_asks(why);
                        },

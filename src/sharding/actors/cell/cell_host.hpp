@@ -4,6 +4,7 @@
 #include "ask_expiry.hpp"
 #include "sharding/actors/saving/saving.hpp"
 #include "sharding/actors/saving/start_queue.hpp"
+#include "sharding/actors/saving/verify_queue.hpp"
 #include "sharding/actors/stored/send_wakes.hpp"
 #include "sharding/actors/turns/turns.hpp"
 
@@ -53,6 +54,7 @@ private:
     LoopMemory memory_{[this](bool is_full) { on_memory_changed(is_full); }};
     AskExpiry expiry_{context_.type.handlers.size()};
     StartQueue starts_{context_, *loop_, *this};
+    VerifyQueue verifications_{context_, *loop_};
     SendWakes send_wakes_{context_, *loop_, meter_.activity.sends};
     Turns turns_{context_, loop_, memory_, meter_};
     SavingServices saving_services_;

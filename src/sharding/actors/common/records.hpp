@@ -46,6 +46,7 @@ inline constexpr std::string_view erase_manifest = "erase";
 // The payload of these is JSON.
 inline constexpr std::string_view failing_manifest = "failing";
 inline constexpr std::string_view retry_manifest = "retry";
+inline constexpr std::string_view retry_failing_manifest = "retry-failing";
 inline constexpr std::string_view discard_manifest = "discard";
 
 inline constexpr std::string_view reply_manifest = "reply";
@@ -219,11 +220,15 @@ struct Wake {
     // A Wake of 0.5.0 ends here. A sender fills one of these two.
     std::vector<CarriedSend> carried{};
     std::vector<AnnouncedSends> announced{};
+    // A Wake of 0.6.0 ends here.
+    /// From a poll: the senders whose first sends it has found, possibly none. Absent: any may be due.
+    std::optional<std::vector<std::string>> due_senders{};
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
         serialize_fields(archive, now_ms);
         if (format >= 1) serialize_fields(archive, carried, announced);
+        if (format >= 2) serialize_fields(archive, due_senders);
     }
 };
 /// Sent only if the senders are to pause.
@@ -245,7 +250,14 @@ struct Pulse {
     bool has_polled = false;      ///< just now, with success
     bool hears_half = false;      ///< PollDuty::hears_half()
     std::uint64_t generation = 0; ///< Generation::newest()
-    MUSTER_RECORD_FIELDS(wall_ms, is_reply, has_polled, hears_half, generation)
+    // A Pulse of 0.6.0 ends here.
+    std::uint32_t reconnects = 0; ///< Storage::reconnects()
+
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, wall_ms, is_reply, has_polled, hears_half, generation);
+        if (format >= 1) serialize_fields(archive, reconnects);
+    }
 };
 
 /// StoredReminder::message.
@@ -308,5 +320,6 @@ result<Record> decode_record(std::string_view bytes);
 
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 2)
-BOOST_CLASS_VERSION(muster::sharding::Wake, 1)
+BOOST_CLASS_VERSION(muster::sharding::Wake, 2)
 BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)
+BOOST_CLASS_VERSION(muster::sharding::Pulse, 1)

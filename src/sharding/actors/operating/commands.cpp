@@ -144,16 +144,20 @@ void erase_entity(Cell& cell, Responder asker) {
     cell.submit(std::make_unique<EraseCommand>(cell, std::move(asker)));
 }
 
-void resolve_stored_message(Cell& cell, Resolution::Action action, std::string name, Responder asker) {
-    const auto done = [action, to = std::make_shared<Responder>(std::move(asker))](
-                          const result<std::string>& manifest) {
-        if (!manifest) return to->fail(for_asker(manifest.error()));
-        const boost::json::object facts{{action == Resolution::Action::Retry ? "retried" : "discarded", true},
-                                        {"message", to_utf8(*manifest)}};
+void resolve_stored_messages(Cell& cell, Resolution resolution, Responder asker) {
+    resolution.done = [action = resolution.action, to = std::make_shared<Responder>(std::move(asker))](
+                          const result<std::vector<std::string>>& manifests) {
+        if (!manifests) return to->fail(for_asker(manifests.error()));
+        boost::json::object facts;
+        if (action == Resolution::Action::RetryFailing) {
+            facts["retriedCount"] = manifests->size();
+        } else {
+            facts[action == Resolution::Action::Retry ? "retried" : "discarded"] = true;
+            facts["message"] = to_utf8(manifests->front());
+        }
         const std::string text = boost::json::serialize(facts);
         to->reply({.manifest = reply_manifest, .payload = payload_of(text)});
     };
-    Resolution resolution{action, std::move(name), done};
     if (!cell.context().storage || cell.life().takes_stored_messages())
         return cell.saving().resolve(std::move(resolution));
     cell.submit(std::make_unique<ResolveCommand>(cell, std::move(resolution)));

@@ -7,7 +7,7 @@ namespace muster::sharding {
 
 void stop_entity(Cell& cell, Responder asker);
 void erase_entity(Cell& cell, Responder asker);
-/// `name` is that of the message's row.
-void resolve_stored_message(Cell& cell, Resolution::Action action, std::string name, Responder asker);
+/// It sets `resolution.done`.
+void resolve_stored_messages(Cell& cell, Resolution resolution, Responder asker);
 
 } // namespace muster::sharding

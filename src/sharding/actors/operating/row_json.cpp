@@ -24,7 +24,7 @@ std::string to_hex(std::string_view bytes) {
 
 bool is_failing(const StoredRow& row) noexcept {
     const StoredMessage* const message = message_in(row);
-    return message && (message->attempts > 0 || message->postponements > 0 || message->unreadable);
+    return message && has_failed(*message);
 }
 
 boost::json::object describe_row(const StoredRow& row, WallTime now) {
@@ -68,15 +68,26 @@ result<std::string> parse_hex_member(std::string_view json, std::string_view mem
     return Error{Errc::malformed, {}, "the request needs a hexadecimal " + std::string{member}};
 }
 
-result<RowAddress> parse_row_address(std::string_view json) {
+result<ResolutionRequest> parse_resolution(Resolution::Action action, std::string_view json) try {
     auto key = parse_hex_member(json, "keyHex");
     if (!key) return std::move(key).error();
-    auto name = parse_hex_member(json, "id");
-    if (!name) return std::move(name).error();
-    if (store::is_reply_name(*name))
-        return Error{
-            Errc::invalid_argument, {}, "this is the id of a kept reply, not of a reminder or a send"};
-    return RowAddress{*std::move(key), *std::move(name)};
+    const boost::json::object request = boost::json::parse(json).as_object();
+    const boost::json::value* const force = request.if_contains("force");
+    Resolution resolution{.action = action, .is_forced = force && force->as_bool()};
+    const boost::json::array ids = action == Resolution::Action::RetryFailing
+                                       ? request.at("ids").as_array()
+                                       : boost::json::array(1, request.at("id"));
+    if (ids.size() > Resolution::names_max) return Error{Errc::too_large, {}, "give at most 1024 ids"};
+    for (const boost::json::value& id : ids) {
+        std::string& name = resolution.names.emplace_back();
+        boost::algorithm::unhex(std::string_view{id.as_string()}, std::back_inserter(name));
+        if (store::is_reply_name(name))
+            return Error{
+                Errc::invalid_argument, {}, "this is the id of a kept reply, not of a reminder or a send"};
+    }
+    return ResolutionRequest{*std::move(key), std::move(resolution)};
+} catch (const std::exception&) {
+    return Error{Errc::malformed, {}, "the request needs a hexadecimal id"};
 }
 
 } // namespace muster::sharding

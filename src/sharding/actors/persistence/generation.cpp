@@ -116,7 +116,7 @@ void Generation::take_number_after_rewind(std::uint64_t attempt) {
         if (*number <= rewound) return self.take_number_after_rewind(attempt + 1);
         self.number_ = *number;
         self.seen_version_ = 0;
-        ++self.doubts_;
+        ++self.findings_;
         self.read();
     };
     store->generation(row_.scope->cluster, fmt::format("{}#rewound {}/{}", identity_, rewound, attempt),
@@ -149,7 +149,7 @@ void Generation::on_read(const StoredState& row) {
     silent_for_ += std::exchange(watched_for_, {});
     if (std::exchange(seen_version_, row.version) != row.version) silent_for_ = {};
     newest_ = newest.generation;
-    if (newest.generation > number_) ++doubts_;
+    if (newest.generation > number_) ++findings_;
     if (newest.identity == identity_) number_ = std::max(number_, newest.generation);
     is_outranked_ = newest.generation > number_;
     if (is_outranked_) {

@@ -15,8 +15,11 @@ public:
     // Any thread.
     /// 0 if get() has to ask the store.
     std::uint64_t known() const noexcept { return known_; }
-    /// Rises whenever a second cluster may have claimed rows of this one, or the database has lost commits.
-    std::uint32_t doubts() const noexcept { return doubts_.load(std::memory_order_relaxed); }
+    /// Rises whenever this host finds that a second cluster may have claimed rows of this one, or that the
+    /// database has lost commits.
+    std::uint32_t findings() const noexcept { return findings_.load(std::memory_order_relaxed); }
+    /// Rises with those, and whenever the store reconnects, after which commits may be missing.
+    std::uint32_t doubts() const noexcept { return findings() + storage_->reconnects(); }
     void get(EntityStore::Done<std::uint64_t> done);
     /// Asks the store again, since another host may have taken a new number.
     void refresh();
@@ -51,7 +54,7 @@ private:
     const std::shared_ptr<Storage> storage_;
     const KeyClaim row_; ///< every cluster has this fence
     std::atomic<std::uint64_t> known_{0};
-    std::atomic<std::uint32_t> doubts_{0};
+    std::atomic<std::uint32_t> findings_{0};
 
     std::mutex mutex_;
     std::vector<EntityStore::Done<std::uint64_t>> waiting_; ///< at most one per starting entity

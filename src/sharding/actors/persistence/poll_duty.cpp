@@ -16,6 +16,8 @@ constexpr std::chrono::seconds cut_off_poll_interval{2};
 constexpr unsigned unanswered_pulses_max = 2;
 /// A smaller difference may be the network's delay.
 constexpr std::chrono::milliseconds clock_tolerance{200};
+/// Longer than a change of the poller. A host hears only the poller, so its other readings grow old.
+constexpr std::chrono::seconds clock_reading_age_max{3};
 
 } // namespace
 
@@ -75,10 +77,20 @@ bool PollDuty::may_poll(Instant now) const {
                                 : std::max(*changed_at_, polled_at_) + cut_off_poll_interval);
 }
 
-AgreedTime PollDuty::time(Now now) const {
+std::optional<WallTime> PollDuty::second_clock(Now now) const {
+    const Instant since = now.monotonic - clock_reading_age_max;
+    const auto is_fresh = [since](const auto& one) {
+        return one.second.clock && one.second.clock->monotonic >= since;
+    };
+    if (std::ranges::none_of(peers_, is_fresh)) return std::nullopt;
+    const auto [lower, upper] = medians(now, since);
+    return now.wall.ms - lower.ms > upper.ms - now.wall.ms ? lower : upper;
+}
+
+AgreedTime PollDuty::medians(Now now, Instant heard_since) const {
     std::vector clocks{now.wall};
     for (const auto& [id, peer] : peers_) {
-        if (!peer.clock) continue;
+        if (!peer.clock || peer.clock->monotonic < heard_since) continue;
         const WallTime theirs = peer.clock->wall + std::chrono::floor<std::chrono::milliseconds>(
                                                        now.monotonic - peer.clock->monotonic);
         clocks.push_back(std::abs(theirs.ms - now.wall.ms) <= clock_tolerance.count() ? now.wall : theirs);

@@ -33,7 +33,10 @@ public:
     bool hears_all() const { return silent() == 0; }
     /// Otherwise it may be cut off, and would take reminders that it cannot deliver.
     bool hears_half() const { return 2 * silent() <= peers_.size() + 1; }
-    AgreedTime time(Now now) const;
+    AgreedTime time(Now now) const { return medians(now, Instant::min()); }
+    /// The median that differs more from this host's clock, among the hosts that were heard lately. Absent if
+    /// none was.
+    std::optional<WallTime> second_clock(Now now) const;
 
 private:
     struct Peer {
@@ -41,6 +44,7 @@ private:
         unsigned unanswered = 0;  ///< pulses
     };
     std::size_t silent() const;
+    AgreedTime medians(Now now, Instant heard_since) const;
 
     NodeId self_{};
     NodeId holder_{}; ///< the last one known

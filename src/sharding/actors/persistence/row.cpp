@@ -42,13 +42,21 @@ CommitVerdict Row::check_verdict(result<CommitVerdict> outcome, std::uint64_t ve
     // A later owner deletes a row that was never written when it releases its own claim.
     if (acknowledged_version_ == 0)
         throw ErrorException{{Errc::fenced, {}, "the store no longer has this entity's claim on its key"}};
-    // A row in doubt has been overtaken by the news.
-    if (!is_in_doubt()) {
-        entity_.context().meter->note_rewound_store(entity_.key());
-        entity_.context().generation->note_rewound(fence_.generation);
-    }
+    report_lost_commits();
     throw ErrorException{
         {Errc::io, {}, "the database has lost earlier commits of this key, so it is loaded again"}};
+}
+
+/// A loss that this host has found since the row's last claim is reported already.
+void Row::report_lost_commits() const {
+    Generation& generation = *entity_.context().generation;
+    if (findings_ != generation.findings()) return;
+    entity_.context().meter->note_rewound_store(entity_.key());
+    generation.note_rewound(fence_.generation);
+}
+
+TimeBounds Row::time_bounds() const {
+    return storage().time_bounds({.monotonic = entity_.loop().now(), .wall = entity_.wall_now()});
 }
 
 boost::asio::awaitable<void> Row::pause() {
@@ -72,6 +80,7 @@ boost::asio::awaitable<StoredEntityRow> Row::load(std::uint64_t known_version) {
         fence_.generation = check(std::move(generation));
     }
     doubts_ = generations.doubts();
+    findings_ = generations.findings();
     auto claiming = read_state();
     auto outcome = co_await std::move(claiming);
     StoredEntityRow row = check(std::move(outcome));
@@ -98,10 +107,18 @@ bool Row::is_in_doubt() const noexcept { return doubts_ != entity_.context().gen
 boost::asio::awaitable<bool> Row::verify() {
     const std::uint64_t acknowledged = acknowledged_version_;
     const std::uint32_t doubts = entity_.context().generation->doubts();
+    const std::uint32_t findings = entity_.context().generation->findings();
     auto claiming = read_state();
     const auto outcome = co_await std::move(claiming);
-    if (outcome && outcome->stored.version < acknowledged) co_return false;
-    if (outcome) doubts_ = doubts;
+    if (outcome && outcome->stored.version < acknowledged) {
+        report_lost_commits();
+        co_return false;
+    }
+    // A commit that was acknowledged meanwhile may have been lost too, which only a further read can tell.
+    if (outcome && outcome->stored.version >= acknowledged_version_) {
+        doubts_ = doubts;
+        findings_ = findings;
+    }
     if (outcome || outcome.error() == Errc::fenced) co_return outcome.has_value();
     // The caller repeats it at once.
     auto wait = pause();

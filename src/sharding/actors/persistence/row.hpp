@@ -27,7 +27,7 @@ public:
     /// Whether a second cluster may have claimed the row, or the database may have lost a write, since the
     /// last load() or verify().
     bool is_in_doubt() const noexcept;
-    /// Repeats the claim. False if it is fenced, or if the row is behind.
+    /// Repeats the claim. False if it is fenced, or if the row is behind. The doubt may remain.
     boost::asio::awaitable<bool> verify();
 
     /// Without a state it erases.
@@ -37,6 +37,9 @@ public:
     /// Waits in the same way. It adds the base version and the shape. A row that is behind is a failure.
     boost::asio::awaitable<CommitVerdict> commit(CheckedTurnChanges changes);
     boost::asio::awaitable<void> write_reminder(ReminderChange change);
+
+    /// The time for kept replies.
+    TimeBounds time_bounds() const;
 
     boost::asio::awaitable<WaitingRowPage> read_waiting_rows(WaitingRowQuery query);
     boost::asio::awaitable<WaitingRowCounts> count_waiting_rows();
@@ -54,13 +57,16 @@ private:
     template <class T>
     T check(result<T> outcome);
     CommitVerdict check_verdict(result<CommitVerdict> outcome, std::uint64_t version);
+    void report_lost_commits() const;
 
     EntityPort& entity_;
     KeyFence fence_;
     std::uint64_t version_ = 0;
     std::uint64_t acknowledged_version_ = 0; ///< the row has at least this one
     std::uint64_t reminder_sequence_ = 0;
-    std::uint32_t doubts_ = 0; ///< Generation::doubts() at the last claim
+    // Those of Generation, at the last claim.
+    std::uint32_t doubts_ = 0;
+    std::uint32_t findings_ = 0;
     bool is_unavailable_ = true;
 };
 

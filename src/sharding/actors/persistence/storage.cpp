@@ -15,7 +15,8 @@ std::shared_ptr<const StoreScope> scope_of(const NodeServices& node, std::string
 } // namespace
 
 Storage::Storage(NodeServices node, std::string type, std::shared_ptr<EntityStore> store)
-    : node_(std::move(node)), scope_(scope_of(node_, std::move(type))), store_(std::move(store)) {
+    : node_(std::move(node)), scope_(scope_of(node_, std::move(type))),
+      reconnects_(store ? store->database_reconnects() : nullptr), store_(std::move(store)) {
     const auto* const own = dynamic_cast<const muster::store::Metered*>(store_.get());
     if (!own)
         meter_ = std::make_shared<muster::store::StoreMeter>(
@@ -26,6 +27,12 @@ Storage::Storage(NodeServices node, std::string type, std::shared_ptr<EntityStor
 std::shared_ptr<EntityStore> Storage::store() const {
     const std::scoped_lock lock{mutex_};
     return store_;
+}
+
+TimeBounds Storage::time_bounds(Now now) const {
+    const auto open = store();
+    const std::optional<WallTime> of_database = open ? open->database_clock() : std::nullopt;
+    return bounds_of(now.wall, of_database ? of_database : hosts_clock_.read(now.monotonic));
 }
 
 void Storage::stop() {

@@ -2,6 +2,7 @@
 #pragma once
 /// Storage: the EntityStore of one type on one node. Any thread.
 #include "entity_store/store_meter.hpp"
+#include "expiry_clock.hpp"
 #include "queue_calls.hpp"
 #include "store_alarms.hpp"
 #include <atomic>
@@ -27,6 +28,12 @@ public:
     QueueCalls queue_calls(EntityStore& store) const noexcept { return {store, has_queue_calls()}; }
     StoreAlarms& alarms() const noexcept { return *alarms_; }
 
+    /// EntityStore::database_reconnects(), or 0.
+    std::uint32_t reconnects() const noexcept { return reconnects_ ? reconnects_->load() : 0; }
+    /// The time for kept replies. `now` has this node's clocks.
+    TimeBounds time_bounds(Now now) const;
+    HostsClock& hosts_clock() noexcept { return hosts_clock_; }
+
     /// For the calls of entities, which tell StoreHealth more than its probes do.
     void note_outcome(bool has_succeeded) noexcept {
         std::atomic<bool>& flag = has_succeeded ? has_success_ : has_failure_;
@@ -42,7 +49,8 @@ public:
         ++meter_->waiting_calls;
         return [meter = meter_, began_at = meter_->begin(), is_timed,
                 done = std::move(done)](result<T> outcome) mutable {
-            const bool has_failed = !outcome && outcome.error() != Errc::fenced;
+            const bool has_failed =
+                !outcome && outcome.error() != Errc::fenced && outcome.error() != Errc::not_supported;
             --meter->waiting_calls;
             meter->end(began_at, has_failed ? 0 : 1, is_timed);
             if (has_failed)
@@ -66,6 +74,8 @@ private:
     const NodeServices node_;
     const std::shared_ptr<const StoreScope> scope_;
     const std::shared_ptr<StoreAlarms> alarms_ = StoreAlarms::of(node_);
+    const std::shared_ptr<const std::atomic<std::uint32_t>> reconnects_;
+    HostsClock hosts_clock_;
     std::atomic<bool> has_queue_calls_{false};
     std::atomic<bool> has_success_{false};
     std::atomic<bool> has_failure_{false};

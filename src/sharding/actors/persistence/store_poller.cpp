@@ -10,6 +10,8 @@ namespace {
 constexpr std::chrono::milliseconds store_poll_interval{250};
 /// For a store that has no timeout of its own.
 constexpr std::chrono::seconds fetch_patience{10};
+/// An administrator may have added the procedure meanwhile.
+constexpr std::chrono::minutes row_polls_tried_every{1};
 /// Longer than a failover of a type's last host, and than the restart of a process.
 constexpr std::chrono::minutes stranded_after{1};
 
@@ -55,9 +57,11 @@ void StorePoller::tick() {
     tick_later(store_poll_interval - std::chrono::milliseconds{std::to_integer<int>(jitter) / 4});
     if (!takes_part()) return;
 
-    const Instant now = clocks().monotonic;
+    const Now own = clocks();
+    const Instant now = own.monotonic;
     const bool has_lease = group_->hosting().has_lease();
     update_peers();
+    storage_->hosts_clock().update(duty_.second_clock(own), own);
     if (!has_lease || group_->core()->is_leaving())
         duty_.resign(now);
     else if (duty_.volunteers(now))
@@ -80,6 +84,7 @@ void StorePoller::update_peers() {
 
 void StorePoller::send(std::span<const UniqueAddress> hosts, Pulse pulse) const {
     pulse.wall_ms = clocks().wall.ms;
+    pulse.reconnects = storage_->reconnects();
     const std::string payload = encode_record(pulse);
     for (const UniqueAddress& host : hosts)
         group_->node().tell(host.address(), {.target_path = control_path_,
@@ -97,6 +102,8 @@ void StorePoller::on_pulse(const UniqueAddress& from, const Pulse& pulse) {
     if (!pulse.has_polled) return;
     health_.on_witness(now);
     generation_->compare(pulse.generation, now);
+    // An idle store learns only from a call that its server is gone.
+    if (std::exchange(pollers_reconnects_, pulse.reconnects) != pulse.reconnects) generation_->refresh();
 }
 
 // --- reminders
@@ -111,23 +118,75 @@ void StorePoller::fetch(std::size_t room_min) {
     fetching_until_ = now.monotonic + fetch_patience;
     // Whichever of the two clocks is right, no reminder is missed or put off for long.
     const AgreedTime time = duty_.time(now);
-    using Keys = std::vector<std::string>;
-    storage_->queue_calls(*store).take_due_keys(
-        storage_->scope(), time.upper, time.lower + reminder_back_off.first, count,
-        storage_->metered<Keys>(then<Keys>([count, time](StorePoller& self, result<Keys> keys) {
-                                    self.on_fetched(std::move(keys), count, time);
-                                }),
-                                false));
+    storage_->hosts_clock().update(duty_.second_clock(now), now);
+    const WallTime earliest = std::min(storage_->time_bounds(now).earliest, time.upper);
+    const DueRowQuery query{.now = time.upper,
+                            .retry_at = time.lower + reminder_back_off.first,
+                            .replies_expired_by = clocks_agree(earliest, time.upper) ? time.upper : earliest,
+                            .count_max = count};
+    if (storage_->has_queue_calls() && now.monotonic >= lacks_row_polls_until_)
+        fetch_rows(*store, query, time);
+    else
+        fetch_keys(*store, query, time);
 }
 
-void StorePoller::on_fetched(result<std::vector<std::string>> keys, std::size_t count_max, AgreedTime time) {
+void StorePoller::fetch_rows(EntityStore& store, const DueRowQuery& query, AgreedTime time) {
+    using Rows = std::vector<DueRowName>;
+    const auto next = [count = query.count_max, time](StorePoller& self, result<Rows> rows) {
+        if (rows || rows.error() != Errc::not_supported)
+            return self.on_fetched(std::move(rows), true, count, time);
+        self.lacks_row_polls_until_ = self.clocks().monotonic + row_polls_tried_every;
+        self.fetching_until_ = Instant::min();
+        self.fetch(0);
+    };
+    store.take_due_rows(storage_->scope(), query, storage_->metered<Rows>(then<Rows>(next), false));
+}
+
+/// take_due_keys() also deletes by its time, so it gets the earlier one.
+void StorePoller::fetch_keys(EntityStore& store, const DueRowQuery& query, AgreedTime time) {
+    using Keys = std::vector<std::string>;
+    const WallTime by = storage_->has_queue_calls() ? query.replies_expired_by : query.now;
+    const auto next = [query, time, by](StorePoller& self, result<Keys> keys) {
+        if (keys && by < query.now && keys->size() < query.count_max)
+            return self.fetch_keys_ahead(*std::move(keys), query, time);
+        self.on_keys(std::move(keys), query.count_max, time);
+    };
+    storage_->queue_calls(store).take_due_keys(storage_->scope(), by, query.retry_at, query.count_max,
+                                               storage_->metered<Keys>(then<Keys>(next), false));
+}
+
+/// Adds the keys that are due only by the later clock, with a call that deletes nothing.
+void StorePoller::fetch_keys_ahead(std::vector<std::string> keys, const DueRowQuery& query, AgreedTime time) {
+    using Keys = std::vector<std::string>;
+    const auto store = storage_->store();
+    if (!store) return;
+    const std::size_t room = query.count_max - keys.size();
+    const auto next = [keys = std::move(keys), count = query.count_max, time](StorePoller& self,
+                                                                              result<Keys> ahead) {
+        if (ahead) ahead->insert(ahead->end(), keys.begin(), keys.end());
+        self.on_keys(std::move(ahead), count, time);
+    };
+    store->take_due(storage_->scope(), query.now, query.retry_at, room,
+                    storage_->metered<Keys>(then<Keys>(next), false));
+}
+
+void StorePoller::on_keys(result<std::vector<std::string>> keys, std::size_t count_max, AgreedTime time) {
+    if (!keys) return on_fetched(keys.error(), false, count_max, time);
+    std::vector<DueRowName> rows;
+    rows.reserve(keys->size());
+    for (std::string& key : *keys) rows.push_back({.key = std::move(key)});
+    on_fetched(std::move(rows), false, count_max, time);
+}
+
+void StorePoller::on_fetched(result<std::vector<DueRowName>> rows, bool has_names, std::size_t count_max,
+                             AgreedTime time) {
     const Instant now = clocks().monotonic;
     fetching_until_ = Instant::min();
-    if (!keys) {
+    if (!rows) {
         group_->node().count("sharding.reminders.poll_failed");
         group_->node().log(LogLevel::Warning, "sharding.reminders.poll_failed",
-                           {{"name", group_->options().name}, {"error", keys.error().message()}});
-        note_failure(keys.error());
+                           {{"name", group_->options().name}, {"error", rows.error().message()}});
+        note_failure(rows.error());
         return duty_.resign(now);
     }
     health_.on_polled(now);
@@ -135,8 +194,8 @@ void StorePoller::on_fetched(result<std::vector<std::string>> keys, std::size_t 
         send(peers_,
              {.has_polled = true, .hears_half = duty_.hears_half(), .generation = generation_->newest()});
     // In a dispute the same keys come again at once.
-    has_more_ = keys->size() == count_max && !time.is_disputed();
-    window_->wake(*std::move(keys), time.is_disputed() ? time.lower : time.upper, now);
+    has_more_ = rows->size() == count_max && !time.is_disputed();
+    window_->wake(*std::move(rows), has_names, time.is_disputed() ? time.lower : time.upper, now);
     if (has_more_) fetch(WakeWindow::keys_max / 2);
 }
 

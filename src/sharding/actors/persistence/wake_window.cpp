@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "wake_window.hpp"
 
+#include "entity_store/row_names.hpp"
 #include "sharding/actors/common/callback_asker.hpp"
 #include "sharding/actors/common/records.hpp"
 #include <algorithm>
@@ -11,6 +12,10 @@ namespace {
 
 constexpr std::chrono::seconds wake_timeout{10};
 constexpr std::chrono::seconds host_stalled_after{1};
+/// About 90 KB.
+constexpr std::size_t senders_per_wake_max = 4096;
+/// That wait for a Wake, in about 6 MB. Beyond it a key gets one, and the store offers the others again.
+constexpr std::size_t offered_senders_max = 65'536;
 
 } // namespace
 
@@ -37,38 +42,62 @@ std::size_t WakeWindow::room(Instant now) {
     return of_all;
 }
 
-void WakeWindow::wake(std::vector<std::string> keys, WallTime due_by, Instant now) {
-    payload_ = encode_record(Wake{due_by.ms});
-    std::ranges::sort(keys);
-    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-    for (const std::string& key : keys) {
+void WakeWindow::wake(std::vector<DueRowName> rows, bool has_names, WallTime due_by, Instant now) {
+    due_by_ = due_by;
+    std::ranges::stable_sort(rows, {}, &DueRowName::key);
+    for (auto first = rows.begin(); first != rows.end();) {
+        const std::string& key = first->key;
+        const auto last = std::find_if(first, rows.end(), [&key](const auto& row) { return row.key != key; });
+        const std::span<const DueRowName> own{std::exchange(first, last), last};
         const NodeId host = host_of(shard_of_key(key, group_->options().count));
         HostWindow& window = hosts_[host];
         if (window.keys.empty()) window.progressed_at = now;
-        if (const auto known = window.keys.find(key); known != window.keys.end()) {
-            known->second = true;
-        } else if (window.keys.size() < keys_max) {
-            window.keys.emplace(key, false);
-            send(host, key);
-        } else {
+        if (window.keys.size() >= keys_max && !window.keys.contains(key)) {
             group_->node().count("sharding.reminders.postponed");
+            continue;
         }
+        const auto [offers, is_new] = window.keys.try_emplace(key);
+        note(offers->second, own, has_names);
+        if (is_new) send(host, key, offers->second);
     }
 }
 
-void WakeWindow::send(NodeId host, const std::string& key) {
+void WakeWindow::note(Offers& offers, std::span<const DueRowName> rows, bool has_names) {
+    offers.has_any = true;
+    offers.has_unnamed = offers.has_unnamed || !has_names;
+    for (const DueRowName& row : rows) {
+        if (!store::is_send_name(row.name)) continue;
+        if (senders_ >= offered_senders_max && !offers.senders.empty())
+            group_->node().count("sharding.reminders.postponed");
+        else if (offers.senders.emplace(store::sender_of(row.name)).second)
+            ++senders_;
+    }
+}
+
+void WakeWindow::send(NodeId host, const std::string& key, Offers& offers) {
+    std::vector<std::string> senders;
+    while (!offers.senders.empty() && senders.size() < senders_per_wake_max)
+        senders.push_back(std::move(offers.senders.extract(offers.senders.begin()).value()));
+    senders_ -= senders.size();
+    offers.has_any = !offers.senders.empty();
+    Wake wake{.now_ms = due_by_.ms};
+    if (!std::exchange(offers.has_unnamed, false)) wake.due_senders = std::move(senders);
+
+    const std::string payload = encode_record(wake);
     const auto done = [host, key](WakeWindow& self, const result<Answer>& reply) {
         self.on_reply(host, key, reply.has_value());
     };
     group_->router().ask(shard_of_key(key, group_->options().count), key,
-                         {.manifest = wake_manifest, .payload = payload_of(payload_)}, wake_timeout,
+                         {.manifest = wake_manifest, .payload = payload_of(payload)}, wake_timeout,
                          node_loop_asker(group_->node(), weak_from_this(), done));
 }
 
 void WakeWindow::on_reply(NodeId host, const std::string& key, bool is_handled) {
     HostWindow& window = hosts_.at(host);
     window.has_progressed = window.has_progressed || is_handled;
-    if (is_handled && std::exchange(window.keys.at(key), false)) return send(host, key);
+    Offers& offers = window.keys.at(key);
+    if (is_handled && offers.has_any) return send(host, key, offers);
+    senders_ -= offers.senders.size();
     window.keys.erase(key);
     if (window.keys.empty())
         hosts_.erase(host);

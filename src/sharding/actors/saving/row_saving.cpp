@@ -108,10 +108,18 @@ TurnOwner::Claim RowSaving::claim() const noexcept {
 }
 
 void RowSaving::verify_claim() {
-    if (std::exchange(verification_, Verification::Running) == Verification::Running) return;
+    if (ticket_) return;
+    ticket_ = std::make_unique<VerifyQueue::Ticket>(services_.verifications, entity_,
+                                                    [this] { begin_verification(); });
+    if (ticket_->is_admitted()) begin_verification();
+}
+
+void RowSaving::begin_verification() {
     entity_.run_task({.name = "load", .is_exclusive = false, .needs_claim = false}, verify(),
                      [this](const TurnOutcome& outcome) {
                          if (outcome.failure) verification_ = Verification::Failed;
+                         services_.verifications.note_outcome(!outcome.failure);
+                         ticket_.reset();
                          services_.on_verified(entity_);
                      });
 }
@@ -133,9 +141,14 @@ Saving::Step RowSaving::write_or_verify(bool is_ending) {
         return Step::Started;
     }
     if (claim() == TurnOwner::Claim::Valid || entity_.life().is_discarded()) return Step::None;
-    // Without the store it must still be able to move.
-    if (is_ending && verification_ == Verification::Failed) return Step::None;
-    if (verification_ == Verification::Running) return Step::Waits;
+    // Without the store it must still be able to move. No turn of an ending entity runs, so its ticket waits.
+    if (is_ending &&
+        (ticket_ ? services_.verifications.is_store_away() : verification_ == Verification::Failed)) {
+        ticket_.reset();
+        verification_ = Verification::Failed;
+        return Step::None;
+    }
+    if (ticket_) return Step::Waits;
     verify_claim();
     return Step::Started;
 }

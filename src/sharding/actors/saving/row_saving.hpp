@@ -5,6 +5,7 @@
 #include "saving.hpp"
 #include "sharding/actors/stored/stored_messages.hpp"
 #include "start_queue.hpp"
+#include "verify_queue.hpp"
 
 namespace muster::sharding {
 
@@ -62,17 +63,19 @@ protected:
     boost::asio::awaitable<StartRows> reconcile_start_reminders(std::vector<ReminderMessage> reminders);
 
 private:
-    enum class Verification : std::uint8_t { Passed, Running, Failed, Fenced };
+    enum class Verification : std::uint8_t { Passed, Failed, Fenced };
 
     boost::asio::awaitable<bool> needs_entity(bool has_other_cause, std::uint64_t waiting_sends);
+    void begin_verification();
     boost::asio::awaitable<void> verify();
 
     EntityPort& entity_;
     SavingServices& services_;
     StartQueue::Seat seat_;
     Row row_;
-    std::unique_ptr<StoredMessages> stored_; ///< null while there is nothing to remember
-    Verification verification_ = Verification::Passed;
+    std::unique_ptr<StoredMessages> stored_;           ///< null while there is nothing to remember
+    std::unique_ptr<VerifyQueue::Ticket> ticket_;      ///< while a verification waits or runs
+    Verification verification_ = Verification::Passed; ///< the last one that has ended
     bool had_archived_replies_ = false;
     bool was_woken_ = false; ///< a Wake is among the causes of this activation
 };

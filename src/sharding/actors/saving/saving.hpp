@@ -9,6 +9,7 @@ namespace muster::sharding {
 
 class SendWakes;
 class StartQueue;
+class VerifyQueue;
 
 /// What is known of a key when its activation begins.
 struct Activation {
@@ -116,6 +117,7 @@ public:
 /// What the activations of one loop share.
 struct SavingServices {
     StartQueue& starts;
+    VerifyQueue& verifications;
     SendWakes& send_wakes;
     /// The claim of this key has been verified, or could not be.
     std::function<void(const TurnOwner&)> on_verified;

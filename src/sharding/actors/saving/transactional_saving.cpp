@@ -246,13 +246,15 @@ bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_vi
     std::string name = reply_name(idempotency_key);
     MUSTER_ENSURE(replies_ && replies_->knows(name),
                   "an ask with an idempotency key waits for its kept reply");
-    const KeptReply* const kept = replies_->find(name, entity().wall_now());
+    const KeptReply* const kept = replies_->find(name, row().time_bounds().earliest);
     if (!kept) {
         reply_name_ = std::move(name);
         return false;
     }
     const ActorContext& context = entity().context();
     context.node.count("sharding.asks.repeated");
+    // The reply waits for a commit, whose check shows that the database still has the first turn.
+    if (!newest_batch() && row().has_queue_calls()) open_batch();
     Call call{context, entity().key(), ask};
     if (kept->manifest == ask.manifest)
         reply(call, kept->bytes);
@@ -268,10 +270,11 @@ bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_vi
 
 void TransactionalSaving::keep_reply(std::string name, std::string_view manifest, std::string bytes) {
     const WallTime now = entity().wall_now();
+    const TimeBounds time = row().time_bounds();
     KeptReply reply{std::move(name), std::string{manifest}, std::move(bytes), now,
-                    expiry_of_reply(now, entity().context().options.replies_kept_for)};
+                    expiry_of_reply(time.latest, entity().context().options.replies_kept_for)};
     // Only the queue calls delete expired replies by themselves.
-    for (std::string& expired : replies_->take_expired(now))
+    for (std::string& expired : replies_->take_expired(time.earliest))
         if (!row().has_queue_calls()) open_batch().add(removal_of(std::move(expired)));
     open_batch().add(row_of(reply));
     for (std::string& oldest : replies_->add(std::move(reply)))

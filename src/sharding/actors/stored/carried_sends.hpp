@@ -15,6 +15,7 @@ public:
     /// False, and it is empty, if it has no room or one is no send. Then a pass must read them all.
     bool add(std::vector<CarriedSend> sends);
     std::size_t size() const noexcept { return sends_.size(); }
+    const std::list<SentMessage>& all() const noexcept { return sends_; }
     void clear() noexcept;
 
     /// Null if there is none. It skips those that a pass has taken, so call it only between passes.

@@ -3,6 +3,7 @@
 
 #include "entity_store/row_names.hpp"
 #include "sharding/actors/common/back_off.hpp"
+#include <set>
 
 namespace muster::sharding {
 namespace {
@@ -19,23 +20,66 @@ std::string name_just_before(std::string name) {
     return name;
 }
 
-boost::asio::awaitable<std::optional<StoredRow>> find_message(Row& row, std::string name) {
-    std::optional<StoredRow> found;
-    if (!store::is_send_name(name)) {
-        auto visiting = visit_reminders(row, end_of_time, [&name, &found](ReminderMessage reminder) {
-            if (reminder.name == name) found = std::move(reminder);
-            return !found;
+/// Those of the named reminders and sends that exist.
+boost::asio::awaitable<std::vector<StoredRow>> find_messages(Row& row, std::vector<std::string> names) {
+    std::set<std::string> reminders;
+    std::set<std::string> sends;
+    for (std::string& name : names)
+        if (!store::is_send_name(name))
+            reminders.insert(std::move(name));
+        else if (name.size() > store::sender_name_bytes)
+            sends.insert(std::move(name));
+
+    std::vector<StoredRow> found;
+    if (!reminders.empty()) {
+        auto visiting = visit_reminders(row, end_of_time, [&reminders, &found](ReminderMessage reminder) {
+            if (reminders.erase(reminder.name) > 0) found.emplace_back(std::move(reminder));
+            return !reminders.empty();
         });
         co_await std::move(visiting);
-    } else if (name.size() > store::sender_name_bytes) {
+    }
+    for (bool is_cut = true; is_cut && !sends.empty();) {
         WaitingRowQuery query;
-        query.sends.push_back({name_just_before(name), 1});
+        for (const std::string& name : sends) query.sends.push_back({name_just_before(name), 1});
         auto reading = row.read_waiting_rows(std::move(query));
         WaitingRowPage page = co_await std::move(reading);
-        for (StoredReminder& stored : page.rows)
-            if (stored.name == name) found = parse_row(std::move(stored));
+        is_cut = page.is_cut;
+        for (StoredReminder& stored : page.rows) {
+            const bool is_named = sends.contains(stored.name);
+            // A page follows the order of the names, so the ones before this row do not exist.
+            sends.erase(sends.begin(), sends.upper_bound(stored.name));
+            if (is_named) found.push_back(parse_row(std::move(stored)));
+        }
     }
     co_return found;
+}
+
+StoredMessage& message_of_row(StoredRow& row) {
+    auto* const send = std::get_if<SentMessage>(&row);
+    return send ? static_cast<StoredMessage&>(*send) : std::get<ReminderMessage>(row);
+}
+
+ReminderChange without_pause(StoredRow& row, WallTime now) {
+    StoredMessage& message = message_of_row(row);
+    message.next_attempt_at = std::min(message.next_attempt_at, now);
+    message.postponed_to = {};
+    const auto* const send = std::get_if<SentMessage>(&row);
+    return send ? row_of(*send) : row_of(std::get<ReminderMessage>(row));
+}
+
+void report_discarded(const EntityPort& entity, StoredRow& row) {
+    const ActorContext& context = entity.context();
+    const auto* const send = std::get_if<SentMessage>(&row);
+    const std::string title = send ? title_of(*send) : title_of(std::get<ReminderMessage>(row));
+    context.meter->note_attempt(entity.key(), title, std::nullopt);
+    context.node.count("sharding.stored.discarded");
+    context.node.log(LogLevel::Warning, "sharding.stored.discarded",
+                     {{"name", context.options.name},
+                      {"key", std::string{entity.key()}},
+                      {"during", title},
+                      {"sender", send ? send->sender_type + '/' + send->sender_key : ""},
+                      {"attempts", std::to_string(message_of_row(row).attempts)},
+                      {"error", message_of_row(row).last_error}});
 }
 
 /// Nothing if it is not due, or is postponed already.
@@ -81,39 +125,39 @@ boost::asio::awaitable<void> write_rows(Row& row, RowWrites writes, std::vector<
     }
 }
 
+bool has_failed(const StoredMessage& message) noexcept {
+    return message.attempts > 0 || message.postponements > 0 || message.unreadable;
+}
+
 boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites writes, Resolution resolution) {
-    auto finding = find_message(row, resolution.name);
-    std::optional<StoredRow> found = co_await std::move(finding);
-    if (!found)
+    auto finding = find_messages(row, resolution.names);
+    std::vector<StoredRow> found = co_await std::move(finding);
+    const bool names_one = resolution.action != Resolution::Action::RetryFailing;
+    if (names_one && found.empty())
         throw ErrorException{
             {Errc::not_found, {}, "this key has no such reminder or send; it may have run meanwhile"}};
-    auto* const send = std::get_if<SentMessage>(&*found);
-    StoredMessage& message = send ? static_cast<StoredMessage&>(*send) : std::get<ReminderMessage>(*found);
-    const bool discards = resolution.action == Resolution::Action::Discard;
-    message.next_attempt_at = std::min(message.next_attempt_at, entity.wall_now());
-    message.postponed_to = {};
+    // A periodic reminder keeps its id when it recovers.
+    if (!resolution.is_forced)
+        std::erase_if(found, [](StoredRow& one) { return !has_failed(message_of_row(one)); });
+    if (names_one && found.empty())
+        throw ErrorException{{Errc::invalid_argument,
+                              {},
+                              "this reminder or send is not failing; it may have succeeded meanwhile, or "
+                              "wait for its first attempt; add --force to go on regardless"}};
 
+    const bool discards = resolution.action == Resolution::Action::Discard;
     std::vector<ReminderChange> changes;
-    changes.push_back(discards ? removal_of(message.name)
-                      : send   ? row_of(*send)
-                               : row_of(std::get<ReminderMessage>(*found)));
+    std::vector<std::string> manifests;
+    for (StoredRow& one : found) {
+        changes.push_back(discards ? removal_of(message_of_row(one).name)
+                                   : without_pause(one, entity.wall_now()));
+        manifests.push_back(message_of_row(one).manifest);
+    }
     auto writing = write_rows(row, writes, std::move(changes), entity.wall_now());
     co_await std::move(writing);
-
-    if (discards) {
-        const ActorContext& context = entity.context();
-        const std::string title = send ? title_of(*send) : title_of(std::get<ReminderMessage>(*found));
-        context.meter->note_attempt(entity.key(), title, std::nullopt);
-        context.node.count("sharding.stored.discarded");
-        context.node.log(LogLevel::Warning, "sharding.stored.discarded",
-                         {{"name", context.options.name},
-                          {"key", std::string{entity.key()}},
-                          {"during", title},
-                          {"sender", send ? send->sender_type + '/' + send->sender_key : ""},
-                          {"attempts", std::to_string(message.attempts)},
-                          {"error", message.last_error}});
-    }
-    resolution.done(message.manifest);
+    if (discards)
+        for (StoredRow& one : found) report_discarded(entity, one);
+    resolution.done(manifests);
 }
 
 boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by) {

@@ -12,14 +12,24 @@ namespace muster::sharding {
 /// way.
 enum class RowWrites : std::uint8_t { InOneCommit, OneByOne };
 
-/// An operator's decision about one reminder or send.
+/// Its last attempt has failed, or its entity did not start for it.
+bool has_failed(const StoredMessage& message) noexcept;
+
+/// An operator's decision about reminders or sends of one key.
 struct Resolution {
-    enum class Action : std::uint8_t { Retry, Discard };
+    enum class Action : std::uint8_t {
+        Retry,
+        Discard,
+        RetryFailing, ///< it skips the messages that are gone or not failing, which the others refuse
+    };
+    static constexpr std::size_t names_max = 1024;
 
     Action action = Action::Retry;
-    std::string name{};
-    /// Gets the manifest of the message. Error: not_found, or that of the store.
-    std::function<void(const result<std::string>&)> done{};
+    std::vector<std::string> names{}; ///< of their rows; one, except for RetryFailing
+    bool is_forced = false;           ///< also for a message that is not failing
+    /// Gets the manifests of the messages that it has changed. Errors: not_found, invalid_argument for one
+    /// that is not failing, or that of the store.
+    std::function<void(const result<std::vector<std::string>>&)> done{};
 };
 
 /// Calls `visit` for the reminders that are due by then, page by page, until it returns false. It only reads,

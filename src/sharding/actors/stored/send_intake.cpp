@@ -28,8 +28,22 @@ SendIntake::Verdict SendIntake::take(Wake wake) {
         return note_announced(store::sender_of(send.name), {1, send.record.size()});
     });
     if (!wake.is_from_sender()) return {.is_blocked = true};
-    return {.needs_pass =
-                !wake.announced.empty() || !knows_all_blocked_ || !carried_.add(std::move(wake.carried))};
+
+    Verdict verdict{.needs_pass = !wake.announced.empty() || !knows_all_blocked_};
+    if (has_many_failing_senders()) {
+        for (const AnnouncedSends& sends : wake.announced) verdict.senders.push_back(sends.sender);
+        for (const CarriedSend& send : wake.carried)
+            verdict.senders.emplace_back(store::sender_of(send.name));
+    }
+    if (verdict.needs_pass || carried_.add(std::move(wake.carried))) return verdict;
+    // The earlier carried sends are dropped too, and only a survey finds them.
+    verdict.needs_pass = true;
+    failing_senders_ = 0;
+    return verdict;
+}
+
+void SendIntake::add_carried_senders(SenderSet& senders) const {
+    for (const SentMessage& send : carried_.all()) senders.emplace(send.sender());
 }
 
 void SendIntake::begin_pass() noexcept {
@@ -55,7 +69,23 @@ bool SendIntake::end_pass(const SendQueue& queue, bool has_seen_all) {
     return has_missed_sends || (carried_.size() > 0 && (has_forgotten_reads_ || !knows_all_blocked_));
 }
 
+std::optional<SenderSet> SendIntake::end_restricted_pass(const SendQueue& queue, const SenderSet& senders) {
+    is_in_pass_ = false;
+    SenderSet missed;
+    for (const std::string& sender : senders)
+        if (!queue.blocked_senders().contains(sender) && blocked_.erase(sender) > 0 && has_blocked_news_)
+            missed.insert(sender);
+    for (const std::string& sender : queue.blocked_senders()) {
+        if (blocked_.size() < blocked_senders_max) blocked_.insert(sender);
+        knows_all_blocked_ = knows_all_blocked_ && blocked_.contains(sender);
+    }
+    if (missed.empty() && (carried_.size() == 0 || (!has_forgotten_reads_ && knows_all_blocked_)))
+        return std::nullopt;
+    return missed;
+}
+
 void SendIntake::fail_pass() noexcept {
+    failing_senders_ = 0; // the next pass is a survey
     is_in_pass_ = knows_all_blocked_ = false;
     blocked_.clear();
     carried_.clear();

@@ -44,6 +44,12 @@ void SendQueue::block(std::string_view sender) {
     block_lane(sender);
 }
 
+void SendQueue::restrict_to(const SenderSet& senders) {
+    is_surveyed_ = true;
+    // Most of them fail again, so the first read of each is short.
+    for (const std::string& sender : senders) lane_of(sender)->second.share = 0;
+}
+
 void SendQueue::block_lane(std::string_view sender) {
     blocked_.emplace(sender);
     const auto lane = lanes_.find(sender);

@@ -33,6 +33,9 @@ public:
     /// Also later: none of this sender's sends runs.
     void block(std::string_view sender);
 
+    /// After those, and in place of the survey: it reads only these senders.
+    void restrict_to(const SenderSet& senders);
+
     /// Whether next() has to wait for a read.
     bool needs_read() const noexcept;
     void add_to(WaitingRowQuery& query);

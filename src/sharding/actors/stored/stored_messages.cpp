@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "stored_messages.hpp"
 
+#include "entity_store/row_names.hpp"
+
 namespace muster::sharding {
 namespace {
 
@@ -43,10 +45,28 @@ StoredMessages::~StoredMessages() {
 
 // --- Wakes
 
+template <class Senders>
+void StoredMessages::want_senders(const Senders& senders) {
+    // A store without the queue calls returns all rows anyway.
+    wants_pass_ = wants_pass_ || !intake_.has_many_failing_senders() || !row_.has_queue_calls();
+    if (wants_pass_) return;
+    SenderSet& wanted = wanted_senders_ ? *wanted_senders_ : wanted_senders_.emplace();
+    for (const std::string& sender : senders) {
+        // The store offers further ones again.
+        if (wanted.size() >= SendQueue::senders_max) return;
+        if (store::is_send_name(sender) && sender.size() >= store::sender_name_bytes)
+            wanted.emplace(store::sender_of(sender));
+    }
+}
+
 void StoredMessages::wake(Wake wake, Responder waker) {
     if (!wake.is_from_sender()) {
-        wants_pass_ = true;
-        was_polled_ = was_polled_ || wake.now_ms != 0;
+        if (wake.due_senders)
+            want_senders(*wake.due_senders);
+        else
+            wants_pass_ = true;
+        // A poll that names its rows has deleted the expired replies itself.
+        was_polled_ = was_polled_ || (wake.now_ms != 0 && !wake.due_senders);
         if (waker && next_wakers_.size() < wakers_max) next_wakers_.push_back(std::move(waker));
         if (wake.now_ms <= entity_.wall_now().ms + clock_lead_ms_max)
             woken_for_ = std::max(woken_for_, WallTime{wake.now_ms});
@@ -56,7 +76,7 @@ void StoredMessages::wake(Wake wake, Responder waker) {
     const SendIntake::Verdict verdict = intake_.take(std::move(wake));
     // Only the queue calls check a carried send.
     const bool runs_carried = row_.has_queue_calls() && writer_.row_writes() == RowWrites::InOneCommit;
-    wants_pass_ = wants_pass_ || verdict.needs_pass || (!verdict.is_blocked && !runs_carried);
+    if (verdict.needs_pass || (!verdict.is_blocked && !runs_carried)) want_senders(verdict.senders);
     if (verdict.is_blocked)
         entity_.context().meter->note_blocked_sends(entity_.key(), intake_.blocked_sends().count);
     if (!entity_.life().is_activating()) return reply_to_sender(waker, verdict.is_blocked);
@@ -112,7 +132,7 @@ boost::asio::awaitable<void> StoredMessages::end_without_entity() {
     if (pass_) end_pass();
     reply_to_held_senders();
     if (!std::exchange(wants_sweep_, false)) return {};
-    return remove_recent_replies(row_, writer_.row_writes(), entity_.wall_now());
+    return remove_recent_replies(row_, writer_.row_writes(), row_.time_bounds().earliest);
 }
 
 // --- the entity's own changes
@@ -160,10 +180,17 @@ void StoredMessages::begin_pass() {
                     .wakers = std::exchange(next_wakers_, {}),
                     .is_partial = is_partial,
                     .was_polled = std::exchange(was_polled_, false)});
-    // What has woken the key may be among the senders that this pass leaves out.
-    wants_pass_ = is_partial && (wants_pass_ || intake_.carried() > 0);
-    intake_.begin_pass();
     writer_.note_unsettled(pass_->rows);
+    if (is_partial) {
+        // What has woken the key may be among the senders that this pass leaves out.
+        wants_pass_ = wants_pass_ || intake_.carried() > 0;
+    } else if (auto senders = std::exchange(wanted_senders_, std::nullopt);
+               !std::exchange(wants_pass_, false) && senders) {
+        intake_.add_carried_senders(*senders);
+        pass_->rows.sends().restrict_to(*senders);
+        pass_->restricted_to = std::move(senders);
+    }
+    intake_.begin_pass();
 }
 
 boost::asio::awaitable<void> StoredMessages::read(WaitingRowQuery query) {
@@ -176,7 +203,8 @@ boost::asio::awaitable<void> StoredMessages::read(WaitingRowQuery query) {
     auto reading = row_.read_waiting_rows(query);
     WaitingRowPage page = co_await std::move(reading);
     pass_->rows.take(query, std::move(page), entity_.wall_now());
-    if (query.senders.senders_max > 0) pass_->survey_time = entity_.loop().now() - pass_->began_at;
+    if (query.senders.senders_max > 0 || (pass_->restricted_to && !pass_->has_attempts))
+        pass_->survey_time = entity_.loop().now() - pass_->began_at;
 }
 
 bool StoredMessages::is_pass_outdated() const {
@@ -184,7 +212,7 @@ bool StoredMessages::is_pass_outdated() const {
     if (pass_->rows.changes() > pass_changes_max) return true;
     // Without the queue calls a new pass would read all rows again.
     if (!row_.has_queue_calls()) return false;
-    if (!wants_pass_ && intake_.carried() == 0 && !intake_.has_blocked_news()) return false;
+    if (!wants_any_pass() && intake_.carried() == 0 && !intake_.has_blocked_news()) return false;
     const Duration survey_time = pass_->survey_time.value_or(Duration{});
     return entity_.loop().now() - pass_->began_at >=
            std::max<Duration>(pass_time_min, survey_time * pass_time_per_survey_time);
@@ -193,10 +221,11 @@ bool StoredMessages::is_pass_outdated() const {
 void StoredMessages::end_pass() {
     const std::unique_ptr<RunningPass> ended = std::move(pass_);
     const Pass& rows = ended->rows;
-    next_pass_after_ = rows.sends().last_sender();
-    const bool has_seen_all = !ended->is_partial && next_pass_after_.empty();
-    const bool needs_pass = intake_.end_pass(rows.sends(), has_seen_all);
-    wants_pass_ = wants_pass_ || needs_pass || !rows.is_over() || rows.early_reminder();
+    if (ended->restricted_to)
+        end_restricted_pass(*ended);
+    else
+        end_survey(*ended);
+    if (rows.early_reminder()) want_senders(SenderSet{});
     woken_for_ = std::max(woken_for_, rows.early_reminder().value_or(WallTime{}));
     // A poll that finds nothing to run may mean expired replies, which only the queue calls delete by
     // themselves.
@@ -204,14 +233,33 @@ void StoredMessages::end_pass() {
                                     writer_.row_writes() == RowWrites::InOneCommit);
     carried_failure_.reset();
 
-    const std::optional<std::size_t> blocked = has_seen_all ? rows.sends().blocked_sends() : std::nullopt;
-    if (blocked) intake_.set_blocked_sends({*blocked, rows.sends().blocked_bytes()});
-    wants_count_ =
-        !blocked && !rows.sends().blocked_senders().empty() && entity_.loop().now() >= next_count_at_;
     const std::size_t known =
         std::max<std::size_t>(intake_.blocked_sends().count, rows.sends().blocked_senders().size());
     if (known > 0 || rows.is_over()) entity_.context().meter->note_blocked_sends(entity_.key(), known);
     for (Responder& waker : ended->wakers) waker.reply({.manifest = reply_manifest});
+}
+
+void StoredMessages::end_survey(const RunningPass& ended) {
+    const SendQueue& sends = ended.rows.sends();
+    next_pass_after_ = sends.last_sender();
+    const bool has_seen_all = !ended.is_partial && next_pass_after_.empty();
+    const bool needs_pass = intake_.end_pass(sends, has_seen_all);
+    wants_pass_ = wants_pass_ || needs_pass || !ended.rows.is_over();
+    if (!ended.is_partial) intake_.limit_failing_senders(0);
+    intake_.note_failing_senders(sends.blocked_senders().size());
+
+    const std::optional<std::size_t> blocked = has_seen_all ? sends.blocked_sends() : std::nullopt;
+    if (blocked) intake_.set_blocked_sends({*blocked, sends.blocked_bytes()});
+    wants_count_ = !blocked && !sends.blocked_senders().empty() && entity_.loop().now() >= next_count_at_;
+}
+
+void StoredMessages::end_restricted_pass(const RunningPass& ended) {
+    const SenderSet& senders = ended.restricted_to.value();
+    if (const auto missed = intake_.end_restricted_pass(ended.rows.sends(), senders)) want_senders(*missed);
+    if (!ended.rows.is_over()) want_senders(senders);
+    // Once few senders fail, a survey is cheap, and makes all that is known of them exact again.
+    wants_pass_ = wants_pass_ || !intake_.has_many_failing_senders();
+    wants_count_ = !wants_pass_ && entity_.loop().now() >= next_count_at_;
 }
 
 /// The store offers the rows again after a pause.
@@ -229,7 +277,7 @@ bool StoredMessages::has_ready_message() const noexcept {
 }
 
 bool StoredMessages::has_messages_left() const noexcept {
-    return wants_pass_ || pass_ || !next_pass_after_.empty() || intake_.carried() > 0 || attempt_;
+    return wants_any_pass() || pass_ || !next_pass_after_.empty() || intake_.carried() > 0 || attempt_;
 }
 
 bool StoredMessages::has_work() const noexcept {
@@ -247,7 +295,7 @@ StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
     if (is_reading_ || attempt_) return Step::None;
     if (pass_ && (pass_->rows.is_over() || is_pass_outdated())) end_pass();
     if (const Step chore = run_chore(); chore != Step::None) return chore;
-    if (!pass_ && (wants_pass_ || !next_pass_after_.empty())) {
+    if (!pass_ && (wants_any_pass() || !next_pass_after_.empty())) {
         begin_pass();
         // A waiting coroutine needs a moment without a commit, which one short pass after another would deny.
         messages_ahead_ = waiting;
@@ -280,13 +328,16 @@ StoredMessages::Step StoredMessages::run_chore() {
     if (!writer_.lets_turn_start(TurnKind::MayAwait)) return Step::Waits;
     if (resolutions_.empty()) {
         wants_sweep_ = false;
-        run_exclusive_task(remove_recent_replies(row_, writer_.row_writes(), entity_.wall_now()), {});
+        run_exclusive_task(remove_recent_replies(row_, writer_.row_writes(), row_.time_bounds().earliest),
+                           {});
         return Step::Started;
     }
     if (pass_) end_pass(); // it may hold the row
-    wants_pass_ = true;
     const Resolution resolution = std::move(resolutions_.front());
     resolutions_.pop_front();
+    // If this is wrong, the next survey only comes sooner.
+    if (resolution.action == Resolution::Action::Discard) intake_.note_recovered_sender();
+    want_senders(resolution.names);
     run_exclusive_task(resolve(entity_, row_, writer_.row_writes(), resolution),
                        [done = resolution.done](const TurnOutcome& outcome) {
                            if (outcome.failure) done(*outcome.failure);
@@ -306,6 +357,10 @@ void StoredMessages::run_exclusive_task(boost::asio::awaitable<void> task, TurnC
 boost::asio::awaitable<void> StoredMessages::count_blocked_sends() {
     auto counting = row_.count_waiting_rows();
     const WaitingRowCounts counts = co_await std::move(counting);
+    if (intake_.has_many_failing_senders()) {
+        intake_.limit_failing_senders(counts.sends);
+        wants_pass_ = wants_pass_ || !intake_.has_many_failing_senders();
+    }
     if (!intake_.has_blocked_senders()) co_return;
     intake_.set_blocked_sends({counts.sends, counts.send_bytes});
     entity_.context().meter->note_blocked_sends(entity_.key(), counts.sends);
@@ -349,7 +404,11 @@ void StoredMessages::begin_attempt(bool is_send, bool is_suspect) {
                        : std::make_unique<Attempt>(entity_, pop_reminder());
     attempted_name_ = attempt_->message().name;
     is_attempted_changed_ = false;
-    if (const SentMessage* const send = attempt_->send()) intake_.note_read(*send, entity_.loop().now());
+    if (const SentMessage* const send = attempt_->send()) {
+        intake_.note_read(*send, entity_.loop().now());
+        // It counts again if this attempt fails.
+        if (pass_->restricted_to && has_failed(*send)) intake_.note_recovered_sender();
+    }
     if (carried_failure_ && carried_failure_->name == attempted_name_)
         return end_attempt(carried_failure_->why);
     attempt_->report_earlier_failures();
@@ -377,6 +436,7 @@ void StoredMessages::end_attempt(const std::optional<Error>& failure) {
     if (const SentMessage* const send = attempt_->send()) {
         intake_.note_handled(*send);
         if (failure) pass_->rows.sends().block(send->sender());
+        if (failure && pass_->restricted_to) intake_.note_failing_senders(1);
     }
     if (is_attempted_changed_) change.reset();
     forget_attempt();
@@ -406,11 +466,13 @@ StoredMessages::Step StoredMessages::run_carried(std::size_t waiting) {
         const detail::ActorHandler* const handler =
             send->unreadable ? nullptr : entity_.context().find(send->manifest);
         // A coroutine may have effects outside, so it runs only for a send that is known to wait.
-        wants_pass_ = !handler || handler->is_coroutine;
-        if (wants_pass_) break;
+        if (!handler || handler->is_coroutine) {
+            want_senders(SenderSet{});
+            break;
+        }
         attempt_ = std::make_unique<Attempt>(entity_, intake_.pop_carried());
         run_attempt(TurnKind::Speculative);
-        if (wants_pass_ || !entity_.life().takes_stored_messages() ||
+        if (wants_any_pass() || !entity_.life().takes_stored_messages() ||
             !writer_.lets_turn_start(TurnKind::Speculative) || slice.is_over())
             break;
     }
@@ -421,7 +483,7 @@ void StoredMessages::end_carried_attempt(const std::optional<Error>& failure) {
     const std::unique_ptr<Attempt> ended = std::move(attempt_);
     if (failure) {
         carried_failure_ = {ended->message().name, *failure};
-        wants_pass_ = true;
+        want_senders(SenderSet{ended->message().name});
         return writer_.write_after_turn(std::nullopt, false);
     }
     intake_.note_handled(*ended->send());

@@ -8,7 +8,9 @@
 
 namespace muster::sharding {
 
-/// A message comes from a *pass* over the store, or is *carried* by its sender's Wake.
+/// A message comes from a *pass* over the store, or is *carried* by its sender's Wake. A pass reads the due
+/// reminders, and *surveys* all senders. While many of those fail, it is *restricted* to the ones that Wakes
+/// have named.
 class StoredMessages {
 public:
     enum class Step : std::uint8_t {
@@ -76,6 +78,7 @@ private:
         Instant began_at;
         std::optional<Duration> survey_time{};
         std::vector<Responder> wakers{};
+        std::optional<SenderSet> restricted_to{};
         Suspects suspects{};
         bool is_partial = false; ///< it begins after some sender
         bool was_polled = false; ///< the store has named this key
@@ -86,10 +89,16 @@ private:
     void reply_to_sender(Responder& waker, bool is_blocked) const;
     void reply_to_held_senders();
 
+    /// A pass is to read the reminders, the senders of the carried sends, and these.
+    template <class Senders>
+    void want_senders(const Senders& senders);
+    bool wants_any_pass() const noexcept { return wants_pass_ || wanted_senders_; }
     void begin_pass();
     boost::asio::awaitable<void> read(WaitingRowQuery query);
     bool is_pass_outdated() const;
     void end_pass();
+    void end_survey(const RunningPass& ended);
+    void end_restricted_pass(const RunningPass& ended);
     void fail_pass();
 
     Step run_chore();
@@ -111,7 +120,8 @@ private:
     StoredRowWriter& writer_;
 
     // What is to be done.
-    bool wants_pass_ = false;
+    bool wants_pass_ = false;                 ///< with a survey
+    std::optional<SenderSet> wanted_senders_; ///< for a restricted pass
     bool was_polled_ = false;
     bool wants_sweep_ = false;
     bool wants_count_ = false;

@@ -6,6 +6,8 @@ namespace {
 
 /// Longer than a takeover in most scenarios.
 constexpr Duration late_effect_max = std::chrono::seconds{20};
+/// After such a failover, which loses nothing, all entities verify their rows.
+constexpr std::uint64_t broken_connections_per_failover = 16;
 
 } // namespace
 
@@ -30,7 +32,9 @@ MemoryEntityStore::Fault SlowStore::draw_fault() {
     using enum MemoryEntityStore::Fault;
     if (is_healed_ || !random_.chance(settings_.store_failed_permille, 1000)) return None;
     if (random_.chance(1, 2)) return TimedOut;
-    return random_.chance(1, 2) ? Unreachable : DiskFull;
+    if (!random_.chance(1, 2)) return DiskFull;
+    if (++broken_connections_ % broken_connections_per_failover == 0) database_.reconnect_clients();
+    return Unreachable;
 }
 
 /// The call of a process that has died or frozen meanwhile may arrive after its key has a new owner.

@@ -26,6 +26,7 @@ private:
     const Scenario::ActorSettings settings_;
     Random random_;
     MemoryEntityStore database_;
+    std::uint64_t broken_connections_ = 0;
     bool is_healed_ = false;
 };
 

@@ -103,6 +103,7 @@ public:
             if (loses_commits_ && id % 100 == 20) standby = kit_.store().back_up_database();
             if (standby && (random_.chance(1, 20) || id % 100 == 99)) {
                 kit_.store().restore_database(*std::exchange(standby, nullptr));
+                if (id / 100 % 2 == 0) kit_.store().reconnect_clients(); // a pooler may hide a failover
                 first_safe_payment_ = id + 1;
                 if (random_.chance(1, 4)) restart_gracefully(random_.below(3)); // it hands lost states over
             }

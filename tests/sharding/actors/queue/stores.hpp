@@ -54,7 +54,7 @@ public:
     struct Counts {
         int claims = 0;
         int commits = 0;
-        int offers = 0; ///< by take_due_keys()
+        int offers = 0; ///< by polls
         int page_reads = 0;
         std::size_t rows_read = 0;
         std::size_t largest_page_bytes = 0;
@@ -66,6 +66,9 @@ public:
 
     const Counts& of(const std::string& key) const { return (*counts_)[key]; }
     void reset() { counts_->clear(); }
+
+    bool is_of_release_0_6 = false; ///< it has only the queue calls of that release
+    std::function<WallTime()> clock;
 
     void load_entity_row(KeyClaim claim, std::uint64_t shard, Done<StoredEntityRow> done) override {
         ++(*counts_)[claim.key].claims;
@@ -106,6 +109,20 @@ public:
             for (const std::string& key : keys) ++counts[key].offers;
         };
         memory().take_due_keys(std::move(scope), now, retry_at, count_max, counting(std::move(done), count));
+    }
+    void take_due_rows(std::shared_ptr<const StoreScope> scope, DueRowQuery query,
+                       Done<std::vector<DueRowName>> done) override {
+        if (is_of_release_0_6) return EntityStore::take_due_rows(std::move(scope), query, std::move(done));
+        const auto count = [](ByKey& counts, const std::vector<DueRowName>& rows) {
+            for (const DueRowName& row : rows) ++counts[row.key].offers;
+        };
+        memory().take_due_rows(std::move(scope), query, counting(std::move(done), count));
+    }
+    std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const override {
+        return is_of_release_0_6 ? nullptr : memory().database_reconnects();
+    }
+    std::optional<WallTime> database_clock() const override {
+        return clock ? std::optional{clock()} : std::nullopt;
     }
     void list_upcoming_rows(std::shared_ptr<const StoreScope> scope, UpcomingRowQuery query,
                             Done<UpcomingRowPage> done) override {
