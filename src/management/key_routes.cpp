@@ -3,6 +3,7 @@
 #include "base/ascii.hpp"
 #include "entity_store/call.hpp"
 #include "host_replies.hpp"
+#include "retry_batch.hpp"
 #include "sharding/actors/common/records.hpp"
 #include "wire/service_path.hpp"
 #include <charconv>
@@ -68,6 +69,7 @@ struct KeyRoutes {
             if (operation != manifest) continue;
             // Somebody who means one message must not lose the state.
             if (find(form, "id")) return answer(message(400, "only retry and discard take an id"));
+            if (find(form, "force")) return answer(message(400, "only retry and discard take force"));
             return ask(form, manifest, field_or(form, "key"), std::move(answer));
         }
         for (const std::string_view manifest : {sharding::retry_manifest, sharding::discard_manifest}) {
@@ -75,10 +77,26 @@ struct KeyRoutes {
             const std::string id = ascii::lower(field_or(form, "id"));
             if (const auto problem = problem_of_id(id); !problem.empty())
                 return answer(message(400, problem));
-            const boost::json::object row{{"keyHex", hex_of_bytes(field_or(form, "key"))}, {"id", id}};
+            const std::string force = field_or(form, "force", "false");
+            if (force != "true" && force != "false")
+                return answer(message(400, "force must be true or false"));
+            const boost::json::object row{
+                {"keyHex", hex_of_bytes(field_or(form, "key"))}, {"id", id}, {"force", force == "true"}};
             return ask(form, manifest, boost::json::serialize(row), std::move(answer));
         }
         answer(message(400, "operation must be stop, erase, retry or discard"));
+    }
+
+    void retry_failing(const Fields& form, Responder answer) const {
+        const auto ids_by_key = parse_retry_batch(field_or(form, "messages"));
+        if (!ids_by_key) return answer(message(400, ids_by_key.error().advice));
+        const auto tally = std::make_shared<RetryTally>(ids_by_key->size(), std::move(answer));
+        for (const auto& [key, ids] : *ids_by_key) {
+            const boost::json::object rows{{"keyHex", hex_of_bytes(key)}, {"ids", ids}};
+            ask({{"type", field_or(form, "type")}, {"key", key}}, sharding::retry_failing_manifest,
+                boost::json::serialize(rows),
+                Responder{[tally, count = ids.size()](const Response& one) { tally->add(count, one); }});
+        }
     }
 
     void ask(const Fields& fields, std::string_view manifest, std::string payload, Responder answer) const {
@@ -126,6 +144,9 @@ void add_key_schemas(Router& router) {
       "discarded": {"type": "boolean"}, "message": {"type": "string"}}})");
     router.add_schema("EntityFailures", R"({"type": "object", "required": ["failing"], "properties": {
       "next": {"type": "string"}, "failing": {"$ref": "#/components/schemas/StoredMessages"}}})");
+    router.add_schema("EntityRetries", R"({"type": "object", "required": ["retriedCount", "unreachedCount"],
+      "properties": {"retriedCount": {"type": "integer"}, "unreachedCount": {"type": "integer"},
+        "error": {"type": "string"}}})");
     router.add_schema("StoredMessages", R"({"type": "array", "items": {"type": "object", "properties": {
       "id": {"type": "string"}, "kind": {"enum": ["send", "reminder"]}, "name": {"type": "string"},
       "key": {"type": "string"}, "encodedKey": {"type": "string"}, "message": {"type": "string"},
@@ -159,6 +180,14 @@ void add_key_routes(Router& router, ClusterDaemonHandle& daemon) {
                 "EntityFailures",
                 {{"type", Query, true, type, {}}, {"from", Query, false, "`next` of the previous page", {}}},
                 KeyRoutes{&daemon, &KeyRoutes::list_failing}});
+    router.add({Method::Put,
+                "/cluster/entity-failures",
+                Permission::Write,
+                "Retry those of the given sends and reminders that are still failing",
+                "EntityRetries",
+                {{"type", Form, true, type, {}},
+                 {"messages", Form, true, "up to 256 pairs `id:encodedKey`, with commas between them", {}}},
+                KeyRoutes{&daemon, &KeyRoutes::retry_failing}});
     router.add({Method::Get,
                 "/cluster/entity",
                 Permission::UserData,
@@ -166,16 +195,18 @@ void add_key_routes(Router& router, ClusterDaemonHandle& daemon) {
                 "Entity",
                 {{"type", Query, true, type, {}}, {"key", Query, false, key, {}}},
                 KeyRoutes{&daemon, &KeyRoutes::show}});
-    router.add({Method::Put,
-                "/cluster/entity",
-                Permission::Write,
-                "Stop or erase an entity, or retry or discard one of its sends and reminders",
-                "Entity",
-                {{"operation", Form, true, "what to do", {"stop", "erase", "retry", "discard"}},
-                 {"type", Form, true, type, {}},
-                 {"key", Form, false, key, {}},
-                 {"id", Form, false, "for retry and discard: the send or reminder", {}}},
-                KeyRoutes{&daemon, &KeyRoutes::change}});
+    router.add(
+        {Method::Put,
+         "/cluster/entity",
+         Permission::Write,
+         "Stop or erase an entity, or retry or discard one of its sends and reminders",
+         "Entity",
+         {{"operation", Form, true, "what to do", {"stop", "erase", "retry", "discard"}},
+          {"type", Form, true, type, {}},
+          {"key", Form, false, key, {}},
+          {"id", Form, false, "for retry and discard: the send or reminder", {}},
+          {"force", Form, false, "for retry and discard: also if it is not failing", {"true", "false"}}},
+         KeyRoutes{&daemon, &KeyRoutes::change}});
     add_key_schemas(router);
 }
 

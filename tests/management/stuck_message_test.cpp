@@ -63,6 +63,9 @@ struct StuckMessage : testing::Test {
                                     std::string_view token = ManagedWorld::write_token) {
         return world.ask(get("/cluster/entity", token, "PUT", form));
     }
+    std::pair<int, std::string> put_messages(const std::string& form) {
+        return world.ask(get("/cluster/entity-failures", ManagedWorld::write_token, "PUT", form));
+    }
     static std::string form_for(const std::string& operation, const boost::json::value& row) {
         return "type=ledgers&operation=" + operation + "&key=" + row.at("encodedKey").as_string().c_str() +
                "&id=" + row.at("id").as_string().c_str();
@@ -125,6 +128,52 @@ TEST_F(StuckMessage, MayBeAReminder) {
     EXPECT_EQ(put(form_for("discard", row)).first, 200);
     EXPECT_THAT(look("/cluster/entity?type=ledgers&key=a").second,
                 testing::HasSubstr(R"("reminderCount":0)"));
+}
+
+TEST_F(StuckMessage, ThatIsNotFailingIsRetriedOrDiscardedOnlyByForce) {
+    make_stuck_send();
+    const auto shown = boost::json::parse(look("/cluster/entity?type=ledgers&key=main%FF").second);
+    const std::string waiting =
+        std::string{"type=ledgers&key=main%FF&id="} + shown.at("sends").at(1).at("id").as_string().c_str();
+    for (const char* operation : {"&operation=discard", "&operation=retry", "&operation=discard&force=false"})
+        EXPECT_THAT(put(waiting + operation), testing::Pair(400, testing::HasSubstr("is not failing")));
+    EXPECT_EQ(put(waiting + "&operation=discard&force=yes").first, 400);
+    EXPECT_EQ(world[1].log->count("sharding.stored.discarded"), 0U);
+
+    EXPECT_EQ(put(waiting + "&operation=discard&force=true").first, 200);
+    EXPECT_EQ(put(form_for("discard", failing().at(0))).first, 200);
+    world.network.run_for(11s);
+    EXPECT_THAT(books.posted, testing::ElementsAre(6));
+}
+
+TEST_F(StuckMessage, OfManyKeysAreRetriedTogetherUnlessTheyAreGoneOrNotFailing) {
+    for (const char* key : {"a", "b,c:d"}) ledgers.tell(key, Sale{-2, true}).value();
+    ledgers.tell("other sender", Sale{-3}).value();
+    make_stuck_send();
+    std::string messages = "ff:gone";
+    for (const auto& row : failing())
+        messages += std::string{","} + row.at("id").as_string().c_str() + ':' +
+                    row.at("encodedKey").as_string().c_str();
+    ledgers.tell("healthy", Sale{9, true}).value();
+    world.network.run_for(100ms);
+    messages += ",6c61746572:healthy"; // "later"
+    for (std::size_t at = 0; (at = messages.find('%', at)) != std::string::npos; ++at)
+        messages.insert(at + 1, "25");
+
+    books.takes_refunds = true;
+    EXPECT_THAT(put_messages("type=ledgers&messages=" + messages),
+                testing::Pair(200, testing::HasSubstr(R"({"retriedCount":4,"unreachedCount":0})")));
+    world.network.run_for(5s);
+    EXPECT_THAT(books.posted, testing::UnorderedElementsAre(-2, -2, -3, -1, 5, 6, 9));
+}
+
+TEST_F(StuckMessage, AreRetriedTogetherOnlyFromAWellFormedListOfAKnownType) {
+    std::string too_many = "ff:a";
+    for (int count = 1; count <= 256; ++count) too_many += ",ff:a";
+    for (const char* messages : {"", "ff", ":a", "f:a", "zz:a", "ff:a,", "ff:%25z", too_many.c_str()})
+        EXPECT_EQ(put_messages(std::string{"type=ledgers&messages="} + messages).first, 400) << messages;
+    EXPECT_EQ(put_messages("type=typo&messages=ff:a").first, 404);
+    EXPECT_EQ(world.ask(get("/cluster/entity-failures", "", "PUT", "type=ledgers&messages=ff:a")).first, 401);
 }
 
 TEST_F(StuckMessage, NeedsAnIdThatNoOtherOperationTakes) {

@@ -94,6 +94,7 @@ std::string entity_view(std::string_view response, bool coloured) {
     const boost::json::value answer = parsed(response);
     if (at(answer, "keys").is_array()) return key_list_view(answer, coloured);
     if (at(answer, "failing").is_array()) return failing_list_view(answer);
+    if (!at(answer, "retriedCount").is_null()) return fact_line("retried", text_at(answer, "retriedCount"));
     std::string text;
     for (const std::string_view name :
          {"key",         "owner",     "shard",       "status",        "turn",        "waitingMessages",

@@ -124,6 +124,8 @@ void add_entity_arguments(CLI::App& app, MusterOptions& options) {
     app.add_option("KEY", options.key, "the entity's key, or a prefix for list; none for a singleton");
     app.add_option("ID", options.entity.id,
                    "retry, discard: a send or reminder, as failing and show list it");
+    app.add_flag("--all", options.entity.takes_all, "retry: all failing messages of the type");
+    app.add_flag("--force", options.entity.is_forced, "retry, discard: also a message that is not failing");
     app.add_flag("--encoded", options.entity.is_encoded, "KEY is percent-encoded");
     app.add_option("--from", options.entity.from, "list: begin at this percent-encoded key");
     app.add_option("--limit", options.entity.limit, "list, failing: at most this many")
@@ -134,10 +136,17 @@ void add_entity_arguments(CLI::App& app, MusterOptions& options) {
 void check_entity_arguments(MusterOptions& options) {
     const std::string& action = options.entity.action;
     std::string& id = options.entity.id;
-    if (action == "retry" || action == "discard") {
+    if (options.entity.is_forced && action != "retry" && action != "discard")
+        throw CLI::ValidationError("--force", "only retry and discard take it");
+    if (options.entity.takes_all) {
+        if (action != "retry" || !options.key.empty() || !id.empty() || options.entity.is_forced)
+            throw CLI::ValidationError("--all", "use it as `muster entity retry TYPE --all`");
+    } else if (action == "retry" || action == "discard") {
         if (id.empty()) id = std::exchange(options.key, {}); // a singleton has no key
         if (id.empty() || id.find_first_not_of("0123456789abcdefABCDEF") != std::string::npos)
-            throw CLI::ValidationError("ID", "give the id that `muster entity failing` or `show` lists");
+            throw CLI::ValidationError(
+                "ID", std::string{"give the id that `muster entity failing` or `show` lists"} +
+                          (action == "retry" ? ", or --all" : ""));
     } else if (!id.empty()) {
         throw CLI::ValidationError("ID", "only retry and discard take one");
     }

@@ -38,6 +38,8 @@ struct MusterOptions {
         std::size_t limit = 100;
         bool is_encoded = false; ///< `key`
         std::string id;          ///< of a send or reminder
+        bool is_forced = false;
+        bool takes_all = false; ///< of the failing messages
     } entity;
     std::vector<std::string> types;
     bool json = false;
