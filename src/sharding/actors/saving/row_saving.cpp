@@ -19,13 +19,14 @@ boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context, 
 
 class PostponeCommand final : public KeyCommand {
 public:
-    explicit PostponeCommand(Error why) noexcept : why_(std::move(why)) {}
+    PostponeCommand(Error why, std::optional<SenderSet> senders) noexcept
+        : why_(std::move(why)), senders_(std::move(senders)) {}
 
     boost::asio::awaitable<void> run(EntityPort& key, std::optional<Inheritance>& /*inheritance*/) override {
         Row row{key};
         auto loading = row.load(0);
         co_await std::move(loading);
-        auto postponing = postpone_stored_messages(key, row, why_);
+        auto postponing = postpone_stored_messages(key, row, why_, std::move(senders_));
         co_await std::move(postponing);
     }
     /// After a failure the store offers the messages again with its first pause.
@@ -33,6 +34,7 @@ public:
 
 private:
     Error why_;
+    std::optional<SenderSet> senders_;
 };
 
 } // namespace
@@ -97,7 +99,7 @@ boost::asio::awaitable<bool> RowSaving::needs_entity(bool has_other_cause, std::
 
 std::unique_ptr<KeyCommand> RowSaving::after_failed_start(const Error& why) const {
     if (!was_woken_ || !row_.has_queue_calls()) return nullptr;
-    return std::make_unique<PostponeCommand>(why);
+    return std::make_unique<PostponeCommand>(why, stored_ ? stored_->senders_to_postpone() : std::nullopt);
 }
 
 // --- the claim

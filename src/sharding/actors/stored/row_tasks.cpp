@@ -170,15 +170,21 @@ boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, W
     co_await std::move(writing);
 }
 
-boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why) {
+boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why,
+                                                      std::optional<SenderSet> senders) {
     const WallTime now = entity.wall_now();
     WaitingRowQuery query;
     query.reminders = {now, std::nullopt, task_page_rows};
-    query.senders = {{}, task_page_rows, 1};
+    if (!senders) query.senders = {{}, task_page_rows, 1};
     for (std::size_t pages = 0; pages < postponed_pages_max; ++pages) {
+        // Those that a cut page leaves out are offered again.
+        query.sends.clear();
+        while (senders && !senders->empty() && query.sends.size() < task_page_rows)
+            query.sends.push_back({std::move(senders->extract(senders->begin()).value()), 1});
         auto reading = row.read_waiting_rows(query);
         WaitingRowPage page = co_await std::move(reading);
-        const bool has_more = page.is_cut || page.rows.size() >= task_page_rows;
+        const bool has_more =
+            page.is_cut || page.rows.size() >= task_page_rows || (senders && !senders->empty());
         std::vector<ReminderChange> changes;
         for (StoredReminder& stored : page.rows) {
             if (store::is_send_name(stored.name))

@@ -2,8 +2,8 @@
 #pragma once
 /// Work on the rows of a key that runs no handler. The coroutines throw ErrorException. No commit of the key
 /// may be under way, and no turn may begin one meanwhile.
+#include "send_queue.hpp"
 #include "sharding/actors/persistence/row.hpp"
-#include "stored_row.hpp"
 #include <functional>
 
 namespace muster::sharding {
@@ -48,7 +48,8 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
 boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by);
 
 /// The entity has failed to start. So the store offers its due reminders and its senders' first sends again
-/// only after a pause, which grows as that after a failed attempt does.
-boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why);
+/// only after a pause, which grows as that after a failed attempt does. With `senders`, it reads no other.
+boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why,
+                                                      std::optional<SenderSet> senders);
 
 } // namespace muster::sharding

@@ -45,6 +45,7 @@ public:
     /// Null if it needs a read, or is empty.
     const SentMessage* next() const noexcept;
     SentMessage pop();
+    bool is_surveyed() const noexcept { return is_surveyed_; }
     bool is_empty() const noexcept { return is_surveyed_ && order_.empty(); }
 
     /// Empty unless the survey has ended at senders_max. Then a further queue must begin above this sender.

@@ -25,6 +25,10 @@ constexpr std::size_t pass_changes_max = 65'536;
 /// A count of a million rows takes a database about a second.
 constexpr std::chrono::seconds count_interval_min{30};
 
+bool names_sender(std::string_view name) noexcept {
+    return store::is_send_name(name) && name.size() >= store::sender_name_bytes;
+}
+
 std::optional<Error> failure_of(const TurnOutcome& outcome, LifeCycle life) {
     if (outcome.failure) return outcome.failure;
     if (outcome.refusal || !life.is_discarded()) return outcome.refusal;
@@ -54,12 +58,12 @@ void StoredMessages::want_senders(const Senders& senders) {
     for (const std::string& sender : senders) {
         // The store offers further ones again.
         if (wanted.size() >= SendQueue::senders_max) return;
-        if (store::is_send_name(sender) && sender.size() >= store::sender_name_bytes)
-            wanted.emplace(store::sender_of(sender));
+        if (names_sender(sender)) wanted.emplace(store::sender_of(sender));
     }
 }
 
 void StoredMessages::wake(Wake wake, Responder waker) {
+    if (entity_.life().is_activating()) note_starting_senders(wake);
     if (!wake.is_from_sender()) {
         if (wake.due_senders)
             want_senders(*wake.due_senders);
@@ -81,6 +85,16 @@ void StoredMessages::wake(Wake wake, Responder waker) {
         entity_.context().meter->note_blocked_sends(entity_.key(), intake_.blocked_sends().count);
     if (!entity_.life().is_activating()) return reply_to_sender(waker, verdict.is_blocked);
     if (held_senders_.size() < wakers_max) held_senders_.push_back(std::move(waker));
+}
+
+void StoredMessages::note_starting_senders(const Wake& wake) {
+    const auto add = [this](std::string_view name) {
+        if (names_sender(name) && starting_senders_.size() < SendQueue::senders_max)
+            starting_senders_.emplace(store::sender_of(name));
+    };
+    if (wake.due_senders) std::ranges::for_each(*wake.due_senders, add);
+    std::ranges::for_each(wake.announced, add, &AnnouncedSends::sender);
+    std::ranges::for_each(wake.carried, add, &CarriedSend::name);
 }
 
 /// A paused entity still handles sends, so it passes its pause on. Half of it, so that a cycle comes to rest.
@@ -113,6 +127,8 @@ boost::asio::awaitable<void> StoredMessages::read_at_activation(std::uint64_t wa
         while (auto query = pass_->rows.next_query()) {
             auto reading = read(*std::move(query));
             co_await std::move(reading);
+            // A named sender is reason enough to start. If that fails, the rest of a long survey is saved.
+            if (!starting_senders_.empty() && !pass_->rows.sends().is_surveyed()) break;
         }
     } catch (const ErrorException&) {
         fail_pass();
@@ -126,6 +142,11 @@ bool StoredMessages::needs_entity() const noexcept {
     const Pass& rows = pass_->rows;
     return !rows.is_over() || rows.early_reminder() || !rows.sends().last_sender().empty() ||
            (was_woken_by_sender_ && !rows.sends().blocked_senders().empty());
+}
+
+std::optional<SenderSet> StoredMessages::senders_to_postpone() const {
+    if (starting_senders_.empty() || !pass_ || pass_->rows.sends().is_surveyed()) return std::nullopt;
+    return starting_senders_;
 }
 
 boost::asio::awaitable<void> StoredMessages::end_without_entity() {
@@ -291,6 +312,7 @@ bool StoredMessages::is_empty() const noexcept {
 
 StoredMessages::Step StoredMessages::advance(std::size_t waiting) {
     changed_in_start_.clear();
+    starting_senders_.clear();
     reply_to_held_senders();
     if (is_reading_ || attempt_) return Step::None;
     if (pass_ && (pass_->rows.is_over() || is_pass_outdated())) end_pass();

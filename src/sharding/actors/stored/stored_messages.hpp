@@ -40,6 +40,8 @@ public:
     bool needs_entity() const noexcept;
     /// For a key that needs none. It may return no coroutine.
     boost::asio::awaitable<void> end_without_entity();
+    /// After a failed start: the senders whose first sends are to be postponed. Absent: all.
+    std::optional<SenderSet> senders_to_postpone() const;
     /// The latest time that a waker's clock has shown, or for which an early reminder was read.
     WallTime woken_for() const noexcept { return woken_for_; }
 
@@ -86,6 +88,7 @@ private:
         std::size_t picks = 0; ///< among a send and a reminder that were both ready
     };
 
+    void note_starting_senders(const Wake& wake);
     void reply_to_sender(Responder& waker, bool is_blocked) const;
     void reply_to_held_senders();
 
@@ -126,6 +129,7 @@ private:
     bool wants_sweep_ = false;
     bool wants_count_ = false;
     bool was_woken_by_sender_ = false;
+    SenderSet starting_senders_; ///< that the Wakes of the activation have named
     std::vector<Responder> next_wakers_;
     std::vector<Responder> held_senders_;
     std::list<Resolution> resolutions_;

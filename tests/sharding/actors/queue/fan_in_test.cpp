@@ -78,6 +78,23 @@ TEST_P(FanInOf, CarriesSendsAgainAfterItHasRecovered) {
     EXPECT_EQ(total("sharding.sends.carried"), carried + 1);
 }
 
+TEST_F(FanIn, AKeyThatFailsToStartReadsOnePageAndTheSendersThatAreDue) {
+    std::size_t starts = 0;
+    scripts.on_start = [this, &starts](Journal& self) {
+        if (self.key() != "main" || !is_broken) return;
+        ++starts;
+        throw std::runtime_error{"not yet"};
+    };
+    block_senders(1200);
+    starts = 0;
+    kit.advance(15s);
+    // A page has two sends of 256 senders. A survey would read 2400 rows, and its postponement 1200.
+    EXPECT_GT(starts, 0U);
+    EXPECT_LE(calls->of("main").rows_read, 512 * (starts + 1) + calls->of("main").offers + 1200);
+    expect_recovery();
+    scripts.on_start = {};
+}
+
 TEST_F(FanIn, RecoversOnAStoreThatNamesNoRows) {
     calls->is_of_release_0_6 = true;
     block_senders(200);

@@ -47,7 +47,7 @@ struct Journal : DurableActor<Journal, Append, Read, Nap> {
     boost::asio::awaitable<void> on(Nap /*message*/) { co_await sleep(1s); }
 
     using DurableActor::send, DurableActor::remind, DurableActor::remind_every, DurableActor::entity_context,
-        DurableActor::trace_context;
+        DurableActor::trace_context, DurableActor::key;
     std::string state;
     JournalScripts* scripts;
 };
