@@ -135,7 +135,9 @@ TEST_F(StuckMessage, ThatIsNotFailingIsRetriedOrDiscardedOnlyByForce) {
     const auto shown = boost::json::parse(look("/cluster/entity?type=ledgers&key=main%FF").second);
     const std::string waiting =
         std::string{"type=ledgers&key=main%FF&id="} + shown.at("sends").at(1).at("id").as_string().c_str();
-    for (const char* operation : {"&operation=discard", "&operation=retry", "&operation=discard&force=false"})
+    EXPECT_THAT(put(waiting + "&operation=retry"),
+                testing::Pair(200, testing::HasSubstr(R"("retried":false)")));
+    for (const char* operation : {"&operation=discard", "&operation=discard&force=false"})
         EXPECT_THAT(put(waiting + operation), testing::Pair(400, testing::HasSubstr("is not failing")));
     EXPECT_EQ(put(waiting + "&operation=discard&force=yes").first, 400);
     EXPECT_EQ(world[1].log->count("sharding.stored.discarded"), 0U);

@@ -246,7 +246,7 @@ public:
     }
 
     /// A counter that rises whenever the database may have lost acknowledged commits, as when the store has
-    /// connected anew. It rises before any call completes on the new connection. Each entity then verifies
+    /// connected anew. Raise it before the calls that follow the loss complete. Each entity then verifies
     /// its row before its next turn. Every call returns the same counter, or null.
     virtual std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const { return nullptr; }
     /// What the database's clock shows now, estimated from an earlier reading. A kept reply expires only when

@@ -152,8 +152,8 @@ void resolve_stored_messages(Cell& cell, Resolution resolution, Responder asker)
         if (action == Resolution::Action::RetryFailing) {
             facts["retriedCount"] = manifests->size();
         } else {
-            facts[action == Resolution::Action::Retry ? "retried" : "discarded"] = true;
-            facts["message"] = to_utf8(manifests->front());
+            facts[action == Resolution::Action::Retry ? "retried" : "discarded"] = !manifests->empty();
+            if (!manifests->empty()) facts["message"] = to_utf8(manifests->front());
         }
         const std::string text = boost::json::serialize(facts);
         to->reply({.manifest = reply_manifest, .payload = payload_of(text)});

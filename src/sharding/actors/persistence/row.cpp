@@ -49,10 +49,9 @@ CommitVerdict Row::check_verdict(result<CommitVerdict> outcome, std::uint64_t ve
 
 /// A loss that this host has found since the row's last claim is reported already.
 void Row::report_lost_commits() const {
-    Generation& generation = *entity_.context().generation;
-    if (findings_ != generation.findings()) return;
+    if (has_newer_findings()) return;
     entity_.context().meter->note_rewound_store(entity_.key());
-    generation.note_rewound(fence_.generation);
+    entity_.context().generation->note_rewound(fence_.generation);
 }
 
 TimeBounds Row::time_bounds() const {
@@ -103,6 +102,10 @@ void Row::release_if_unused() const {
 }
 
 bool Row::is_in_doubt() const noexcept { return doubts_ != entity_.context().generation->doubts(); }
+
+bool Row::has_newer_findings() const noexcept {
+    return findings_ != entity_.context().generation->findings();
+}
 
 boost::asio::awaitable<bool> Row::verify() {
     const std::uint64_t acknowledged = acknowledged_version_;

@@ -27,6 +27,8 @@ public:
     /// Whether a second cluster may have claimed the row, or the database may have lost a write, since the
     /// last load() or verify().
     bool is_in_doubt() const noexcept;
+    /// Whether this host has found a second cluster or a loss since then, and not only reconnected.
+    bool has_newer_findings() const noexcept;
     /// Repeats the claim. False if it is fenced, or if the row is behind. The doubt may remain.
     boost::asio::awaitable<bool> verify();
 

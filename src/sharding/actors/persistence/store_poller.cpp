@@ -2,6 +2,7 @@
 #include "store_poller.hpp"
 
 #include "sharding/actors/common/back_off.hpp"
+#include <fmt/format.h>
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
@@ -12,6 +13,9 @@ constexpr std::chrono::milliseconds store_poll_interval{250};
 constexpr std::chrono::seconds fetch_patience{10};
 /// An administrator may have added the procedure meanwhile.
 constexpr std::chrono::minutes row_polls_tried_every{1};
+/// Hosts whose clocks are all stepped together disagree until the next pulse.
+constexpr std::chrono::seconds clocks_reported_after{5};
+constexpr std::chrono::minutes clocks_reported_every{10};
 /// Longer than a failover of a type's last host, and than the restart of a process.
 constexpr std::chrono::minutes stranded_after{1};
 
@@ -61,7 +65,7 @@ void StorePoller::tick() {
     const Instant now = own.monotonic;
     const bool has_lease = group_->hosting().has_lease();
     update_peers();
-    storage_->hosts_clock().update(duty_.second_clock(own), own);
+    compare_clocks(own);
     if (!has_lease || group_->core()->is_leaving())
         duty_.resign(now);
     else if (duty_.volunteers(now))
@@ -104,6 +108,25 @@ void StorePoller::on_pulse(const UniqueAddress& from, const Pulse& pulse) {
     generation_->compare(pulse.generation, now);
     // An idle store learns only from a call that its server is gone.
     if (std::exchange(pollers_reconnects_, pulse.reconnects) != pulse.reconnects) generation_->refresh();
+}
+
+void StorePoller::compare_clocks(Now now) {
+    storage_->hosts_clock().update(duty_.second_clock(now), now);
+    const auto [earliest, latest] = storage_->time_bounds(now);
+    if (earliest == latest)
+        report_clocks_at_ = Instant::max();
+    else if (report_clocks_at_ == Instant::max())
+        report_clocks_at_ = now.monotonic + clocks_reported_after;
+    if (now.monotonic < report_clocks_at_) return;
+
+    report_clocks_at_ = now.monotonic + clocks_reported_every;
+    const auto store = storage_->store();
+    const std::string error =
+        fmt::format("this host's clock is {} s {} that of {}, so kept replies last longer; set the wrong one",
+                    (latest.ms - earliest.ms) / 1000, latest == now.wall ? "ahead of" : "behind",
+                    store && store->database_clock() ? "the database" : "the other hosts");
+    group_->node().log(LogLevel::Warning, "sharding.clock.disagrees",
+                       {{"name", group_->options().name}, {"error", error}});
 }
 
 // --- reminders

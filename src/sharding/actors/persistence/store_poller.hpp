@@ -39,6 +39,7 @@ private:
     void on_fetched(result<std::vector<DueRowName>> rows, bool has_names, std::size_t count_max,
                     AgreedTime time);
     void look_for_stranded_types(Instant now);
+    void compare_clocks(Now now);
     void check_health(Instant now);
     void note_failure(const Error& why);
 
@@ -53,6 +54,7 @@ private:
     Instant fetching_until_ = Instant::min();
     Instant lacks_row_polls_until_ = Instant::min(); ///< the store has refused take_due_rows()
     std::uint32_t pollers_reconnects_ = 0;           ///< in the last pulse
+    Instant report_clocks_at_ = Instant::max();      ///< while they disagree
     std::optional<Instant> looked_at_;               ///< for stranded types
     bool has_more_ = false;                          ///< the last page was full
     bool was_withdrawn_ = false;

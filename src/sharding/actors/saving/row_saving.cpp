@@ -106,6 +106,8 @@ std::unique_ptr<KeyCommand> RowSaving::after_failed_start(const Error& why) cons
 
 TurnOwner::Claim RowSaving::claim() const noexcept {
     if (!entity_.actor() || !row_.is_in_doubt()) return TurnOwner::Claim::Valid;
+    // It has only just read its row, and verifies that before its first message.
+    if (entity_.life().is_activating() && !row_.has_newer_findings()) return TurnOwner::Claim::Valid;
     return verification_ == Verification::Fenced ? TurnOwner::Claim::Lost : TurnOwner::Claim::InDoubt;
 }
 
@@ -143,16 +145,24 @@ Saving::Step RowSaving::write_or_verify(bool is_ending) {
         return Step::Started;
     }
     if (claim() == TurnOwner::Claim::Valid || entity_.life().is_discarded()) return Step::None;
-    // Without the store it must still be able to move. No turn of an ending entity runs, so its ticket waits.
-    if (is_ending &&
-        (ticket_ ? services_.verifications.is_store_away() : verification_ == Verification::Failed)) {
-        ticket_.reset();
+    if (is_ending && may_end_unverified()) {
+        ticket_.reset(); // no turn runs, so it was not admitted
         verification_ = Verification::Failed;
         return Step::None;
     }
     if (ticket_) return Step::Waits;
     verify_claim();
     return Step::Started;
+}
+
+bool RowSaving::may_end_unverified() const noexcept {
+    // A move must not wait for a read of every row. The commit of on_stop is checked, and the next host
+    // compares the handed-over version with the row. A passivation has time, and so can raise the alarm.
+    if (entity_.life().shard != LifeCycle::ShardState::Stays && !row_.has_newer_findings() &&
+        row_writes() == RowWrites::InOneCommit && row_.has_queue_calls())
+        return true;
+    // Without the store it must still be able to move.
+    return ticket_ ? services_.verifications.is_store_away() : verification_ == Verification::Failed;
 }
 
 // --- stored messages

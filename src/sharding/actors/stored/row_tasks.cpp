@@ -132,20 +132,19 @@ bool has_failed(const StoredMessage& message) noexcept {
 boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites writes, Resolution resolution) {
     auto finding = find_messages(row, resolution.names);
     std::vector<StoredRow> found = co_await std::move(finding);
-    const bool names_one = resolution.action != Resolution::Action::RetryFailing;
-    if (names_one && found.empty())
+    if (resolution.action != Resolution::Action::RetryFailing && found.empty())
         throw ErrorException{
             {Errc::not_found, {}, "this key has no such reminder or send; it may have run meanwhile"}};
     // A periodic reminder keeps its id when it recovers.
     if (!resolution.is_forced)
         std::erase_if(found, [](StoredRow& one) { return !has_failed(message_of_row(one)); });
-    if (names_one && found.empty())
+    const bool discards = resolution.action == Resolution::Action::Discard;
+    if (discards && found.empty())
         throw ErrorException{{Errc::invalid_argument,
                               {},
                               "this reminder or send is not failing; it may have succeeded meanwhile, or "
-                              "wait for its first attempt; add --force to go on regardless"}};
+                              "wait for its first attempt; add --force to discard it"}};
 
-    const bool discards = resolution.action == Resolution::Action::Discard;
     std::vector<ReminderChange> changes;
     std::vector<std::string> manifests;
     for (StoredRow& one : found) {

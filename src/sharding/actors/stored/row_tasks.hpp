@@ -20,15 +20,15 @@ struct Resolution {
     enum class Action : std::uint8_t {
         Retry,
         Discard,
-        RetryFailing, ///< it skips the messages that are gone or not failing, which the others refuse
+        RetryFailing, ///< of many messages, which may be gone
     };
     static constexpr std::size_t names_max = 1024;
 
     Action action = Action::Retry;
     std::vector<std::string> names{}; ///< of their rows; one, except for RetryFailing
     bool is_forced = false;           ///< also for a message that is not failing
-    /// Gets the manifests of the messages that it has changed. Errors: not_found, invalid_argument for one
-    /// that is not failing, or that of the store.
+    /// Gets the manifests of the messages that it has changed. Errors: not_found, invalid_argument for the
+    /// discard of one that is not failing, or that of the store.
     std::function<void(const result<std::vector<std::string>>&)> done{};
 };
 

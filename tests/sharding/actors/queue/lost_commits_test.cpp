@@ -98,19 +98,41 @@ TEST_F(LostCommits, OnlyABoundedNumberOfEntitiesVerifyAtOnce) {
     for (const Outcome& outcome : outcomes) EXPECT_EQ(outcome->value().value(), 2U);
 }
 
+TEST_F(LostCommits, RaiseTheAlarmWhenTheirEntityIsPassivated) {
+    lose_request();
+    kit.store().reconnect_clients();
+    kit.passivate<Journal>("a");
+    EXPECT_EQ(logged("sharding.store.rewound").size(), 1U);
+}
+
+TEST_F(LostCommitsOnTwoNodes, AreNotHandedOverAlthoughAMoveVerifiesNoRow) {
+    lose_request();
+    kit.store().reconnect_clients();
+    calls->reset();
+    const std::size_t host = kit.host_of<Journal>("a");
+    kit.world().leave(host);
+    ASSERT_TRUE(kit.world().run_until([&] { return !kit.world()[host].running(); }, 30s));
+    EXPECT_EQ(calls->of("a").claims, 0);
+    EXPECT_EQ(read("a"), "1");
+}
+
 TEST_F(LostCommitsOnTwoNodes, EntitiesThatWaitToVerifyStillMoveIfTheStoreIsAway) {
+    const auto empty = kit.store().back_up_database();
     start_many(3000);
+    kit.store().restore_database(*empty);
+    ASSERT_FALSE(append("0", "."));
+    kit.advance(200ms); // its host has found the loss, so its entities verify also before a move
     bool is_away = true;
     kit.store().set_hooks({.fault = [&is_away](const Store::Call&) {
         return is_away ? Store::Fault::Unreachable : Store::Fault::None;
     }});
-    kit.store().reconnect_clients();
     const std::size_t host = kit.host_of<Journal>("0");
     kit.world().leave(host);
     EXPECT_TRUE(kit.world().run_until([&] { return !kit.world()[host].running(); }, 10s));
     is_away = false;
-    EXPECT_EQ(read("0"), ".");
     kit.store().set_hooks({});
+    kit.advance(10s);
+    EXPECT_EQ(read("0"), "");
 }
 
 } // namespace

@@ -67,6 +67,7 @@ TEST_P(WrongClock, ExpiresNoReplyThatWasKeptBeforeOrMeanwhile) {
     request_all("meanwhile", 2);
     kit.advance(10s);
     request_all("before", 1);
+    EXPECT_EQ(logged("sharding.clock.disagrees").size(), GetParam().hosts);
     set_error(0h);
     kit.advance(5s);
     for (int key = 0; key < keys; ++key) ASSERT_TRUE(kit.passivate<Journal>(std::to_string(key)));
