@@ -19,13 +19,14 @@ boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context, 
 
 class PostponeCommand final : public KeyCommand {
 public:
-    explicit PostponeCommand(Error why) noexcept : why_(std::move(why)) {}
+    PostponeCommand(Error why, std::optional<SenderSet> senders) noexcept
+        : why_(std::move(why)), senders_(std::move(senders)) {}
 
     boost::asio::awaitable<void> run(EntityPort& key, std::optional<Inheritance>& /*inheritance*/) override {
         Row row{key};
         auto loading = row.load(0);
         co_await std::move(loading);
-        auto postponing = postpone_stored_messages(key, row, why_);
+        auto postponing = postpone_stored_messages(key, row, why_, std::move(senders_));
         co_await std::move(postponing);
     }
     /// After a failure the store offers the messages again with its first pause.
@@ -33,6 +34,7 @@ public:
 
 private:
     Error why_;
+    std::optional<SenderSet> senders_;
 };
 
 } // namespace
@@ -97,21 +99,31 @@ boost::asio::awaitable<bool> RowSaving::needs_entity(bool has_other_cause, std::
 
 std::unique_ptr<KeyCommand> RowSaving::after_failed_start(const Error& why) const {
     if (!was_woken_ || !row_.has_queue_calls()) return nullptr;
-    return std::make_unique<PostponeCommand>(why);
+    return std::make_unique<PostponeCommand>(why, stored_ ? stored_->senders_to_postpone() : std::nullopt);
 }
 
 // --- the claim
 
 TurnOwner::Claim RowSaving::claim() const noexcept {
     if (!entity_.actor() || !row_.is_in_doubt()) return TurnOwner::Claim::Valid;
+    // It has only just read its row, and verifies that before its first message.
+    if (entity_.life().is_activating() && !row_.has_newer_findings()) return TurnOwner::Claim::Valid;
     return verification_ == Verification::Fenced ? TurnOwner::Claim::Lost : TurnOwner::Claim::InDoubt;
 }
 
 void RowSaving::verify_claim() {
-    if (std::exchange(verification_, Verification::Running) == Verification::Running) return;
+    if (ticket_) return;
+    ticket_ = std::make_unique<VerifyQueue::Ticket>(services_.verifications, entity_,
+                                                    [this] { begin_verification(); });
+    if (ticket_->is_admitted()) begin_verification();
+}
+
+void RowSaving::begin_verification() {
     entity_.run_task({.name = "load", .is_exclusive = false, .needs_claim = false}, verify(),
                      [this](const TurnOutcome& outcome) {
                          if (outcome.failure) verification_ = Verification::Failed;
+                         services_.verifications.note_outcome(!outcome.failure);
+                         ticket_.reset();
                          services_.on_verified(entity_);
                      });
 }
@@ -133,11 +145,24 @@ Saving::Step RowSaving::write_or_verify(bool is_ending) {
         return Step::Started;
     }
     if (claim() == TurnOwner::Claim::Valid || entity_.life().is_discarded()) return Step::None;
-    // Without the store it must still be able to move.
-    if (is_ending && verification_ == Verification::Failed) return Step::None;
-    if (verification_ == Verification::Running) return Step::Waits;
+    if (is_ending && may_end_unverified()) {
+        ticket_.reset(); // no turn runs, so it was not admitted
+        verification_ = Verification::Failed;
+        return Step::None;
+    }
+    if (ticket_) return Step::Waits;
     verify_claim();
     return Step::Started;
+}
+
+bool RowSaving::may_end_unverified() const noexcept {
+    // A move must not wait for a read of every row. The commit of on_stop is checked, and the next host
+    // compares the handed-over version with the row. A passivation has time, and so can raise the alarm.
+    if (entity_.life().shard != LifeCycle::ShardState::Stays && !row_.has_newer_findings() &&
+        row_writes() == RowWrites::InOneCommit && row_.has_queue_calls())
+        return true;
+    // Without the store it must still be able to move.
+    return ticket_ ? services_.verifications.is_store_away() : verification_ == Verification::Failed;
 }
 
 // --- stored messages

@@ -2,8 +2,8 @@
 #pragma once
 /// Work on the rows of a key that runs no handler. The coroutines throw ErrorException. No commit of the key
 /// may be under way, and no turn may begin one meanwhile.
+#include "send_queue.hpp"
 #include "sharding/actors/persistence/row.hpp"
-#include "stored_row.hpp"
 #include <functional>
 
 namespace muster::sharding {
@@ -12,14 +12,24 @@ namespace muster::sharding {
 /// way.
 enum class RowWrites : std::uint8_t { InOneCommit, OneByOne };
 
-/// An operator's decision about one reminder or send.
+/// Its last attempt has failed, or its entity did not start for it.
+bool has_failed(const StoredMessage& message) noexcept;
+
+/// An operator's decision about reminders or sends of one key.
 struct Resolution {
-    enum class Action : std::uint8_t { Retry, Discard };
+    enum class Action : std::uint8_t {
+        Retry,
+        Discard,
+        RetryFailing, ///< of many messages, which may be gone
+    };
+    static constexpr std::size_t names_max = 1024;
 
     Action action = Action::Retry;
-    std::string name{};
-    /// Gets the manifest of the message. Error: not_found, or that of the store.
-    std::function<void(const result<std::string>&)> done{};
+    std::vector<std::string> names{}; ///< of their rows; one, except for RetryFailing
+    bool is_forced = false;           ///< also for a message that is not failing
+    /// Gets the manifests of the messages that it has changed. Errors: not_found, invalid_argument for the
+    /// discard of one that is not failing, or that of the store.
+    std::function<void(const result<std::vector<std::string>>&)> done{};
 };
 
 /// Calls `visit` for the reminders that are due by then, page by page, until it returns false. It only reads,
@@ -38,7 +48,8 @@ boost::asio::awaitable<void> resolve(EntityPort& entity, Row& row, RowWrites wri
 boost::asio::awaitable<void> remove_recent_replies(Row& row, RowWrites writes, WallTime expire_by);
 
 /// The entity has failed to start. So the store offers its due reminders and its senders' first sends again
-/// only after a pause, which grows as that after a failed attempt does.
-boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why);
+/// only after a pause, which grows as that after a failed attempt does. With `senders`, it reads no other.
+boost::asio::awaitable<void> postpone_stored_messages(EntityPort& entity, Row& row, Error why,
+                                                      std::optional<SenderSet> senders);
 
 } // namespace muster::sharding

@@ -33,6 +33,9 @@ public:
     /// Also later: none of this sender's sends runs.
     void block(std::string_view sender);
 
+    /// After those, and in place of the survey: it reads only these senders.
+    void restrict_to(const SenderSet& senders);
+
     /// Whether next() has to wait for a read.
     bool needs_read() const noexcept;
     void add_to(WaitingRowQuery& query);
@@ -42,6 +45,7 @@ public:
     /// Null if it needs a read, or is empty.
     const SentMessage* next() const noexcept;
     SentMessage pop();
+    bool is_surveyed() const noexcept { return is_surveyed_; }
     bool is_empty() const noexcept { return is_surveyed_ && order_.empty(); }
 
     /// Empty unless the survey has ended at senders_max. Then a further queue must begin above this sender.
