@@ -297,6 +297,15 @@ Call list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_b
         {.kind = Kind::ListOverdue, .claim = {std::move(scope), {}, {}}, .time = wake_by}, std::move(done));
 }
 
+Call count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
+                        EntityStore::Done<StateShapePage> done) {
+    return typed_call<StateShapePage>({.kind = Kind::CountShapes,
+ .claim = {std::move(scope), std::move(from), {}},
+ .number = shape_scan_max,
+ .value = std::string(key_bytes_max + 1, '\xff')},
+                                      std::move(done));
+}
+
 std::string upcoming_cursor(WallTime wake_at, std::string_view key, std::string_view name) {
     return fmt::format("{}:{}:", wake_at.ms, key.size()).append(key).append(name);
 }

@@ -31,6 +31,8 @@ inline constexpr std::size_t upcoming_rows_max = 1000;
 inline constexpr std::size_t upcoming_scan_max = 10'000;
 inline constexpr std::size_t upcoming_bytes_max = std::size_t{4} << 20;
 inline constexpr std::size_t overdue_replies_max = 1000; ///< that list_overdue_types() passes per type
+/// The rows of all types that one count_state_shapes() reads, so that entities wait for it only briefly.
+inline constexpr std::size_t shape_scan_max = 10'000;
 
 /// The procedure in PostgreSQL knows the kinds by their numbers.
 enum class Kind : std::uint8_t {
@@ -55,6 +57,7 @@ enum class Kind : std::uint8_t {
     TakeDueKeys,
     ListUpcoming, ///< from the row with its `retry_at` as wake_at, its key and its name
     ListOverdue,
+    CountShapes = 40, ///< with the arguments of a List. No procedure runs it.
 };
 
 constexpr bool claims_row(Kind kind) noexcept { return kind == Kind::Load || kind == Kind::LoadRow; }
@@ -71,7 +74,8 @@ constexpr bool raises_version(Kind kind) noexcept {
 /// What a call returns: the alternative of its EntityStore::Done, or std::monostate for void.
 using Reply = std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
                            std::vector<std::string>, StoredKeyPage, StoredEntityRow, CommitVerdict,
-                           WaitingRowPage, WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>>;
+                           WaitingRowPage, WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>,
+ StateShapePage>;
 using Outcome = result<Reply>;
 
 /// What CheckedTurnChanges adds to TurnChanges.
@@ -145,6 +149,8 @@ Call list_upcoming_rows(std::shared_ptr<const StoreScope> scope, const UpcomingR
                         EntityStore::Done<UpcomingRowPage> done);
 Call list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
                         EntityStore::Done<std::vector<OverdueEntityType>> done);
+Call count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
+                        EntityStore::Done<StateShapePage> done);
 
 /// The UpcomingRowPage::next of a page that ends before this row.
 std::string upcoming_cursor(WallTime wake_at, std::string_view key, std::string_view name);

@@ -242,6 +242,11 @@ void MemoryEntityStore::list_upcoming_rows(std::shared_ptr<const StoreScope> sco
     client_->start(std::nullopt, store::list_upcoming_rows(std::move(scope), query, std::move(done)));
 }
 
+void MemoryEntityStore::count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
+                                           Done<StateShapePage> done) {
+    client_->start(std::nullopt, store::count_state_shapes(std::move(scope), std::move(from), std::move(done)));
+}
+
 void MemoryEntityStore::list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
                                            Done<std::vector<OverdueEntityType>> done) {
     client_->start(std::nullopt, store::list_overdue_types(std::move(scope), wake_by, std::move(done)));

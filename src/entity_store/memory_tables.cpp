@@ -33,6 +33,7 @@ Outcome MemoryTables::apply(Request request) {
     case Kind::TakeDue: return Reply{take_due(request)};
     case Kind::Peek: return Reply{entity_of(claim).stored};
     case Kind::List: return Reply{list(request)};
+    case Kind::CountShapes: return Reply{count_shapes(request)};
     case Kind::ReadWaiting:
         return Reply{read_waiting(entity_of(claim), std::get<WaitingRowQuery>(request.details))};
     case Kind::CountWaiting: {
@@ -203,6 +204,17 @@ StoredKeyPage MemoryTables::list(const Request& request) {
         if (!stored.state) continue;
         if (page.keys.size() == request.number) return {std::move(page.keys), at->first};
         page.keys.push_back({at->first, stored.version, stored.state->size()});
+    }
+    return page;
+}
+
+StateShapePage MemoryTables::count_shapes(const Request& request) {
+    const auto& all = scopes_[*request.claim.scope].entities;
+    StateShapePage page;
+    std::uint64_t read = 0;
+    for (auto at = all.lower_bound(request.claim.key); at != all.end(); ++at, ++read) {
+        if (read == request.number) return {std::move(page.rows_by_shape), at->first};
+        if (at->second.stored.state) ++page.rows_by_shape[at->second.shape];
     }
     return page;
 }

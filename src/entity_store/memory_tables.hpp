@@ -58,6 +58,7 @@ private:
     std::vector<StoredReminder> reminders_of(const KeyClaim& claim, WallTime due_by);
     std::vector<std::string> take_due(const Request& request);
     StoredKeyPage list(const Request& request);
+    StateShapePage count_shapes(const Request& request);
     Error refuse();
 
     // The queue calls, in memory_queues.cpp.

@@ -98,6 +98,10 @@ public:
     void load_unclaimed(KeyClaim claim, Done<StoredState> done) override {
         queue_->push(store::load_unclaimed(std::move(claim), std::move(done)));
     }
+    void count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
+                            Done<StateShapePage> done) override {
+        queue_->push(store::count_state_shapes(std::move(scope), std::move(from), std::move(done)));
+    }
     void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
                   std::size_t count_max, Done<std::vector<std::string>> done) override {
         queue_->push(store::take_due(std::move(scope), now, retry_at, count_max, std::move(done)));

@@ -68,6 +68,9 @@ public:
 
     BatchResult run(std::span<const Request* const> batch, const std::stop_token& stop) override {
         if (queue_call_refusal_) return run_with_older_procedures(batch, stop);
+        const auto count = std::ranges::find(batch, Kind::CountShapes, &Request::kind);
+        if (count == batch.begin()) return run_read(**count, stop);
+        batch = {batch.begin(), count};
         StepArrays arrays = encode_steps(batch, true);
         QueryResult reply = apply(arrays, stop);
         // It was rolled back. A run does not tell which call is locked or bad.
@@ -134,8 +137,9 @@ private:
                                                                        {bytea_oid, request.claim.key},
                                                                        {bytea_oid, request.value},
                                                                        {bigint_oid, count}}};
+        const char* const of_keys = request.kind == Kind::List ? postgres_list : postgres_count_shapes;
         const QueryResult reply =
-            connection_.query(request.kind == Kind::List ? postgres_list : postgres_peek, parameters, stop);
+            connection_.query(request.kind == Kind::Peek ? postgres_peek : of_keys, parameters, stop);
         if (!connection_.is_open()) return disconnect(Cause::Unavailable, Errc::unreachable, reply.error);
         if (auto rows = decode_rows(reply.column(0).value_or("")); rows && !reply.has_failed())
             return Committed{1, std::move(*rows)};

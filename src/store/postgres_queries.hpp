@@ -44,5 +44,18 @@ SELECT ARRAY(
     SELECT part FROM page, unnest(ARRAY[int8send(0) || int8send(version) || int8send(size) || key, NULL]) part
     ORDER BY key, part NULLS LAST)
 )sql";
+inline constexpr const char* postgres_count_shapes = R"sql(
+WITH stop AS (SELECT key FROM muster_entities WHERE key > $4 ORDER BY key LIMIT 1 OFFSET $6),
+page AS (
+    SELECT count(*) AS total, coalesce(CASE WHEN shape_version = version THEN shape END, 0) AS tag,
+        ''::bytea AS key
+    FROM muster_entities
+    WHERE key >= $4 AND key < coalesce((TABLE stop), $5)
+        AND (cluster, data_center, type) = ($1, $2, $3) AND state IS NOT NULL GROUP BY 2
+    UNION ALL SELECT -1, 0, key FROM stop)
+SELECT ARRAY(
+    SELECT part FROM page, unnest(ARRAY[int8send(0) || int8send(total) || int8send(tag) || key, NULL]) part
+    ORDER BY total, tag, part NULLS LAST)
+)sql";
 
 } // namespace muster::store

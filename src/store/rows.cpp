@@ -71,6 +71,16 @@ StoredKeyPage stored_key_page(const Request& request, std::span<Row> rows) {
     return page;
 }
 
+StateShapePage state_shape_page(std::span<Row> rows) {
+    StateShapePage page;
+    for (Row& row : rows)
+        if (row.number < 0)
+            page.next = std::move(row.name);
+        else
+            page.rows_by_shape[as_count(row.time)] = as_count(row.number);
+    return page;
+}
+
 std::size_t rows_min(Kind kind) {
     if (kind == Kind::LoadRow || kind == Kind::CountWaiting) return 2;
     return kind == Kind::Generation || kind == Kind::Load ? 1 : 0;
@@ -126,6 +136,7 @@ Outcome outcome_of(const Request& request, std::span<Row> rows, bool is_repeated
     case Kind::FindArchived: return Reply{stored_rows(request, rows)};
     case Kind::ReadWaiting: return Reply{waiting_page(request, rows)};
     case Kind::List: return Reply{stored_key_page(request, rows)};
+    case Kind::CountShapes: return Reply{state_shape_page(rows)};
     case Kind::ListUpcoming: return Reply{upcoming_page(rows)};
     case Kind::ListOverdue: {
         std::vector<OverdueEntityType> types;

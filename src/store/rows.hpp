@@ -18,6 +18,8 @@ namespace muster::store {
 /// | TakeDue(Keys)  | per row      |                                 |              | key         |         |
 /// | Peek           | 0 or 1       | version                         |              |             | state   |
 /// | List           | per key      | version                         | size         | key         |         |
+/// | CountShapes    | per shape    | rows                            | shape        |             |         |
+/// |                | next page    | -1                              |              | key         |         |
 /// | ListUpcoming   | two per row  |                                 |              | key         |         |
 /// |                |              | sequence                        | due          | name        | message |
 /// |                | next page    | -1                              | wake_at      | name        | key     |

@@ -22,6 +22,7 @@ public:
         case Kind::Release: return release();
         case Kind::Peek: return peek();
         case Kind::List: return list();
+        case Kind::CountShapes: return count_shapes();
         default: return run_sqlite_queue_call(*this);
         }
     }
@@ -122,6 +123,17 @@ private:
                     AND (cluster, data_center, type) = (?1, ?2, ?3) AND length(state) >= 0
                 ORDER BY key LIMIT ?6 + 1)
             UNION ALL SELECT -1, 0, key, NULL FROM stop ORDER BY 3)");
+    }
+
+    std::vector<Row> count_shapes() {
+        return select(R"(
+            WITH stop AS (SELECT key FROM muster_entities WHERE key > ?4 ORDER BY key LIMIT 1 OFFSET ?6)
+            SELECT count(*), coalesce(CASE WHEN shape_version = version THEN shape END, 0), NULL, NULL
+            FROM muster_entities
+            WHERE key >= ?4 AND key < coalesce((SELECT key FROM stop), ?7)
+                AND (cluster, data_center, type) = (?1, ?2, ?3) AND length(state) >= 0
+            GROUP BY 2
+            UNION ALL SELECT -1, 0, key, NULL FROM stop)");
     }
 
     std::vector<Row> take_due() {

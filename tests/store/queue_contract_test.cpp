@@ -2,6 +2,7 @@
 /// What entity_store.hpp promises of the queue calls, on every implementation.
 #include "queue_calls.hpp"
 
+#include "entity_store/call.hpp"
 #include <set>
 
 namespace muster::store::test {
@@ -58,6 +59,47 @@ TEST_P(QueueContract, AShapeLastsAsLongAsTheStateThatItWasWrittenWith) {
     ASSERT_EQ(commit({.changes = {"three"}, .shape = 7}), "applied");
     ASSERT_EQ(commit({.changes = {.erases = true}, .shape = 7}), "applied");
     EXPECT_EQ(entity_row(store, owner(1)), "v6 shape 0, 0 sends");
+}
+
+StateShapePage shape_page(EntityStore& store, std::string from = {}) {
+    Later<StateShapePage> page;
+    store.count_state_shapes(accounts(), std::move(from), page.done());
+    return page.get().value();
+}
+
+TEST_P(QueueContract, StatesAreCountedByTheShapeThatALoadWouldReturn) {
+    using testing::Pair;
+    EXPECT_THAT(shape_page(store).rows_by_shape, ElementsAre());
+    KeyClaim of_another_type = owner(1, "bob");
+    of_another_type.scope = std::make_shared<const StoreScope>(
+        StoreScope{accounts()->cluster, accounts()->data_center, "another"});
+    for (const KeyClaim& claim : {owner(1, ""), owner(1, "bob"), owner(1, "erased"), owner(1, "untagged"),
+                                  owner(1, "\xff"), of_another_type}) {
+        load_now(store, claim).value();
+        ASSERT_EQ(commit_checked(store, claim, 1, {.changes = {""}, .shape = 5}), "applied");
+    }
+    ASSERT_EQ(commit({.changes = {"one"}, .shape = 7}), "applied");
+    ASSERT_EQ(commit_checked(store, owner(1, "erased"), 2, {.changes = {.erases = true}}), "applied");
+    save_now(store, owner(1, "untagged"), 2, "two").value();
+
+    EXPECT_THAT(shape_page(store).rows_by_shape, ElementsAre(Pair(0U, 1U), Pair(5U, 3U), Pair(7U, 1U)));
+    EXPECT_EQ(shape_page(store).next, std::nullopt);
+    EXPECT_THAT(shape_page(store, "bob").rows_by_shape, ElementsAre(Pair(0U, 1U), Pair(5U, 2U)));
+}
+
+TEST_P(QueueContract, ThePagesOfShapesCountEachStateOnce) {
+    constexpr std::uint64_t keys = shape_scan_max + 50;
+    std::vector<Later<CommitVerdict>> commits;
+    for (std::uint64_t key = 0; key < keys; ++key) {
+        start_load(store, owner(1, std::to_string(key)));
+        commits.push_back(start_checked(store, owner(1, std::to_string(key)), 1, {.changes = {"x"}, .shape = 5}));
+    }
+    for (const auto& one : commits) ASSERT_EQ(verdict_of(one), "applied");
+
+    const StateShapePage first = shape_page(store);
+    const StateShapePage second = shape_page(store, first.next.value());
+    EXPECT_EQ(first.rows_by_shape.at(5) + second.rows_by_shape.at(5), keys);
+    EXPECT_EQ(second.next, std::nullopt);
 }
 
 TEST_P(QueueContract, ACommitOnARowThatIsBehindChangesNothing) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <muster/error.hpp>
 #include <muster/sharding/fencing_token.hpp>
@@ -182,6 +183,12 @@ struct OverdueEntityType {
     WallTime wake_at{}; ///< the earliest of its reminders and sends
 };
 
+struct StateShapePage {
+    /// How many keys have a state, by StoredEntityRow::shape. No count is 0.
+    std::map<std::uint64_t, std::uint64_t> rows_by_shape{};
+    std::optional<std::string> next{}; ///< the `from` of the next page; absent after the last
+};
+
 /// Every function may be called on any thread, and never blocks. It calls `done` exactly once, on any thread
 /// and possibly before it returns. `done` does not block. The destructor fails the pending calls with
 /// Errc::closed; it may run on any thread, also inside a `done`.
@@ -313,6 +320,13 @@ public:
     virtual void list_overdue_types(std::shared_ptr<const StoreScope> /*scope*/, WallTime /*wake_by*/,
                                     Done<std::vector<OverdueEntityType>> done) {
         done(without_queue_calls());
+    }
+
+    /// Counts the states of the keys from `from` on. The work of one call is bounded, and any page may be
+    /// empty. It is optional also beside the queue calls: without it, every recorded shape counts as used.
+    virtual void count_state_shapes(std::shared_ptr<const StoreScope> /*scope*/, std::string /*from*/,
+                                    Done<StateShapePage> done) {
+        done(Error{Errc::not_supported, "entity store", "it does not implement count_state_shapes()"});
     }
 
 private:

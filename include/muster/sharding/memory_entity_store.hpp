@@ -109,6 +109,8 @@ public:
                             Done<UpcomingRowPage> done) override;
     void list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
                             Done<std::vector<OverdueEntityType>> done) override;
+    void count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
+                            Done<StateShapePage> done) override;
 
 private:
     struct Database;
