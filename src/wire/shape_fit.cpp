@@ -48,11 +48,11 @@ class FitCheck {
 public:
     FitCheck(const Shape& written, const Shape& reader) noexcept : written_(written), reader_(reader) {}
 
-    result<void> run() {
-        pairs_.push_back({&written_.root(), &reader_.root(), 0, "state"});
+    result<void> run(const Shape::Node& written, const Shape::Node& reader, std::string_view root) {
+        pairs_.push_back({&written, &reader, 0, std::string{root}});
         for (std::size_t at = 0; at < pairs_.size(); ++at) {
             if (pairs_.size() > node_pairs_max)
-                return Error{Errc::mismatch, "state", "its types differ too much to be compared"};
+                return Error{Errc::mismatch, std::string{root}, "its types differ too much to be compared"};
             if (auto fits = compare(at); !fits) return fits;
         }
         return check_nesting();
@@ -64,6 +64,11 @@ private:
         const Shape::Node* reader;
         std::size_t parent;
         std::string step; ///< from the parent
+    };
+    /// Of one name in both shapes.
+    struct Places {
+        std::size_t written = 0;
+        std::size_t reader = 0;
     };
 
     std::string path_of(std::size_t at) const {
@@ -126,10 +131,29 @@ private:
             const std::string& was = written.parts[i].name;
             const std::string& is = reader.parts[i].name;
             if (was == is) continue;
-            if (const auto to = own_place_of(was, reader, written)) return moved(was, i, *to);
-            if (const auto from = own_place_of(is, written, reader)) return moved(is, *from, i);
+            if (const auto to = own_place_of(was, reader, written);
+                to && !is_replaced(written, reader, {i, *to}))
+                return moved(was, i, *to);
+            if (const auto from = own_place_of(is, written, reader);
+                from && !is_replaced(written, reader, {*from, i}))
+                return moved(is, *from, i);
         }
         return {};
+    }
+
+    /// Whether a name has these two places because its field was retired under a longer name, such as
+    /// `old_rate` for `rate`, and a field of another type was appended in its stead. With the same type, that
+    /// cannot be told from an inserted field.
+    bool is_replaced(const Shape::Node& written, const Shape::Node& reader, Places places) const {
+        const auto [retired, appended] = std::minmax(places.written, places.reader);
+        const Shape::Node& older = places.written < places.reader ? written : reader;
+        const Shape::Node& newer = places.written < places.reader ? reader : written;
+        if (!accepts_replacements_ || older.kind != Shape::Kind::Struct || appended < older.parts.size() ||
+            newer.parts[retired].name.find(older.parts[retired].name) == std::string::npos)
+            return false;
+        FitCheck types{written_, reader_};
+        types.accepts_replacements_ = false; // or recursive types would be compared for ever
+        return !types.run(written_[written.parts[places.written]], reader_[reader.parts[places.reader]], {});
     }
 
     void add_parts(std::size_t at, const Shape::Node& written, const Shape::Node& reader) {
@@ -167,6 +191,7 @@ private:
 
     const Shape& written_;
     const Shape& reader_;
+    bool accepts_replacements_ = true;
     std::vector<Pair> pairs_;
     std::set<std::pair<std::size_t, std::size_t>> seen_;
     // The trailing fields that only one side has, with the place of their struct in pairs_.
@@ -176,6 +201,16 @@ private:
 
 } // namespace
 
-result<void> check_fit(const Shape& written, const Shape& reader) { return FitCheck{written, reader}.run(); }
+result<void> check_fit(const Shape& written, const Shape& reader, std::string_view root) {
+    return FitCheck{written, reader}.run(written.root(), reader.root(), root);
+}
+
+result<void> check_fit_of_texts(std::string_view written, std::string_view reader, std::string_view root) {
+    if (written == reader) return {};
+    const auto written_shape = Shape::parse(written);
+    const auto reader_shape = Shape::parse(reader);
+    if (!written_shape || !reader_shape) return {};
+    return check_fit(*written_shape, *reader_shape, root);
+}
 
 } // namespace muster::wire

@@ -234,6 +234,22 @@ TEST(ShapeFit, ANameMayNotMove) {
                 StartsWith("state.in.b: it was written as a field of state"));
 }
 
+TEST(ShapeFit, AnAppendedFieldOfAnotherTypeMayTakeTheNameOfARetiredOne) {
+    EXPECT_TRUE(fit_each_other("struct<rate:i64,b:bool>", "struct<old_rate:i64,b:bool,rate:f64>"));
+    EXPECT_TRUE(fit_each_other("struct<rate:list<i64>>", "struct<rate_v1:list<i64>,rate:list<f64>>"));
+    EXPECT_TRUE(fit_each_other("struct<next:option<#0>>", "struct<old_next:option<#0>,next:list<#0>>"));
+}
+
+TEST(ShapeFit, WhatMayAlsoBeAnInsertedFieldIsNoReplacement) {
+    for (const char* edited : {"struct<base_rate:i64,rate:i64>", "struct<base_rate:i64,rate:i32>",
+                               "struct<limit:i64,rate:f64>", "struct<old_rate:f64,rate:string>"}) {
+        EXPECT_NE(misfit("struct<rate:i64>", edited), "") << edited;
+        EXPECT_NE(misfit(edited, "struct<rate:i64>"), "") << edited;
+    }
+    EXPECT_NE(misfit("struct<rate:i64,b:f64>", "struct<old_rate:i64,rate:f64>"), "");
+    EXPECT_NE(misfit("variant<A:i64>", "variant<OldA:i64,A:f64>"), "");
+}
+
 TEST(ShapeFit, AnEnumeratorKeepsWhatIsWrittenForIt) {
     EXPECT_THAT(misfit("enum<Open:0@0,Paid:1@1>", "enum<Open:0@0,Reserved:1@1,Paid:2@2>"),
                 HasSubstr("Paid was written as 1 and is now 2"));
