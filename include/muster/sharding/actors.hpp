@@ -45,12 +45,13 @@ public:
             static_assert(fits,
                           "muster::Actor: on(Message) must return the message's Reply or result<Reply>");
             if constexpr (fits)
-                return {manifest, interleaves<Message>, Outcome::is_coroutine, &start<Outcome>, access()};
+                return {manifest, interleaves<Message>, Outcome::is_coroutine, &start<Outcome>, access(),
+ &wire::detail::shape_of<Message>, reply_shape()};
         } else if constexpr (replies_later) {
             static_assert(
                 std::is_void_v<decltype(std::declval<Self&>().on(std::declval<Message>(), ReplyTo<Reply>{}))>,
                 "muster::Actor: on(Message, ReplyTo<Reply>) must return void");
-            return {manifest, interleaves<Message>, false, &start<Awaited<void>>};
+            return {manifest, interleaves<Message>, false, &start<Awaited<void>>, StateAccess::Writes, &wire::detail::shape_of<Message>};
         }
         return {manifest};
     }
@@ -60,6 +61,13 @@ private:
     static constexpr bool replies_now = requires(Self& self) { self.on(std::declval<Message>()); };
     static constexpr bool replies_later =
         requires(Self& self) { self.on(std::declval<Message>(), std::declval<ReplyTo<Reply>>()); };
+
+    static constexpr decltype(ActorHandler::reply_shape) reply_shape() noexcept {
+        if constexpr (Durable<Self> && !std::is_void_v<Reply>)
+            return &wire::detail::shape_of<Reply>;
+        else
+            return nullptr;
+    }
 
     /// Whether `on` has an overload of this type.
     template <class... Overloads>

@@ -2,6 +2,7 @@
 #pragma once
 /// DurableActor: an entity whose turns are transactions (guide/durable.md). Actors, in actors.hpp, starts it.
 #include <muster/sharding/actor.hpp>
+#include <muster/wire/detail/shape_of.ipp>
 
 namespace muster {
 
@@ -32,7 +33,9 @@ protected:
     void send(std::string_view key, const Message& message) {
         static_assert(detail::Durable<Other>, "muster::DurableActor: send() reaches only a DurableActor");
         static_cast<void>(&detail::callee<Self, Other>);
-        this->entity_context().send(typeid(Other), key, detail::message_for<Other>(message));
+        detail::ActorMessage sent = detail::message_for<Other>(message);
+        sent.shape = &wire::detail::shape_of<Message>;
+        this->entity_context().send(typeid(Other), key, sent);
     }
 
     /// As Actor::remind(), but `message` takes effect exactly once. `when` is a duration or a time.

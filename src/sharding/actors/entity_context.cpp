@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::chrono::milliseconds no_period{};
 
-sharding::ReminderMessage checked_reminder(std::string_view name, const detail::ActorMessage& message,
+sharding::ReminderMessage checked_reminder(const sharding::ActorContext& context, std::string_view name, const detail::ActorMessage& message,
                                            WallTime due, std::chrono::milliseconds period) {
     constexpr std::size_t name_bytes_max = 200;
     if (name.size() > name_bytes_max)
@@ -17,10 +17,12 @@ sharding::ReminderMessage checked_reminder(std::string_view name, const detail::
     if (store::is_send_name(name) || store::is_reply_name(name))
         throw ErrorException{{Errc::invalid_argument, "reminder", "this name is reserved"}};
     due.ms = std::max<std::int64_t>(due.ms, 1); // 0 is the time of every send
+    const detail::ActorHandler* const handler = context.find(message.manifest);
     return {{.name = std::string{name},
              .manifest = std::string{message.manifest},
              .payload = sharding::Encoded{message.body}.text(),
-             .next_attempt_at = due},
+             .next_attempt_at = due,
+ .shape = handler ? context.message_shapes.of_message(*handler) : std::string{}},
             due,
             period};
 }
@@ -75,7 +77,7 @@ boost::asio::awaitable<void> EntityContext::remind_at(std::string_view name,
                                                       const detail::ActorMessage& message, WallTime due,
                                                       std::optional<std::chrono::milliseconds> period) const {
     sharding::Cell& cell = entity_->cell();
-    return cell.saving().set_reminder(cell, checked_reminder(name, message, due, period.value_or(no_period)));
+    return cell.saving().set_reminder(cell, checked_reminder(cell.context(), name, message, due, period.value_or(no_period)));
 }
 
 void EntityContext::remind_every_from(std::string_view name, const detail::ActorMessage& message,
@@ -85,7 +87,7 @@ void EntityContext::remind_every_from(std::string_view name, const detail::Actor
     const sharding::Cell& cell = entity_->cell();
     if (!cell.context().find(message.manifest))
         throw ErrorException{sharding::ActorContext::unknown(message.manifest)};
-    cell.saving().set_reminder_in_turn(checked_reminder(name, message, first, period));
+    cell.saving().set_reminder_in_turn(checked_reminder(cell.context(), name, message, first, period));
 }
 
 } // namespace muster

@@ -124,6 +124,7 @@ struct ActorMessage {
     std::string_view manifest;
     bool interleaves = false;
     Encodable body;
+    std::string (*shape)() = nullptr; ///< only of a send
 };
 
 /// A StoredKeyQuery, which the host of its key answers.
@@ -156,6 +157,8 @@ struct ActorHandler {
     /// Decodes the message. It calls a plain handler, and returns a coroutine that has yet to start.
     boost::asio::awaitable<void> (*start)(ActorBase&, std::span<const std::byte>, TurnReply&) = nullptr;
     StateAccess access = StateAccess::Writes;
+    std::string (*message_shape)() = nullptr;
+    std::string (*reply_shape)() = nullptr; ///< null unless its replies can be kept, and have bytes
 };
 
 /// The types that the code of one type names in actors() and singleton(). It is complete before main().

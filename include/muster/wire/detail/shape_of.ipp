@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// shape_of<T>(): the text that says what the evolving format writes for a T (reference/wire.md, Shapes).
-/// Included by sharding/actors.hpp only.
+/// Included by sharding/actors.hpp and sharding/durable_actor.hpp only.
 ///
 /// It reads types alone: it constructs no T and calls none of its functions. So it does not look into a
 /// serialize(), which may exist only for OArchive and IArchive, and may write other fields for other values.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// ActorContext: what the loops of one type have in common on a node. Any thread.
+#include "message_shapes.hpp"
 #include "records.hpp"
 #include "sharding/group/group_impl.hpp"
 #include <atomic>
@@ -84,6 +85,7 @@ struct ActorContext {
     const NodeServices node;
     const ActorOptions options; ///< without its store
     const detail::ActorType type;
+    const MessageShapes message_shapes{type.handlers};
     const std::string message_path;
     const std::string control_path;
     const std::shared_ptr<TypeMeter> meter = TypeMeter::of(node, options.name);

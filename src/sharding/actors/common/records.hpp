@@ -268,6 +268,8 @@ struct ReminderRecord {
     std::int64_t postponed_to_ms = 0;
     std::string successor{}; ///< an encoded record, or empty
     std::int64_t successor_due_ms = 0;
+    // A record that 0.6.0 has stored ends here.
+    std::string shape{}; ///< of `payload`; empty if it is not known
 
     template <class Archive>
     void serialize(Archive& archive, unsigned format) {
@@ -276,6 +278,7 @@ struct ReminderRecord {
         if (format >= 2)
             serialize_fields(archive, sender_type, sender_key, trace_context, sent_ms, last_error,
                              postponements, postponed_to_ms, successor, successor_due_ms);
+        if (format >= 3) serialize_fields(archive, shape);
     }
 };
 
@@ -307,6 +310,6 @@ result<Record> decode_record(std::string_view bytes);
 } // namespace muster::sharding
 
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
-BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 2)
+BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 3)
 BOOST_CLASS_VERSION(muster::sharding::Wake, 1)
 BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)

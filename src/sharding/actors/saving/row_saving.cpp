@@ -188,11 +188,12 @@ RowSaving::reconcile_start_reminders(std::vector<ReminderMessage> reminders) {
     for (ReminderMessage& reminder : reminders) {
         const auto found = by_name.find(reminder.name);
         ReminderMessage* const old = found == by_name.end() ? nullptr : &found->second;
-        if (old && !old->successor && reminder.period.count() > 0 && old->period == reminder.period &&
+        const bool can_run = old && handler_for(entity_.context(), *old).has_value();
+        if (can_run && !old->successor && reminder.period.count() > 0 && old->period == reminder.period &&
             old->manifest == reminder.manifest && old->payload == reminder.payload)
             continue;
         // One that cannot run would keep its successor out for ever.
-        if (!old || old->scheduled_at > now || old->unreadable || !entity_.context().find(old->manifest)) {
+        if (!can_run || old->scheduled_at > now) {
             rows.replaced.push_back(row_of(reminder));
             continue;
         }

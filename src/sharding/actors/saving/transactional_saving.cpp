@@ -39,6 +39,14 @@ void check_recipient(const ActorContext& context, const detail::ActorLink& to, s
     if (bytes > send_bytes_max) throw refuse(Errc::too_large, "send at most 1 MiB");
 }
 
+result<std::string> bytes_if_fitting(const ActorContext& context, const KeptReply& kept) {
+    const detail::ActorHandler* const handler = context.find(kept.manifest);
+    auto fit = handler ? context.message_shapes.check_reply(*handler, kept.shape) : result<void>{};
+    if (fit) return kept.bytes;
+    context.node.count("sharding.asks.reply_incompatible");
+    return std::move(fit).error();
+}
+
 TurnKind kind_of(const detail::ActorHandler* handler) noexcept {
     return handler && handler->is_coroutine ? TurnKind::MayAwait : TurnKind::Plain;
 }
@@ -204,7 +212,8 @@ void TransactionalSaving::send(const detail::ActorLink& to, std::string_view key
     const WallTime now = entity().wall_now();
     SentMessage send{{.manifest = std::string{message.manifest},
                       .payload = Encoded{message.body}.text(),
-                      .next_attempt_at = now},
+                      .next_attempt_at = now,
+ .shape = shape_for_row(message.shape)},
                      entity().context().options.name,
                      std::string{entity().key()},
                      std::string{Slice{Call::current()->trace_context()}.text()},
@@ -255,7 +264,7 @@ bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_vi
     context.node.count("sharding.asks.repeated");
     Call call{context, entity().key(), ask};
     if (kept->manifest == ask.manifest)
-        reply(call, kept->bytes);
+        reply(call, bytes_if_fitting(context, *kept));
     else if (kept->manifest == KeptReply::erased)
         reply(
             call,
@@ -270,6 +279,8 @@ void TransactionalSaving::keep_reply(std::string name, std::string_view manifest
     const WallTime now = entity().wall_now();
     KeptReply reply{std::move(name), std::string{manifest}, std::move(bytes), now,
                     expiry_of_reply(now, entity().context().options.replies_kept_for)};
+    if (const detail::ActorHandler* const handler = entity().context().find(manifest))
+        reply.shape = entity().context().message_shapes.of_reply(*handler);
     // Only the queue calls delete expired replies by themselves.
     for (std::string& expired : replies_->take_expired(now))
         if (!row().has_queue_calls()) open_batch().add(removal_of(std::move(expired)));

@@ -22,6 +22,15 @@ bool has_unexplained_failure(const StoredMessage& message) noexcept {
 
 } // namespace
 
+result<const detail::ActorHandler*> handler_for(const ActorContext& context, const StoredMessage& message) {
+    if (message.unreadable) return decode_record<ReminderRecord>(*message.unreadable).error();
+    const detail::ActorHandler* const handler = context.find(message.manifest);
+    if (!handler) return ActorContext::unknown(message.manifest);
+    if (auto fit = context.message_shapes.check_message(*handler, message.shape); !fit)
+        return std::move(fit).error();
+    return handler;
+}
+
 const StoredMessage& Attempt::message() const {
     return std::visit([](const StoredMessage& message) -> const StoredMessage& { return message; }, message_);
 }
@@ -72,11 +81,9 @@ void Attempt::run(TurnCompletion completion) {
 
     Incoming incoming{.manifest = title_, .payload = stored.payload, .attempt = number};
     if (const SentMessage* const sent = send()) incoming.trace_context = sent->trace_context;
-    if (const detail::ActorHandler* const handler =
-            stored.unreadable ? nullptr : context.find(stored.manifest))
-        return entity_.run_stored_message(*handler, incoming, std::move(completion));
-    const Error why = stored.unreadable ? decode_record<ReminderRecord>(*stored.unreadable).error()
-                                        : ActorContext::unknown(stored.manifest);
+    const auto handler = handler_for(context, stored);
+    if (handler) return entity_.run_stored_message(**handler, incoming, std::move(completion));
+    const Error& why = handler.error();
     Call{context, entity_.key(), incoming}.reject(why);
     completion({.refusal = why});
 }
@@ -96,7 +103,8 @@ ReminderChange Attempt::note_success() {
     return row_of(ReminderMessage{{.name = reminder->name,
                                    .manifest = reminder->manifest,
                                    .payload = reminder->payload,
-                                   .next_attempt_at = next},
+                                   .next_attempt_at = next,
+ .shape = reminder->shape},
                                   next,
                                   reminder->period});
 }

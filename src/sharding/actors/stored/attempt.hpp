@@ -7,6 +7,9 @@
 
 namespace muster::sharding {
 
+/// The error says why this program cannot run the message.
+result<const detail::ActorHandler*> handler_for(const ActorContext& context, const StoredMessage& message);
+
 class Attempt {
 public:
     template <class Message>

@@ -22,7 +22,8 @@ ReminderRecord record_of(const StoredMessage& message) {
             .attempts = message.attempts,
             .last_error = message.last_error,
             .postponements = message.postponements,
-            .postponed_to_ms = message.postponed_to.ms};
+            .postponed_to_ms = message.postponed_to.ms,
+ .shape = message.shape};
 }
 
 } // namespace
@@ -36,7 +37,7 @@ StoredRow parse_row(StoredReminder row) {
     const WallTime time{record.time_ms};
     if (store::is_reply_name(row.name))
         return KeptReply{std::move(row.name), std::move(record.manifest), std::move(record.payload), time,
-                         row.due};
+                         row.due, std::move(record.shape)};
 
     const bool is_send = store::is_send_name(row.name);
     const std::size_t row_bytes = row.message.size();
@@ -47,7 +48,8 @@ StoredRow parse_row(StoredReminder row) {
                           .next_attempt_at = is_send ? time : row.due,
                           .last_error = std::move(record.last_error),
                           .postponements = record.postponements,
-                          .postponed_to = {record.postponed_to_ms}};
+                          .postponed_to = {record.postponed_to_ms},
+ .shape = std::move(record.shape)};
     if (!is_readable) message.unreadable = std::move(row.message);
     if (is_send) {
         const WallTime sent_at{record.sent_ms == 0 && record.attempts == 0 ? time.ms : record.sent_ms};
@@ -95,7 +97,7 @@ ReminderChange row_of(const SentMessage& send) {
 
 ReminderChange row_of(const KeptReply& reply) {
     const ReminderRecord record{
-        .manifest = reply.manifest, .payload = reply.bytes, .time_ms = reply.kept_at.ms};
+        .manifest = reply.manifest, .payload = reply.bytes, .time_ms = reply.kept_at.ms, .shape = reply.shape};
     return {.name = reply.name,
             .due = reply.expires_at,
             .wake_at = reply.expires_at,

@@ -22,6 +22,7 @@ struct StoredMessage {
     WallTime postponed_to{};
     /// The bytes of a row that this release cannot decode. It is kept as it is, and never runs.
     std::optional<std::string> unreadable{};
+    std::string shape{}; ///< of `payload`; empty if it is not known
 };
 
 struct ReminderMessage : StoredMessage {
@@ -57,6 +58,7 @@ struct KeptReply {
     std::string bytes{};
     WallTime kept_at{};
     WallTime expires_at{};
+    std::string shape{}; ///< of `bytes`; empty if it is not known
 };
 
 using StoredRow = std::variant<ReminderMessage, SentMessage, KeptReply>;
