@@ -300,9 +300,9 @@ Call list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_b
 Call count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
                         EntityStore::Done<StateShapePage> done) {
     return typed_call<StateShapePage>({.kind = Kind::CountShapes,
- .claim = {std::move(scope), std::move(from), {}},
- .number = shape_scan_max,
- .value = std::string(key_bytes_max + 1, '\xff')},
+                                       .claim = {std::move(scope), std::move(from), {}},
+                                       .number = shape_scan_max,
+                                       .value = std::string(key_bytes_max + 1, '\xff')},
                                       std::move(done));
 }
 

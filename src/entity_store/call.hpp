@@ -72,10 +72,10 @@ constexpr bool raises_version(Kind kind) noexcept {
 }
 
 /// What a call returns: the alternative of its EntityStore::Done, or std::monostate for void.
-using Reply = std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
-                           std::vector<std::string>, StoredKeyPage, StoredEntityRow, CommitVerdict,
-                           WaitingRowPage, WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>,
- StateShapePage>;
+using Reply =
+    std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
+                 std::vector<std::string>, StoredKeyPage, StoredEntityRow, CommitVerdict, WaitingRowPage,
+                 WaitingRowCounts, UpcomingRowPage, std::vector<OverdueEntityType>, StateShapePage>;
 using Outcome = result<Reply>;
 
 /// What CheckedTurnChanges adds to TurnChanges.

@@ -244,7 +244,8 @@ void MemoryEntityStore::list_upcoming_rows(std::shared_ptr<const StoreScope> sco
 
 void MemoryEntityStore::count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
                                            Done<StateShapePage> done) {
-    client_->start(std::nullopt, store::count_state_shapes(std::move(scope), std::move(from), std::move(done)));
+    client_->start(std::nullopt,
+                   store::count_state_shapes(std::move(scope), std::move(from), std::move(done)));
 }
 
 void MemoryEntityStore::list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,

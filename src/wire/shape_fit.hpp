@@ -7,7 +7,8 @@ namespace muster::wire {
 
 /// Succeeds if the reader decodes each value of `written` to the same meaning, or fails to decode it. Either
 /// side may have appended fields, enumerators and alternatives. Error: mismatch, with the field as its
-/// subject, such as "state.lines[].count", and the change and its remedy as its advice. `root` begins the subject.
+/// subject, such as "state.lines[].count", and the change and its remedy as its advice. `root` begins the
+/// subject.
 result<void> check_fit(const Shape& written, const Shape& reader, std::string_view root = "state");
 /// The same for two texts. A shape that cannot be parsed, such as one beyond the limits, fits any other.
 result<void> check_fit_of_texts(std::string_view written, std::string_view reader, std::string_view root);

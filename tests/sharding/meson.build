@@ -20,7 +20,12 @@ test('actors', executable('muster-actor-tests',
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, instrumented_gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 300, priority: 10)
 test('durable', executable('muster-durable-tests',
-    files('actors/durable_test.cpp', 'actors/state_shapes_test.cpp', 'actors/life_cycle_test.cpp'),
+    files('actors/durable_test.cpp', 'actors/life_cycle_test.cpp'),
+    kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
+  protocol: 'gtest', suite: 'sharding', timeout: 300)
+test('rollouts', executable('muster-rollout-tests',
+    files('actors/state_shapes_test.cpp', 'actors/rollouts_test.cpp', 'actors/message_shapes_test.cpp',
+          'actors/entity_shapes_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 300)
 test('durable-queue', executable('muster-durable-queue-tests',

@@ -92,7 +92,8 @@ TEST_P(QueueContract, ThePagesOfShapesCountEachStateOnce) {
     std::vector<Later<CommitVerdict>> commits;
     for (std::uint64_t key = 0; key < keys; ++key) {
         start_load(store, owner(1, std::to_string(key)));
-        commits.push_back(start_checked(store, owner(1, std::to_string(key)), 1, {.changes = {"x"}, .shape = 5}));
+        commits.push_back(
+            start_checked(store, owner(1, std::to_string(key)), 1, {.changes = {"x"}, .shape = 5}));
     }
     for (const auto& one : commits) ASSERT_EQ(verdict_of(one), "applied");
 

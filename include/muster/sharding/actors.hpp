@@ -45,13 +45,23 @@ public:
             static_assert(fits,
                           "muster::Actor: on(Message) must return the message's Reply or result<Reply>");
             if constexpr (fits)
-                return {manifest, interleaves<Message>, Outcome::is_coroutine, &start<Outcome>, access(),
- &wire::detail::shape_of<Message>, reply_shape()};
+                return {manifest,
+                        interleaves<Message>,
+                        Outcome::is_coroutine,
+                        &start<Outcome>,
+                        access(),
+                        &wire::detail::shape_of<Message>,
+                        reply_shape()};
         } else if constexpr (replies_later) {
             static_assert(
                 std::is_void_v<decltype(std::declval<Self&>().on(std::declval<Message>(), ReplyTo<Reply>{}))>,
                 "muster::Actor: on(Message, ReplyTo<Reply>) must return void");
-            return {manifest, interleaves<Message>, false, &start<Awaited<void>>, StateAccess::Writes, &wire::detail::shape_of<Message>};
+            return {manifest,
+                    interleaves<Message>,
+                    false,
+                    &start<Awaited<void>>,
+                    StateAccess::Writes,
+                    &wire::detail::shape_of<Message>};
         }
         return {manifest};
     }

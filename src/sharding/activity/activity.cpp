@@ -17,7 +17,7 @@ using SketchedKeys = std::map<std::size_t, KeySketch::Entry>;
 struct TypeActivity : TypeMeter::Reading {
     TypeActivity(const ShardGroup::Impl& group, Instant now)
         : Reading(group.meter().read(now)), name(to_utf8(group.options().name)),
-          entities(group.status().entities) {
+          entities(group.status().entities), misfit(group.misfit()) {
         const auto merge = [](SketchedKeys& keys, const KeySketch& sketch) {
             for (const KeySketch::Entry& entry : sketch.entries)
                 if (const auto [known, is_new] = keys.try_emplace(entry.hash, entry); !is_new)
@@ -43,6 +43,7 @@ struct TypeActivity : TypeMeter::Reading {
 
     std::string name;
     std::uint64_t entities;
+    std::optional<Error> misfit;
     std::uint64_t sends = sum(&LoopActivity::sends);
     Distribution turn_us;
     Distribution wait_us;
@@ -179,6 +180,7 @@ struct ActivityTables {
     void add(TypeActivity& type, Instant now) {
         const Duration span = recent_span(now);
         for (const TypeMeter::Notice& notice : type.notices) put_notice(type.name, notice, now);
+        if (type.misfit) put_problem(store_weight, "Incompatible release", type.name, type.misfit->advice);
         put_keys("busiest", type.name, type.by_turns, span);
         put_keys("slowest", type.name, type.by_time, span);
         for (std::size_t shown = 0; const auto& [subject, retry] : type.retries)

@@ -7,6 +7,7 @@
 #include "operating/failing_list.hpp"
 #include "operating/inspection.hpp"
 #include "operating/row_json.hpp"
+#include "operating/shape_commands.hpp"
 #include "persistence/store_poller.hpp"
 #include "preparation.hpp"
 #include "sending/actor_sender.hpp"
@@ -118,8 +119,9 @@ private:
         context_.takeovers = std::make_shared<Takeovers>(node);
         census_ = std::make_shared<Census>(context_.group, context_.control_path, context_.takeovers);
         if (store) context_.storage = std::make_shared<Storage>(context_.node, context_.options.name, store);
-        context_.shapes = std::make_shared<ShapeRegistry>(context_.node, context_.options.name, context_.type,
-                                                          context_.storage);
+        context_.shapes = std::make_shared<ShapeRegistry>(
+            context_.node, context_.options, context_.type, context_.storage,
+            [group = context_.group](const std::optional<Error>& why) { group->set_misfit(why); });
         preparation_ =
             std::make_shared<Preparation>(context_.group, context_.storage, context_.shapes, context_.type);
         preparation_->start();
@@ -289,7 +291,7 @@ private:
     }
 
     void on_control(const Delivery& message) {
-        if (takes_operators_ask(message)) return;
+        if (takes_operators_ask(message) || takes_shape_command(context_, message)) return;
         if (message.manifest() == busy_manifest) {
             if (const auto notice = decode_record<BusyKey>(message.text()))
                 return context_.sender->paused_keys().pause(*notice);
@@ -346,7 +348,8 @@ ActorOptions actor_options_of(DurableActorOptions options) {
             .entities_max = options.entities_max,
             .store = std::move(options.store),
             .asks_expire = options.asks_expire,
-            .replies_kept_for = options.replies_kept_for};
+            .replies_kept_for = options.replies_kept_for,
+            .allows_incompatible_states = options.allows_incompatible_states};
 }
 
 StartedActors::StartedActors(std::shared_ptr<sharding::ActorGroup> group) noexcept

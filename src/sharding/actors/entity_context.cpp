@@ -9,8 +9,9 @@ namespace {
 
 constexpr std::chrono::milliseconds no_period{};
 
-sharding::ReminderMessage checked_reminder(const sharding::ActorContext& context, std::string_view name, const detail::ActorMessage& message,
-                                           WallTime due, std::chrono::milliseconds period) {
+sharding::ReminderMessage checked_reminder(const sharding::ActorContext& context, std::string_view name,
+                                           const detail::ActorMessage& message, WallTime due,
+                                           std::chrono::milliseconds period) {
     constexpr std::size_t name_bytes_max = 200;
     if (name.size() > name_bytes_max)
         throw ErrorException{{Errc::too_large, "reminder", "use a name of at most 200 bytes"}};
@@ -22,7 +23,7 @@ sharding::ReminderMessage checked_reminder(const sharding::ActorContext& context
              .manifest = std::string{message.manifest},
              .payload = sharding::Encoded{message.body}.text(),
              .next_attempt_at = due,
- .shape = handler ? context.message_shapes.of_message(*handler) : std::string{}},
+             .shape = handler ? context.message_shapes.of_message(*handler) : std::string{}},
             due,
             period};
 }
@@ -77,7 +78,8 @@ boost::asio::awaitable<void> EntityContext::remind_at(std::string_view name,
                                                       const detail::ActorMessage& message, WallTime due,
                                                       std::optional<std::chrono::milliseconds> period) const {
     sharding::Cell& cell = entity_->cell();
-    return cell.saving().set_reminder(cell, checked_reminder(cell.context(), name, message, due, period.value_or(no_period)));
+    return cell.saving().set_reminder(
+        cell, checked_reminder(cell.context(), name, message, due, period.value_or(no_period)));
 }
 
 void EntityContext::remind_every_from(std::string_view name, const detail::ActorMessage& message,

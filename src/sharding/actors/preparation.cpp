@@ -88,23 +88,25 @@ void Preparation::try_queue_calls() {
             self->storage_->note_queue_calls();
         else
             self->storage_->alarms().note_basic_store(self->group_->options().name, tried.error());
-        self->record_shape();
+        self->check_stored_states();
     };
     store->list_overdue_types(storage_->scope(), WallTime{}, [node = group_->node(), on_loop](Types tried) {
         node.post([on_loop, tried = std::move(tried)] { on_loop(tried); });
     });
 }
 
-/// No state is tagged with a shape that other hosts cannot look up.
-void Preparation::record_shape() {
-    if (shapes_->own_tag() == 0) return on_recorded({});
-    shapes_->refresh(0, [weak = weak_from_this()](const result<void>& recorded) {
-        if (const auto self = weak.lock()) self->on_recorded(recorded);
+void Preparation::check_stored_states() {
+    if (shapes_->own_tag() == 0) return await_fitting_states();
+    shapes_->check_stored_states([weak = weak_from_this()](const result<void>& checked) {
+        const auto self = weak.lock();
+        if (self && !checked) self->fail(checked.error());
+        if (self && checked) self->await_fitting_states();
     });
 }
 
-void Preparation::on_recorded(const result<void>& recorded) {
-    if (!recorded) return fail(recorded.error());
+/// The registry reports its refusal, and repeats the check.
+void Preparation::await_fitting_states() {
+    if (shapes_->refusal()) return repeat(identify_again_after, &Preparation::await_fitting_states);
     if (needs_commits_) return try_commit();
     await_callees();
 }

@@ -9,7 +9,7 @@ namespace muster::sharding {
 /// The same on all nodes that run one program.
 StopRank stop_rank_of(const detail::ActorType& type);
 
-/// Learns the identity of the database, records the shape of the state, and waits for the types that the
+/// Learns the identity of the database, checks that the stored states fit, and waits for the types that the
 /// entities call. Runs on the node's loop until it is done or destroyed, which any thread may do.
 class Preparation : public std::enable_shared_from_this<Preparation> {
 public:
@@ -23,8 +23,8 @@ private:
     void identify();
     void on_identified(const result<std::uint64_t>& database);
     void try_queue_calls();
-    void record_shape();
-    void on_recorded(const result<void>& recorded);
+    void check_stored_states();
+    void await_fitting_states();
     void try_commit();
     void fail(const Error& why);
     void await_callees();

@@ -247,8 +247,22 @@ void ShardGroup::Impl::on_prepared(const sharding::HostTraits& traits) {
 }
 
 void ShardGroup::Impl::set_withdrawn(bool is_withdrawn) {
-    if (core_) core_->set_withdrawn(is_withdrawn);
+    is_withdrawn_ = is_withdrawn;
+    if (core_) core_->set_withdrawn(is_withdrawn || (traits_ && misfit()));
     wake();
+}
+
+void ShardGroup::Impl::set_misfit(std::optional<Error> why) {
+    {
+        const std::scoped_lock lock{status_mutex_};
+        misfit_ = std::move(why);
+    }
+    set_withdrawn(is_withdrawn_);
+}
+
+std::optional<Error> ShardGroup::Impl::misfit() const {
+    const std::scoped_lock lock{status_mutex_};
+    return misfit_;
 }
 
 void ShardGroup::Impl::demand_shards() {
@@ -310,6 +324,7 @@ void ShardGroup::Impl::publish_status() {
 ShardGroupStatus ShardGroup::Impl::status() const {
     std::unique_lock lock{status_mutex_};
     ShardGroupStatus status = status_;
+    if (misfit_) status.obstacle = misfit_;
     lock.unlock();
     status.name = options_.name;
     status.count = options_.count;

@@ -82,6 +82,11 @@ public:
     void on_prepared(const sharding::HostTraits& traits);
     /// On the Runtime's thread. As Standings::set_withdrawn.
     void set_withdrawn(bool is_withdrawn);
+    /// On the Runtime's thread. While stored states do not fit this host, that is its obstacle and it is
+    /// withdrawn, whatever set_obstacle() and set_withdrawn() say.
+    void set_misfit(std::optional<Error> why);
+    /// Any thread.
+    std::optional<Error> misfit() const;
     /// On the Runtime's thread. As GroupCore::demand_shards.
     void demand_shards();
     /// On the Runtime's thread. Null until the node is a member.
@@ -181,11 +186,13 @@ private:
 
     mutable std::mutex status_mutex_;
     ShardGroupStatus status_; ///< the fields that only the Runtime's thread knows
+    std::optional<Error> misfit_;
 
     // The Runtime's thread.
     std::optional<sharding::GroupCore> core_; ///< once the node is a member; its uid may change before
     std::shared_ptr<const MembershipState> membership_;
     std::optional<sharding::HostTraits> traits_ = extras_.traits;
+    bool is_withdrawn_ = false; ///< by set_withdrawn()
     Registration takeover_;
     net::TimerSlot timer_;
     Instant polled_at_{};

@@ -16,8 +16,12 @@ TEST(ActorRecords, AStoredReminderKeepsItsBytes) {
     const std::string of_0_6 = "\xff\x2b\x02\x04tick\x02hix\x03\x08" + std::string(9, '\0');
     EXPECT_EQ(decode_record<ReminderRecord>(of_0_6).value().attempts, 3U);
     EXPECT_EQ(decode_record<ReminderRecord>(of_0_6).value().shape, "");
-    EXPECT_EQ(encode_record(ReminderRecord{
-                  .manifest = "tick", .payload = "hi", .period_ms = 60, .attempts = 3, .time_ms = 4, .shape = "i64"}),
+    EXPECT_EQ(encode_record(ReminderRecord{.manifest = "tick",
+                                           .payload = "hi",
+                                           .period_ms = 60,
+                                           .attempts = 3,
+                                           .time_ms = 4,
+                                           .shape = "i64"}),
               "\xff\x33\x03\x04tick\x02hix\x03\x08" + std::string(9, '\0') + "\x03i64");
     const ReminderRecord read = decode_record<ReminderRecord>(bytes).value();
     EXPECT_EQ(read.manifest, "tick");

@@ -1,193 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /// States that one release of a program writes and another reads.
-#include "probe_nodes.hpp"
-#include "sharding/actors/common/actor_context.hpp"
-#include "sharding/actors/common/records.hpp"
-#include <muster/sharding/memory_entity_store.hpp>
+#include "shape_nodes.hpp"
 
 namespace muster::test::state_shapes {
 namespace {
 
-using sharding::ShapeRecord;
-using std::to_string;
-using wire::detail::shape_of;
-
-// Releases of one state. set() takes the text of an Add.
-template <class Line>
-struct Lines {
-    long limit = 9000;
-    long cents = 100;
-    std::vector<Line> lines{{}};
-    void set(const std::string& text) {
-        text == "line" ? void(lines.emplace_back()) : void(cents = std::stol(text));
-    }
-    std::string text() const { return to_string(cents); }
-};
-struct OldLine {
-    long count = 1;
-};
-using First = Lines<OldLine>;
-struct Appended {
-    struct Line {
-        long count = 1;
-        std::string note = "none";
-    };
-    long limit = 9000;
-    long balance = 100;
-    std::vector<Line> lines{{}};
-    std::string owner = "nobody";
-    void set(const std::string& text) { owner = lines.front().note = text; }
-    std::string text() const { return to_string(balance) + ' ' + owner + ' ' + lines.front().note; }
-};
-/// What First becomes after Appended was rolled back.
-struct AppendedAnew {
-    long limit = 9000;
-    long cents = 100;
-    std::vector<OldLine> lines{};
-    std::vector<bool> flags{};
-    void set(const std::string& /*text*/) {}
-    std::string text() const { return to_string(flags.size()); }
-};
-struct Swapped {
-    long cents = 100;
-    long limit = 9000;
-    void set(const std::string& text) { cents = std::stol(text); }
-    std::string text() const { return to_string(cents); }
-};
-
-template <class State>
-struct Account : DurableActor<Account<State>, Add, Later> {
-    std::string on(const Add& add) { return state.set(add.text), state.text(); }
-    std::string on(Later /*message*/) const { return state.text(); }
-    State state;
-};
-struct Converting : DurableActor<Converting, Add, Later> {
-    std::string on(const Add& add) { return state.set(add.text), state.text(); }
-    std::string on(Later /*message*/) const { return state.text(); }
-    static result<Swapped> on_unreadable_state(std::span<const std::byte> bytes) {
-        First old;
-        if (auto ok = Serializer<First>::decode(old, bytes); !ok) return ok.error();
-        return Swapped{old.cents, old.limit};
-    }
-    static std::string show_state_as_json(const Swapped& shown) { return shown.text(); }
-    Swapped state;
-};
-/// It saves if its type has a store.
-template <class State>
-struct Wallet : Actor<Wallet<State>, Add, Later> {
-    explicit Wallet(bool has_store) : saves(has_store) {}
-    awaitable<std::string> on(const Add& add) {
-        state.set(add.text);
-        if (saves) co_await ActorBase::save();
-        co_return state.text();
-    }
-    std::string on(Later /*message*/) { return state.text(); }
-    static std::string show_state_as_json(const State& shown) { return '"' + shown.text() + '"'; }
-    const bool saves;
-    State state;
-};
-
-/// A store of an application that has only the required calls.
-class BasicStore final : public EntityStore {
-public:
-    explicit BasicStore(std::shared_ptr<EntityStore> inner) : inner_(std::move(inner)) {}
-    void generation(std::string cluster, std::string identity, Done<std::uint64_t> done) override {
-        inner_->generation(cluster, identity, std::move(done));
-    }
-    void load(KeyClaim claim, Done<StoredState> done) override { inner_->load(claim, std::move(done)); }
-    void save(KeyClaim claim, std::uint64_t version, std::string state, Done<void> done) override {
-        inner_->save(claim, version, state, std::move(done));
-    }
-    void erase(KeyClaim claim, std::uint64_t version, Done<void> done) override {
-        inner_->erase(claim, version, std::move(done));
-    }
-    void set_reminder(KeyClaim claim, StoredReminder reminder, Done<void> done) override {
-        inner_->set_reminder(claim, reminder, std::move(done));
-    }
-    void clear_reminder(KeyClaim claim, std::string name, std::uint64_t sequence, Done<void> done) override {
-        inner_->clear_reminder(claim, name, sequence, std::move(done));
-    }
-    void reminders_of(KeyClaim claim, WallTime due_by, Done<std::vector<StoredReminder>> done) override {
-        inner_->reminders_of(claim, due_by, std::move(done));
-    }
-    void take_due(std::shared_ptr<const StoreScope> scope, WallTime now, WallTime retry_at,
-                  std::size_t count_max, Done<std::vector<std::string>> done) override {
-        inner_->take_due(scope, now, retry_at, count_max, std::move(done));
-    }
-
-private:
-    const std::shared_ptr<EntityStore> inner_;
-};
-
-class StateShapes : public ProbeNodes {
+/// These tests are about single states, so no host is refused.
+class StateShapes : public ShapeNodes {
 protected:
-    StateShapes() { options.store = store; }
-
-    template <class Type>
-    Actors<Type> start() {
-        ClusterDaemonHandle& node = world[add_node()].daemon();
-        if constexpr (std::is_constructible_v<Type, bool>)
-            return Actors<Type>::start(node, options, options.store != nullptr).value();
-        else
-            return Actors<Type>::start(node, {.name = options.name, .count = options.count, .store = store})
-                .value();
-    }
-    /// Replaces the only node.
-    template <class Type>
-    Actors<Type> deploy() {
-        auto type = start<Type>();
-        run_for(1s);
-        if (world.nodes.size() > 1) {
-            EXPECT_TRUE(leave(world.nodes.size() - 2));
-        }
-        return type;
-    }
-    result<std::string> set(const auto& type, std::string text, std::string_view key = "a") {
-        return ask(type, key, with<Add>(std::move(text)));
-    }
-    result<std::string> get(const auto& type, std::string_view key = "a") { return ask(type, key, Later{}); }
-
-    /// On the newest node.
-    std::string show() {
-        auto& node = world[world.nodes.size() - 1];
-        const std::string path = sharding::control_path_of("probes");
-        const Tell tell{.target_path = path, .manifest = sharding::show_manifest, .payload = payload_of("a")};
-        std::optional<std::string> facts;
-        node.daemon().async_ask(node.address(), tell, 5s, [&facts](const result<Answer>& reply) {
-            facts = reply.value().payload.text();
-        });
-        world.run_until([&] { return facts.has_value(); });
-        return facts.value();
-    }
-
-    MemoryEntityStore::Row row(std::string type, std::string_view key) const {
-        return store->row({"test", "default", std::move(type)}, key).value();
-    }
-    std::vector<std::string> recorded() const {
-        return sharding::decode_record<ShapeRecord>(row("muster.shapes", "probes").stored.state.value())
-            .value()
-            .shapes;
-    }
-    /// With the call of 0.5.0, which leaves no tag.
-    void overwrite(const std::string& type, const std::string& key, std::string bytes) {
-        const auto old = store->row({"test", "default", type}, key).value_or(MemoryEntityStore::Row{});
-        const KeyClaim claim{std::make_shared<const StoreScope>(StoreScope{"test", "default", type}), key,
-                             old.fence};
-        store->load(claim, [](const result<StoredState>& loaded) { loaded.value(); });
-        store->save(claim, old.stored.version + 1, std::move(bytes),
-                    [](const result<void>& saved) { saved.value(); });
-    }
-    void record(std::vector<std::string> shapes) {
-        overwrite("muster.shapes", "probes", sharding::encode_record(ShapeRecord{std::move(shapes)}));
-    }
-    template <class State>
-    void store_untagged(const std::string& key, const State& state) {
-        wire::PayloadSink sink;
-        Serializer<State>::encode(state, sink).value();
-        overwrite("probes", key, std::string{sink.finish().text()});
-    }
-
-    const std::shared_ptr<MemoryEntityStore> store = std::make_shared<MemoryEntityStore>();
+    StateShapes() { options.allows_incompatible_states = true; }
 };
 
 const auto is_refused =
@@ -256,7 +77,10 @@ TEST_F(StateShapes, AnUntaggedRowCountsAsTheFirstShapeOrItsPredecessor) {
     store_untagged("b", First{.cents = 600});
     const auto appended = deploy<Account<Appended>>();
     EXPECT_EQ(get(appended).value(), "500 nobody none");
-    EXPECT_THAT(get(deploy<Account<Swapped>>(), "b"), is_refused);
+    ASSERT_TRUE(set(appended, "ada"));
+    const auto swapped = deploy<Account<Swapped>>();
+    EXPECT_THAT(get(swapped, "b"), AllOf(is_refused, FailsWith(Errc::malformed, HasSubstr("only assumed"))));
+    EXPECT_THAT(get(swapped), FailsWith(Errc::malformed, testing::Not(HasSubstr("assumed"))));
 }
 
 TEST_F(StateShapes, AnOlderProgramKeepsAppendedFieldsWhenItChangesTheState) {
@@ -310,7 +134,7 @@ TEST_F(StateShapes, AHostLooksUpAShapeThatWasRecordedAfterItsStart) {
     EXPECT_THAT(get(first, key), FailsWith(Errc::malformed, HasSubstr("probes: state.cents")));
 }
 
-TEST_F(StateShapes, HostsThatStartTogetherAreBothRecorded) {
+TEST_F(StateShapes, HostsThatFirstWriteTogetherAreBothRecorded) {
     // Another program's write of the same version arrives first.
     bool has_lost = false;
     store->set_hooks({.fault = [&](const MemoryEntityStore::Call& call) {
@@ -320,19 +144,20 @@ TEST_F(StateShapes, HostsThatStartTogetherAreBothRecorded) {
         return MemoryEntityStore::Fault::None;
     }});
     const auto first = deploy<Account<First>>();
+    ASSERT_TRUE(set(first, "500"));
     EXPECT_THAT(recorded(), ElementsAre(shape_of<Appended>(), shape_of<First>()));
     store->set_hooks({});
 }
 
-TEST_F(StateShapes, AHostTakesNoShardUntilItsShapeIsRecorded) {
+TEST_F(StateShapes, NoStateIsWrittenUntilItsShapeIsRecorded) {
     store->set_hooks({.fault = [](const MemoryEntityStore::Call& call) {
         const bool fails =
             call.kind == MemoryEntityStore::CallKind::Save && call.claim.scope->type == "muster.shapes";
         return fails ? MemoryEntityStore::Fault::DiskFull : MemoryEntityStore::Fault::None;
     }});
     const auto first = deploy<Account<First>>();
-    run_for(5s);
-    EXPECT_TRUE(first.group().status().running.empty());
+    EXPECT_THAT(set(first, "500"), FailsWith(Errc::io, HasSubstr("the disk is full")));
+    EXPECT_EQ(row("probes", "a").stored.state, std::nullopt);
     store->set_hooks({});
     EXPECT_TRUE(set(first, "500"));
 }
@@ -342,6 +167,7 @@ TEST_F(StateShapes, AFullRecordDropsItsOldestShapeButTheFirst) {
     for (int i = 0; i < 256; ++i) shapes.push_back("struct<limit" + to_string(i) + ":i64>");
     record(shapes);
     const auto first = deploy<Account<First>>();
+    ASSERT_TRUE(set(first, "500"));
     shapes.erase(shapes.begin() + 1);
     shapes.push_back(shape_of<First>());
     EXPECT_EQ(recorded(), shapes);
@@ -354,6 +180,7 @@ TEST_F(StateShapes, ATagWithoutARecordIsReadOnlyIfEveryRecordedShapeFits) {
     record({});
     const auto older = start<Account<First>>();
     EXPECT_EQ(get(older).value(), "100");
+    ASSERT_TRUE(set(older, "500", "other"));
     crash(1);
     EXPECT_THAT(get(start<Converting>()), FailsWith(Errc::malformed, HasSubstr("no record of it")));
 }
@@ -374,6 +201,7 @@ TEST_F(StateShapes, ShapesThatTheDatabaseHasLostAreRecordedAgain) {
 TEST_F(StateShapes, RowsOfAStoreWithoutTagsAreNotTakenForTheFirstShape) {
     options.store = std::make_shared<BasicStore>(store);
     const auto first = deploy<Wallet<First>>();
+    ASSERT_TRUE(set(first, "500", "other"));
     const auto swapped = deploy<Wallet<Swapped>>();
     EXPECT_THAT(logged("sharding.state.incompatible"), HasSubstr("state.limit"));
     ASSERT_TRUE(set(swapped, "500"));
@@ -411,7 +239,10 @@ TEST_F(StateShapes, EachWriteOfAnOversizedStateIsCountedAndFewAreLogged) {
 }
 
 TEST(ShapeRecord, KeepsItsBytes) {
-    EXPECT_EQ(sharding::encode_record(ShapeRecord{{"i64"}, true}), "\xff\x0c\x01\x03i64\x01");
+    EXPECT_EQ(sharding::decode_record<ShapeRecord>("\xff\x0c\x01\x03i64\x01").value(),
+              (ShapeRecord{{"i64"}, true}));
+    EXPECT_EQ(sharding::encode_record(ShapeRecord{{"i64"}, true, 5, {7}}),
+              "\xff\x13\x01\x01\x03i64\x01\x05\x01\x07");
 }
 
 } // namespace

@@ -81,6 +81,8 @@ struct ActorOptions {
     bool asks_expire = false;
     /// Only for a DurableActor: see DurableActorOptions.
     std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
+    /// As in DurableActorOptions.
+    bool allows_incompatible_states = false;
 };
 
 /// ActorOptions for a DurableActor, which needs a store.
@@ -98,6 +100,9 @@ struct DurableActorOptions {
     /// A repetition of an ask with an idempotency key gets the first reply for at least this long. From a
     /// second to a year.
     std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
+    /// Lets a new release take shards although stored states do not fit it (guide/evolution.md, What is
+    /// checked). The entities with such states still fail to start.
+    bool allows_incompatible_states = false;
 };
 
 struct TimerOptions {

@@ -2,6 +2,7 @@
 #pragma once
 /// EntityKit: tests entities on simulated nodes, with a store in memory (guide/testing.md).
 #include <muster/sharding/actors.hpp>
+#include <muster/sharding/entity_shapes.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
 #include <muster/sim/world.hpp>
 #include <typeinfo>
@@ -100,6 +101,22 @@ public:
     void crash_host_of(std::string_view key = {}) {
         world_.start(host_of<Self>(key));
         settle();
+    }
+
+    /// As check_entity_shapes(): whether `Self` fits a file of saved shapes.
+    template <class Self>
+    static result<void> check_shapes(const std::string& path) {
+        return check_entity_shapes<Self>(path);
+    }
+    /// The same for the states that `cluster` has in a real database, under the name that `Self` was started
+    /// with.
+    template <class Self>
+    result<void> check_shapes(EntityStore& database, std::string cluster,
+                              std::string data_center = "default") {
+        const std::size_t part = find(typeid(Actors<Self>), typeid(SingletonActor<Self>));
+        std::string name = parts_[part].group(part_on(first_running(), part)).status().name;
+        return check_entity_shapes<Self>(database,
+                                         {std::move(cluster), std::move(data_center), std::move(name)});
     }
 
     /// For other faults, and the nodes' logs.

@@ -542,16 +542,28 @@ boost::asio::awaitable<void> Cell::call_stop_hook() {
 boost::asio::awaitable<void> Cell::deactivate() {
     const bool saves = saving().saves_at_stop();
     if (life_.stop != LifeCycle::Stop::Move && !saves) co_return;
+    ShapeRegistry& shapes = *context().shapes;
+    // This release has written no state, so the store has all of it. The next host would store what it
+    // inherits, and the row would get the shape of a release that has only read it.
+    if (context().type.is_durable && shapes.needs_record()) co_return;
     std::string state = state_.encode(context().type);
     Inheritance& next = pending().inheritance.emplace();
     next.has_state = true;
     state_.note_hand_over(*this, next);
     next.is_unsaved = saves && saving().is_unsaved(state);
     next.state = std::move(state);
-    if (!next.is_unsaved) co_return;
-    auto write = saving().save_at_stop(next.state);
-    co_await std::move(write);
-    next.is_unsaved = false;
+    if (next.is_unsaved) {
+        auto write = saving().save_at_stop(next.state);
+        co_await std::move(write);
+        next.is_unsaved = false;
+    }
+    if (life_.stop != LifeCycle::Stop::Move || next.shape_tag != shapes.own_tag() || shapes.use_own_tag())
+        co_return;
+    auto recording = context().storage->call<void>([&shapes](EntityStore&, EntityStore::Done<void> done) {
+        shapes.record_for_hand_over(std::move(done));
+    });
+    static_cast<void>(co_await std::move(recording));
+    if (shapes.use_own_tag()) next.shape.clear();
 }
 
 void Cell::on_deactivated(const TurnOutcome& outcome) {

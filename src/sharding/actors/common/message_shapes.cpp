@@ -48,9 +48,11 @@ result<void> MessageShapes::check(const Reader& reader, const std::string& writt
     if (written == reader.text || written.empty() || reader.text.empty()) [[likely]]
         return {};
     const std::scoped_lock lock{mutex_};
-    if (const auto known = reader.verdicts.find(written); known != reader.verdicts.end()) return known->second;
+    if (const auto known = reader.verdicts.find(written); known != reader.verdicts.end())
+        return known->second;
     if (reader.verdicts.size() == kept_verdicts_max) reader.verdicts.clear();
-    return reader.verdicts.emplace(written, wire::check_fit_of_texts(written, reader.text, root)).first->second;
+    return reader.verdicts.emplace(written, wire::check_fit_of_texts(written, reader.text, root))
+        .first->second;
 }
 
 } // namespace muster::sharding

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// MessageShapes: whether a stored message or a kept reply fits this program. Such a row holds the text of its
-/// shape, so it can be checked without a further read (internals/actors.md, Shapes).
+/// MessageShapes: whether a stored message or a kept reply fits this program. Such a row holds the text of
+/// its shape, so it can be checked without a further read (internals/actors.md, Shapes).
 #include <map>
 #include <muster/sharding/actor/base.hpp>
 #include <mutex>

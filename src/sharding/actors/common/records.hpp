@@ -39,10 +39,15 @@ inline constexpr std::string_view busy_manifest = "busy";
 inline constexpr std::string_view relay_manifest = "relay";
 inline constexpr std::string_view census_manifest = "census";
 inline constexpr std::string_view pulse_manifest = "pulse";
+inline constexpr std::string_view shapes_changed_manifest = "shapes changed";
 // An operator's asks, with JSON as their reply. The payload of these three is a key.
 inline constexpr std::string_view show_manifest = "show";
 inline constexpr std::string_view stop_manifest = "stop";
 inline constexpr std::string_view erase_manifest = "erase";
+// The payload of the first is a key to count from, and that of the others a tag in decimal.
+inline constexpr std::string_view list_shapes_manifest = "shapes";
+inline constexpr std::string_view forget_shape_manifest = "forget-shape";
+inline constexpr std::string_view assume_shape_manifest = "assume-shape";
 // The payload of these is JSON.
 inline constexpr std::string_view failing_manifest = "failing";
 inline constexpr std::string_view retry_manifest = "retry";
@@ -291,11 +296,21 @@ struct LifeRecord {
 
 /// The state in a type's row of "muster.shapes".
 struct ShapeRecord {
-    std::vector<std::string> shapes{}; ///< in the order of their first appearance
+    /// In the order of their first use. Untagged rows count as the first one, so an operator may move one
+    /// there.
+    std::vector<std::string> shapes{};
     /// A host that cannot tag has written states that do not fit the first shape.
     bool has_mixed_untagged_rows = false;
+    // A record that 0.6.0 has stored ends here.
+    std::uint64_t named_tag = 0;                 ///< what an operator has named as the shape of untagged rows
+    std::vector<std::uint64_t> forgotten_tags{}; ///< no host takes these shapes for lost by the database
+
     bool operator==(const ShapeRecord&) const = default;
-    MUSTER_RECORD_FIELDS(shapes, has_mixed_untagged_rows)
+    template <class Archive>
+    void serialize(Archive& archive, unsigned format) {
+        serialize_fields(archive, shapes, has_mixed_untagged_rows);
+        if (format >= 1) serialize_fields(archive, named_tag, forgotten_tags);
+    }
 };
 
 #undef MUSTER_RECORD_FIELDS
@@ -311,5 +326,6 @@ result<Record> decode_record(std::string_view bytes);
 
 BOOST_CLASS_VERSION(muster::sharding::Inheritance, 2)
 BOOST_CLASS_VERSION(muster::sharding::ReminderRecord, 3)
+BOOST_CLASS_VERSION(muster::sharding::ShapeRecord, 1)
 BOOST_CLASS_VERSION(muster::sharding::Wake, 1)
 BOOST_CLASS_VERSION(muster::sharding::WakeReply, 1)

@@ -2,6 +2,7 @@
 #include "row.hpp"
 
 #include "generation.hpp"
+#include "shape_registry.hpp"
 #include <algorithm>
 
 namespace muster::sharding {
@@ -111,10 +112,28 @@ boost::asio::awaitable<bool> Row::verify() {
 
 // --- writes
 
+boost::asio::awaitable<void> Row::record_shape() {
+    ShapeRegistry& shapes = *entity_.context().shapes;
+    while (!shapes.use_own_tag()) {
+        auto recording = storage().call<void>(
+            [&shapes](EntityStore&, EntityStore::Done<void> done) { shapes.record(std::move(done)); });
+        auto outcome = co_await std::move(recording);
+        if (outcome) continue;
+        if (outcome.error() == Errc::mismatch) throw ErrorException{outcome.error()}; // the store is sound
+        if (outcome.error() != Errc::limit_reached) check(std::move(outcome));
+        auto wait = pause();
+        co_await std::move(wait);
+    }
+}
+
 boost::asio::awaitable<CommitVerdict> Row::commit(CheckedTurnChanges changes) {
     const std::uint64_t version = ++version_;
     changes.base_version = acknowledged_version_;
     if (const auto& state = changes.changes.state) changes.shape = entity_.note_state_write(state->size());
+    if (changes.changes.state && !entity_.context().shapes->use_own_tag()) [[unlikely]] {
+        auto recording = record_shape();
+        co_await std::move(recording);
+    }
     if (changes.erased_reply && !has_queue_calls()) {
         using Rows = std::vector<StoredReminder>;
         auto reading = call<Rows>([this](EntityStore& store, EntityStore::Done<Rows> done) {
@@ -140,6 +159,10 @@ boost::asio::awaitable<CommitVerdict> Row::commit(CheckedTurnChanges changes) {
 boost::asio::awaitable<void> Row::write(std::optional<std::string> state) {
     const std::uint64_t version = ++version_;
     const std::uint64_t shape = state ? entity_.note_state_write(state->size()) : 0;
+    if (state && !entity_.context().shapes->use_own_tag()) [[unlikely]] {
+        auto recording = record_shape();
+        co_await std::move(recording);
+    }
     if (state && has_queue_calls()) {
         auto commit =
             storage().call<CommitVerdict>([&](EntityStore& store, EntityStore::Done<CommitVerdict> done) {

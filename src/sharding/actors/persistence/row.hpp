@@ -47,6 +47,8 @@ private:
     template <class T, class Start>
     boost::asio::awaitable<T> call(Start start);
     boost::asio::awaitable<result<StoredEntityRow>> read_state();
+    /// Before the first write of a state on this host. Throws also if the stored states do not fit.
+    boost::asio::awaitable<void> record_shape();
     /// The turn's deadline ends a loop of these.
     boost::asio::awaitable<void> pause();
     Storage& storage() const noexcept { return *entity_.context().storage; }

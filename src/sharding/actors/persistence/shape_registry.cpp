@@ -7,32 +7,20 @@
 namespace muster::sharding {
 namespace {
 
-/// Five years of a new shape each week. Beyond either limit the oldest shapes go, except the first.
-constexpr std::size_t recorded_shapes_max = 256;
-constexpr std::size_t recorded_shape_bytes_max = std::size_t{1} << 20;
-/// A write loses only against that of another program, and few programs start at one time.
-constexpr int shape_writes_max = 8;
 /// Every key of a hand-over carries it. That is room for some 60 fields.
 constexpr std::size_t handed_shape_bytes_max = 1024;
-
-KeyClaim shape_row_of(const StoreScope& scope) {
-    return {std::make_shared<const StoreScope>(StoreScope{scope.cluster, scope.data_center, "muster.shapes"}),
-            scope.type,
-            {}};
-}
-
-bool has_room_for(const ShapeRecord& record, std::string_view shape) noexcept {
-    std::size_t bytes = shape.size();
-    for (const std::string& recorded : record.shapes) bytes += recorded.size();
-    return record.shapes.size() < recorded_shapes_max && bytes <= recorded_shape_bytes_max;
-}
+/// A record takes three calls of the store. Later hand-overs carry the shape's text instead.
+constexpr std::chrono::seconds hand_over_delay_max{1};
+/// A refused host notices within this time that the rows are gone, or that an operator has named their shape.
+constexpr std::chrono::seconds refusal_check_interval{5};
 
 } // namespace
 
-ShapeRegistry::ShapeRegistry(NodeServices node, std::string name, const detail::ActorType& type,
-                             std::shared_ptr<Storage> storage)
-    : node_(std::move(node)), name_(std::move(name)), storage_(std::move(storage)),
-      has_hook_(type.convert_state != nullptr) {
+ShapeRegistry::ShapeRegistry(NodeServices node, const ActorOptions& options, const detail::ActorType& type,
+                             std::shared_ptr<Storage> storage, OnRefusal on_refusal)
+    : node_(std::move(node)), name_(options.name), storage_(std::move(storage)),
+      on_refusal_(std::move(on_refusal)), has_hook_(type.convert_state != nullptr),
+      allows_misfits_(options.allows_incompatible_states) {
     if (!type.state_shape) return;
     own_text_ = type.state_shape();
     if (auto parsed = wire::Shape::parse(own_text_)) {
@@ -43,10 +31,12 @@ ShapeRegistry::ShapeRegistry(NodeServices node, std::string name, const detail::
                   {{"name", name_}, {"error", parsed.error().message()}});
     }
     own_tag_ = wire::tag_of_shape(own_text_);
+    needs_record_ = storage_ != nullptr;
 }
 
 ShapeMark ShapeRegistry::own_mark() const {
-    return {own_tag_, !storage_ && own_text_.size() <= handed_shape_bytes_max ? own_text_ : std::string{}};
+    const bool has_text = (!storage_ || needs_record()) && own_text_.size() <= handed_shape_bytes_max;
+    return {own_tag_, has_text ? own_text_ : std::string{}};
 }
 
 // --- checks
@@ -73,10 +63,7 @@ const ShapeRegistry::Entry* ShapeRegistry::find(std::uint64_t tag) const noexcep
 result<void> ShapeRegistry::check(const ShapeMark& mark) {
     if (mark.tag == own_tag_ || own_tag_ == 0) return {};
     const std::scoped_lock lock{mutex_};
-    if (mark.tag == 0) {
-        const bool is_first = !recorded_.empty() && storage_->has_queue_calls() && !has_mixed_untagged_rows_;
-        return is_first ? recorded_.front().fit : result<void>{};
-    }
+    if (mark.tag == 0) return untagged_fit_;
     if (const Entry* const recorded = find(mark.tag)) return recorded->fit;
     if (!mark.text.empty()) {
         if (handed_over_.text != mark.text) handed_over_ = compare(mark.text);
@@ -85,7 +72,7 @@ result<void> ShapeRegistry::check(const ShapeMark& mark) {
     // It has been dropped or lost. If no recorded edit is incompatible, there is no sign that this one is.
     if (std::ranges::all_of(recorded_, &Entry::fits)) return {};
     return Error{Errc::not_found, "shape " + std::to_string(mark.tag),
-                 "the store has no record of it; start the release that wrote this state once more"};
+                 "the store has no record of it; let the release that wrote this state write one more"};
 }
 
 bool ShapeRegistry::has_incompatible_shape() const {
@@ -93,120 +80,207 @@ bool ShapeRegistry::has_incompatible_shape() const {
     return !std::ranges::all_of(recorded_, &Entry::fits);
 }
 
-// --- the row in the store
-
-bool ShapeRegistry::is_outdated(std::uint64_t tag, std::uint32_t doubts) const {
+bool ShapeRegistry::is_outdated(std::optional<std::uint64_t> tag, std::uint32_t doubts) const {
     if (own_tag_ == 0) return false;
     if (doubts > settled_doubts_.load(std::memory_order_relaxed)) return true;
-    if (tag == 0 || tag == own_tag_) return false;
+    if (!tag || *tag == own_tag_) return false;
     const std::scoped_lock lock{mutex_};
-    return !find(tag);
+    // Before an untagged state is refused, an operator may have named its shape.
+    return *tag == 0 ? !untagged_fit_ && !has_hook_ : !find(*tag);
 }
 
-void ShapeRegistry::refresh(std::uint32_t doubts, EntityStore::Done<void> done) {
+std::optional<Error> ShapeRegistry::refusal() const {
     const std::scoped_lock lock{mutex_};
-    next_doubts_ = std::max(next_doubts_, doubts);
-    if (done) next_round_.push_back(std::move(done));
-    if (!std::exchange(is_busy_, true)) node_.post([self = shared_from_this()] { self->begin_round(); });
+    return refusal_;
+}
+
+// --- requests
+
+void ShapeRegistry::refresh(std::uint32_t doubts, EntityStore::Done<void> done) {
+    request_round(Purpose::Read, doubts, std::move(done));
+}
+
+void ShapeRegistry::check_stored_states(EntityStore::Done<void> done) {
+    request_round(Purpose::Check, 0, std::move(done));
+}
+
+bool ShapeRegistry::use_own_tag() noexcept {
+    if (needs_record()) return false;
+    if (!has_used_own_tag_.load(std::memory_order_relaxed)) has_used_own_tag_ = true;
+    return true;
+}
+
+void ShapeRegistry::record(EntityStore::Done<void> done) {
+    const std::optional<Error> why = refusal();
+    if (!why) return request_round(Purpose::Record, 0, std::move(done));
+    if (done) done(*why);
+}
+
+void ShapeRegistry::record_for_hand_over(EntityStore::Done<void> done) {
+    std::unique_lock lock{mutex_};
+    if (has_delayed_hand_overs_) {
+        lock.unlock();
+        record({});
+        return done({});
+    }
+    hand_overs_.push_back(std::move(done));
+    if (hand_overs_.size() > 1) return;
+    lock.unlock();
+    const auto release = [weak = weak_from_this()](const auto&... /*outcome*/) {
+        if (const auto self = weak.lock()) self->release_hand_overs();
+    };
+    node_.call_after(hand_over_delay_max, release).detach();
+    record(release);
+}
+
+void ShapeRegistry::release_hand_overs() {
+    std::unique_lock lock{mutex_};
+    has_delayed_hand_overs_ = needs_record();
+    Waiting waiting = std::exchange(hand_overs_, {});
+    lock.unlock();
+    for (auto& done : waiting) done({});
+}
+
+void ShapeRegistry::request_round(Purpose purpose, std::uint32_t doubts, EntityStore::Done<void> done) {
+    const std::scoped_lock lock{mutex_};
+    if (!this_round_ && !next_round_) node_.post([self = shared_from_this()] { self->begin_round(); });
+    Round& round = next_round_ ? *next_round_ : next_round_.emplace(Round{});
+    round.purpose = std::max(round.purpose, purpose);
+    round.doubts = std::max(round.doubts, doubts);
+    if (done) round.waiting.push_back(std::move(done));
 }
 
 void ShapeRegistry::stop() {
     std::unique_lock lock{mutex_};
-    const std::pair waiting{std::exchange(this_round_, {}), std::exchange(next_round_, {})};
+    const std::tuple waiting{std::exchange(this_round_, {}), std::exchange(next_round_, {}),
+                             std::exchange(hand_overs_, {})};
     lock.unlock();
 }
+
+// --- a round
 
 void ShapeRegistry::begin_round() {
     {
         const std::scoped_lock lock{mutex_};
+        if (this_round_ || !next_round_) return;
+        purpose_ = next_round_->purpose;
         this_round_ = std::exchange(next_round_, {});
-        round_doubts_ = next_doubts_;
     }
-    read(0);
+    table_.update(
+        [weak = weak_from_this()](ShapeRecord stored, EntityStore::Done<ShapeRecord> done) {
+            if (const auto self = weak.lock()) self->complete(std::move(stored), std::move(done));
+        },
+        [weak = weak_from_this()](const result<ShapeRecord>& outcome) {
+            if (const auto self = weak.lock()) self->end_round(outcome);
+        });
 }
 
-void ShapeRegistry::read(int writes) {
-    const auto store = storage_->store();
-    if (!store) return;
-    store->load(shape_row_of(*storage_->scope()),
-                [node = node_, weak = weak_from_this(), writes](result<StoredState> row) {
-                    node.post([weak, writes, row = std::move(row)] {
-                        const auto self = weak.lock();
-                        if (self && row) self->on_read(*row, writes);
-                        if (self && !row) self->end_round(row.error());
-                    });
-                });
+/// Adds what the database has lost since the last read, and the own shape if it is needed and may be used.
+void ShapeRegistry::complete(ShapeRecord stored, EntityStore::Done<ShapeRecord> done) {
+    // Only the node's loop changes these members, so it reads them without the lock.
+    for (const Entry& known : recorded_) restore_shape(stored, known.text);
+    // The database has lost the record, unless an operator has named the shape.
+    if (stored.named_tag == 0 && has_mixed_untagged_rows_) stored.has_mixed_untagged_rows = true;
+    if (has_used_own_tag_) add_own_shape(stored);
+    if (purpose_ == Purpose::Read) return done(std::move(stored));
+
+    ShapeMisfits misfits =
+        has_hook_ || allows_misfits_ ? ShapeMisfits{} : blocking_misfits(stored, own_text_);
+    auto on_decided = [weak = weak_from_this(), stored = std::move(stored),
+                       done = std::move(done)](const result<void>& decided) mutable {
+        const auto self = weak.lock();
+        if (!self) return;
+        if (!decided) return done(decided.error());
+        if (!self->refusal_ && self->purpose_ == Purpose::Record) self->add_own_shape(stored);
+        done(std::move(stored));
+    };
+    decide_refusal(std::move(misfits), std::move(on_decided));
 }
 
-void ShapeRegistry::on_read(const StoredState& row, int writes) {
-    auto record = row.state ? decode_record<ShapeRecord>(*row.state) : ShapeRecord{};
-    if (!record)
-        return end_round(Error{Errc::malformed, "the row " + name_ + " of the type muster.shapes",
-                               "restore or delete it; " + record.error().message()});
-    if (!complete(*record)) {
-        learn(*record);
-        return end_round({});
+void ShapeRegistry::add_own_shape(ShapeRecord& stored) const {
+    add_shape(stored, own_text_);
+    if (!storage_->has_queue_calls() && !wire::check_fit_of_texts(stored.shapes.front(), own_text_, {}))
+        stored.has_mixed_untagged_rows = true;
+}
+
+/// The search begins where the last one has ended, since the rows found there usually still exist.
+void ShapeRegistry::decide_refusal(ShapeMisfits misfits, EntityStore::Done<void> done) {
+    if (misfits.empty() || !storage_->has_queue_calls()) {
+        set_refusal(misfit_without_counts(misfits));
+        return done({});
     }
-    if (writes == shape_writes_max)
-        return end_round(Error{Errc::io, "the row " + name_ + " of the type muster.shapes",
-                               "other writers have replaced each write of this host"});
-
-    const auto store = storage_->store();
-    if (!store) return;
-    // Of two writes with one version the first counts, so the row is read again.
-    store->save(shape_row_of(*storage_->scope()), row.version + 1, encode_record(*record),
-                [node = node_, weak = weak_from_this(), writes](result<void> saved) {
-                    node.post([weak, writes, saved = std::move(saved)] {
-                        const auto self = weak.lock();
-                        if (self && saved) self->read(writes + 1);
-                        if (self && !saved) self->end_round(saved);
-                    });
-                });
+    std::vector<std::uint64_t> tags;
+    for (const auto& [tag, misfit] : misfits) tags.push_back(tag);
+    auto on_searched = [weak = weak_from_this(), misfits = std::move(misfits),
+                        done = std::move(done)](const result<ShapeTable::Found>& found) mutable {
+        const auto self = weak.lock();
+        if (!self) return;
+        if (!found && found.error() != Errc::not_supported) return done(found.error());
+        const Error* const misfit =
+            found ? misfit_with_rows(misfits, found->page) : misfit_without_counts(misfits);
+        const bool was_partial = !std::exchange(self->misfit_page_, found ? found->from : "").empty();
+        if (!misfit && was_partial) return self->decide_refusal(std::move(misfits), std::move(done));
+        self->set_refusal(misfit);
+        done({});
+    };
+    table_.find_rows(std::move(tags), misfit_page_, std::move(on_searched));
 }
 
-/// Adds this program's shape, and what the database has lost since the last read. False if nothing is
-/// missing.
-bool ShapeRegistry::complete(ShapeRecord& record) const {
-    std::vector<std::string>& shapes = record.shapes;
-    const auto lacks = [&shapes](const std::string& text) { return std::ranges::count(shapes, text) == 0; };
-    const ShapeRecord before = record;
-    const std::scoped_lock lock{mutex_};
-    for (const Entry& known : recorded_)
-        if (lacks(known.text) && has_room_for(record, known.text)) shapes.push_back(known.text);
-    if (lacks(own_text_)) {
-        while (shapes.size() > 1 && !has_room_for(record, own_text_)) shapes.erase(shapes.begin() + 1);
-        shapes.push_back(own_text_);
-    }
-
-    record.has_mixed_untagged_rows = record.has_mixed_untagged_rows || has_mixed_untagged_rows_;
-    if (const auto first = wire::Shape::parse(shapes.front()); first && !storage_->has_queue_calls())
-        record.has_mixed_untagged_rows =
-            record.has_mixed_untagged_rows || !wire::check_fit(*first, own_shape_);
-    return record != before;
+void ShapeRegistry::set_refusal(const Error* misfit) {
+    std::optional<Error> why;
+    if (misfit) why = host_refusal(name_, *misfit);
+    std::unique_lock lock{mutex_};
+    const bool was_refused = std::exchange(refusal_, why).has_value();
+    lock.unlock();
+    if (!why && !was_refused) return;
+    on_refusal_(why);
+    if (!why) return node_.log(LogLevel::Info, "sharding.host.compatible", {{"name", name_}});
+    if (!was_refused)
+        node_.log(LogLevel::Error, "sharding.host.incompatible", {{"name", name_}, {"error", why->advice}});
 }
 
-void ShapeRegistry::learn(const ShapeRecord& record) {
+void ShapeRegistry::check_again_later() {
+    if (std::exchange(is_check_planned_, true)) return;
+    const auto again = [weak = weak_from_this()] {
+        const auto self = weak.lock();
+        if (!self) return;
+        self->is_check_planned_ = false;
+        self->check_stored_states({});
+    };
+    node_.call_after(refusal_check_interval, again).detach();
+}
+
+void ShapeRegistry::learn(const ShapeRecord& stored) {
     std::vector<Entry> entries;
-    entries.reserve(record.shapes.size());
-    // Only the node's loop changes recorded_, so the comparisons need no lock.
-    for (const std::string& text : record.shapes) {
+    entries.reserve(stored.shapes.size());
+    for (const std::string& text : stored.shapes) {
         const Entry* const known = find(wire::tag_of_shape(text));
         entries.push_back(known ? *known : compare(text));
     }
+    result<void> untagged_fit;
+    if (untagged_shape(stored) && storage_->has_queue_calls()) untagged_fit = entries.front().fit;
+    if (!untagged_fit && is_untagged_shape_assumed(stored)) untagged_fit = as_assumed(untagged_fit.error());
+
     const std::scoped_lock lock{mutex_};
     recorded_ = std::move(entries);
-    has_mixed_untagged_rows_ = record.has_mixed_untagged_rows;
+    has_mixed_untagged_rows_ = stored.has_mixed_untagged_rows;
+    untagged_fit_ = std::move(untagged_fit);
+    // A host without tags must also record that its untagged rows do not fit the first shape.
+    needs_record_ = !find(own_tag_) || (!storage_->has_queue_calls() && !has_mixed_untagged_rows_ &&
+                                        !wire::check_fit_of_texts(stored.shapes.front(), own_text_, {}));
 }
 
-void ShapeRegistry::end_round(const result<void>& outcome) {
+void ShapeRegistry::end_round(const result<ShapeRecord>& outcome) {
+    if (outcome) learn(*outcome);
     std::unique_lock lock{mutex_};
-    if (outcome) settled_doubts_ = round_doubts_;
-    Waiting waiting = std::exchange(this_round_, {});
-    const bool repeats = !next_round_.empty() || next_doubts_ != round_doubts_;
-    is_busy_ = repeats;
+    std::optional<Round> ended = std::exchange(this_round_, {});
+    const bool is_refused = refusal_.has_value();
     lock.unlock();
-    for (auto& done : waiting) done(outcome);
-    if (repeats) begin_round();
+    if (!ended) return; // it has stopped
+    if (outcome) settled_doubts_ = std::max(settled_doubts_.load(), ended->doubts);
+    if (is_refused) check_again_later();
+    for (auto& done : ended->waiting) done(outcome ? result<void>{} : result<void>{outcome.error()});
+    begin_round();
 }
 
 } // namespace muster::sharding

@@ -85,7 +85,8 @@ void EntityState::report_loss(const EntityPort& entity) {
 std::uint64_t EntityState::note_write(const EntityPort& entity, std::size_t bytes) {
     const ActorContext& context = entity.context();
     ShapeRegistry& shapes = *context.shapes;
-    if (const auto doubts = context.generation->doubts(); shapes.is_outdated(0, doubts)) [[unlikely]]
+    if (const auto doubts = context.generation->doubts(); shapes.is_outdated(std::nullopt, doubts))
+        [[unlikely]]
         shapes.refresh(doubts, {});
     if (bytes > oversized_state_bytes) [[unlikely]]
         context.note_oversized_state(entity.key(), bytes, entity.loop().now());

@@ -9,7 +9,8 @@ namespace muster::sharding {
 namespace {
 
 /// No coroutine if the registry can check that tag already.
-boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context, std::uint64_t tag) {
+boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context,
+                                                   std::optional<std::uint64_t> tag) {
     const std::uint32_t doubts = context.generation->doubts();
     if (!context.shapes->is_outdated(tag, doubts)) return {};
     return context.storage->call<void>([&context, doubts](EntityStore&, EntityStore::Done<void> done) {
@@ -61,7 +62,10 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     start.stored_shape = loaded.shape;
 
     const bool is_inherited = start.source == StartingState::Source::Inheritance;
-    auto lookup = look_up_shape(entity_.context(), is_inherited ? inheritance.shape_tag : loaded.shape);
+    std::optional<std::uint64_t> tag;
+    if (start.source != StartingState::Source::Constructor)
+        tag = is_inherited ? inheritance.shape_tag : loaded.shape;
+    auto lookup = look_up_shape(entity_.context(), tag);
     if (lookup.valid()) {
         const result<void> found = co_await std::move(lookup);
         found.value();

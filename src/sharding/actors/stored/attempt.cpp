@@ -104,7 +104,7 @@ ReminderChange Attempt::note_success() {
                                    .manifest = reminder->manifest,
                                    .payload = reminder->payload,
                                    .next_attempt_at = next,
- .shape = reminder->shape},
+                                   .shape = reminder->shape},
                                   next,
                                   reminder->period});
 }

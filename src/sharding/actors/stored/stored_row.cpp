@@ -23,7 +23,7 @@ ReminderRecord record_of(const StoredMessage& message) {
             .last_error = message.last_error,
             .postponements = message.postponements,
             .postponed_to_ms = message.postponed_to.ms,
- .shape = message.shape};
+            .shape = message.shape};
 }
 
 } // namespace
@@ -36,8 +36,9 @@ StoredRow parse_row(StoredReminder row) {
     ReminderRecord record = is_readable ? *std::move(decoded) : ReminderRecord{};
     const WallTime time{record.time_ms};
     if (store::is_reply_name(row.name))
-        return KeptReply{std::move(row.name), std::move(record.manifest), std::move(record.payload), time,
-                         row.due, std::move(record.shape)};
+        return KeptReply{
+            std::move(row.name),    std::move(record.manifest), std::move(record.payload), time, row.due,
+            std::move(record.shape)};
 
     const bool is_send = store::is_send_name(row.name);
     const std::size_t row_bytes = row.message.size();
@@ -49,7 +50,7 @@ StoredRow parse_row(StoredReminder row) {
                           .last_error = std::move(record.last_error),
                           .postponements = record.postponements,
                           .postponed_to = {record.postponed_to_ms},
- .shape = std::move(record.shape)};
+                          .shape = std::move(record.shape)};
     if (!is_readable) message.unreadable = std::move(row.message);
     if (is_send) {
         const WallTime sent_at{record.sent_ms == 0 && record.attempts == 0 ? time.ms : record.sent_ms};
@@ -96,8 +97,10 @@ ReminderChange row_of(const SentMessage& send) {
 }
 
 ReminderChange row_of(const KeptReply& reply) {
-    const ReminderRecord record{
-        .manifest = reply.manifest, .payload = reply.bytes, .time_ms = reply.kept_at.ms, .shape = reply.shape};
+    const ReminderRecord record{.manifest = reply.manifest,
+                                .payload = reply.bytes,
+                                .time_ms = reply.kept_at.ms,
+                                .shape = reply.shape};
     return {.name = reply.name,
             .due = reply.expires_at,
             .wake_at = reply.expires_at,
