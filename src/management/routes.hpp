@@ -35,6 +35,8 @@ void find_owner(ClusterDaemonHandle& daemon, std::weak_ptr<void> route, const st
                 Responder answer, std::function<void(boost::json::object, Responder)> then);
 /// /cluster/entity, /cluster/entity-keys and /cluster/entity-failures.
 void add_key_routes(Router& router, ClusterDaemonHandle& daemon);
+/// /cluster/entity-shapes.
+void add_shape_routes(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/metadata.
 void add_metadata_route(Router& router, ClusterDaemonHandle& daemon);
 /// /cluster/versions.

@@ -64,6 +64,7 @@ struct ManagementServer::Impl : std::enable_shared_from_this<Impl> {
         add_shard_routes(router, r, daemon);
         add_owner_route(router, daemon);
         add_key_routes(router, daemon);
+        add_shape_routes(router, daemon);
         add_version_route(router, daemon);
         add_metadata_route(router, daemon);
         for (Router* const with_probes : {&router, &probe_router})

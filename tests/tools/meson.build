@@ -2,6 +2,7 @@
 # The parts of muster and muster-sim that are values. The programs themselves are tested by tests/processes.
 tools_tests = executable('muster-tools-tests',
   files('sim_options_test.cpp', 'views_test.cpp',
+        'shape_command_test.cpp', '../../src/tools/muster/shape_command.cpp',
         'shards_view_test.cpp', '../../src/tools/muster/shards_view.cpp',
         'entity_command_test.cpp', '../../src/tools/muster/entity_command.cpp',
         'entity_view_test.cpp', '../../src/tools/muster/entity_view.cpp',

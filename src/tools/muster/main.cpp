@@ -5,6 +5,7 @@
 #include "entity_command.hpp"
 #include "entity_view.hpp"
 #include "options.hpp"
+#include "shape_command.hpp"
 #include "shards_view.hpp"
 #include "status_problems.hpp"
 #include "store/postgres_setup.hpp"
@@ -83,7 +84,16 @@ MusterExit show_owner(Client& client, const MusterOptions& options) {
     return show(client.get("/cluster/owner" + query), options, owner_view);
 }
 
+MusterExit show_shapes(Client& client, const MusterOptions& options) {
+    const auto answer = ask_about_shapes(client, options);
+    if (!answer) return fail(answer.error());
+    if (answer->status != 200) return refused(*answer);
+    print(options.json ? answer->body + '\n' : shapes_view(answer->body, options.coloured));
+    return MusterExit::Done;
+}
+
 MusterExit show_entity(Client& client, const MusterOptions& options) {
+    if (is_shape_action(options.entity.action)) return show_shapes(client, options);
     const auto answer = ask_about_entity(client, options);
     if (!answer) return fail(answer.error());
     if (answer->status != 200) return refused(*answer);

@@ -34,8 +34,8 @@ constexpr Command commands[] = {
     {"shards", "show the distribution of shards and entities over the members"},
     {"owner", "show the shard of a key and the member that runs it", "TYPE",
      "the name of an entity type or singleton", true},
-    {"entity", "list a type's stored keys or failing messages, show, stop or erase an entity, or retry or "
-               "discard a message"},
+    {"entity", "list a type's stored keys, shapes or failing messages, show, stop or erase an entity, or "
+               "retry or discard a message"},
     {"decisions", "show the split-brain resolver's latest decisions"},
     {"events", "stream the current state and every change until interrupted"},
     {"metrics", "print the metrics in Prometheus text format", "FILTER",
@@ -119,9 +119,11 @@ void add_entity_arguments(CLI::App& app, MusterOptions& options) {
     app.add_option("ACTION", options.entity.action,
                    "erase removes the state and the reminders, discard one message")
         ->required()
-        ->check(CLI::IsMember({"list", "show", "stop", "erase", "failing", "retry", "discard"}));
+        ->check(CLI::IsMember({"list", "show", "stop", "erase", "failing", "retry", "discard", "shapes",
+                               "forget-shape", "assume-shape"}));
     app.add_option("TYPE", options.argument, "the name of an entity type or singleton")->required();
-    app.add_option("KEY", options.key, "the entity's key, or a prefix for list; none for a singleton");
+    app.add_option("KEY", options.key,
+                   "the entity's key, a prefix for list, or a shape's tag; none for a singleton");
     app.add_option("ID", options.entity.id,
                    "retry, discard: a send or reminder, as failing and show list it");
     app.add_flag("--encoded", options.entity.is_encoded, "KEY is percent-encoded");
@@ -143,6 +145,11 @@ void check_entity_arguments(MusterOptions& options) {
     }
     if (action == "failing" && !(options.key.empty() && options.entity.from.empty()))
         throw CLI::ValidationError("failing", "it lists a whole type; use show for one key");
+    if (action == "shapes" && !options.key.empty())
+        throw CLI::ValidationError("shapes", "it lists a whole type, and takes no key");
+    if (action.ends_with("-shape") &&
+        (options.key.empty() || options.key.find_first_not_of("0123456789") != std::string::npos))
+        throw CLI::ValidationError(action, "give a tag that `muster entity shapes` lists");
 }
 
 void add_commands(CLI::App& app, MusterOptions& options) {
