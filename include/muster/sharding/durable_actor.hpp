@@ -6,6 +6,17 @@
 
 namespace muster {
 
+namespace detail {
+
+/// It is never destroyed, because a turn may still send while the program's static objects are.
+template <class Message>
+const std::string& shape_of_send() {
+    static const std::string* const text = new std::string{wire::detail::shape_of<Message>()};
+    return *text;
+}
+
+} // namespace detail
+
 /// An Actor with a `state`, and without save(). A turn's changes to the state and the reminders, and its
 /// sends, commit together. Its reply, tells and publications wait for that. A turn that throws, returns an
 /// error or is cancelled is undone. Declare an on() `const` if it only reads.
@@ -34,7 +45,7 @@ protected:
         static_assert(detail::Durable<Other>, "muster::DurableActor: send() reaches only a DurableActor");
         static_cast<void>(&detail::callee<Self, Other>);
         detail::ActorMessage sent = detail::message_for<Other>(message);
-        sent.shape = &wire::detail::shape_of<Message>;
+        sent.shape = &detail::shape_of_send<Message>;
         this->entity_context().send(typeid(Other), key, sent);
     }
 

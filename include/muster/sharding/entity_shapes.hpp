@@ -26,13 +26,12 @@ template <class Self, class... Messages>
 ShapesOfType shapes_of_type(MessageList<Messages...> /*messages*/) {
     static constexpr std::array<ActorHandler, sizeof...(Messages)> handlers{
         shapes_of_handler<Self, Messages>()...};
-    ShapesOfType type{.handlers = handlers, .has_hook = requires {&Self::on_unreadable_state;
+    constexpr bool has_hook = requires { &Self::on_unreadable_state; };
+    ShapesOfType type{.handlers = handlers, .has_hook = has_hook};
+    if constexpr (!LacksState<Self>)
+        type.state_shape = &wire::detail::shape_of<std::remove_cv_t<decltype(Self::state)>>;
+    return type;
 }
-}; // namespace detail
-if constexpr (!LacksState<Self>)
-    type.state_shape = &wire::detail::shape_of<std::remove_cv_t<decltype(Self::state)>>;
-return type;
-} // namespace muster
 
 std::string shapes_as_json(const ShapesOfType& type);
 result<void> check_against_file(const ShapesOfType& type, const std::string& path);

@@ -69,6 +69,15 @@ TEST_F(BuildCheck, AListOfShapesCountsThoseWithRowsAndThatOfItsHost) {
                 FailsWith(Errc::mismatch, HasSubstr("only assumed")));
 }
 
+TEST_F(BuildCheck, TheListOfARefusedHostDoesNotAdmitItsRelease) {
+    record({shape_of<First>()});
+    store_untagged("a", First{});
+    const auto swapped = deploy<Account<Swapped>>();
+    save(operate(sharding::list_shapes_manifest, "").value());
+    EXPECT_THAT(check_entity_shapes<Account<Swapped>>(path), names_the_field);
+    EXPECT_TRUE(check_entity_shapes<Account<Appended>>(path));
+}
+
 TEST_F(BuildCheck, TheFileOfAnEarlierBuildAlsoChecksMessagesAndReplies) {
     save(entity_shapes_json<Account<First>>());
     EXPECT_THAT(check_entity_shapes<Account<Swapped>>(path), names_the_field);

@@ -118,6 +118,23 @@ TEST_F(Rollouts, TheCheckIsRepeatedBeforeTheFirstWriteAndTheHostThenGivesUpItsSh
     EXPECT_THAT(recorded(), ElementsAre(shape_of<First>()));
 }
 
+TEST_F(Rollouts, InALargeDatabaseTheFirstWriteWaitsForNoWholeSearch) {
+    record({shape_of<Swapped>()});
+    const auto scope = std::make_shared<const StoreScope>(StoreScope{"test", "default", "probes"});
+    for (int key = 0; key < 110'000; ++key) store->load({scope, to_string(key), {}}, [](const auto&) {});
+    const auto first = deploy<Account<First>>();
+    const auto appended = add_canary<Account<Appended>>();
+    EXPECT_EQ(set(first, "500", key_of(first)).value(), "500"); // the search at its start still counts
+
+    // A shape that is newer than that search counts as used, until the next one has found no row.
+    record({shape_of<Swapped>(), shape_of<First>(), "f64"});
+    const std::string key = key_of(appended);
+    EXPECT_THAT(set(first, "1", key), FailsWith(Errc::mismatch, HasSubstr("f64")));
+    run_for(60s);
+    EXPECT_EQ(obstacle_of(appended), "");
+    EXPECT_TRUE(set(first, "ada", key_of(appended)));
+}
+
 TEST_F(Rollouts, ACanaryThatOnlyReadsLeavesNoTrace) {
     store_untagged("a", First{.cents = 500});
     const auto canary = deploy<Account<Appended>>();

@@ -129,7 +129,7 @@ struct ActorMessage {
     std::string_view manifest;
     bool interleaves = false;
     Encodable body;
-    std::string (*shape)() = nullptr; ///< only of a send
+    const std::string& (*shape)() = nullptr; ///< only of a send
 };
 
 /// A StoredKeyQuery, which the host of its key answers.

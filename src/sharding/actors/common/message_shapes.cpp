@@ -11,8 +11,9 @@ constexpr std::size_t kept_verdicts_max = 16;
 
 } // namespace
 
-std::string shape_for_row(std::string (*shape)()) {
-    std::string text = shape ? shape() : std::string{};
+std::string shape_for_row(std::string (*shape)()) { return shape ? shape_for_row(shape()) : std::string{}; }
+
+std::string shape_for_row(std::string text) {
     if (text.size() > wire::Shape::text_bytes_max || text == "unknown") return {};
     return text;
 }

@@ -11,6 +11,7 @@ namespace muster::sharding {
 
 /// What a row holds for the type that `shape` describes. Empty without one, and for one that is not checked.
 std::string shape_for_row(std::string (*shape)());
+std::string shape_for_row(std::string text);
 
 /// Any thread. A `handler` is one of those that it was constructed with.
 class MessageShapes {

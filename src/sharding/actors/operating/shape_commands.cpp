@@ -81,7 +81,7 @@ private:
             forget_shape(record, tag);
             done(std::move(record));
         };
-        table_.find_rows(std::move(tags), {}, std::move(on_searched));
+        table_.find_rows(std::move(tags), {}, ShapeTable::all_pages, std::move(on_searched));
     }
 
     void change(std::uint64_t tag, const char* outcome, ShapeTable::Edit edit) {

@@ -81,11 +81,16 @@ result<SavedShapes> parse_saved_shapes(std::string_view json) try {
         return Error{
             Errc::malformed, {}, "it is only one page; save what `muster entity shapes --json` prints"};
     SavedShapes saved;
+    std::optional<std::string> unrecorded;
     for (const boost::json::value& state : all.at("shapes").as_array()) {
         if (!state.as_object().contains("shape")) continue;
-        const std::string& shape = saved.record.shapes.emplace_back(saved_text(state, "shape"));
+        const std::string shape = saved_text(state, "shape");
         if (const auto parsed = wire::Shape::parse(shape); !parsed && parsed.error() != Errc::too_large)
             return Error{Errc::malformed, {}, parsed.error().message()};
+        if (state.at("recorded").as_bool())
+            saved.record.shapes.push_back(shape);
+        else
+            unrecorded = shape;
         if (state.at("own").as_bool() || may_have_rows(state.as_object()))
             saved.rows.rows_by_shape[wire::tag_of_shape(shape)] = 1;
     }
@@ -95,6 +100,9 @@ result<SavedShapes> parse_saved_shapes(std::string_view json) try {
         if (!untagged.at("assumed").as_bool())
             saved.record.named_tag = wire::tag_of_shape(saved.record.shapes.front());
     }
+    // The list of a refused host must not admit its own release.
+    if (unrecorded && !misfit_with_rows(blocking_misfits(saved.record, *unrecorded), saved.rows))
+        saved.record.shapes.push_back(*unrecorded);
     for (const boost::json::value& message : all.at("messages").as_array())
         saved.messages.push_back({saved_text(message, "manifest"), saved_text(message, "shape"),
                                   saved_text(message, "replyShape")});

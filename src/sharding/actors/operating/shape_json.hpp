@@ -19,7 +19,7 @@ struct SavedShapes {
         std::string reply;
     };
 
-    ShapeRecord record; ///< with the shape of the program that has described them
+    ShapeRecord record; ///< with the shape of the program that has described them, unless that is refused
     /// That shape has a row here, since the program may write one at any time. So has each one that was not
     /// counted.
     StateShapePage rows;

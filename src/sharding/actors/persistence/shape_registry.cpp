@@ -13,6 +13,9 @@ constexpr std::size_t handed_shape_bytes_max = 1024;
 constexpr std::chrono::seconds hand_over_delay_max{1};
 /// A refused host notices within this time that the rows are gone, or that an operator has named their shape.
 constexpr std::chrono::seconds refusal_check_interval{5};
+/// Writes wait for the search before a record. In muster's own stores this is 100 000 rows, and well below a
+/// second.
+constexpr std::size_t pages_before_record_max = 10;
 
 } // namespace
 
@@ -211,19 +214,36 @@ void ShapeRegistry::decide_refusal(ShapeMisfits misfits, EntityStore::Done<void>
     }
     std::vector<std::uint64_t> tags;
     for (const auto& [tag, misfit] : misfits) tags.push_back(tag);
-    auto on_searched = [weak = weak_from_this(), misfits = std::move(misfits),
-                        done = std::move(done)](const result<ShapeTable::Found>& found) mutable {
+    auto then = [weak = weak_from_this(), misfits = std::move(misfits),
+                 done = std::move(done)](const result<ShapeTable::Found>& found) mutable {
         const auto self = weak.lock();
         if (!self) return;
-        if (!found && found.error() != Errc::not_supported) return done(found.error());
-        const Error* const misfit =
-            found ? misfit_with_rows(misfits, found->page) : misfit_without_counts(misfits);
-        const bool was_partial = !std::exchange(self->misfit_page_, found ? found->from : "").empty();
-        if (!misfit && was_partial) return self->decide_refusal(std::move(misfits), std::move(done));
-        self->set_refusal(misfit);
+        if (found) return self->on_searched(std::move(misfits), *found, std::move(done));
+        if (found.error() != Errc::not_supported) return done(found.error());
+        self->set_refusal(misfit_without_counts(misfits));
         done({});
     };
-    table_.find_rows(std::move(tags), misfit_page_, std::move(on_searched));
+    table_.find_rows(std::move(tags), misfit_page_,
+                     purpose_ == Purpose::Record ? pages_before_record_max : ShapeTable::all_pages,
+                     std::move(then));
+}
+
+void ShapeRegistry::on_searched(ShapeMisfits misfits, const ShapeTable::Found& found,
+                                EntityStore::Done<void> done) {
+    const Error* misfit = misfit_with_rows(misfits, found.page);
+    const bool was_partial = !std::exchange(misfit_page_, found.from).empty();
+    if (found.is_cut) {
+        // A shape that was recorded since the last whole search counts as used, until the next one.
+        for (const std::uint64_t tag : unused_tags_) misfits.erase(tag);
+        misfit = misfit_without_counts(misfits);
+    } else if (!misfit && was_partial) {
+        return decide_refusal(std::move(misfits), std::move(done));
+    } else if (!misfit) {
+        unused_tags_.clear();
+        for (const auto& [tag, why] : misfits) unused_tags_.push_back(tag);
+    }
+    set_refusal(misfit);
+    done({});
 }
 
 void ShapeRegistry::set_refusal(const Error* misfit) {

@@ -92,6 +92,7 @@ private:
     void add_own_shape(ShapeRecord& stored) const;
     void decide_refusal(ShapeMisfits misfits, EntityStore::Done<void> done);
     void set_refusal(const Error* misfit);
+    void on_searched(ShapeMisfits misfits, const ShapeTable::Found& found, EntityStore::Done<void> done);
     void check_again_later();
     void learn(const ShapeRecord& stored);
     void end_round(const result<ShapeRecord>& outcome);
@@ -115,6 +116,7 @@ private:
     Purpose purpose_ = Purpose::Read; ///< of the round under way
     std::string misfit_page_;         ///< where the last search has found a row that does not fit
     bool is_check_planned_ = false;
+    std::vector<std::uint64_t> unused_tags_; ///< of which the last whole search has found no row
 
     mutable std::mutex mutex_;
     std::vector<Entry> recorded_; ///< as in the store

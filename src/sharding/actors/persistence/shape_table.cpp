@@ -61,16 +61,17 @@ void ShapeTable::count(std::string from, EntityStore::Done<StateShapePage> done)
                                   on_loop<StateShapePage>(std::move(done)));
 }
 
-void ShapeTable::find_rows(std::vector<std::uint64_t> tags, std::string from,
+void ShapeTable::find_rows(std::vector<std::uint64_t> tags, std::string from, std::size_t pages_max,
                            EntityStore::Done<Found> done) const {
-    auto on_counted = [self = *this, tags = std::move(tags), from,
+    auto on_counted = [self = *this, tags = std::move(tags), from, pages_max,
                        done = std::move(done)](result<StateShapePage> page) mutable {
         if (!page) return done(std::move(page).error());
         const auto has_rows = [&page](std::uint64_t tag) { return page->rows_by_shape.contains(tag); };
         if (std::ranges::any_of(tags, has_rows)) return done(Found{*std::move(page), std::move(from)});
         const std::optional<std::string>& next = page->next;
         if (!next) return done(Found{});
-        self.find_rows(std::move(tags), *next, std::move(done));
+        if (pages_max <= 1) return done(Found{.is_cut = true});
+        self.find_rows(std::move(tags), *next, pages_max - 1, std::move(done));
     };
     count(std::move(from), std::move(on_counted));
 }

@@ -3,6 +3,7 @@
 /// ShapeTable: the calls that change a type's ShapeRecord, and that look for the rows of a shape.
 #include "shape_record.hpp"
 #include "storage.hpp"
+#include <limits>
 
 namespace muster::sharding {
 
@@ -16,7 +17,9 @@ public:
     struct Found {
         StateShapePage page{}; ///< empty if no row has one of the tags
         std::string from{};    ///< where that page begins
+        bool is_cut = false;   ///< it has stopped before the last page, without finding any
     };
+    static constexpr std::size_t all_pages = std::numeric_limits<std::size_t>::max();
 
     ShapeTable(NodeServices node, std::shared_ptr<Storage> storage) noexcept
         : node_(std::move(node)), storage_(std::move(storage)) {}
@@ -29,7 +32,8 @@ public:
     /// Error: not_supported, if the store has no tags or cannot count them.
     void count(std::string from, EntityStore::Done<StateShapePage> done) const;
     /// Counts from `from` on, until a page has rows with one of `tags`. It fails as count() does.
-    void find_rows(std::vector<std::uint64_t> tags, std::string from, EntityStore::Done<Found> done) const;
+    void find_rows(std::vector<std::uint64_t> tags, std::string from, std::size_t pages_max,
+                   EntityStore::Done<Found> done) const;
 
 private:
     template <class T, class Next>

@@ -213,7 +213,7 @@ void TransactionalSaving::send(const detail::ActorLink& to, std::string_view key
     SentMessage send{{.manifest = std::string{message.manifest},
                       .payload = Encoded{message.body}.text(),
                       .next_attempt_at = now,
-                      .shape = shape_for_row(message.shape)},
+                      .shape = shape_for_row(message.shape())},
                      entity().context().options.name,
                      std::string{entity().key()},
                      std::string{Slice{Call::current()->trace_context()}.text()},
