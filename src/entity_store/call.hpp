@@ -31,6 +31,8 @@ inline constexpr std::size_t upcoming_rows_max = 1000;
 inline constexpr std::size_t upcoming_scan_max = 10'000;
 inline constexpr std::size_t upcoming_bytes_max = std::size_t{4} << 20;
 inline constexpr std::size_t overdue_replies_max = 1000; ///< that list_overdue_types() passes per type
+/// The rows of all types that one count_state_shapes() reads, so that entities wait for it only briefly.
+inline constexpr std::size_t shape_scan_max = 10'000;
 
 /// The procedure in PostgreSQL knows the kinds by their numbers.
 enum class Kind : std::uint8_t {
@@ -56,6 +58,7 @@ enum class Kind : std::uint8_t {
     ListUpcoming, ///< from the row with its `retry_at` as wake_at, its key and its name
     ListOverdue,
     TakeDueRows,
+    CountShapes = 40, ///< with the arguments of a List. No procedure runs it.
 };
 
 constexpr bool claims_row(Kind kind) noexcept { return kind == Kind::Load || kind == Kind::LoadRow; }
@@ -75,7 +78,7 @@ constexpr bool raises_version(Kind kind) noexcept {
 using Reply = std::variant<std::monostate, std::uint64_t, StoredState, std::vector<StoredReminder>,
                            std::vector<DueRowName>, std::vector<std::string>, StoredKeyPage, StoredEntityRow,
                            CommitVerdict, WaitingRowPage, WaitingRowCounts, UpcomingRowPage,
-                           std::vector<OverdueEntityType>>;
+                           std::vector<OverdueEntityType>, StateShapePage>;
 using Outcome = result<Reply>;
 
 /// What CheckedTurnChanges adds to TurnChanges.
@@ -162,6 +165,8 @@ Call list_upcoming_rows(std::shared_ptr<const StoreScope> scope, const UpcomingR
                         EntityStore::Done<UpcomingRowPage> done);
 Call list_overdue_types(std::shared_ptr<const StoreScope> scope, WallTime wake_by,
                         EntityStore::Done<std::vector<OverdueEntityType>> done);
+Call count_state_shapes(std::shared_ptr<const StoreScope> scope, std::string from,
+                        EntityStore::Done<StateShapePage> done);
 
 /// The UpcomingRowPage::next of a page that ends before this row.
 std::string upcoming_cursor(WallTime wake_at, std::string_view key, std::string_view name);

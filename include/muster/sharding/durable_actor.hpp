@@ -2,8 +2,20 @@
 #pragma once
 /// DurableActor: an entity whose turns are transactions (guide/durable.md). Actors, in actors.hpp, starts it.
 #include <muster/sharding/actor.hpp>
+#include <muster/wire/detail/shape_of.ipp>
 
 namespace muster {
+
+namespace detail {
+
+/// It is never destroyed, because a turn may still send while the program's static objects are.
+template <class Message>
+const std::string& shape_of_send() {
+    static const std::string* const text = new std::string{wire::detail::shape_of<Message>()};
+    return *text;
+}
+
+} // namespace detail
 
 /// An Actor with a `state`, and without save(). A turn's changes to the state and the reminders, and its
 /// sends, commit together. Its reply, tells and publications wait for that. A turn that throws, returns an
@@ -32,7 +44,9 @@ protected:
     void send(std::string_view key, const Message& message) {
         static_assert(detail::Durable<Other>, "muster::DurableActor: send() reaches only a DurableActor");
         static_cast<void>(&detail::callee<Self, Other>);
-        this->entity_context().send(typeid(Other), key, detail::message_for<Other>(message));
+        detail::ActorMessage sent = detail::message_for<Other>(message);
+        sent.shape = &detail::shape_of_send<Message>;
+        this->entity_context().send(typeid(Other), key, sent);
     }
 
     /// As Actor::remind(), but `message` takes effect exactly once. `when` is a duration or a time.

@@ -82,6 +82,8 @@ struct ActorOptions {
     bool asks_expire = false;
     /// Only for a DurableActor: see DurableActorOptions.
     std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
+    /// As in DurableActorOptions.
+    bool allows_incompatible_states = false;
 };
 
 /// ActorOptions for a DurableActor, which needs a store.
@@ -99,6 +101,9 @@ struct DurableActorOptions {
     /// A repetition of an ask with an idempotency key gets the first reply for at least this long. From a
     /// second to a year.
     std::chrono::milliseconds replies_kept_for = std::chrono::hours{1};
+    /// Lets a new release take shards although stored states do not fit it (guide/evolution.md, What is
+    /// checked). The entities with such states still fail to start.
+    bool allows_incompatible_states = false;
 };
 
 struct TimerOptions {
@@ -125,6 +130,7 @@ struct ActorMessage {
     std::string_view manifest;
     bool interleaves = false;
     Encodable body;
+    const std::string& (*shape)() = nullptr; ///< only of a send
 };
 
 /// A StoredKeyQuery, which the host of its key answers.
@@ -157,6 +163,8 @@ struct ActorHandler {
     /// Decodes the message. It calls a plain handler, and returns a coroutine that has yet to start.
     boost::asio::awaitable<void> (*start)(ActorBase&, std::span<const std::byte>, TurnReply&) = nullptr;
     StateAccess access = StateAccess::Writes;
+    std::string (*message_shape)() = nullptr;
+    std::string (*reply_shape)() = nullptr; ///< null unless its replies can be kept, and have bytes
 };
 
 /// The types that the code of one type names in actors() and singleton(). It is complete before main().

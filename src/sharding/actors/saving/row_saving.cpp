@@ -9,7 +9,8 @@ namespace muster::sharding {
 namespace {
 
 /// No coroutine if the registry can check that tag already.
-boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context, std::uint64_t tag) {
+boost::asio::awaitable<result<void>> look_up_shape(const ActorContext& context,
+                                                   std::optional<std::uint64_t> tag) {
     const std::uint32_t doubts = context.generation->doubts();
     if (!context.shapes->is_outdated(tag, doubts)) return {};
     return context.storage->call<void>([&context, doubts](EntityStore&, EntityStore::Done<void> done) {
@@ -63,7 +64,10 @@ boost::asio::awaitable<std::optional<StartingState>> RowSaving::load(Activation 
     start.stored_shape = loaded.shape;
 
     const bool is_inherited = start.source == StartingState::Source::Inheritance;
-    auto lookup = look_up_shape(entity_.context(), is_inherited ? inheritance.shape_tag : loaded.shape);
+    std::optional<std::uint64_t> tag;
+    if (start.source != StartingState::Source::Constructor)
+        tag = is_inherited ? inheritance.shape_tag : loaded.shape;
+    auto lookup = look_up_shape(entity_.context(), tag);
     if (lookup.valid()) {
         const result<void> found = co_await std::move(lookup);
         found.value();
@@ -213,11 +217,12 @@ RowSaving::reconcile_start_reminders(std::vector<ReminderMessage> reminders) {
     for (ReminderMessage& reminder : reminders) {
         const auto found = by_name.find(reminder.name);
         ReminderMessage* const old = found == by_name.end() ? nullptr : &found->second;
-        if (old && !old->successor && reminder.period.count() > 0 && old->period == reminder.period &&
+        const bool can_run = old && handler_for(entity_.context(), *old).has_value();
+        if (can_run && !old->successor && reminder.period.count() > 0 && old->period == reminder.period &&
             old->manifest == reminder.manifest && old->payload == reminder.payload)
             continue;
         // One that cannot run would keep its successor out for ever.
-        if (!old || old->scheduled_at > now || old->unreadable || !entity_.context().find(old->manifest)) {
+        if (!can_run || old->scheduled_at > now) {
             rows.replaced.push_back(row_of(reminder));
             continue;
         }
