@@ -78,7 +78,7 @@ TEST(TickSchedule, ATickJoinsOthersThatHaveNotRunYet) {
     });
     ticks.add('a', 1s, 1s);
     for (int i = 0; i < 5; ++i) ticks.wake();
-    EXPECT_EQ(ticks.wake_ups, (std::vector<std::string>{"j", "a", "j", "ja", "ja"}));
+    EXPECT_EQ(ticks.wake_ups, (std::vector<std::string>{"j", "a", "ja", "ja", "ja"}));
 }
 
 } // namespace

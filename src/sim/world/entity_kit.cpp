@@ -180,10 +180,11 @@ bool EntityKit::run_until(const std::function<bool()>& done, Duration limit) {
 /// Asio gives a loop a scheduler with its first timer, socket or resolver.
 bool EntityKit::uses_real_io() const {
     for (const std::size_t node : world_.running())
-        for (auto* const loop : world_[node].program<Program>().loops)
-            if (boost::asio::has_service<boost::asio::detail::scheduler>(*loop) ||
-                sharding::ForeignResumes::of(*loop)->has_any())
-                return true;
+        for (auto* const loop : world_[node].program<Program>().loops) {
+            if (boost::asio::has_service<boost::asio::detail::scheduler>(*loop)) return true;
+            const auto resumes = sharding::ForeignResumes::of(*loop);
+            if (resumes != nullptr && resumes->has_any()) return true;
+        }
     return false;
 }
 
