@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tables of the benchmark, from its JSON. A marked measurement shows its mark in place of its figures."""
 
+import re
 from typing import Any, Callable, Iterable, NamedTuple, Optional
 
 from ..markdown import figure, table
@@ -189,13 +190,18 @@ def _settings(result: Result) -> str:
     return table(["System", "Nodes", "Settings"], rows) if counts else ""
 
 
+def _without_log(reason: str) -> str:
+    """The result file keeps the end of the log of a node that has exited."""
+    return re.sub(r"(exited with status -?\d+): .*?(, and a host's CPUs.*)?$", r"\1\2", reason, flags=re.DOTALL)
+
+
 def _reasons(result: Result) -> Iterable[str]:
     """Why measurements are marked."""
     places: dict[tuple[str, str], dict[str, None]] = {}
     for run in result["runs"]:
         for outcome in run["measurements"].values():
             if "mark" in outcome:
-                places.setdefault((outcome["mark"], outcome["reason"]), {})[f"{run['system']} at {run['nodes']}"] = None
+                places.setdefault((outcome["mark"], _without_log(outcome["reason"])), {})[f"{run['system']} at {run['nodes']}"] = None
     for outcome in result["simulated"]:
         if "mark" in outcome:
             places.setdefault((outcome["mark"], outcome["reason"]), {})[f"{outcome['nodes']} in virtual time"] = None
