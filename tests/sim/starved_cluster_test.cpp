@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/// A wave of faults in a cluster with default settings that uses two thirds of its cores when idle.
+/// A wave of faults in a cluster with default settings that uses half of its cores when idle.
 #include "sim/shared_cpu.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
@@ -54,7 +54,7 @@ protected:
     }
 
     /// An idle member sends and receives about 46 segments a second.
-    SharedCpu cpu{2, 140us};
+    SharedCpu cpu{2, 110us};
     World world{options()};
     std::set<std::size_t> victims;
     std::set<std::size_t> accused;
@@ -82,7 +82,7 @@ TEST_P(StarvedCluster, TakesSixFaultsAndTheirReplacementWithoutAFalseAccusation)
     EXPECT_EQ(accused, victims);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, StarvedCluster, ::testing::Range<std::uint64_t>(1, 3));
+INSTANTIATE_TEST_SUITE_P(Seeds, StarvedCluster, ::testing::Range<std::uint64_t>(1, 5));
 
 } // namespace
 } // namespace muster::sim::test
