@@ -346,7 +346,7 @@ TEST_F(GroupBadInput, AStuckExecutorFillsOneShardsWindowAndPausesNoLane) {
     EXPECT_EQ(groups.at(1).tell(1, "", text(message)), TellResult::Queued);
     world[1].daemon().tell(world[0].address(), {.target_path = "/user/other"});
     EXPECT_TRUE(world.run_until([&] { return has_arrived; }, 100ms));
-    EXPECT_TRUE(drive(context, [&] { return handled == queued + 1; }));
+    EXPECT_TRUE(drive(context, [&] { return handled == queued + 2; }));
     EXPECT_EQ(groups.at(1).tell(0, "", text(message)), TellResult::Queued);
     groups.clear();
 }

@@ -255,6 +255,7 @@ private:
     void release_memory() noexcept;
 
     mutable BriefMutex mutex_;
+    std::uint32_t tail_frames_ = 0; // that end in the tail; here, because it fills the mutex's word
     const std::shared_ptr<ChunkPool> chunks_;
     const Limits limits_;
     // Both without what is in the tail only: a tell changes one number.
@@ -265,9 +266,9 @@ private:
     bool closed_ = false;
 
     std::atomic<bool> interning_{false}; // written under mutex_
+    std::uint32_t misses_ = 0;           // tells with a text for which no number was free
     InternTable texts_;
     std::uint64_t compact_until_ = 0; // the end of the last CompactTell
-    std::uint32_t misses_ = 0;        // tells with a text for which no number was free
     std::uint64_t marked_ = 0;        // by mark(), last
 
     std::vector<Piece> pieces_; // from first_piece_ on
@@ -278,7 +279,6 @@ private:
     std::size_t tail_begin_ = 0;
     std::size_t tail_end_ = 0;
     std::size_t tail_lead_ = 0;
-    std::uint32_t tail_frames_ = 0;
 
     std::uint64_t waited_ = 0;       // tells, ever
     std::unique_ptr<Shares> shares_; // made when the outbox is full
