@@ -125,7 +125,9 @@ TEST_P(AwaitedSends, CanBeCancelledWhileTheyWait) {
 }
 
 TEST_P(AwaitedSends, ReportAnErrorThatNeedsNoWait) {
-    start([](RemoteAdapterConfig& config) { config.transport.tell_bytes_max = mib; });
+    start([](RemoteAdapterConfig& config) {
+        config.transport.tell_bytes_max = config.transport.frame_bytes_max = mib;
+    });
     spawn(send(first, 1, 2 * mib));
     world.network.run_for(10ms);
     EXPECT_EQ(first.error, Errc::too_large);

@@ -2,7 +2,7 @@
 #include <muster/node/awaited_send.hpp>
 
 #include "net/send_slice.hpp"
-#include <algorithm>
+#include <cstring>
 
 namespace muster::detail {
 namespace {
@@ -52,7 +52,8 @@ TellCopy::TellCopy(std::string_view key, const Tell& tell) : tell_(tell) {
     char* next = small_.data();
     const auto keep = [&next](std::string_view text) {
         const std::string_view kept{next, text.size()};
-        next = std::ranges::copy(text, next).out;
+        if (!text.empty()) std::memcpy(next, text.data(), text.size());
+        next += text.size();
         return kept;
     };
     const auto keep_bytes = [&keep](std::span<const std::byte> from) {

@@ -2,7 +2,6 @@
 /// The Router's reports of shards for which this node has no room.
 #include "mailbox/backlog_monitor.hpp"
 #include "router.hpp"
-#include <iterator>
 #include <utility>
 
 namespace muster::sharding {
@@ -22,10 +21,9 @@ std::optional<detail::Backlog> Router::sample_backlog(Shard shard) {
     Traffic& traffic = *path.traffic;
     traffic.has_probe = !is_closed_ && (traffic.refused != 0 || !traffic.tells.empty() || !has_room(path));
     if (!traffic.has_probe) return std::nullopt;
-    const auto unsent = std::ranges::distance(traffic.buffer) + std::ranges::distance(traffic.tells);
     return detail::Backlog{.kind = detail::Backlog::Kind::Shard,
                            .name = std::to_string(shard) + " of " + name_,
-                           .messages = traffic.sent.size() + static_cast<std::size_t>(unsent),
+                           .messages = traffic.sent.size() + traffic.buffer.size() + traffic.tells.size(),
                            .bytes = traffic.sent.bytes() + traffic.buffer.bytes() + traffic.tells.bytes(),
                            .dropped = std::exchange(traffic.refused, 0)};
 }
