@@ -23,7 +23,7 @@ using net::Task;
 std::unique_ptr<net::Runtime> make(Duration idle_spin = Duration::zero()) {
     uring::Options options;
     options.idle = {.spin_max = idle_spin, .spin_always = true};
-    return std::move(uring::make_runtime(std::move(options)).value());
+    return uring::make_runtime(std::move(options)).value();
 }
 
 void pin(int cpu) {

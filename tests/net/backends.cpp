@@ -26,7 +26,7 @@ private:
 class UsersContext final : public Stage {
 public:
     explicit UsersContext(RuntimeOptions options)
-        : runtime_(std::move(make_asio_runtime(context_, std::move(options)).value())) {}
+        : runtime_(make_asio_runtime(context_, std::move(options)).value()) {}
     Runtime& runtime() override { return *runtime_; }
     void run() override {
         context_.restart();
@@ -61,7 +61,7 @@ std::unique_ptr<Stage> make_sim(RuntimeOptions options) {
 }
 
 std::unique_ptr<Stage> make_epoll(RuntimeOptions options) {
-    return std::make_unique<OwnLoop>(std::move(make_asio_runtime(std::move(options)).value()));
+    return std::make_unique<OwnLoop>(make_asio_runtime(std::move(options)).value());
 }
 
 std::unique_ptr<Stage> make_hosted(RuntimeOptions options) {
@@ -71,7 +71,7 @@ std::unique_ptr<Stage> make_hosted(RuntimeOptions options) {
 std::unique_ptr<Stage> make_uring(RuntimeOptions common) {
     uring::Options options;
     static_cast<RuntimeOptions&>(options) = std::move(common);
-    return std::make_unique<OwnLoop>(std::move(uring::make_runtime(std::move(options)).value()));
+    return std::make_unique<OwnLoop>(uring::make_runtime(std::move(options)).value());
 }
 
 /// io_uring with only the features of Linux 5.19, and an idle loop that always spins.
@@ -82,7 +82,7 @@ std::unique_ptr<Stage> make_uring_basic(RuntimeOptions common) {
     options.multishot_receive = false;
     options.incremental_buffers = false;
     options.idle = {.spin_max = 20us, .spin_always = true};
-    return std::make_unique<OwnLoop>(std::move(uring::make_runtime(std::move(options)).value()));
+    return std::make_unique<OwnLoop>(uring::make_runtime(std::move(options)).value());
 }
 
 std::vector<Backend> usable_backends() {

@@ -41,7 +41,7 @@ protected:
     }
     bool make(uring::Options options = {}) {
         if (!usable_) return false;
-        runtime_ = std::move(uring::make_runtime(std::move(options)).value());
+        runtime_ = uring::make_runtime(std::move(options)).value();
         return true;
     }
     Runtime& runtime() { return *runtime_; }

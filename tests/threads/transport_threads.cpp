@@ -67,7 +67,7 @@ protected:
     TransportThreads() {
         net::RuntimeOptions options;
         options.log_sink = std::make_shared<MemoryLogSink>(1000);
-        runtime_ = std::move(net::make_asio_runtime(std::move(options)).value());
+        runtime_ = net::make_asio_runtime(std::move(options)).value();
         runtime_->start_thread();
     }
     /// On the Runtime's thread, waited for.
@@ -92,7 +92,7 @@ protected:
             options.cluster_name = "threads";
             options.listen_port = port;
             options.association_idle_timeout = idle;
-            auto made = std::move(TcpClusterTransport::listen(*runtime_, options).value());
+            auto made = TcpClusterTransport::listen(*runtime_, options).value();
             made->start(handler_, std::move(sink));
             return made;
         });

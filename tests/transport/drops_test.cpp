@@ -96,7 +96,7 @@ TEST_P(Drops, WhatArrivesAfterThisSideSaidGoodbyeIsCounted) {
 TEST_P(Drops, ATellWithoutASinkIsNotDelivered) {
     const auto a = node();
     Node b;
-    b.transport = std::move(TcpClusterTransport::listen(*runtime_, options()).value());
+    b.transport = TcpClusterTransport::listen(*runtime_, options()).value();
     b.transport->start(b.handler, nullptr);
     a->transport->tell(b.address(), Told{}.tell());
     ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.no_sink") == 1; }));
@@ -116,7 +116,7 @@ TEST_P(Drops, ATellThatTheSinkDidNotTakeIsNotDelivered) {
     };
     const auto a = node();
     Node b;
-    b.transport = std::move(TcpClusterTransport::listen(*runtime_, options()).value());
+    b.transport = TcpClusterTransport::listen(*runtime_, options()).value();
     b.transport->start(b.handler, std::make_shared<Failing>());
     a->transport->tell(b.address(), Told{}.tell());
     ASSERT_TRUE(run_until([&] { return metric("transport.tells.dropped.sink_failed") == 1; }));

@@ -17,7 +17,7 @@ protected:
     std::unique_ptr<Member> member(std::uint16_t port, std::int64_t uid = 1) {
         auto made = std::make_unique<Member>();
         const UniqueAddress self{Address::remote("akka", "test", "local", port), Uid{uid}};
-        made->transport = std::move(InProcessClusterTransport::create(registry_, *runtime_, self).value());
+        made->transport = InProcessClusterTransport::create(registry_, *runtime_, self).value();
         made->transport->start(made->handler, made->sink);
         return made;
     }
@@ -109,7 +109,7 @@ TEST_P(InProcess, SaysNothingToWhomItHasQuarantined) {
 TEST_P(InProcess, KeepsWhatComesBeforeTheStart) {
     auto a = member(1);
     const UniqueAddress self{Address::remote("akka", "test", "local", 2), Uid{1}};
-    auto b = std::move(InProcessClusterTransport::create(registry_, *runtime_, self).value());
+    auto b = InProcessClusterTransport::create(registry_, *runtime_, self).value();
     a->transport->tell(self.address(), Told{}.tell());
     run_for(std::chrono::milliseconds{5});
     RecordingHandler handler;

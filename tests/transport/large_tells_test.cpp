@@ -400,7 +400,7 @@ protected:
     };
     std::unique_ptr<Keeping> keeping(TcpTransportOptions options) {
         auto made = std::make_unique<Keeping>();
-        made->transport = std::move(TcpClusterTransport::listen(*runtime_, std::move(options)).value());
+        made->transport = TcpClusterTransport::listen(*runtime_, std::move(options)).value();
         made->handler.acquainted.insert(a_->address());
         made->transport->start(made->handler, made->sink);
         return made;

@@ -29,7 +29,7 @@ protected:
             options.cluster_name = "test";
             options.listen_host = host == &a ? "10.0.0.1" : "10.0.0.2";
             options.association_idle_timeout = 300ms;
-            host->node.transport = std::move(TcpClusterTransport::listen(*host->runtime, options).value());
+            host->node.transport = TcpClusterTransport::listen(*host->runtime, options).value();
             host->node.transport->start(host->node.handler, host->node.sink);
         }
         tell(a, b, "");

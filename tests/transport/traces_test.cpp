@@ -30,7 +30,7 @@ struct TracingSink final : RemoteMessageSink {
 class Traces : public TransportTest {
 protected:
     void SetUp() override {
-        there_ = std::move(TcpClusterTransport::listen(*runtime_, options()).value());
+        there_ = TcpClusterTransport::listen(*runtime_, options()).value();
         there_->start(handler_, sink_);
         route_ = here_->transport->route(there_->self().address());
     }
