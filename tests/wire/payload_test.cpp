@@ -14,6 +14,7 @@ namespace muster {
 namespace {
 
 std::string_view payload_text(const Tell& tell) { return Slice{tell.payload}.text(); }
+const void* payload_address(const Tell& tell) { return tell.payload.data(); }
 
 TEST(TextTell, OwnsACopyOfATemporaryString) {
     const std::string symbol = "ACME";
@@ -45,10 +46,10 @@ TEST(TextTell, BorrowsAVariableAViewAndAPointer) {
     for (const Tell& tell :
          {text(line), text(std::string_view{line}), text(line.c_str()), text({line.data(), line.size()}),
           text({line.begin(), line.end()}), address(line)}) {
-        EXPECT_EQ(payload_text(tell).data(), line.data());
+        EXPECT_EQ(payload_address(tell), line.data());
         EXPECT_EQ(tell.payload.size(), line.size());
     }
-    EXPECT_EQ(payload_text(text(boost::core::string_view{line})).data(), line.data());
+    EXPECT_EQ(payload_address(text(boost::core::string_view{line})), line.data());
     EXPECT_TRUE(text({}).payload.empty());
 }
 
@@ -59,7 +60,7 @@ TEST(TextTell, SharesItsCopyOnlyWhileThatIsItsPayload) {
     tell.payload = payload_of(other);
     EXPECT_TRUE(wire::referred_payload(tell).empty());
     const KeptTell borrowed{tell};
-    EXPECT_NE(payload_text(KeptTell{borrowed}.view()).data(), other.data());
+    EXPECT_NE(payload_address(KeptTell{borrowed}.view()), other.data());
 }
 
 TEST(ZeroCopyTell, KeepsTheAddressOfAStringAndOfAVector) {
@@ -91,7 +92,7 @@ TEST(ZeroCopyTell, ReleasesItsOwnerWithItsLastCopy) {
         copy = tell;
         copy = std::as_const(copy);
     }
-    EXPECT_EQ(payload_text(copy).data(), block->data() + 10);
+    EXPECT_EQ(payload_address(copy), block->data() + 10);
     EXPECT_EQ(copy.payload.size(), 20U);
     EXPECT_EQ(block.use_count(), 2);
     copy = {};

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""coroutines.py INCLUDE SOURCE COMPILER [ARGUMENT...]: every callback refuses a coroutine, with one error that says why.
+"""coroutines.py INCLUDE SOURCE COMPILER [ARGUMENT...]: every callback refuses a coroutine with one clear error.
 
 One compilation of SOURCE covers all callbacks. The headers under INCLUDE must declare no unguarded one.
 """
