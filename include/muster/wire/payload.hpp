@@ -30,7 +30,8 @@ public:
                  std::is_convertible_v<Text, std::string_view>)
     TextArgument(Text&& text) : text_(std::forward<Text>(text)) {
         if constexpr (std::is_class_v<Text>) // a temporary, which is a view if it is as simple as one
-            if constexpr (!std::is_trivially_copyable_v<Text> || sizeof(Text) > sizeof text_) keep_copy();
+            if constexpr (!std::is_trivially_copyable_v<Text> || sizeof(Text) > sizeof(std::string_view))
+                keep_copy();
     }
     /// `text({data, size})` and `text({begin, end})`.
     template <class Begin, class End>
