@@ -75,6 +75,13 @@ check_first_path() {
     check "the bank project passes its own tests" "$logs/bank" meson test -C $out/bank/build --print-errorlogs
 }
 
+# The service's test mostly waits, so it goes on in the background. The caller must `wait`.
+start_streaming_checks() {
+    run_page streaming.md 'Run it' env CXX="$clangxx" || return
+    check_balances streaming.md
+    check "the streaming service passes its own tests" "$logs/streaming" meson test -C build-manual/streaming/build --print-errorlogs &
+}
+
 # The manual's C++ blocks compile, and the guide's commands work as written. Like a reader's programs, they link against a
 # build directory, with the variables that install.md sets.
 stage_manual() {
@@ -83,11 +90,15 @@ stage_manual() {
     eval "$(sed -n '/^    export PKG_CONFIG_PATH=/s/build-demo/build-test/gp' src/doc/guide/install.md)"
     rm -rf build-manual && mkdir -p build-manual
     counted snippets-self-test "$checks/snippets.py" --self-test
-    "$checks/snippets.py" "$root" >build-manual/snippets.cpp
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    check "the manual quotes its examples as they are" "$logs/snippets" \
+        sh -c '"$1" "$2" >build-manual/snippets.cpp' _ "$checks/snippets.py" "$root"
     # shellcheck disable=SC2046,SC2086 # flags are words
     check "the manual's C++ blocks compile" "$logs/snippets.build" \
         $clangxx -std=c++20 -fsyntax-only build-manual/snippets.cpp $(pkg-config --cflags muster)
+    start_streaming_checks
     check_first_path
+    wait
 }
 
 stage_compat() {
