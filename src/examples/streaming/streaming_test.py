@@ -70,10 +70,10 @@ def read_available(descriptor: int) -> bytes:
 
 
 class Interrupted(Sequence[bytes]):
-    """Texts that call `interrupt` when the producer first reads the one at `index`."""
+    """Texts that call a function when the producer first reads the text at its index."""
 
-    def __init__(self, texts: list[bytes], index: int, interrupt: Callable[[], object]) -> None:
-        self.texts, self.interrupts, self.reads = texts, {index: interrupt}, 0
+    def __init__(self, texts: list[bytes], interrupts: dict[int, Callable[[], object]]) -> None:
+        self.texts, self.interrupts, self.reads = texts, interrupts, 0
 
     def __len__(self) -> int:
         return len(self.texts)
@@ -163,7 +163,8 @@ class Streaming(unittest.TestCase):
 
     @contextlib.contextmanager
     def locked_database(self) -> Iterator[None]:
-        with contextlib.closing(sqlite3.connect(self.folder / 'streams.db', TIMEOUT)) as database:
+        database = sqlite3.connect(self.folder / 'streams.db', TIMEOUT, check_same_thread=False)
+        with contextlib.closing(database):
             database.execute('BEGIN IMMEDIATE')
             yield
 
@@ -250,15 +251,23 @@ class Streaming(unittest.TestCase):
 
     def test_resends_after_a_kill_lose_and_double_nothing(self) -> None:
         victim = self.nodes[2]
+        lock = contextlib.ExitStack()
+        self.addCleanup(lock.close)
+
+        def stop_commits() -> None:
+            lock.enter_context(self.locked_database())
 
         def kill_and_restart() -> None:  # as a supervisor would
             victim.kill()
+            lock.close()
             victim.start(self.command)
+            wait_until('the takeover', lambda: 'sharding.shards.restarted' in self.nodes[0].log.read_text())
 
-        # The kill comes when each producer is in the middle of its second batch.
+        # The victim loses the first half of each second batch, and the new hosts get the other half.
+        before = threading.Barrier(12, stop_commits, TIMEOUT)
         midway = threading.Barrier(12, kill_and_restart, TIMEOUT)
-        sources = [Interrupted(texts_of(f'kill-{i}', 2 * BATCH + 100, 100), BATCH * 3 // 2, midway.wait)
-                   for i in range(midway.parties)]
+        sources = [Interrupted(texts_of(f'kill-{i}', 2 * BATCH + 100, 100),
+                               {BATCH: before.wait, BATCH * 3 // 2: midway.wait}) for i in range(midway.parties)]
         nodes = [node.ingest for node in self.nodes]
         with concurrent.futures.ThreadPoolExecutor(len(sources)) as pool:
             counted = list(pool.map(lambda i: produce(f'kill-{i}', sources[i], nodes[i % 3:] + nodes[:i % 3]),
@@ -270,7 +279,8 @@ class Streaming(unittest.TestCase):
 
         wait_until('/ready', victim.is_ready)
         for i, source in enumerate(sources):
-            self.assertEqual(victim.exchange(b'kill-%d\n' % i), f'{len(source)} {counted[i]}')
+            late_resend = b'kill-%d %d %s\n' % (i, BATCH, source.texts[BATCH - 1])
+            self.assertEqual(victim.exchange(late_resend + b'kill-%d\n' % i), f'{len(source)} {counted[i]}')
 
 
 if __name__ == '__main__':
