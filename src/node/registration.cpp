@@ -8,7 +8,8 @@ namespace muster {
 Registration::Entry::Entry() noexcept : fork_generation_(ForkStamp{}.generation) {}
 
 std::shared_ptr<Registration::Entry> Registration::take_entry() noexcept {
-    if (entry_ && ForkStamp{entry_->fork_generation_}.is_orphaned()) keep_for_ever(std::move(entry_));
+    if (entry_ && ForkStamp{entry_->fork_generation_}.is_orphaned())
+        keep_for_ever(std::exchange(entry_, nullptr));
     return std::exchange(entry_, nullptr);
 }
 

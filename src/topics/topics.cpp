@@ -190,6 +190,7 @@ public:
     }
 
     result<Published> publish(std::string_view topic, const Tell& message) {
+        if (fork_stamp.refuses_use()) return orphaned_by_fork("the node");
         if (auto ok = check_topic(topic); !ok) return std::move(ok).error();
         const Route route = route_of(topic, message, nullptr);
         const Published direct = publisher_->publish(topic, message, view_of(route.direct));
@@ -197,6 +198,7 @@ public:
     }
 
     void publish_when_room(std::string_view topic, const Tell& message, topics::Publication::Caller caller) {
+        if (fork_stamp.refuses_use()) return caller->complete(orphaned_by_fork("the node"));
         if (auto ok = check_topic(topic); !ok) return caller->complete(std::move(ok));
         const auto publication = std::make_shared<topics::Publication>(std::move(caller));
         const Route route = route_of(topic, message, publication);

@@ -128,7 +128,7 @@ TEST(Service, KnowsEachSettingOfTheManualExceptThoseOfMusterNode) {
     std::ifstream page{muster::test::source_path("src/doc/reference/all-settings.md")};
     const Config config = quiet_config();
     std::string exceptions;
-    std::size_t known = 0;
+    std::size_t accepted = 0;
     for (std::string line; std::getline(page, line) && line != "## Presets";) {
         if (line.starts_with("Only muster-node has")) exceptions = line;
         if (!line.starts_with("| `") && !line.starts_with("| **`")) continue;
@@ -136,9 +136,9 @@ TEST(Service, KnowsEachSettingOfTheManualExceptThoseOfMusterNode) {
         const std::string name = line.substr(begin, line.find('`', begin) - begin);
         const bool is_known = std::ranges::count(config.settings, name, &EffectiveSetting::name) == 1;
         EXPECT_NE(is_known, exceptions.find('`' + name + '`') != std::string::npos) << name;
-        known += is_known ? 1 : 0;
+        accepted += is_known ? 1 : 0;
     }
-    EXPECT_EQ(known, config.settings.size());
+    EXPECT_EQ(accepted, config.settings.size());
 }
 
 TEST(Service, SharesNoSignalsWithAnother) {

@@ -2,12 +2,14 @@
 /// The store on a real PostgreSQL server.
 #include "postgres_site.hpp"
 
+#include "../support/forked.hpp"
 #include "entity_store/store_meter.hpp"
 #include "store/postgres_setup.hpp"
 #include <array>
 #include <fmt/format.h>
 #include <muster/log.hpp>
 #include <muster/store/open.hpp>
+#include <sys/socket.h>
 
 namespace muster::store::test {
 namespace {
@@ -55,6 +57,24 @@ TEST_F(Postgres, AWrongPasswordIsNamedButNotShown) {
                     testing::AllOf(Not(HasSubstr("secret")), Not(HasSubstr("horse"))));
     }
     EXPECT_EQ(stored_state(), "kept");
+}
+
+/// Beyond the standard streams.
+int count_connected_sockets() {
+    int count = 0;
+    for (int descriptor = STDERR_FILENO + 1; descriptor < 256; ++descriptor) {
+        sockaddr_storage peer{};
+        socklen_t size = sizeof peer;
+        if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&peer), &size) == 0) ++count;
+    }
+    return count;
+}
+
+TEST_F(Postgres, AForkedChildDoesNotKeepTheSession) {
+    const int in_child = muster::test::end_of(muster::test::fork_child(count_connected_sockets));
+    EXPECT_GE(in_child, 0);
+    EXPECT_LT(in_child, count_connected_sockets());
+    EXPECT_THAT(save_now(*store, owner(1), 2, "after"), Succeeds());
 }
 
 TEST_F(Postgres, AMissingDatabaseIsNamed) {

@@ -250,6 +250,7 @@ TEST_P(ForkedNodes, AChildsCallsFailAndNameTheRemedy) {
                 demand(route.tell(hello) == TellResult::NoRoute, "a route refuses");
                 demand(teller->tell(hello) == TellResult::NoRoute, "a Teller refuses");
                 demand(nodes.group->tell(0, "key", hello) == TellResult::NoRoute, "a shard group refuses");
+                demand(!nodes.topics->publish("news", hello), "a publication fails");
                 const ActorAddress echo = nodes.server->actor("/user/echo");
                 demand(nodes.client->tell(echo, text("x")) == TellResult::NoRoute, "a tell has no route");
                 demand(!echoes(*nodes.client, port_of(*nodes.server)), "an ask fails");
