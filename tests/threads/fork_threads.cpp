@@ -5,7 +5,8 @@
 #include "../support/forked.hpp"
 #include "echo_node.hpp"
 
-#include <future>
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/io_context.hpp>
 #include <muster/node/file_lease.hpp>
 #include <muster/sharding/shard_group.hpp>
 #include <muster/sharding/topics.hpp>
@@ -253,7 +254,14 @@ TEST_P(ForkedNodes, AChildsCallsFailAndNameTheRemedy) {
                 demand(!nodes.topics->publish("news", hello), "a publication fails");
                 const ActorAddress echo = nodes.server->actor("/user/echo");
                 demand(nodes.client->tell(echo, text("x")) == TellResult::NoRoute, "a tell has no route");
-                demand(!echoes(*nodes.client, port_of(*nodes.server)), "an ask fails");
+                // Not with use_future, which would start threads: ThreadSanitizer forbids them in this child.
+                boost::asio::io_context own;
+                bool has_failed = false;
+                const auto note = [&has_failed](const result<Answer>& reply) { has_failed = !reply; };
+                nodes.client->async_ask(echo, text("x"), std::chrono::seconds{1},
+                                        boost::asio::bind_executor(own, note));
+                own.run();
+                demand(has_failed, "an ask fails");
                 demand(nodes.runtime->worker(0).error() == Errc::not_supported, "there is no worker");
                 const auto another = start_node(*nodes.runtime, "echo", "127.0.0.1:0");
                 demand(!another && another.error() == Errc::not_supported, "no node starts");
