@@ -25,7 +25,7 @@ result<std::map<std::string, boost::json::array>> parse_retry_batch(std::string_
         const std::size_t colon = pair.find(':');
         const std::string_view id = pair.substr(0, colon);
         const auto key =
-            colon == std::string_view::npos ? std::nullopt : percent_decoded(pair.substr(colon + 1));
+            colon == std::string_view::npos ? std::nullopt : percent_decoded_bytes(pair.substr(colon + 1));
         if (!key || id.empty() || !is_hex(id) || id.size() > 2 * store::name_bytes_max)
             return Error{Errc::invalid_argument,
                          {},

@@ -58,6 +58,8 @@ std::optional<std::vector<Field>> parse_multipart(std::string_view boundary, std
     return fields;
 }
 
+} // namespace
+
 std::optional<std::string> percent_decoded_bytes(std::string_view text, bool plus) {
     std::string decoded;
     decoded.reserve(text.size());
@@ -78,8 +80,6 @@ std::optional<std::string> percent_decoded_bytes(std::string_view text, bool plu
     }
     return decoded;
 }
-
-} // namespace
 
 bool equal_ignoring_case(std::string_view a, std::string_view b) noexcept {
     return std::ranges::equal(a, b, {}, lower, lower);

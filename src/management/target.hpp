@@ -8,6 +8,8 @@ namespace muster::management {
 /// "%2F" to "/", and with `plus` also "+" to " ". nullopt for a percent sign without two hexadecimal digits,
 /// and for text that is no UTF-8 or contains NUL.
 std::optional<std::string> percent_decoded(std::string_view text, bool plus = false);
+/// The same for the key of an entity, which may have any bytes.
+std::optional<std::string> percent_decoded_bytes(std::string_view text, bool plus = false);
 
 /// "a=1&b=2&b=3" in order. nullopt for a bad percent sign or more than `fields_max` fields.
 /// All values are text, except those of "key*": an entity's key may have any bytes.
