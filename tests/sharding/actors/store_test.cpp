@@ -299,7 +299,8 @@ TEST_F(Stored, ALateWriteOfACrashedOwnerIsRefusedAlsoForAKeyWithoutAState) {
     const std::string key = key_on(3);
     store->set_hooks(
         {.schedule = [&](const MemoryEntityStore::Call& call, auto, UniqueFunction<void()> step) {
-            call.kind == Kind::Save&& late.empty() ? late.push_back(std::move(step)) : step();
+            const bool is_held = call.kind == Kind::Save && call.claim.key == key && late.empty();
+            is_held ? late.push_back(std::move(step)) : step();
         }});
     send(key, with<Do>("save"));
     run_for(100ms);

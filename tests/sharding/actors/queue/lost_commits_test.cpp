@@ -95,6 +95,7 @@ TEST_F(LostCommits, OnlyABoundedNumberOfEntitiesVerifyAtOnce) {
         EXPECT_EQ(held.size(), expected);
         for (UniqueFunction<void()>& step : std::exchange(held, {})) step();
     }
+    kit.store().set_hooks({});
     for (const Outcome& outcome : outcomes) EXPECT_EQ(outcome->value().value(), 2U);
 }
 
