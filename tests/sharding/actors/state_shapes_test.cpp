@@ -242,7 +242,7 @@ TEST(ShapeRecord, KeepsItsBytes) {
     EXPECT_EQ(sharding::decode_record<ShapeRecord>("\xff\x0c\x01\x03i64\x01").value(),
               (ShapeRecord{{"i64"}, true}));
     EXPECT_EQ(sharding::encode_record(ShapeRecord{{"i64"}, true, 5, {7}}),
-              "\xff\x13\x01\x01\x03i64\x01\x05\x01\x07");
+              "\xff\x15\x01\x01\x03i64\x01\x05\x01\x07");
 }
 
 } // namespace
