@@ -89,6 +89,14 @@ void CatchUp::stop() {
     finish(topics_stopped());
 }
 
+bool CatchUp::owes_messages() const {
+    if (kept_.empty()) return false;
+    const DaemonSnapshot state = services_.snapshot();
+    return std::ranges::any_of(awaited_, [&state](const UniqueAddress& member) {
+        return state.state->latest().reachability().is_reachable(member);
+    });
+}
+
 bool CatchUp::is_stalled(Instant now) const {
     if (!deadline_) return now - started_ >= silence_max;
     const DaemonSnapshot state = services_.snapshot();

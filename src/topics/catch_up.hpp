@@ -30,8 +30,8 @@ public:
         : services_(std::move(services)), directory_(directory), publisher_(publisher), started_(now) {}
 
     bool is_over() const noexcept { return is_over_; }
-    /// Whether kept messages wait for a member that responds.
-    bool owes_messages(Instant now) const { return awaits_members() && !kept_.empty() && !is_stalled(now); }
+    /// Whether kept messages wait for a reachable member. A silent one may only be connecting.
+    bool owes_messages() const;
 
     /// Keeps a publication. Beyond the limit, `publication` gets a part that waits for the end of the
     /// catch-up; if it is null, the message is dropped.

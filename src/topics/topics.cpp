@@ -102,9 +102,11 @@ public:
                                            }},
                                            ClusterEventBus::InitialState::Events);
         node.on_stopped([weak](const auto&...) {
+            if (const auto self = weak.lock()) self->inlet_->subscribers().close_queues();
+        });
+        services_.on_exit(std::string{topic_directory_path}, [weak] {
             const auto self = weak.lock();
             if (!self) return;
-            self->inlet_->subscribers().close_queues();
             const std::scoped_lock lock{self->mutex_};
             self->catch_up_.stop();
         });
@@ -124,6 +126,7 @@ public:
         updates_.end();
         members_.unsubscribe();
         inlet_->stop();
+        services_.on_exit(std::string{topic_directory_path}, {});
         services_.remove_shutdown_task(ShutdownPhase::ClusterExiting, std::string{topic_directory_path});
         const std::scoped_lock lock{mutex_};
         has_stopped_ = true;
@@ -255,10 +258,9 @@ private:
     bool owes_replays() const {
         const DaemonSnapshot state = services_.snapshot();
         const Member* const member = state.state->latest().find(state.self());
-        const std::optional<Instant> now = runtime_now();
-        if (!now || member == nullptr || member->status() == MemberStatus::Down) return false;
+        if (member == nullptr || member->status() == MemberStatus::Down) return false;
         const std::scoped_lock lock{mutex_};
-        return catch_up_.owes_messages(*now) || publisher_->is_replaying();
+        return catch_up_.owes_messages() || publisher_->is_replaying();
     }
 
     static std::span<const UniqueAddress>

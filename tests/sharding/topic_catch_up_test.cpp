@@ -193,6 +193,27 @@ TEST_F(TopicCatchUp, ANodeThatLeavesRightAfterItsJoinLosesNothing) {
     EXPECT_TRUE(hears_all()) << heard;
 }
 
+TEST_F(TopicCatchUp, ALeaveWaitsForAReachableMemberWhoseConnectionIsLate) {
+    world.links->cut({world.hosts[3]}, {world.hosts[1]});
+    start_joiner();
+    publish(1, 2200ms);
+    world[3].daemon().leave();
+    world.network.run_for(500ms);
+    world.links->heal();
+    ASSERT_TRUE(world.run_until([&] { return world[3].stopped.has_value(); }));
+    EXPECT_TRUE(hears_all());
+}
+
+TEST_F(TopicCatchUp, ALeaveThatCannotSendTheKeptMessagesLogsThem) {
+    world.links->cut({world.hosts[3]}, {world.hosts[1]});
+    start_joiner();
+    publish(1, 100ms);
+    world[3].daemon().leave();
+    ASSERT_TRUE(world.run_until([&] { return world[3].stopped.has_value(); }));
+    EXPECT_EQ(world[3].log->count("sharding.topics.catch_up_incomplete"), 1U);
+    EXPECT_EQ(dropped(), 1);
+}
+
 /// The subscriber has none, full updates only, or a last one that is not full.
 TEST(TopicDirectory, AwaitsAMemberUntilAllItsSubscriptionsAreKnownAlsoIfItRunsTheLastRelease) {
     using topics::Directory;

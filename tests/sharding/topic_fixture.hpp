@@ -70,14 +70,15 @@ protected:
         worker(1).pause();
         fill("slow");
     }
-    bool answers_within(std::size_t node, std::chrono::milliseconds timeout) {
+    testing::AssertionResult answers_within(std::size_t node, std::chrono::milliseconds timeout) {
         const auto echo =
             world[node].daemon().receive("/user/echo", [](const Delivery& ask) { ask.reply({}); });
-        std::optional<bool> is_answered;
-        world[0].daemon().async_ask(world[node].address(), {.target_path = "/user/echo"}, timeout,
-                                    [&](const result<Answer>& answer) { is_answered = answer.has_value(); });
-        world.run_until([&] { return is_answered.has_value(); });
-        return is_answered.value_or(false);
+        std::optional<std::string> error;
+        world[0].daemon().async_ask(
+            world[node].address(), {.target_path = "/user/echo"}, timeout,
+            [&](const result<Answer>& answer) { error = answer ? "" : answer.error().message(); });
+        world.run_until([&] { return error.has_value(); });
+        return testing::AssertionResult{error == ""} << error.value_or("the ask has not completed");
     }
     void keep(result<Registration> registration) { kept.push_back(std::move(registration).value()); }
     std::int64_t metric(std::size_t node, std::string_view name) {
