@@ -93,9 +93,10 @@ Response facts_response(boost::json::object body, std::string_view reply) {
 Response refusal_response(const Error& why, std::string_view operation) {
     const bool is_of_message =
         operation == sharding::retry_manifest || operation == sharding::discard_manifest;
-    const bool is_write =
-        is_of_message || operation == sharding::retry_failing_manifest || operation == sharding::stop_manifest || operation == sharding::erase_manifest ||
-        operation == sharding::forget_shape_manifest || operation == sharding::assume_shape_manifest;
+    const bool is_write = is_of_message || operation == sharding::retry_failing_manifest ||
+                          operation == sharding::stop_manifest || operation == sharding::erase_manifest ||
+                          operation == sharding::forget_shape_manifest ||
+                          operation == sharding::assume_shape_manifest;
     // The first is the transport's text for a path that nobody receives at.
     if (why == Errc::not_found && (why.advice.starts_with("no handler is registered") || !is_of_message))
         return message(404, "this type is no Actor or DurableActor");

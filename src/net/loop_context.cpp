@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/net/loop_context.hpp>
 
-#include "send_slice.hpp"
 #include "base/fork.hpp"
+#include "send_slice.hpp"
 #include <algorithm>
 #include <muster/ensure.hpp>
 

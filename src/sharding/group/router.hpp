@@ -2,8 +2,8 @@
 #pragma once
 /// Router: sends messages to the owners of their shards. It keeps them until they are confirmed, sends them
 /// again after a move, and buffers those of paused shards.
-#include "base/backlog.hpp"
 #include "base/ask_reserve.hpp"
+#include "base/backlog.hpp"
 #include "base/brief_mutex.hpp"
 #include "base/fork.hpp"
 #include "base/waiting_line.hpp"
