@@ -51,8 +51,13 @@ CatchUp::Outcome CatchUp::keep(std::string_view topic, const Tell& message,
 
 void CatchUp::on_member(const UniqueAddress& member, const DaemonSnapshot& state, Instant now) {
     if (is_over_) return;
+    const bool is_member = state.state->latest().has_member(state.self());
+    // A node that ends reports all members as removed, although they still have their subscriptions.
+    if (deadline_ && (!is_member || (state.shutdown_reason && awaited_.contains(member) &&
+                                     !state.state->latest().has_member(member))))
+        return stop();
     if (!deadline_) {
-        if (!state.state->latest().has_member(state.self())) return;
+        if (!is_member) return;
         deadline_ = now + duration_max;
         for (const Member& found : state.members()) await(found.unique_address());
     }
