@@ -101,6 +101,7 @@ TEST_F(TopicFlow, SlowHandlersOnTheLoopDelayNoAsk) {
     }));
     ASSERT_TRUE(wait(subscribed(1, "slow")));
     fill("slow");
+    world.network.run_for(2s); // the transport hands over only about 100 kB between two such calls
     ASSERT_GT(sent - heard, 150U);
     EXPECT_TRUE(answers_within(1, 1s));
     EXPECT_TRUE(wait(publish_later("slow")));
