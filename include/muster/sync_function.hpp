@@ -42,6 +42,7 @@ struct Synchronous;
 /// A specialisation and not a class of muster's own, because std::function recognises an empty source only if
 /// that is a std::function too. Otherwise `std::function<void()> copy = empty;` would not be empty.
 template <class... Args>
+// NOLINTNEXTLINE(bugprone-std-namespace-modification): it depends on a type of muster's
 class std::function<muster::detail::Synchronous<void(Args...)>> : public std::function<void(Args...)> {
     using Plain = std::function<void(Args...)>;
 

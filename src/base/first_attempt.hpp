@@ -9,15 +9,15 @@ namespace muster {
 /// It holds for the tells of this thread while it lives.
 class FirstAttempt {
 public:
-    FirstAttempt() noexcept : was_running_(std::exchange(is_running_, true)) {}
-    ~FirstAttempt() { is_running_ = was_running_; }
+    FirstAttempt() noexcept : was_running_(std::exchange(running_here, true)) {}
+    ~FirstAttempt() { running_here = was_running_; }
     FirstAttempt(const FirstAttempt&) = delete;
     FirstAttempt& operator=(const FirstAttempt&) = delete;
 
-    static bool is_running() noexcept { return is_running_; }
+    static bool is_running() noexcept { return running_here; }
 
 private:
-    static inline thread_local bool is_running_ = false;
+    static inline thread_local bool running_here = false;
     const bool was_running_;
 };
 

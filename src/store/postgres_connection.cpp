@@ -133,7 +133,8 @@ void PostgresConnection::cancel_query() {
             std::array<char, 256> problem{};
             PQcancel(request.get(), problem.data(), static_cast<int>(problem.size()));
         }).detach();
-    } catch (const std::system_error&) { // the query then ends when its wait does
+    } catch (const std::system_error&) {
+        return; // the query then ends when its wait does
     }
 }
 

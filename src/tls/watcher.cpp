@@ -69,7 +69,8 @@ private:
                 alive_->pass([this](net::Runtime&) {
                     for (WatchedFiles& set : sets_) set.poll();
                 });
-            } catch (const std::bad_alloc&) { // the next poll tries again
+            } catch (const std::bad_alloc&) {
+                continue; // the next poll tries again
             }
         }
     }

@@ -28,10 +28,10 @@ TOGETHER = 8
 # What only means something where a source is the main file.
 LEFT_OUT = '-clang-analyzer-*,-bugprone-suspicious-include,-misc-unused-using-decls'
 # Checks of later versions that find what is meant: an entity's on_start, `Errc{}` and the like, constants of tests, the public
-# bases of entities, and views whose size is passed apart.
+# bases of entities, views whose size is passed apart, and the fixed seeds of property tests.
 LEFT_OUT += (',-bugprone-derived-method-shadowing-base-method,-bugprone-invalid-enum-default-initialization'
              ',-bugprone-throwing-static-initialization,-bugprone-crtp-constructor-accessibility'
-             ',-bugprone-suspicious-stringview-data-usage')
+             ',-bugprone-suspicious-stringview-data-usage,-bugprone-random-generator-seed')
 FINDING = re.compile(r'^(?P<file>[^\s:][^:]*):(?P<rest>\d+:\d+: (?:warning|error): .*)$', re.MULTILINE)
 CONFIGS = threading.Lock()
 

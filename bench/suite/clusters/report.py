@@ -201,7 +201,8 @@ def _reasons(result: Result) -> Iterable[str]:
     for run in result["runs"]:
         for outcome in run["measurements"].values():
             if "mark" in outcome:
-                places.setdefault((outcome["mark"], _without_log(outcome["reason"])), {})[f"{run['system']} at {run['nodes']}"] = None
+                reason = _without_log(outcome["reason"])
+                places.setdefault((outcome["mark"], reason), {})[f"{run['system']} at {run['nodes']}"] = None
     for outcome in result["simulated"]:
         if "mark" in outcome:
             places.setdefault((outcome["mark"], outcome["reason"]), {})[f"{outcome['nodes']} in virtual time"] = None

@@ -83,7 +83,8 @@ inline asio::awaitable<void> serve_producers(std::shared_ptr<tcp::acceptor> acce
             co_await pause.async_wait(asio::use_awaitable);
             continue;
         }
-        producer.set_option(tcp::socket::keep_alive{true}, error); // frees the place of a vanished producer
+        // Frees the place of a vanished producer.
+        producer.set_option(tcp::socket::keep_alive{true}, error); // NOLINT(bugprone-unused-return-value)
 
         std::string cause;
         try {

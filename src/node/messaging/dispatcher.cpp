@@ -74,7 +74,7 @@ private:
 /// points to the actor. Prefetching any other value is harmless.
 void prefetch_closure(const Dispatcher::Handler& handler) noexcept {
     const void* first = nullptr;
-    std::memcpy(&first, static_cast<const void*>(&handler), sizeof first);
+    std::memcpy(static_cast<void*>(&first), static_cast<const void*>(&handler), sizeof first);
     if (first) prefetch_line(first);
 }
 

@@ -46,7 +46,7 @@ result<std::shared_ptr<ShardGroup::Impl>> start_group(ClusterDaemonHandle& node,
         return bad_group_option(options, "set on_workers or an executor, not both");
     if (node.snapshot().stopped)
         return Error{Errc::closed, "shard group " + options.name, "the node has ended"};
-    const Error taken = bad_group_option(options, "this node already has a group of that name");
+    Error taken = bad_group_option(options, "this node already has a group of that name");
     auto impl = std::make_shared<ShardGroup::Impl>(node, std::move(options), std::move(extras));
     if (!impl->start(node, std::move(host))) return taken;
     return impl;

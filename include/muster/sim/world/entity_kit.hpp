@@ -135,7 +135,7 @@ private:
     /// What an entity's constructor gets.
     template <class T>
     const T& argument_on(std::size_t /*node*/, const T& argument) {
-        return argument;
+        return argument; // NOLINT(bugprone-return-const-ref-from-parameter): used within the full expression
     }
     template <class T>
     auto argument_on(std::size_t node, PerNode<T> object) {

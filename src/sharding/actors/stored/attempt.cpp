@@ -32,7 +32,7 @@ result<const detail::ActorHandler*> handler_for(const ActorContext& context, con
 }
 
 const StoredMessage& Attempt::message() const {
-    return std::visit([](const StoredMessage& message) -> const StoredMessage& { return message; }, message_);
+    return *std::visit([](const StoredMessage& message) { return &message; }, message_);
 }
 
 StoredMessage& Attempt::mutable_message() {
