@@ -205,7 +205,10 @@ void Publisher::replay(const UniqueAddress& node, std::vector<KeptMessage> messa
 
 bool Publisher::is_replaying() {
     const std::scoped_lock lock{mutex_};
-    return std::ranges::any_of(peers_, [](const auto& one) { return one.second.is_replaying; });
+    return std::ranges::any_of(peers_, [](const auto& one) {
+        const std::shared_ptr<WaitingCopies> waiting = one.second.waiting.lock();
+        return waiting && waiting->has_replay();
+    });
 }
 
 void Publisher::send(const Outcomes& outcomes, std::string_view topic, const Tell& message,

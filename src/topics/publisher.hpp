@@ -28,7 +28,7 @@ public:
     bool is_too_large(const Tell& message) const noexcept {
         return message.payload.size() > messenger_.tell_bytes_max();
     }
-    /// Whether a replay waits for anything but full mailboxes.
+    /// Whether a replay has unsent messages.
     bool is_replaying();
     void on_resume(const UniqueAddress& node);
     /// Drops the windows of nodes that are no members, and fails what waits for them.

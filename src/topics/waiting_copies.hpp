@@ -4,6 +4,7 @@
 #include "base/shares.hpp"
 #include "publication.hpp"
 #include "window.hpp"
+#include <algorithm>
 #include <functional>
 #include <list>
 #include <muster/transport/transport.hpp>
@@ -44,6 +45,11 @@ public:
     bool contains(TopicKey topic) const noexcept { return bytes_.of(topic) != 0; }
     /// Null if the topic has no copy.
     const Copy* oldest(TopicKey topic) const noexcept;
+    /// Whether a copy of a replay waits. Those are the oldest of their topic.
+    bool has_replay() const noexcept {
+        return std::ranges::any_of(queues_,
+                                   [](const auto& one) { return !one.second.front().copy.publication; });
+    }
 
     void push(Copy copy);
     /// The topic must have a copy.

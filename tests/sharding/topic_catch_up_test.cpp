@@ -204,6 +204,23 @@ TEST_F(TopicCatchUp, ALeaveWaitsForAReachableMemberWhoseConnectionIsLate) {
     EXPECT_TRUE(hears_all());
 }
 
+TEST_F(TopicFlow, ALeaveWaitsForAReplayThatAFullMailboxHoldsUp) {
+    keep(topics[1]->subscribe("slow", in_order(), {.tells_max = 10, .worker = 0}));
+    ASSERT_TRUE(wait(subscribed(1, "slow")));
+    worker(1).pause();
+    start(2);
+    for (int i = 0; i < 800; ++i)
+        ASSERT_EQ(topics[2]->publish("slow", text(next_text())).value().dropped, 0U);
+    world.network.run_for(1s);
+    world[2].daemon().leave();
+    world.network.run_for(1s);
+    EXPECT_FALSE(world[2].stopped.has_value());
+    worker(1).resume();
+    ASSERT_TRUE(world.run_until([&] { return world[2].stopped.has_value(); }));
+    world.network.run_for(2s);
+    EXPECT_EQ(heard, sent);
+}
+
 TEST_F(TopicCatchUp, ALeaveThatCannotSendTheKeptMessagesLogsThem) {
     world.links->cut({world.hosts[3]}, {world.hosts[1]});
     start_joiner();
