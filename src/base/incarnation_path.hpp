@@ -27,4 +27,10 @@ inline std::optional<IncarnationPath> parse_incarnation_path(std::string_view te
     return IncarnationPath{uid, {rest, end}};
 }
 
+/// The handler's path, whether or not `text` names an incarnation.
+inline std::string_view without_incarnation(std::string_view text) noexcept {
+    const std::optional<IncarnationPath> named = parse_incarnation_path(text);
+    return named ? named->path : text;
+}
+
 } // namespace muster

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "outlet.hpp"
 
+#include "base/incarnation_path.hpp"
 #include "wire/ask_path.hpp"
 #include <utility>
 
@@ -40,8 +41,8 @@ Outlet::Peer& Outlet::peer_at(const Address& address) {
     return peers_.emplace(address, Peer{route.teller(), is_self}).first->second;
 }
 
-NamedParty Outlet::recipient_of(const Tell& tell) const noexcept {
-    return party_named(port_->own_path(tell.target_path));
+NamedParty Outlet::recipient_of(const Tell& tell) noexcept {
+    return party_named(without_incarnation(wire::path_of(tell.target_path)));
 }
 
 bool Outlet::passes_waiting(const Tell& tell) const noexcept {

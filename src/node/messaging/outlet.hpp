@@ -56,7 +56,7 @@ private:
 
     Peer& peer_at(const Address& address);
     TellResult send(Peer& peer, const Tell& tell);
-    NamedParty recipient_of(const Tell& tell) const noexcept;
+    static NamedParty recipient_of(const Tell& tell) noexcept;
     /// Whether it may overtake the waiting tells: as an ask to a recipient for which none waits.
     bool passes_waiting(const Tell& tell) const noexcept;
     void post_flush();

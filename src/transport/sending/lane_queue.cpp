@@ -2,6 +2,7 @@
 #include "lane_queue.hpp"
 
 #include "base/first_attempt.hpp"
+#include "base/incarnation_path.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/shared_payloads.hpp"
 #include <algorithm>
@@ -9,7 +10,9 @@
 namespace muster::transport {
 namespace {
 
-NamedParty recipient_party(const Tell& tell) noexcept { return party_named(wire::path_of(tell.target_path)); }
+NamedParty recipient_party(const Tell& tell) noexcept {
+    return party_named(without_incarnation(wire::path_of(tell.target_path)));
+}
 
 /// What comes before a payload, and what comes after it, is written into a chunk up to this size each.
 constexpr std::size_t around_payload_bytes_max = 1024;
