@@ -276,6 +276,7 @@ bool Daemon::is_member(const UniqueAddress& node) const {
 
 void Daemon::on_timer(TimerKey key) {
     timers_.erase(key);
+    if (is_io_loop_stalled_) return postponed_timers_.push_back(key);
     feed([&](const Now& now, Effects& out) {
         if (key.timer == CoreTimer::EarlyVerdict) {
             tell_resolver_health(now);
@@ -328,7 +329,12 @@ void Daemon::carry_out(effect::Publish& e) {
     // A core that stops withdraws all members, which says nothing of them.
     if (!core_.is_stopped()) messaging_.watches().on_published(*e.state, e.events);
     publications_.push_back({std::move(e.state), std::move(e.events)});
-    published_.notify();
+    // A subscriber must be able to tell a newcomer, whose route an I/O loop may still have to open.
+    ++publications_held_;
+    after_io_loops([this] {
+        if (publications_held_ != 0) --publications_held_; // the end of the daemon releases them all
+        published_.notify();
+    });
     if (config_.cluster.publish_stats_interval == std::chrono::milliseconds::zero()) publish_stats();
     leave_->on_published(*publications_.back().state);
 }
@@ -377,6 +383,7 @@ void Daemon::update_monitored() {
 }
 
 void Daemon::carry_out(effect::SetTimer& e) {
+    std::erase(postponed_timers_, e.key);
     if (const auto old = timers_.find(e.key); old != timers_.end()) runtime_.cancel(old->second);
     timers_[e.key] =
         runtime_.schedule(runtime_.monotonic_now() + e.delay, [weak = weak_from_this(), key = e.key] {
@@ -385,6 +392,7 @@ void Daemon::carry_out(effect::SetTimer& e) {
 }
 
 void Daemon::carry_out(effect::CancelTimer& e) {
+    std::erase(postponed_timers_, e.key);
     const auto found = timers_.find(e.key);
     if (found == timers_.end()) return;
     runtime_.cancel(found->second);
@@ -394,8 +402,11 @@ void Daemon::carry_out(effect::CancelTimer& e) {
 void Daemon::carry_out(effect::Quarantine& e) {
     transport_->quarantine(e.node, e.harmless);
     // Not at the removal, which overtakes the last replies of a node that leaves gracefully.
-    if (!core_.is_stopped()) end_asks_to(e.node, e.harmless ? Asks::End::Left : Asks::End::Failed);
-    if (!core_.is_stopped()) messaging_.watches().on_removed(e.node);
+    if (!core_.is_stopped())
+        after_io_loops([this, node = e.node, end = e.harmless ? Asks::End::Left : Asks::End::Failed] {
+            end_asks_to(node, end);
+            messaging_.watches().on_removed(node);
+        });
     // A node that left in order is quarantined some time after its removal; by then its successor may be a
     // member, for which an earlier expect() had no effect.
     for (const Member& successor : core_.state()->latest().find_all(e.node.address()))

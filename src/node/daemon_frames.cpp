@@ -25,6 +25,10 @@ void Daemon::on_grant_frame(const UniqueAddress& peer, std::span<const std::byte
     ownership_->on_grant_frame(peer, fields);
 }
 
+void Daemon::on_grant_unsent(const UniqueAddress& to, std::span<const std::byte> fields) {
+    ownership_->send_as_tell(to, fields);
+}
+
 void disable_metadata_gossip(const ClusterDaemonHandle& node) {
     Daemon::of(node)->member_metadata().disable_gossip();
 }

@@ -11,6 +11,7 @@
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
 #include "shutdown/graceful_leave.hpp"
+#include "transport/io_loop_user.hpp"
 #include "wire/grant_channel.hpp"
 #include "wire/metadata_channel.hpp"
 #include <deque>
@@ -48,6 +49,7 @@ class ClusterDaemonHandle::Daemon final : public TransportHandler,
                                           public LocalLoad,
                                           public wire::MetadataEndpoint,
                                           public wire::GrantEndpoint,
+                                          public transport::IoLoopUser,
                                           public std::enable_shared_from_this<Daemon> {
 public:
     Daemon(net::Runtime& runtime, std::shared_ptr<ClusterTransport> transport, DaemonConfig config,
@@ -159,6 +161,14 @@ public:
     void on_metadata_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
     bool attach_grants(wire::GrantChannel& channel) override;
     void on_grant_frame(const UniqueAddress& peer, std::span<const std::byte> fields) override;
+    void on_grant_unsent(const UniqueAddress& to, std::span<const std::byte> fields) override;
+    // --- transport::IoLoopUser, in daemon_io_loops.cpp
+    void attach_io_loops(transport::IoLoopControl& control) override { io_loops_ = &control; }
+    std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) override;
+    void publish_detoured() noexcept override;
+    Duration io_loop_probe_interval() const noexcept override;
+    void on_io_loop_stalled() override { is_io_loop_stalled_ = true; }
+    void on_io_loops_replied(Instant sent) override;
 
 private:
     using Tick = void (ClusterCore::*)(const Now&, Effects&);
@@ -210,6 +220,10 @@ private:
     void expect_newcomers(const std::vector<ClusterEvent>& events);
     void end_asks_to(const UniqueAddress& node, Asks::End end);
     RandomSource make_random();
+
+    // --- daemon_io_loops.cpp
+    /// As IoLoopControl::when_settled(); at once without I/O loops.
+    void after_io_loops(UniqueFunction<void()> action);
 
     // --- daemon_measures.cpp: metrics of the state
     /// publish-stats-interval: the size of what this node knows, as gauges.
@@ -272,12 +286,20 @@ private:
     std::deque<Effect> effects_;
     bool draining_ = false;
     std::map<TimerKey, net::TimerId> timers_;
+
+    transport::IoLoopControl* io_loops_ = nullptr; ///< null if the transport has none
+    /// The protocol then pauses as a frozen process would. Otherwise the node would go on with some peers
+    /// and not with others, which looks like broken links.
+    bool is_io_loop_stalled_ = false;
+    std::vector<TimerKey> postponed_timers_; ///< they were due meanwhile
+    net::Notifier io_loops_replied_{runtime_};
     struct Publication {
         std::shared_ptr<const MembershipState> state;
         std::vector<ClusterEvent> events;
     };
     std::deque<Publication> publications_;
-    std::list<UpWaiter> up_waiters_; ///< cancelled ones go when another one comes
+    std::size_t publications_held_ = 0; ///< the last so many wait for the I/O loops
+    std::list<UpWaiter> up_waiters_;    ///< cancelled ones go when another one comes
     net::Notifier published_;
     net::Notifier finished_;
     net::TaskGroup tasks_; ///< everything periodic

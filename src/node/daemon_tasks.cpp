@@ -33,6 +33,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     if (!settings.seed_nodes.empty()) execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
     lease_->start();
     co_await finished_.wait();
+    publications_held_ = 0;
 
     deliver_publications();
     services_.announce_exit();
@@ -118,6 +119,7 @@ net::Task<void> Daemon::ticks() {
     while (!tasks_.stopping()) {
         const Instant due = schedule.next();
         auto slept = co_await runtime_.sleep_until(due);
+        while (slept && is_io_loop_stalled_) slept = co_await io_loops_replied_.wait();
         if (!slept) co_return;
         const Instant now = std::max(due, runtime_.monotonic_now());
         lateness.record(static_cast<std::uint64_t>((now - due) / std::chrono::microseconds{1}));
@@ -135,7 +137,7 @@ net::Task<void> Daemon::publisher() {
 }
 
 void Daemon::deliver_publications() {
-    while (!publications_.empty()) {
+    while (publications_.size() > publications_held_) {
         auto next = std::move(publications_.front());
         publications_.pop_front();
         metadata_->before_published();

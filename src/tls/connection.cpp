@@ -109,6 +109,28 @@ Connection::Connection(net::Runtime& runtime, std::unique_ptr<net::Connection> i
     State::watch_trust(state_);
 }
 
+Connection::Connection(net::Runtime& runtime, std::unique_ptr<net::Connection> inner, Progress progress,
+                       ConnectionSettings settings)
+    : Connection(runtime, std::move(inner), net::ConnectionRole::Accepted, std::move(settings)) {
+    State& state = *state_;
+    state.session = std::move(progress.session);
+    state.plain = std::move(progress.plain);
+    state.phase = state.session ? State::Phase::Secured : State::Phase::Plain;
+    state.has_received = true;
+    state.heard = state.session != nullptr;
+    if (state.session) State::watch_trust(state_);
+}
+
+std::unique_ptr<net::Connection> Connection::take_apart(Progress& progress) {
+    State& state = *state_;
+    MUSTER_ENSURE((state.phase == State::Phase::Secured || state.phase == State::Phase::Plain) &&
+                      !state.sending,
+                  "a connection is taken apart after its handshake, and not during a send");
+    progress = {std::move(state.session), std::exchange(state.plain, Slice{})};
+    static_cast<void>(state.fail(state.closed()));
+    return std::move(state.inner);
+}
+
 /// Operations in flight end with an error, and let go of the state.
 Connection::~Connection() {
     state_->inner.reset();
@@ -210,8 +232,12 @@ net::Task<result<void>> Connection::State::shake(Self self) {
         if (dials || !is_first) {
             Session::Step step = self->session->shake_hands();
             if (step == Session::Step::Knocked) {
-                const auto& takes = self->settings.takes_knock;
-                if (takes && takes(self->session->knocked())) co_return self->closed();
+                bool is_taken = false;
+                if (self->settings.takes_knock) {
+                    auto asked = self->settings.takes_knock(self->session->knocked());
+                    is_taken = co_await std::move(asked);
+                }
+                if (is_taken || !self->inner || self->closing) co_return self->closed();
                 step = self->session->shake_hands();
             }
             has_begun = true;

@@ -27,7 +27,7 @@ struct ConnectionSettings {
     bool is_known = false; ///< to `turns`
     /// Of an accepted connection: whether a client that says this needs nothing else of it. Then the
     /// connection ends with Errc::closed on this side, and without a word on the other.
-    std::function<bool(const Knock&)> takes_knock;
+    std::function<net::Task<bool>(const Knock&)> takes_knock;
     /// What a peer without TLS is told before the connection ends; static text. Empty: an alert.
     std::string_view answer_to_plain;
     /// Aborts the connection once renewed credentials no longer trust the peer. Empty: nothing does.
@@ -45,7 +45,19 @@ class Connection final : public net::Connection {
 public:
     Connection(net::Runtime& runtime, std::unique_ptr<net::Connection> inner, net::ConnectionRole role,
                ConnectionSettings settings);
+    /// What an accepted connection has beyond its socket, once its handshake is over.
+    struct Progress {
+        std::unique_ptr<Session> session; ///< null if the peer speaks without TLS
+        Slice plain;                      ///< what that peer has sent, and nobody has read
+    };
+    /// Goes on where take_apart() has stopped, on this or another loop.
+    Connection(net::Runtime& runtime, std::unique_ptr<net::Connection> inner, Progress progress,
+               ConnectionSettings settings);
     ~Connection() override;
+
+    /// Returns the connection below, and acts as a closed one from then on. Only for an accepted connection
+    /// that has received something, and has nothing in flight.
+    std::unique_ptr<net::Connection> take_apart(Progress& progress);
 
     /// For a dialled connection, before it shakes hands: says this first, for everybody to read. False: there
     /// will be no handshake.

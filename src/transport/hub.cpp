@@ -66,16 +66,15 @@ Hub::Hub(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> g,
     : Context(r, std::move(o), std::move(g), std::move(self)),
       acceptor_(link_services_, same_host_, std::move(listener)) {
     sweep = [this] { check_deadlines(); };
+    if (options.io_loops == 0) listen_on_this_host(); // else each I/O loop does, for its own peers
     if (guard)
-        guard->hear_knocks([this](const wire::Token& held, const wire::Token& challenge) {
-            const bool is_answered = std::ranges::any_of(table_.running(), [&](Association* there) {
-                if (!there->dialler().is_asked(held, challenge)) return false;
-                there->notify();
-                return true;
-            });
-            if (is_answered) counters.handshakes_spared.add();
-            return is_answered;
-        });
+        guard->hear_knocks(
+            [this](wire::Token held, wire::Token challenge) { return answer_knock(held, challenge); });
+}
+
+Hub::Hub(net::Runtime& io_loop, const Context& node)
+    : Context(io_loop, node), acceptor_(link_services_, same_host_, nullptr) {
+    sweep = [this] { check_deadlines(); };
 }
 
 Hub::~Hub() = default;
@@ -83,9 +82,11 @@ Hub::~Hub() = default;
 void Hub::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> s) {
     reporter.start(handler);
     wire::Offer offer = identity.offer();
-    if (wire::MetadataEndpoint* const node = reporter.metadata(); node && node->attach_metadata(routes_))
+    wire::MetadataChannel& metadata = peer_loops ? static_cast<wire::MetadataChannel&>(*peer_loops) : routes_;
+    wire::GrantChannel& grants = peer_loops ? static_cast<wire::GrantChannel&>(*peer_loops) : routes_;
+    if (wire::MetadataEndpoint* const node = reporter.metadata(); node && node->attach_metadata(metadata))
         offer.features |= wire::feature_metadata_gossip;
-    if (wire::GrantEndpoint* const node = reporter.grants(); node && node->attach_grants(routes_))
+    if (wire::GrantEndpoint* const node = reporter.grants(); node && node->attach_grants(grants))
         offer.features |= wire::feature_lease_grants;
     identity.set_offer(offer);
     sink = std::move(s);
@@ -95,6 +96,27 @@ void Hub::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> s)
     acceptor_.start();
     for (const auto& association : table_.all())
         if (!association->dormant()) association->kick();
+}
+
+PeerTraffic Hub::traffic(const Address& peer) {
+    const auto association = table_.find(peer);
+    return association ? association->traffic() : PeerTraffic{};
+}
+
+net::Task<bool> Hub::answer_knock(wire::Token held, wire::Token challenge) {
+    if (!peer_loops) co_return answers_knock(held, challenge);
+    const bool is_answered = co_await peer_loops->answer_knock(held, challenge);
+    co_return is_answered;
+}
+
+bool Hub::answers_knock(const wire::Token& held, const wire::Token& challenge) {
+    const bool is_answered = std::ranges::any_of(table_.running(), [&](Association* there) {
+        if (!there->dialler().is_asked(held, challenge)) return false;
+        there->notify();
+        return true;
+    });
+    if (is_answered) counters.handshakes_spared.add();
+    return is_answered;
 }
 
 void Hub::gate_opened(const Address& peer) {
@@ -184,7 +206,7 @@ void Hub::peer_stops(const UniqueAddress& node) {
 
 void Hub::quarantine(const UniqueAddress& node, bool harmless) {
     if (MUSTER_MUTANT(quarantine_forgotten)) return;
-    quarantine_list.add(node, now() + options.quarantine_for, harmless);
+    note_quarantine(node, harmless);
     log().info("transport.quarantined", node.address().to_string(),
                {{"node", node.to_string()}, {"harmless", harmless ? "yes" : "no"}});
     // If a former incarnation of this very node is quarantined, tells to its address still go to this node.
@@ -195,6 +217,10 @@ void Hub::quarantine(const UniqueAddress& node, bool harmless) {
         link->close(harmless ? wire::GoodbyeReason::Link : wire::GoodbyeReason::Quarantined, {});
 }
 
+void Hub::note_quarantine(const UniqueAddress& node, bool harmless) {
+    quarantine_list.add(node, now() + options.quarantine_for, harmless);
+}
+
 /// Without this, tells to a restarted process would answer NoRoute for ever if it never contacts this node.
 void Hub::expect(const UniqueAddress& node) {
     if (quarantine_of(node) != Quarantined::No) return;
@@ -202,9 +228,14 @@ void Hub::expect(const UniqueAddress& node) {
 }
 
 void Hub::renew_incarnation(Uid uid) {
+    log().info("transport.incarnation.renewed", {},
+               {{"self", UniqueAddress{identity.address(), uid}.to_string()}});
+    take_uid(uid);
+}
+
+void Hub::take_uid(Uid uid) {
     if (guard) guard->renew(uid);
     identity.renew(uid);
-    log().info("transport.incarnation.renewed", {}, {{"self", identity.self().to_string()}});
     for (const auto& association : table_.all()) association->renew();
     sessions_.end_all();
     acceptor_.close_all(wire::GoodbyeReason::Incarnation, {});

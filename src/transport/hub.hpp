@@ -47,20 +47,35 @@ class Hub : public Context, private LinkObserver, private ClaimObserver, private
 public:
     Hub(net::Runtime& runtime, TcpTransportOptions options, std::unique_ptr<Guard> guard,
         std::unique_ptr<net::Listener> listener, UniqueAddress self);
+    /// For an I/O loop of the transport whose part on the node's loop is `node`. It has no TCP listener.
+    Hub(net::Runtime& io_loop, const Context& node);
     virtual ~Hub();
 
     // --- the transport's interface
     void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink);
     void quarantine(const UniqueAddress& node, bool harmless);
+    /// Only records it, for a peer that another loop serves.
+    void note_quarantine(const UniqueAddress& node, bool harmless);
     void expect(const UniqueAddress& node);
     void renew_incarnation(Uid uid);
     void shutdown(Instant deadline, UniqueFunction<void()> done);
     /// The transport is destroyed: aborts everything; the coroutines keep the Hub until they have ended.
     void abandon();
 
+    PeerTraffic traffic(const Address& peer); ///< any thread
+    /// As Guard::hear_knocks() asks, for the peers of this Hub.
+    bool answers_knock(const wire::Token& held, const wire::Token& challenge);
+
     AssociationTable& table() noexcept { return table_; } ///< any thread: get()
     ClaimCheck& claims() noexcept { return claims_; }
     MessageRoutes& routes() noexcept { return routes_; }
+
+protected:
+    Acceptor& acceptor() noexcept { return acceptor_; }
+    void listen_on_this_host() { same_host_.open(); }
+    /// renew_incarnation() without its log record.
+    void take_uid(Uid uid);
+    virtual void gate_opened(const Address& peer);
 
 private:
     friend class HubView;
@@ -83,7 +98,7 @@ private:
 
     std::shared_ptr<Hub> share() { return {shared_from_this(), this}; }
     std::vector<std::shared_ptr<LiveLink>> links_of(const UniqueAddress& peer);
-    void gate_opened(const Address& peer);
+    net::Task<bool> answer_knock(wire::Token held, wire::Token challenge);
     void check_deadlines();
     void renew_links();
     void leave_neighbours();

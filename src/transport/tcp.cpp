@@ -6,6 +6,8 @@
 #include "base/setting_limits.hpp"
 #include "base/utf8.hpp"
 #include "hub.hpp"
+#include "loops/io_loops.hpp"
+#include "net/io_loops.hpp"
 #include "transport/association/association.hpp"
 #include "transport/common/claim_bounds.hpp"
 #include "wire/ask_path.hpp"
@@ -19,7 +21,15 @@ namespace muster {
 
 struct TcpClusterTransport::Impl final : transport::Hub {
     using Hub::Hub;
+    /// Any thread. Null once a transport with I/O loops shuts down.
+    Hub* hub_of(const Address& peer) { return loops ? loops->hub_of(peer) : this; }
+    std::shared_ptr<transport::Association> association_with(const Address& peer) {
+        Hub* const hub = hub_of(peer);
+        return hub ? hub->table().get(peer) : nullptr;
+    }
+
     const ForkStamp fork_stamp{};
+    std::unique_ptr<transport::IoLoops> loops; ///< null: this Hub serves all peers
 };
 
 namespace {
@@ -122,10 +132,36 @@ bool is_own_tell(std::string_view path, const Tell& tell) noexcept {
            (has_own_manifest || !wire::is_ask_path(path));
 }
 
-/// An own tell from another thread counts as the application's.
-void note_own_tell(const transport::Context& context, const Address& to, wire::Lane lane) {
-    if (!context.runtime.in_runtime_thread()) return;
-    if (const auto account = context.account_of(to)) account->add_own(lane);
+/// Sends a tell of muster's own, and counts it as such. Only the Hub's loop may count. If the lane's account
+/// has moved on by the time that loop does so for another thread, the tell counts as the application's.
+TellResult tell_as_own(transport::Hub& hub, const std::shared_ptr<transport::Association>& association,
+                       const Tell& tell) {
+    const wire::Lane lane = association->tells().lane_for(tell);
+    transport::LaneQueue& queue = association->tells().get(lane);
+    const std::uint32_t period = queue.account_period().get();
+    const TellResult result = queue.tell(tell);
+    if (result != TellResult::Queued) return result;
+
+    auto count = [weak = hub.weak_from_this(), association, &queue, lane, period] {
+        const auto context = weak.lock();
+        const auto account = context ? context->account_of(association->address()) : nullptr;
+        if (account && queue.account_period().get() == period) account->add_own(lane);
+    };
+    if (hub.runtime.in_runtime_thread())
+        count();
+    else
+        hub.runtime.post(std::move(count));
+    return result;
+}
+
+result<std::vector<net::Runtime*>> start_io_loops(net::Runtime& runtime, std::size_t count) {
+    std::vector<net::Runtime*> loops;
+    while (loops.size() < count) {
+        auto loop = net::io_loop_of(runtime, loops.size());
+        if (!loop) return std::move(loop).error();
+        loops.push_back(*loop);
+    }
+    return loops;
 }
 
 } // namespace
@@ -163,6 +199,10 @@ result<void> TcpTransportOptions::validate() const {
     if (membership_queue_max == 0) return setting("membership_queue_max", "use at least 1");
     if (inbound_connections_max == 0) return setting("inbound_connections_max", "use at least 1");
     if (lanes != 1) return setting("lanes", "use 1");
+    if (io_loops > net::io_loops_max)
+        return setting("io_loops", fmt::format("use at most {}", net::io_loops_max));
+    if (io_loops != 0 && decorate_connection)
+        return setting("io_loops", "use 0 with decorate_connection, which runs on the Runtime's thread");
     if (associations_max == 0) return setting("associations_max", "use at least 1");
     if (unauthenticated_bytes_max < 4096) return setting("unauthenticated_bytes_max", "use at least 4096");
     if (congestion_control.empty() || congestion_control.size() > congestion_name_bytes_max ||
@@ -191,10 +231,12 @@ result<void> TcpTransportOptions::validate() const {
 TcpClusterTransport::TcpClusterTransport(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 TcpClusterTransport::~TcpClusterTransport() {
-    if (impl_->fork_stamp.is_orphaned())
+    if (impl_->fork_stamp.is_orphaned()) {
         keep_for_ever(std::move(impl_));
-    else
-        impl_->abandon();
+        return;
+    }
+    if (impl_->loops) impl_->loops->abandon();
+    impl_->abandon();
 }
 
 result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Runtime& runtime,
@@ -215,6 +257,8 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
                             {{"error", listener.error().message()}});
         return listener.error();
     }
+    auto io_loops = start_io_loops(runtime, options.io_loops);
+    if (!io_loops) return io_loops.error();
     warn_of_open_port(runtime, options.tls, (*listener)->local());
     const std::string& host = options.advertised_host.empty() ? options.listen_host : options.advertised_host;
     const std::uint16_t port = options.advertised_port ? options.advertised_port : (*listener)->local().port;
@@ -229,49 +273,53 @@ result<std::unique_ptr<TcpClusterTransport>> TcpClusterTransport::listen(net::Ru
     if (*guard) (*guard)->check_own_name(self.address());
     auto impl = std::make_shared<Impl>(runtime, std::move(options), std::move(*guard), std::move(*listener),
                                        std::move(self));
+    if (!io_loops->empty()) impl->loops = std::make_unique<transport::IoLoops>(*impl, *std::move(io_loops));
     return std::unique_ptr<TcpClusterTransport>{new TcpClusterTransport{std::move(impl)}};
 }
 
 UniqueAddress TcpClusterTransport::self() const { return impl_->identity.self(); }
 
 void TcpClusterTransport::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {
+    if (impl_->loops) return impl_->loops->start(handler, std::move(sink));
     impl_->start(handler, std::move(sink));
 }
 
 void TcpClusterTransport::send(const Destination& to, const ClusterMessage& message) noexcept {
+    if (impl_->loops) return impl_->loops->send(to, message);
     impl_->routes().send(to, message);
 }
 
 TellResult TcpClusterTransport::tell(const Address& to, const Tell& tell) {
-    const auto association = impl_->table().get(to);
+    transport::Hub* const hub = impl_->hub_of(to);
+    const auto association = hub ? hub->table().get(to) : nullptr;
     if (!association) {
         impl_->counters.tells_refused_no_route.add();
         return TellResult::NoRoute;
     }
-    const TellResult result = association->tells().tell(tell);
-    if (result == TellResult::Queued && is_own_tell(tell.target_path, tell))
-        note_own_tell(*impl_, to, association->tells().lane_for(tell));
-    return result;
+    if (is_own_tell(tell.target_path, tell)) [[unlikely]]
+        return tell_as_own(*hub, association, tell);
+    return association->tells().tell(tell);
 }
 
 TellResult TcpClusterTransport::tell_actor(const ActorAddress& to, const Tell& tell) {
-    if (const std::optional<TellResult> result = impl_->table().tell(to, tell)) {
-        if (tell.priority && result == TellResult::Queued && is_own_tell(to.path(), tell)) [[unlikely]]
-            note_own_tell(*impl_, to.node(), wire::Lane::Priority);
+    if (tell.priority && !to.is_nobody() && is_own_tell(to.path(), tell)) [[unlikely]]
+        return this->tell(to.node(), tell);
+    const std::optional<TellResult> result =
+        impl_->loops ? impl_->loops->tell(to, tell) : impl_->table().tell(to, tell);
+    if (result) [[likely]]
         return *result;
-    }
     impl_->counters.tells_refused_no_route.add();
     return TellResult::NoRoute;
 }
 
 TellRoute TcpClusterTransport::route(const Address& to) {
-    const auto association = impl_->table().get(to);
+    const auto association = impl_->association_with(to);
     return association ? association->route() : TellRoute{};
 }
 
 void TcpClusterTransport::tell_when_room(const Address& to, const Tell& tell,
                                          UniqueFunction<void(TellResult)> done) {
-    if (const auto association = impl_->table().get(to)) {
+    if (const auto association = impl_->association_with(to)) {
         association->tells().tell_when_room(tell, std::move(done));
         return;
     }
@@ -280,15 +328,27 @@ void TcpClusterTransport::tell_when_room(const Address& to, const Tell& tell,
 }
 
 void TcpClusterTransport::quarantine(const UniqueAddress& node, bool harmless) {
+    if (impl_->loops) return impl_->loops->quarantine(node, harmless);
     impl_->quarantine(node, harmless);
 }
-void TcpClusterTransport::prove(const UniqueAddress& node) { impl_->claims().prove(node); }
-void TcpClusterTransport::probe(const UniqueAddress& node) { impl_->claims().probe(node); }
-void TcpClusterTransport::expect(const UniqueAddress& node) { impl_->expect(node); }
+
+void TcpClusterTransport::prove(const UniqueAddress& node) {
+    if (impl_->loops) return impl_->loops->prove(node);
+    impl_->claims().prove(node);
+}
+
+void TcpClusterTransport::probe(const UniqueAddress& node) {
+    if (impl_->loops) return impl_->loops->probe(node);
+    impl_->claims().probe(node);
+}
+
+void TcpClusterTransport::expect(const UniqueAddress& node) {
+    if (impl_->loops) return impl_->loops->expect(node);
+    impl_->expect(node);
+}
 
 PeerTraffic TcpClusterTransport::traffic(const Address& peer) {
-    const auto association = impl_->table().find(peer);
-    return association ? association->traffic() : PeerTraffic{};
+    return impl_->loops ? impl_->loops->traffic(peer) : impl_->traffic(peer);
 }
 
 std::optional<Uid> TcpClusterTransport::next_incarnation() {
@@ -296,9 +356,13 @@ std::optional<Uid> TcpClusterTransport::next_incarnation() {
     return impl_->guard->next_incarnation();
 }
 bool TcpClusterTransport::is_encrypted() const noexcept { return impl_->guard != nullptr; }
-void TcpClusterTransport::renew_incarnation(Uid uid) { impl_->renew_incarnation(uid); }
+void TcpClusterTransport::renew_incarnation(Uid uid) {
+    if (impl_->loops) return impl_->loops->renew_incarnation(uid);
+    impl_->renew_incarnation(uid);
+}
 
 void TcpClusterTransport::shutdown(Instant deadline, UniqueFunction<void()> done) {
+    if (impl_->loops) return impl_->loops->shutdown(deadline, std::move(done));
     impl_->shutdown(deadline, std::move(done));
 }
 

@@ -18,7 +18,8 @@ inline bool is_grant_frame(std::span<const std::byte> body) noexcept {
 class GrantChannel {
 public:
     /// Best effort, as a membership message. `fields` follow the frame's number. False, and nothing is sent,
-    /// unless a connection with `to` is open and has the feature.
+    /// unless a connection with `to` is open and has the feature. A transport that finds that out only later
+    /// answers true, and calls GrantEndpoint::on_grant_unsent().
     virtual bool send_grant(const UniqueAddress& to, std::span<const std::byte> fields) = 0;
 
 protected:
@@ -32,6 +33,8 @@ public:
     virtual bool attach_grants(GrantChannel& channel) = 0;
     /// It may send.
     virtual void on_grant_frame(const UniqueAddress& peer, std::span<const std::byte> fields) = 0;
+    /// It may send.
+    virtual void on_grant_unsent(const UniqueAddress& to, std::span<const std::byte> fields) = 0;
 
 protected:
     ~GrantEndpoint() = default;

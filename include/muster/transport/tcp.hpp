@@ -164,6 +164,11 @@ struct TcpTransportOptions {
     std::chrono::milliseconds session_timeout{60'000};
     /// Unconfirmed priority tells (Tell::priority) per association; beyond it they answer Full.
     std::size_t priority_bytes_max = 1024 * 1024;
+    /// Threads that divide the peers among them and do all their network work, TLS included; at most 64. With
+    /// 0 the Runtime's own loop does it. One peer never uses more than one loop. The limits above hold for
+    /// all loops together. It needs a Runtime from make_runtime() or the simulator, and no
+    /// decorate_connection.
+    std::size_t io_loops = 0;
 
     /// Errors: Errc::invalid_argument with subject "setting <name>".
     result<void> validate() const;

@@ -76,6 +76,12 @@ public:
         static_cast<void>(path);
         return nullptr;
     }
+    /// With TcpTransportOptions::io_loops, tells for a sink cross to the Runtime's thread, which limits their
+    /// rate. True allows calls of deliver_batch() on the I/O loops as well. Calls for different peers may
+    /// then run at the same time; those for one lane of one peer never do, and keep their order. A call that
+    /// blocks stalls the whole node, and the sink may be destroyed on an I/O loop. life_of() stays on the
+    /// Runtime's thread. The answer must not change.
+    virtual bool accepts_calls_on_io_loops() const noexcept { return false; }
 };
 
 /// What became of a tell.

@@ -183,6 +183,16 @@ void Messaging::end_asks_to(const UniqueAddress& node, bool has_successor, Asks:
     for (const auto& loop : loops()) loop->end_asks_to(node, has_successor, end);
 }
 
+// --- I/O loops
+
+std::unique_ptr<transport::LoopReceiver> Messaging::make_receiver(net::Runtime& /*io_loop*/) const {
+    return nullptr;
+}
+
+void Messaging::publish_from_loop() const noexcept {
+    for (const auto& loop : loops()) loop->inbox()->flush_from_loop();
+}
+
 // --- watches and timers
 
 Registration Messaging::watch(const ActorAddress& actor, ActorWatch::Callback callback) const {

@@ -4,6 +4,7 @@
 /// the membership as published states, and knows nothing else of the node.
 #include "delivery_port.hpp"
 #include "session_observers.hpp"
+#include "transport/io_loop_user.hpp"
 #include "watch_service.hpp"
 #include "worker_monitor.hpp"
 #include <memory>
@@ -61,6 +62,9 @@ public:
         port_->uid.store(state->self.uid().value, std::memory_order_relaxed);
         port_->published.set(std::move(state));
     }
+    /// As transport::IoLoopUser::make_receiver() and publish_detoured().
+    std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) const;
+    void publish_from_loop() const noexcept;
     WatchService& watches() const noexcept { return *watches_; }
     /// As Asks::end_of.
     void end_asks_to(const UniqueAddress& node, bool has_successor, Asks::End end) const;

@@ -165,8 +165,11 @@ void Service::send(const UniqueAddress& to, const Message& message) {
     if (message.is_grant() && grants_ != nullptr &&
         grants_->send_grant(to, std::as_bytes(std::span{payload})))
         return;
-    const Tell tell{
-        .target_path = message_path, .manifest = manifest, .payload = payload_of(payload), .priority = true};
+    send_as_tell(to, payload_of(payload));
+}
+
+void Service::send_as_tell(const UniqueAddress& to, std::span<const std::byte> message) {
+    const Tell tell{.target_path = message_path, .manifest = manifest, .payload = message, .priority = true};
     // Renewals and claims are repeated.
     if (transport_.tell(to.address(), tell) != TellResult::Queued)
         runtime_.metrics().counter("node.ownership.messages.dropped").add();

@@ -47,6 +47,7 @@ public:
     /// As wire::GrantEndpoint.
     bool attach(wire::GrantChannel& channel) noexcept;
     void on_grant_frame(const UniqueAddress& from, std::span<const std::byte> fields);
+    void send_as_tell(const UniqueAddress& to, std::span<const std::byte> message);
     void disable_grant_frames() noexcept { are_grant_frames_disabled_ = true; }
     void release();
     /// The node has ended.

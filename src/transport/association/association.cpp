@@ -244,8 +244,8 @@ void Association::sweep(Instant now) {
 }
 
 PeerTraffic Association::traffic() {
-    return {.sent_bytes = outgoing_.sent_bytes,
-            .received_bytes = *received_bytes_,
+    return {.sent_bytes = outgoing_.sent_bytes.get(),
+            .received_bytes = received_bytes_->get(),
             .waiting_messages = outgoing_.messages.size(),
             .waiting_bytes =
                 tells().sum([](LaneQueue& queue) { return queue.outbox().bytes() + queue.large().bytes(); }),

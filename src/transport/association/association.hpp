@@ -77,9 +77,9 @@ public:
     /// Checks the deadlines of the session, of the link, and of tells that wait for room.
     void sweep(Instant now);
 
-    PeerTraffic traffic();
+    PeerTraffic traffic(); ///< any thread
     /// Where a link with this peer counts the bytes that it receives, whoever opened it.
-    const std::shared_ptr<std::uint64_t>& received_bytes() const noexcept { return received_bytes_; }
+    const std::shared_ptr<LiveLink::ByteCount>& received_bytes() const noexcept { return received_bytes_; }
     bool dormant() const { return state() == State::Idle && !wake_ && !outgoing_.session.has_tells(); }
 
 private:
@@ -102,7 +102,7 @@ private:
     Outgoing outgoing_;
     Dialler dialler_;
     net::Notifier* wake_ = nullptr; // of run(), while it runs
-    const std::shared_ptr<std::uint64_t> received_bytes_ = std::make_shared<std::uint64_t>(0);
+    const std::shared_ptr<LiveLink::ByteCount> received_bytes_ = std::make_shared<LiveLink::ByteCount>();
 };
 
 } // namespace muster::transport

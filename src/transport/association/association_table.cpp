@@ -14,23 +14,26 @@ constexpr std::chrono::seconds dormant_search_interval{1};
 
 } // namespace
 
+AssociationTable::AssociationTable(Context& context, const AssociationServices& services) noexcept
+    : context_(context), services_(services), count_(context.budgets, &NodeBudgets::associations) {}
+
 AssociationTable::~AssociationTable() {
     context_.counters.associations.add(-static_cast<std::int64_t>(table_.size()));
 }
 
 std::shared_ptr<Association> AssociationTable::get(const Address& to) {
     const TcpTransportOptions& options = context_.options;
-    if (!can_be_dialled(to) || to.protocol != options.protocol || to.system != options.cluster_name)
-        return nullptr;
+    if (!context_.can_be_peer(to)) return nullptr;
     const std::scoped_lock lock{mutex_};
     if (closed_) return nullptr;
     if (const auto found = table_.find(to); found != table_.end()) return found->second;
-    if (table_.size() >= options.associations_max) {
+    if (count_.total() >= options.associations_max) {
         forget_dormant();
-        if (table_.size() >= options.associations_max) return nullptr;
+        if (count_.total() >= options.associations_max) return nullptr;
     }
     auto made = std::make_shared<Association>(services_, to);
     table_.emplace(to, made);
+    count_.set(table_.size());
     context_.counters.associations.add(1);
     return made;
 }
@@ -38,9 +41,16 @@ std::shared_ptr<Association> AssociationTable::get(const Address& to) {
 std::optional<TellResult> AssociationTable::tell(const ActorAddress& to, const Tell& tell) {
     const muster::detail::ActorNode* const node = muster::detail::ActorAccess::node(to);
     if (!node) return std::nullopt;
-    if (const AssociationCache::Lookup lookup{cache_, *node}; lookup.found()) [[likely]]
-        return lookup.found()->tells().tell(tell);
+    if (const std::optional<TellResult> told = tell_if_cached(*node, tell)) [[likely]]
+        return told;
     return tell_uncached(to, tell);
+}
+
+std::optional<TellResult> AssociationTable::tell_if_cached(const muster::detail::ActorNode& node,
+                                                           const Tell& tell) {
+    const AssociationCache::Lookup lookup{cache_, node};
+    if (!lookup.found()) return std::nullopt;
+    return lookup.found()->tells().tell(tell);
 }
 
 [[gnu::noinline]] std::optional<TellResult> AssociationTable::tell_uncached(const ActorAddress& to,
@@ -66,6 +76,11 @@ std::vector<std::shared_ptr<Association>> AssociationTable::all() {
     std::sort(all.begin(), all.end(),
               [](const auto& a, const auto& b) { return a->address() < b->address(); });
     return all;
+}
+
+void AssociationTable::make_room() {
+    const std::scoped_lock lock{mutex_};
+    if (count_.total() >= context_.options.associations_max) forget_dormant();
 }
 
 void AssociationTable::close() {
@@ -104,6 +119,7 @@ void AssociationTable::forget_dormant() {
         return unused.contains(entry.second.get()) && entry.second.use_count() == 1 &&
                entry.second->dormant();
     });
+    count_.set(table_.size());
     context_.counters.associations.add(-static_cast<std::int64_t>(before - table_.size()));
 }
 

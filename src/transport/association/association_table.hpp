@@ -2,6 +2,7 @@
 #pragma once
 /// The associations of one transport, by address.
 #include "association_cache.hpp"
+#include "transport/common/node_budgets.hpp"
 #include <cstddef>
 #include <memory>
 #include <muster/address.hpp>
@@ -21,8 +22,7 @@ struct Context;
 /// At most associations_max. The Runtime's thread unless marked "any thread".
 class AssociationTable {
 public:
-    AssociationTable(Context& context, const AssociationServices& services) noexcept
-        : context_(context), services_(services) {}
+    AssociationTable(Context& context, const AssociationServices& services) noexcept;
     ~AssociationTable();
     AssociationTable(const AssociationTable&) = delete;
     AssociationTable& operator=(const AssociationTable&) = delete;
@@ -31,10 +31,14 @@ public:
     std::shared_ptr<Association> get(const Address& to);
     /// Any thread. Tells through the association of `to`. Empty where get() is null.
     std::optional<TellResult> tell(const ActorAddress& to, const Tell& tell);
-    /// Null when there is none.
+    /// Any thread. As tell(), but empty unless an earlier call for that node has left it in the cache.
+    std::optional<TellResult> tell_if_cached(const muster::detail::ActorNode& node, const Tell& tell);
+    /// Any thread. Null when there is none.
     std::shared_ptr<Association> find(const Address& to);
     /// In the order of addresses: what happens to all of them happens in the same order in every run.
     std::vector<std::shared_ptr<Association>> all();
+    /// Drops dormant associations if the node is at its limit, since another loop may need their places.
+    void make_room();
     /// Nothing is made any more.
     void close();
 
@@ -52,6 +56,7 @@ private:
     std::mutex mutex_;
     std::unordered_map<Address, std::shared_ptr<Association>> table_;
     AssociationCache cache_; ///< of table_; needs no lock
+    BudgetShare count_;      ///< of table_
     bool closed_ = false;
     bool forgetting_ = false;
     std::optional<Instant> searched_;

@@ -189,7 +189,7 @@ bool LinkWriter::written(const result<void>& sent) {
     outflow_.ends();
     counters.sends.add();
     counters.bytes_sent.add(bytes);
-    outgoing_.sent_bytes += bytes;
+    outgoing_.sent_bytes.add(bytes);
     return true;
 }
 

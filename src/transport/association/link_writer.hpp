@@ -20,7 +20,7 @@ struct Outgoing {
     OutboundSession session;
     StallWatch stall;
     HeartbeatPath heartbeats;
-    std::uint64_t sent_bytes = 0;
+    ObservedCount<std::uint64_t> sent_bytes;
     LinkWriter* idle_writer = nullptr; ///< while it waits for work
 };
 

@@ -2,6 +2,7 @@
 #include "context.hpp"
 
 #include "loop_interner.hpp"
+#include "transport/link/handshake.hpp"
 #include "wire/tell_limits.hpp"
 #include <algorithm>
 #include <span>
@@ -80,16 +81,29 @@ net::Task<void> Turns::next() {
 }
 
 Context::Context(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> g, UniqueAddress self)
+    : Context(r, std::move(o), std::move(g), std::move(self), nullptr) {}
+
+Context::Context(net::Runtime& io_loop, const Context& node)
+    : Context(io_loop, node.options, node.guard ? node.guard->for_io_loop(io_loop) : nullptr,
+              node.identity.self(), &node) {}
+
+Context::Context(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> g, UniqueAddress self,
+                 const Context* node)
     : runtime(r), options(completed(std::move(o))),
       link_limits{options.handshake_timeout,   options.association_idle_timeout,
                   options.gossip_idle_timeout, options.half_open_timeout,
                   options.frame_timeout,       options.tell_bytes_max,
                   options.tell_window_bytes},
       counters(r.metrics()), identity(options.cluster_name, std::move(self)), guard(std::move(g)),
-      handshake_turns(net::TurnQueue::of(r)), lifeline(std::make_shared<Lifeline>(r, counters)),
-      retained(std::make_shared<RetainedBytes>(options.retained_bytes_max)), tasks(r), turns(r, counters),
-      interner(LoopInterner::of(r.executor())), assembly(options.assembly_bytes_max),
-      texts(options.interned_bytes_max), text_credits(options.interned_bytes_max), random(seeded(r)) {}
+      handshake_turns(net::TurnQueue::of(r)),
+      lifeline(std::make_shared<Lifeline>(r, node ? node->runtime : r, counters)),
+      budgets(node ? node->budgets : std::make_shared<NodeBudgets>(options)), tasks(r), turns(r, counters),
+      interner(LoopInterner::of(r.executor())), random(seeded(r)) {}
+
+bool Context::can_be_peer(const Address& address) const noexcept {
+    return can_be_dialled(address) && address.protocol == options.protocol &&
+           address.system == options.cluster_name;
+}
 
 std::unique_ptr<net::Connection> Context::decorated(std::unique_ptr<net::Connection> connection,
                                                     net::ConnectionRole role) {
@@ -143,7 +157,7 @@ void sink_failed(Context& context, std::span<const ReceivedTell> tells, LogPeer 
     } catch (...) { // an exception that says nothing about itself
     }
     context.counters.tells_sink_failed.add(failed);
-    context.counters.tells_delivered.add(tells.size() - failed);
+    context.count_delivered(tells.size() - failed);
     context.log().error("transport.sink.failed", std::move(peer), std::move(fields));
 }
 

@@ -6,7 +6,9 @@
 #include "guard.hpp"
 #include "lifeline.hpp"
 #include "net/turn_queue.hpp"
+#include "node_budgets.hpp"
 #include "own_identity.hpp"
+#include "peer_loops.hpp"
 #include "reporter.hpp"
 #include "retained.hpp"
 #include "transport/link/answer_route.hpp"
@@ -105,6 +107,8 @@ private:
 struct Context : std::enable_shared_from_this<Context> {
     Context(net::Runtime& runtime, TcpTransportOptions options, std::unique_ptr<Guard> guard,
             UniqueAddress self);
+    /// For an I/O loop of the transport whose part on the node's loop is `node`.
+    Context(net::Runtime& io_loop, const Context& node);
     Context(const Context&) = delete;
     Context& operator=(const Context&) = delete;
 
@@ -120,6 +124,16 @@ struct Context : std::enable_shared_from_this<Context> {
     /// Whether all coroutines have been cancelled, so that they end whatever the peers do.
     bool cancelled() const noexcept { return tasks.stopping(); }
     Quarantined quarantine_of(const UniqueAddress& node) { return quarantine_list.find(node, now()); }
+    /// Whether an association with this address may exist. Any thread.
+    bool can_be_peer(const Address& address) const noexcept;
+    /// Whether accepted TLS handshakes of this node wait for their turn.
+    bool has_waiting_handshakes() const noexcept {
+        return node_has_waiting_handshakes || handshake_turns->waiting() != 0;
+    }
+    /// The sink has had `tells`. Those that it put on a detour are counted at the end of that.
+    void count_delivered(std::size_t tells) noexcept {
+        counters.tells_delivered.add(tells - std::min(tells, std::exchange(tells_detoured, 0)));
+    }
     /// The connection as the application wraps it (TcpTransportOptions::decorate_connection), with TLS around
     /// that. nullptr: the application refuses it, which is counted and logged.
     std::unique_ptr<net::Connection> decorated(std::unique_ptr<net::Connection> connection,
@@ -144,21 +158,25 @@ struct Context : std::enable_shared_from_this<Context> {
     /// All nodes of the loop dial one after the other, also without TLS.
     const std::shared_ptr<net::TurnQueue> handshake_turns;
     const std::shared_ptr<Lifeline> lifeline;
-    const std::shared_ptr<RetainedBytes> retained; ///< receive buffers; each counts whole
+    const std::shared_ptr<NodeBudgets> budgets;
+    const std::shared_ptr<RetainedBytes> retained = budgets->retained;
     net::TaskGroup tasks;
     Turns turns;
     /// Lets each gossip that arrives share memory with the one before, whichever peer sent that, and to
     /// whichever node of this loop.
     wire::Interner& interner;
-    MemoryBudget assembly;     ///< for frames of which only a part has arrived
-    MemoryBudget texts;        ///< that peers have interned
-    MemoryBudget text_credits; ///< granted to members for wide numbers
+    MemoryBudget& assembly = budgets->assembly;
+    MemoryBudget& texts = budgets->texts;
+    MemoryBudget& text_credits = budgets->text_credits;
     StrangerDials stranger_dials;
     QuarantineList quarantine_list;
     /// At most one for each association, which owns it. The sweep erases those that have expired.
     std::map<Address, std::weak_ptr<SessionAccount>> accounts;
     SplitMix64 random; ///< for jitter
     std::shared_ptr<RemoteMessageSink> sink;
+    std::size_t tells_detoured = 0;           ///< in the sink's present call
+    PeerLoops* peer_loops = nullptr;          ///< only on the node's loop, and only if there are I/O loops
+    bool node_has_waiting_handshakes = false; ///< only on an I/O loop
     bool started = false;
     bool stopping = false;         ///< shuts down in order, or is abandoned
     Instant flush_deadline{};      ///< while stopping: until when confirmations are awaited
@@ -168,6 +186,10 @@ struct Context : std::enable_shared_from_this<Context> {
                                   const auto keep = shared_from_this();
                                   sweep();
                               }};
+
+private:
+    Context(net::Runtime& runtime, TcpTransportOptions options, std::unique_ptr<Guard> guard,
+            UniqueAddress self, const Context* node);
 };
 
 /// Counts and logs the exception that a sink threw over `tells`. To be called inside the catch block.

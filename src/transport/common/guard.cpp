@@ -104,7 +104,7 @@ public:
 
 private:
     void sign(std::vector<std::byte>& extensions, const Statement& statement) const {
-        wire::add_extension(extensions, {guard_.key_.public_key(), guard_.key_.sign(statement.bytes())});
+        wire::add_extension(extensions, {guard_.key_->public_key(), guard_.key_->sign(statement.bytes())});
     }
     std::optional<Error> objection(const tls::Session& session, std::span<const std::byte> extensions,
                                    const UniqueAddress& peer, const Statement& statement) const {
@@ -136,18 +136,25 @@ result<std::unique_ptr<Guard>> Guard::make(net::Runtime& runtime, const TcpTrans
             return ok.error();
     auto key = new_key(runtime);
     if (!key) return key.error();
-    std::unique_ptr<Guard> guard{new Guard{runtime, options, std::move(*key)}};
+    std::unique_ptr<Guard> guard{new Guard{runtime, options.tls, options.cluster_name, nullptr}};
+    guard->key_ = std::make_shared<const tls::IncarnationKey>(std::move(*key));
     guard->watch_expiry();
     return guard;
 }
 
-Guard::Guard(net::Runtime& runtime, const TcpTransportOptions& options, tls::IncarnationKey key)
-    : runtime_(runtime), options_(options.tls), cluster_name_(options.cluster_name),
-      bounds_(options.tls, options.cluster_name), key_(std::move(key)),
+std::unique_ptr<Guard> Guard::for_io_loop(net::Runtime& io_loop) const {
+    return std::unique_ptr<Guard>{new Guard{io_loop, options_, cluster_name_, this}};
+}
+
+Guard::Guard(net::Runtime& runtime, TlsOptions options, std::string cluster_name, const Guard* of_node)
+    : runtime_(runtime), options_(std::move(options)), cluster_name_(std::move(cluster_name)),
+      bounds_(options_, cluster_name_), is_on_io_loop_(of_node != nullptr),
+      key_(of_node ? of_node->key_ : nullptr),
       receive_buffers_(ChunkPool::create(receive_buffer_bytes, receive_buffers_kept)),
-      turns_(net::TurnQueue::of(runtime)), days_said_(days_of_warnings.back() + 1),
-      keyring_(
-          tls::Keyring::make(runtime, options.tls.credentials, options.tls.also_takes, keyring_observer())) {}
+      turns_(net::TurnQueue::of(runtime)),
+      known_(of_node ? of_node->known_ : std::make_shared<KnownPlaces>()),
+      days_said_(days_of_warnings.back() + 1),
+      keyring_(tls::Keyring::make(runtime, options_.credentials, options_.also_takes, keyring_observer())) {}
 
 Guard::~Guard() {
     if (expiry_timer_ != net::TimerId::None) runtime_.cancel(expiry_timer_);
@@ -158,7 +165,10 @@ tls::Keyring::Observer Guard::keyring_observer() {
         runtime_.metrics().counter("transport.tls.distrusted").add();
         runtime_.log().warning("transport.tls.distrusted", remote.to_string(), {{"error", why.message()}});
     };
-    return {[this] { watch_expiry(); }, closed};
+    const auto renewed = [this] {
+        if (!is_on_io_loop_) watch_expiry();
+    };
+    return {renewed, closed};
 }
 
 /// A wrong name does not stop the start: the node works alone, and a reload can correct it.
@@ -210,15 +220,34 @@ result<tls::IncarnationKey> Guard::new_key(net::Runtime& runtime) {
 }
 
 Uid Guard::next_incarnation() {
-    next_key_ = new_key(runtime_).value(); // as the first one, so there is Ed25519
+    // It is made as the first one was, so there is Ed25519.
+    next_key_ = std::make_shared<const tls::IncarnationKey>(new_key(runtime_).value());
     return next_key_->uid();
 }
 
 void Guard::renew(Uid uid) {
     MUSTER_ENSURE(next_key_ && next_key_->uid() == uid,
                   "with TLS the next uid is the one of next_incarnation()");
-    key_ = std::move(*next_key_);
-    next_key_.reset();
+    key_ = std::exchange(next_key_, nullptr);
+}
+
+tls::ConnectionSettings Guard::common_settings() const {
+    tls::ConnectionSettings settings;
+    settings.credentials = keyring_->credentials();
+    settings.also_takes = keyring_->also_takes();
+    settings.records_per_key = options_.records_per_key;
+    settings.receive_buffers = receive_buffers_;
+    settings.turns = turns_;
+    settings.keyring = keyring_;
+    return settings;
+}
+
+result<std::unique_ptr<net::Connection>> Guard::resume(std::unique_ptr<net::Connection> connection,
+                                                       tls::Connection::Progress progress) {
+    // The credentials may have been renewed while no loop had the connection.
+    if (auto why = progress.session ? keyring_->objection(*progress.session) : std::nullopt) return *why;
+    return std::unique_ptr<net::Connection>{std::make_unique<tls::Connection>(
+        runtime_, std::move(connection), std::move(progress), common_settings())};
 }
 
 std::unique_ptr<net::Connection> Guard::around(std::unique_ptr<net::Connection> connection,
@@ -228,15 +257,10 @@ std::unique_ptr<net::Connection> Guard::around(std::unique_ptr<net::Connection> 
     const bool dials = role == net::ConnectionRole::Dialled;
     const bool is_vouched_for = plain_here && options_.mode == Tls::Require;
     if (dials && !is_vouched_for && (options_.mode == Tls::Accept || plain_here)) return connection;
-    tls::ConnectionSettings settings{.credentials = keyring_->credentials(),
-                                     .also_takes = keyring_->also_takes(),
-                                     .takes_plain = options_.mode != Tls::Require || plain_here,
-                                     .records_per_key = options_.records_per_key,
-                                     .receive_buffers = receive_buffers_,
-                                     .turns = turns_,
-                                     .is_known = known_.contains(place_of(connection->remote())),
-                                     .keyring = keyring_,
-                                     .is_vouched_for = is_vouched_for};
+    tls::ConnectionSettings settings = common_settings();
+    settings.takes_plain = options_.mode != Tls::Require || plain_here;
+    settings.is_known = is_known(connection->remote());
+    settings.is_vouched_for = is_vouched_for;
     if (!dials && answer_)
         settings.takes_knock = [this](const tls::Knock& said) { return is_answered(said); };
     return std::make_unique<tls::Connection>(runtime_, std::move(connection), role, std::move(settings));
@@ -250,7 +274,7 @@ bool Guard::knock(net::Connection& connection, const wire::Token& held, const wi
     return secured->knock(said);
 }
 
-bool Guard::is_answered(const tls::Knock& said) const {
+net::Task<bool> Guard::is_answered(const tls::Knock& said) const {
     wire::Token held{};
     wire::Token challenge{};
     static_assert(sizeof(held) + sizeof(challenge) == sizeof(said));
@@ -310,9 +334,16 @@ Guard::Place Guard::place_of(const net::Endpoint& endpoint) noexcept {
     return place;
 }
 
+bool Guard::is_known(const net::Endpoint& endpoint) const {
+    const std::scoped_lock lock{known_->mutex};
+    return known_->places.contains(place_of(endpoint));
+}
+
 void Guard::remember(const net::Endpoint& endpoint) {
-    if (known_.size() == known_places_max) known_.clear(); // those who are still there will come again
-    known_.insert(place_of(endpoint));
+    const std::scoped_lock lock{known_->mutex};
+    std::set<Place>& places = known_->places;
+    if (places.size() == known_places_max) places.clear(); // those who are still there will come again
+    places.insert(place_of(endpoint));
 }
 
 } // namespace muster::transport

@@ -1,38 +1,46 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// What threads other than the Runtime's may use of a transport, for as long as there is one.
+/// What threads other than its loop's may use of a transport, for as long as there is one.
 #include "counters.hpp"
 #include "net/loop_loan.hpp"
+#include "net/runtime_gate.hpp"
 #include <muster/net/runtime.hpp>
-#include <mutex>
 
 namespace muster::transport {
 
-/// A route may be told through while, and after, its transport and Runtime die on another thread. cut() waits
-/// for whoever is inside use(), and use() does nothing afterwards.
+/// A RuntimeGate to one loop of a transport, with the things that lie behind it. A route may be told through
+/// while, and after, its transport and Runtime die on another thread. cut() waits for whoever is inside
+/// use(), and use() does nothing afterwards.
 class Lifeline {
 public:
-    Lifeline(net::Runtime& runtime, Counters& counters)
-        : runtime_(&runtime), counters_(&counters), loan_(net::LoopLoan::of(runtime.executor())) {}
+    /// `node` runs the application's callbacks. It is `loop`, unless that is an I/O loop.
+    Lifeline(net::Runtime& loop, net::Runtime& node, Counters& counters)
+        : gate_(loop), node_(node), is_node_loop_(&loop == &node), counters_(counters),
+          loan_(net::LoopLoan::of(loop.executor())) {}
 
-    /// Calls `use(runtime, counters)` unless the transport is gone. Not re-entrant.
+    /// Calls `use(loop, counters)` unless the transport is gone.
     template <class Use>
     void use(Use&& what) {
-        const std::scoped_lock lock{mutex_};
-        if (runtime_) what(*runtime_, *counters_);
+        gate_.pass([&](net::Runtime& loop) { what(loop, counters_); });
+    }
+    /// Posts a callback of the application, unless the transport is gone.
+    void post_callback(UniqueFunction<void()> callback) {
+        gate_.pass([&](net::Runtime&) { node_.post(std::move(callback)); });
+    }
+    /// For a task of the loop, also after cut(): runs the callback now if this is the node's loop.
+    void dispatch_callback(UniqueFunction<void()> callback) {
+        if (is_node_loop_) return callback();
+        node_.post(std::move(callback));
     }
     /// Also valid after cut().
     net::LoopLoan& loan() const noexcept { return *loan_; }
-    void cut() {
-        const std::scoped_lock lock{mutex_};
-        runtime_ = nullptr;
-        counters_ = nullptr;
-    }
+    void cut() { gate_.close(); }
 
 private:
-    std::mutex mutex_;
-    net::Runtime* runtime_;
-    Counters* counters_;
+    RuntimeGate gate_;
+    net::Runtime& node_;
+    const bool is_node_loop_;
+    Counters& counters_;
     const std::shared_ptr<net::LoopLoan> loan_;
 };
 

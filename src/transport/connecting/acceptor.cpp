@@ -29,18 +29,20 @@ bool goes_on_as(LiveLink& former, LiveLink& successor) {
 Acceptor::Acceptor(const LinkServices& services, SameHostSocket& same_host,
                    std::unique_ptr<net::Listener> listener)
     : services_(services), context_(services.context), same_host_(same_host), listener_(std::move(listener)),
-      places_(context_.options.inbound_connections_max) {}
+      places_(context_.options.inbound_connections_max),
+      link_count_(context_.budgets, &NodeBudgets::inbound_links),
+      stranger_count_(context_.budgets, &NodeBudgets::stranger_links) {}
 
 Acceptor::~Acceptor() = default;
 
 void Acceptor::start() {
-    context_.tasks.spawn(accept_loop(context_.shared_from_this(), *listener_));
+    if (listener_) context_.tasks.spawn(accept_loop(context_.shared_from_this(), *listener_));
     if (net::Listener* const here = same_host_.listener())
         context_.tasks.spawn(accept_loop(context_.shared_from_this(), *here));
 }
 
 void Acceptor::close_listener() {
-    listener_->close();
+    if (listener_) listener_->close();
     same_host_.close();
 }
 
@@ -89,9 +91,14 @@ void Acceptor::accepted(std::unique_ptr<net::Connection> connection) {
         return;
     }
     connection = context_.decorated(std::move(connection), net::ConnectionRole::Accepted);
-    if (!connection) return;
+    if (connection) serve(std::move(connection));
+}
+
+void Acceptor::serve(std::unique_ptr<net::Connection> connection, Slice received) {
     auto link = std::make_shared<LiveLink>(services_, std::move(connection), Link::Role::Acceptor);
+    if (!received.empty()) link->begin_with(std::move(received));
     links_.push_back(link);
+    link_count_.set(links_.size());
     context_.arm_sweep();
     context_.tasks.spawn(link->run(context_.shared_from_this(), link));
 }
@@ -109,9 +116,9 @@ bool Acceptor::takes_too_many(const net::Endpoint& from) const {
 
 /// Whether a new connection may stay until its Hello.
 bool Acceptor::make_place() {
-    if (links_.size() < context_.options.inbound_connections_max) return true;
+    if (link_count_.total() < context_.options.inbound_connections_max) return true;
     const auto greeting = static_cast<std::size_t>(std::ranges::count_if(links_, is_greeting));
-    switch (places_.newcomer(links_.size(), greeting)) {
+    switch (places_.newcomer(link_count_.total(), greeting)) {
     case InboundPlaces::Newcomer::Enter: return true;
     case InboundPlaces::Newcomer::Refuse: return false;
     case InboundPlaces::Newcomer::Replace: break;
@@ -121,11 +128,20 @@ bool Acceptor::make_place() {
     return true;
 }
 
-bool Acceptor::has_place_for_stranger() const {
+std::size_t Acceptor::strangers() const {
     const auto is_stranger = [](const auto& link) {
         return link->is_open() && !link->link().about().acquainted;
     };
-    return places_.stranger(static_cast<std::size_t>(std::ranges::count_if(links_, is_stranger)));
+    return static_cast<std::size_t>(std::ranges::count_if(links_, is_stranger));
+}
+
+bool Acceptor::has_place_for_stranger() const {
+    return places_.stranger(strangers() + stranger_count_.of_others());
+}
+
+void Acceptor::publish_counts() {
+    link_count_.set(links_.size());
+    if (context_.options.io_loops != 0) stranger_count_.set(strangers());
 }
 
 bool Acceptor::established(LiveLink& link) {
@@ -144,6 +160,7 @@ bool Acceptor::established(LiveLink& link) {
         else if (!is_same || !other->link().about().proven)
             other->superseded(peer);
     }
+    publish_counts();
     return is_new;
 }
 
@@ -171,6 +188,7 @@ void Acceptor::proven(LiveLink& link) {
 
 void Acceptor::ended(LiveLink& link) {
     std::erase_if(links_, [&link](const auto& other) { return other.get() == &link; });
+    publish_counts();
 }
 
 void Acceptor::close_all(wire::GoodbyeReason reason, std::string_view detail) {
@@ -214,6 +232,7 @@ std::optional<wire::Token> Acceptor::held_from(const Address& address) const {
 
 void Acceptor::sweep(Instant now) {
     for (const auto& link : links_) link->sweep(now);
+    publish_counts();
 }
 
 } // namespace muster::transport

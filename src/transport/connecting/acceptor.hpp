@@ -17,11 +17,14 @@ namespace muster::transport {
 /// Accepts connections and keeps their links, at most inbound_connections_max. Runtime's thread.
 class Acceptor {
 public:
+    /// On an I/O loop `listener` is null.
     Acceptor(const LinkServices& services, SameHostSocket& same_host,
              std::unique_ptr<net::Listener> listener);
     ~Acceptor();
 
     void start();
+    /// Runs the link of an accepted connection, of which another loop may have `received` the first bytes.
+    void serve(std::unique_ptr<net::Connection> connection, Slice received = {});
     /// Accepts nothing more. The links stay.
     void close_listener();
 
@@ -60,6 +63,8 @@ private:
     void accepted(std::unique_ptr<net::Connection> connection);
     bool takes_too_many(const net::Endpoint& from) const;
     bool make_place();
+    std::size_t strangers() const;
+    void publish_counts();
 
     const LinkServices& services_;
     Context& context_;
@@ -67,6 +72,8 @@ private:
     const std::unique_ptr<net::Listener> listener_;
     InboundPlaces places_;
     std::vector<std::shared_ptr<LiveLink>> links_;
+    BudgetShare link_count_;
+    BudgetShare stranger_count_; ///< as of the last link that opened or ended, or the last sweep
 };
 
 } // namespace muster::transport

@@ -212,7 +212,7 @@ net::Task<std::shared_ptr<LiveLink>> Dialler::wait_for_theirs(net::Notifier& wak
         const bool heard = std::exchange(hears, services_.acceptor.held_from(address_).has_value());
         if (heard && !hears) break; // it has ended meanwhile
         if (context_.now() >= due) {
-            if (context_.handshake_turns->waiting() == 0) break; // else its handshake may be among these
+            if (!context_.has_waiting_handshakes()) break; // else its handshake may be among these
             due = deadline;
         }
         const Instant until = std::min(due, deadline);

@@ -75,7 +75,7 @@ inline void HandshakeWatch::check() {
     const Instant now = context_.now();
     // While handshakes queue on this loop, the peer's may well do so too, and they are not served in order.
     // After a stall of this process the reply may be waiting in the socket.
-    const bool is_busy = context_.handshake_turns->waiting() != 0 || now - due_ > grace;
+    const bool is_busy = context_.has_waiting_handshakes() || now - due_ > grace;
     if (!is_busy && has_answered_ && context_.reporter.may_dial_extra(DialPriority::High)) {
         has_given_up_ = true;
         give_up_();

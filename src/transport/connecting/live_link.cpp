@@ -65,6 +65,8 @@ LogPeer LiveLink::peer_text() const {
     return {peer().address().to_string(), remote};
 }
 
+void LiveLink::begin_with(Slice received) { reader_.feed(std::move(received)); }
+
 net::Task<void> LiveLink::run(std::shared_ptr<Context> context, std::shared_ptr<LiveLink> /*keep*/) {
     carry_out({}); // the deadline
     budget_.begin(context->now(), 0);
@@ -123,8 +125,8 @@ void LiveLink::move_to(SameHostSocket::Reached&& reached) {
 // --- receiving
 
 net::Task<void> LiveLink::receive_until_end() {
-    bool received_before = dials(); // what came behind the reply
-    bool is_silent = !dials();
+    bool received_before = dials() || reader_.mid_frame(); // what came behind the reply, or by begin_with()
+    bool is_silent = !received_before;
     end_former();
     for (;;) {
         Slice bytes;
@@ -153,7 +155,7 @@ net::Task<void> LiveLink::receive_until_end() {
         }
         is_silent = false;
         context_.counters.bytes_received.add(bytes.size());
-        if (bytes_of_peer_) *bytes_of_peer_ += bytes.size();
+        if (bytes_of_peer_) bytes_of_peer_->add(bytes.size());
         budget_.received(bytes.size());
         if (context_.cancelled()) {
             discard(std::move(bytes));
@@ -180,6 +182,7 @@ net::Task<void> LiveLink::receive_until_end() {
             budget_.begin(context_.now(), context_.turns.waiting());
             if (context_.cancelled()) co_return;
         }
+        if (is_handed_over_) co_return;
     }
 }
 
@@ -253,6 +256,7 @@ LiveLink::Step LiveLink::take_frames() {
 
 /// False when nothing behind the frame is to be looked at.
 bool LiveLink::take_frame(FrameReader::Frame& frame) {
+    if (context_.peer_loops && hand_over_at(frame)) return false;
     const auto clock = [this] { return context_.now(); };
     if (const auto of_session = link_.session_frame(frame.body)) {
         take_session_frame(*of_session);
@@ -281,6 +285,24 @@ bool LiveLink::take_frame(FrameReader::Frame& frame) {
     drive([&](Link& link, LinkActions& out) { goes_on = link.frame(frame, context_.now(), out); });
     budget_.frame(TurnBudget::Cost::Heavy, clock);
     return goes_on;
+}
+
+/// Gives the connection to the I/O loop of the peer that `first` names, if that is a Hello. The loop reads
+/// the Hello again, and judges it. Anything else is refused here.
+bool LiveLink::hand_over_at(const FrameReader::Frame& first) {
+    if (dials() || !greeting()) return false;
+    const auto hello = read_hello(Slice{first.body, first.owner});
+    if (!hello || !context_.peer_loops->serves(hello->from.address())) return false;
+
+    std::vector<std::byte> received(wire::frame_header_bytes);
+    wire::put_frame_length(received.data(), first.body.size());
+    std::ranges::copy(first.body, std::back_inserter(received));
+    const Slice rest = reader_.take_rest();
+    std::ranges::copy(rest.bytes(), std::back_inserter(received));
+
+    is_handed_over_ = reported_ = true;
+    context_.peer_loops->hand_over(hello->from, connection_, Slice::copy_of(received));
+    return true;
 }
 
 void LiveLink::take_session_frame(const wire::SessionFrame& frame) {

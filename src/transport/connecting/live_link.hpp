@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// One connection with a peer, whoever opened it: carries for its Link.
+#include "base/observed_count.hpp"
 #include "link_services.hpp"
 #include "same_host.hpp"
 #include "transport/common/context.hpp"
@@ -40,9 +41,13 @@ protected:
 /// own frames; without a sender another coroutine does. Runtime's thread.
 class LiveLink final : public SessionCarrier, public std::enable_shared_from_this<LiveLink> {
 public:
+    using ByteCount = ObservedCount<std::uint64_t>;
+
     LiveLink(const LinkServices& services, std::shared_ptr<net::Connection> connection, Link::Role role);
     ~LiveLink() override;
 
+    /// Before run(): another loop has read these bytes from the accepted connection.
+    void begin_with(Slice received);
     /// Runs from accept, or from the end of the dialler's handshake, to the end of the stream.
     /// Parameters are destroyed in reverse order, and the link's destructor uses the context.
     net::Task<void> run(std::shared_ptr<Context> context, std::shared_ptr<LiveLink> keep);
@@ -67,7 +72,7 @@ public:
     /// The peer has gone on from `former` to this link. Before the first frame is taken.
     void follow(std::shared_ptr<LiveLink> former) noexcept { former_ = std::move(former); }
     /// Adds the bytes that come from now on to those of the peer.
-    void count_into(std::shared_ptr<std::uint64_t> bytes) noexcept { bytes_of_peer_ = std::move(bytes); }
+    void count_into(std::shared_ptr<ByteCount> bytes) noexcept { bytes_of_peer_ = std::move(bytes); }
     void sweep(Instant now);
     /// Link::is_mute().
     bool is_mute(Instant since) const noexcept;
@@ -108,6 +113,7 @@ private:
     void end_former();
     Step take_frames();
     bool take_frame(FrameReader::Frame& frame);
+    bool hand_over_at(const FrameReader::Frame& first);
     void take_session_frame(const wire::SessionFrame& frame);
     Step after_frames(FrameReader::Next next, bool any);
     bool takes_frames() const noexcept { return link_.takes_frames() || greeting(); }
@@ -134,12 +140,13 @@ private:
     DeadlineTimer timer_;
     SessionInput session_;
     TurnBudget budget_;
-    std::shared_ptr<std::uint64_t> bytes_of_peer_; ///< null: it is not known yet who that is
+    std::shared_ptr<ByteCount> bytes_of_peer_; ///< null: it is not known yet who that is
     LinkSender* sender_ = nullptr;
     bool reported_ = false;
-    bool unreadable_ = false; ///< the discarded bytes are no frames
-    Slice to_write_;          ///< the link's own frame: of the handshake, or the Goodbye
-    Slice credit_;            ///< sent when to_write_ is empty; a new to_write_ drops it
+    bool is_handed_over_ = false; ///< an I/O loop goes on with its connection
+    bool unreadable_ = false;     ///< the discarded bytes are no frames
+    Slice to_write_;              ///< the link's own frame: of the handshake, or the Goodbye
+    Slice credit_;                ///< sent when to_write_ is empty; a new to_write_ drops it
     bool writing_ = false;
     std::unique_ptr<net::Notifier> settled_; ///< while a claim is asked about
     std::shared_ptr<LiveLink> former_;       ///< until this link takes frames

@@ -10,25 +10,25 @@
 
 namespace muster::transport {
 
-SameHostSocket::SameHostSocket(Context& context) : context_(context) {
-    if (context.options.same_host == SameHost::Off) return;
-    const auto failed = [&context](const Error& error) {
-        context.log().warning("transport.same_host.no_socket", {}, {{"error", error.message()}});
+void SameHostSocket::open() {
+    if (context_.options.same_host == SameHost::Off) return;
+    const auto report = [this](const Error& error) {
+        context_.log().warning("transport.same_host.no_socket", {}, {{"error", error.message()}});
     };
-    if (const std::string& path = context.options.same_host_directory; !path.empty()) {
+    if (const std::string& path = context_.options.same_host_directory; !path.empty()) {
         auto directory = net::SocketDirectory::open(path);
         if (!directory) {
-            failed(directory.error());
+            report(directory.error());
             return;
         }
         directory_ = std::move(*directory);
         directory_->remove_abandoned();
     }
-    auto listening = context.runtime.listen(socket({}), {});
+    auto listening = context_.runtime.listen(socket({}), {});
     if (listening)
         listener_ = std::move(*listening);
     else if (listening.error() != Errc::not_supported)
-        failed(listening.error());
+        report(listening.error());
 }
 
 void SameHostSocket::close() {

@@ -25,11 +25,12 @@ public:
     /// For connecting and shaking hands. It is short because the link waits meanwhile.
     static constexpr std::chrono::milliseconds reach_timeout{250};
 
-    /// Listens, unless the options turn it off or the Runtime has no Unix sockets. Then there are no offers.
-    explicit SameHostSocket(Context& context);
+    explicit SameHostSocket(Context& context) noexcept : context_(context) {}
     ~SameHostSocket() { close(); }
     SameHostSocket(const SameHostSocket&) = delete;
     SameHostSocket& operator=(const SameHostSocket&) = delete;
+    /// Listens, unless the options turn it off or the Runtime has no Unix sockets. Then there are no offers.
+    void open();
     /// Takes no more connections, and deletes its file.
     void close();
 

@@ -60,11 +60,11 @@ std::size_t MessageQueue::push(MessageLane lane, QueuedMessage message) {
     std::size_t dropped = 0;
     if (queue.size() >= limit(lane)) {
         queue.drop_front();
-        --size_;
+        size_.subtract(1);
         dropped = 1;
     }
     queue.entries.push_back({pushed_++, std::move(message)});
-    ++size_;
+    size_.add(1);
     return dropped;
 }
 
@@ -84,7 +84,7 @@ std::optional<QueuedMessage> MessageQueue::pop() {
     if (!next) return std::nullopt;
     QueuedMessage message = std::move(next->front().message);
     next->drop_front();
-    --size_;
+    size_.subtract(1);
     return message;
 }
 
@@ -97,13 +97,15 @@ std::size_t MessageQueue::expire(Instant now) {
             ++expired;
         }
     }
-    size_ -= static_cast<std::uint32_t>(expired);
+    size_.subtract(static_cast<std::uint32_t>(expired));
     return expired;
 }
 
 std::size_t MessageQueue::clear() {
     for (Lane& lane : lanes_) lane = {};
-    return std::exchange(size_, 0);
+    const std::size_t dropped = size();
+    size_.set(0);
+    return dropped;
 }
 
 void MessageQueue::trim() {

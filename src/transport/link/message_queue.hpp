@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The unsent membership messages of one association.
+#include "base/observed_count.hpp"
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -65,8 +66,8 @@ public:
     std::size_t expire(Instant now);
     /// Drops everything. How many.
     std::size_t clear();
-    bool empty() const noexcept { return size_ == 0; }
-    std::size_t size() const noexcept { return size_; }
+    bool empty() const noexcept { return size() == 0; }
+    std::size_t size() const noexcept { return size_.get(); } ///< any thread
     std::size_t size(MessageLane lane) const noexcept { return lanes_[index(lane)].size(); }
     void trim();
 
@@ -87,7 +88,7 @@ private:
 
     // Of 32 bits, because every idle association has a queue.
     const std::uint32_t membership_max_;
-    std::uint32_t size_ = 0;
+    ObservedCount<std::uint32_t> size_;
     std::array<Lane, message_lane_count> lanes_;
     std::uint64_t pushed_ = 0;
 };

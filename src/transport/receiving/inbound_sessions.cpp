@@ -32,12 +32,12 @@ InboundSessions::Found InboundSessions::open(const TellOrigin& origin, const wir
         if (unused == others.rend()) return {nullptr, full};
         remove(*unused);
     }
-    if (by_token_.size() >= context_.options.inbound_connections_max &&
-        !context_.reporter.acquainted(address))
+    if (count_.total() >= context_.options.inbound_connections_max && !context_.reporter.acquainted(address))
         return {nullptr, full};
     auto session = std::make_shared<InboundSession>(context_, budget_, origin, resume);
     by_address_[address].push_back(session);
     by_token_.emplace(resume.token, session);
+    count_.set(by_token_.size());
     return {std::move(session), std::nullopt};
 }
 
@@ -49,6 +49,7 @@ InboundSessions::Sessions InboundSessions::at(const Address& address) const {
 void InboundSessions::remove(const std::shared_ptr<InboundSession>& session) {
     session->close();
     by_token_.erase(session->token());
+    count_.set(by_token_.size());
     const auto found = by_address_.find(session->receiver().peer().address());
     std::erase(found->second, session);
     if (found->second.empty()) by_address_.erase(found);
@@ -67,6 +68,7 @@ void InboundSessions::end_predecessors(const UniqueAddress& peer) {
 void InboundSessions::end_all() {
     for (const auto& [token, session] : by_token_) session->close();
     by_token_.clear();
+    count_.set(0);
     by_address_.clear();
     scheduler_.stop();
 }

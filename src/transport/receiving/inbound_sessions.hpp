@@ -14,7 +14,8 @@ public:
     static constexpr std::size_t per_address_max = 4;
 
     InboundSessions(Context& context, ReceiveBudget& budget)
-        : context_(context), budget_(budget), scheduler_(context) {}
+        : context_(context), budget_(budget), count_(context.budgets, &NodeBudgets::inbound_sessions),
+          scheduler_(context) {}
 
     /// Both empty: there is no such session.
     struct Found {
@@ -44,6 +45,7 @@ private:
     ReceiveBudget& budget_;
     std::map<wire::Token, std::shared_ptr<InboundSession>> by_token_;
     std::map<Address, Sessions> by_address_; ///< the oldest first
+    BudgetShare count_;
     DeliveryScheduler scheduler_;
 };
 

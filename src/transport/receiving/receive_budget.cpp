@@ -11,18 +11,19 @@ constexpr std::chrono::milliseconds stall_check_interval{20};
 
 } // namespace
 
-std::shared_ptr<void> ReceiveAccount::hold() {
-    if (is_reply_lane()) return nullptr;
-    holds_.fetch_add(1, std::memory_order_acq_rel);
-    return {this, [self = shared_from_this()](void*) {
-                if (self->holds_.fetch_sub(1, std::memory_order_acq_rel) == 1) self->released_();
+std::shared_ptr<void> ReceiveAccount::hold() { return is_reply_lane() ? nullptr : count_in(holds_); }
+
+std::shared_ptr<void> ReceiveAccount::count_in(std::atomic<std::size_t>& count) {
+    count.fetch_add(1, std::memory_order_acq_rel);
+    return {this, [self = shared_from_this(), &count](void*) {
+                if (count.fetch_sub(1, std::memory_order_acq_rel) == 1) self->released_();
             }};
 }
 
 ReceiveBudget::ReceiveBudget(Context& context, UniqueFunction<void(const Address&)> released)
-    : context_(context), released_(std::move(released)),
-      kept_(std::make_shared<RetainedBytes>(context.options.retained_bytes_max)),
-      aside_(context.options.assembly_bytes_max) {}
+    : context_(context), released_(std::move(released)), kept_(context.budgets->kept),
+      account_count_(context.budgets, &NodeBudgets::receive_accounts),
+      windows_(context.budgets, &NodeBudgets::credit_windows) {}
 
 std::shared_ptr<ReceiveAccount> ReceiveBudget::account(const Address& peer, wire::Lane lane) {
     std::weak_ptr<ReceiveAccount>& slot = accounts_[{peer, lane}];
@@ -35,12 +36,13 @@ std::shared_ptr<ReceiveAccount> ReceiveBudget::account(const Address& peer, wire
             lifeline->use([&](net::Runtime& runtime, Counters&) { runtime.post(on_loop); });
         });
     slot = made;
+    account_count_.set(accounts_.size());
     return made;
 }
 
 std::size_t ReceiveBudget::window_max(std::size_t window, bool acquainted) const noexcept {
     const std::size_t total = context_.options.retained_bytes_max / (acquainted ? 1 : 2);
-    const std::size_t free = total - std::min(total, windows_ - window);
+    const std::size_t free = total - std::min(total, windows_.total() - window);
     return std::min(std::max(free, acquainted ? share() : 0), context_.options.tell_window_bytes);
 }
 
@@ -48,12 +50,22 @@ void ReceiveBudget::set_stalled_tells_aside() {
     const Instant now = context_.now();
     if (now < next_stall_check_) return;
     next_stall_check_ = now + stall_check_interval;
+    ++context_.budgets->assembly_shortages;
+    set_own_stalled_tells_aside();
+}
+
+void ReceiveBudget::set_own_stalled_tells_aside() {
+    shortages_seen_ = context_.budgets->assembly_shortages;
+    const Instant now = context_.now();
     for (Assembly* const assembly : assemblies_)
-        if (assembly->set_aside_if_stalled(aside_, now)) context_.counters.frames_set_aside.add();
+        if (assembly->set_aside_if_stalled(context_.budgets->aside, now))
+            context_.counters.frames_set_aside.add();
 }
 
 void ReceiveBudget::sweep() {
     std::erase_if(accounts_, [](const auto& entry) { return entry.second.expired(); });
+    account_count_.set(accounts_.size());
+    if (shortages_seen_ != context_.budgets->assembly_shortages) set_own_stalled_tells_aside();
 }
 
 } // namespace muster::transport

@@ -15,7 +15,7 @@ class Assembly;
 class ReceiveAccount final : public DeliveryGate, public std::enable_shared_from_this<ReceiveAccount> {
 public:
     /// `total` counts the copies of all lanes, and `buffers` their receive buffers. `released` is called on
-    /// the thread that ends the last hold.
+    /// the thread that ends the last hold, or the last pause.
     ReceiveAccount(const std::shared_ptr<RetainedBytes>& total, std::shared_ptr<const RetainedBytes> buffers,
                    wire::Lane lane, std::function<void()> released)
         : kept_(0, total), total_(*total), buffers_(std::move(buffers)), lane_(lane),
@@ -31,18 +31,25 @@ public:
     /// it.
     void set_uncharged(std::size_t bytes) noexcept { uncharged_.store(bytes, std::memory_order_relaxed); }
     wire::Lane lane() const noexcept { return lane_; }
-    bool is_held() const noexcept { return holds_.load(std::memory_order_acquire) != 0; }
+    /// As hold(), but the transport's own, which also stops the lane of replies.
+    std::shared_ptr<void> pause() { return count_in(pauses_); }
+    bool is_paused() const noexcept { return pauses_.load(std::memory_order_acquire) != 0; }
+    bool is_held_by_sink() const noexcept { return holds_.load(std::memory_order_acquire) != 0; }
+    bool is_held() const noexcept { return is_held_by_sink() || is_paused(); }
     /// Keeps the account alive, so a peer that reconnects finds its balance again.
     std::shared_ptr<RetainedBytes> kept() { return {shared_from_this(), &kept_}; }
     std::size_t kept_bytes() const noexcept { return kept_.bytes(); }
 
 private:
+    std::shared_ptr<void> count_in(std::atomic<std::size_t>& count);
+
     RetainedBytes kept_;
     const RetainedBytes& total_; ///< owned by kept_
     const std::shared_ptr<const RetainedBytes> buffers_;
     const wire::Lane lane_;
     const std::function<void()> released_;
     std::atomic<std::size_t> holds_{0};
+    std::atomic<std::size_t> pauses_{0};
     std::atomic<std::size_t> uncharged_{0};
 };
 
@@ -61,27 +68,32 @@ public:
 
     /// The largest credit window for a lane that has `window` now.
     std::size_t window_max(std::size_t window, bool acquainted) const noexcept;
-    void window_changed(std::size_t from, std::size_t to) noexcept { windows_ += to - from; }
+    void window_changed(std::size_t from, std::size_t to) noexcept {
+        windows_.set(windows_.own() + to - from);
+    }
     /// A member's lane registers its assembly for as long as it lives.
     void add_assembly(Assembly& assembly) { assemblies_.push_back(&assembly); }
     void remove_assembly(Assembly& assembly) noexcept { std::erase(assemblies_, &assembly); }
-    /// For a lane that waits for assembly memory: takes the reservations of stalled tells back.
+    /// For a lane that waits for assembly memory: takes the reservations of stalled tells back. Other
+    /// loops do so in their next sweep().
     void set_stalled_tells_aside();
     /// Forgets accounts that neither a lane nor a sink uses.
     void sweep();
 
 private:
     std::size_t share() const noexcept {
-        return context_.options.retained_bytes_max / std::max<std::size_t>(accounts_.size(), 1);
+        return context_.options.retained_bytes_max / std::max<std::size_t>(account_count_.total(), 1);
     }
+    void set_own_stalled_tells_aside();
 
     Context& context_;
     UniqueFunction<void(const Address&)> released_;
     const std::shared_ptr<RetainedBytes> kept_;
     std::map<std::pair<Address, wire::Lane>, std::weak_ptr<ReceiveAccount>> accounts_;
-    std::size_t windows_ = 0;
+    BudgetShare account_count_;
+    BudgetShare windows_;
     std::vector<Assembly*> assemblies_;
-    MemoryBudget aside_; ///< for what has arrived of stalled tells; on top of Context::assembly
+    std::uint64_t shortages_seen_ = 0; ///< of NodeBudgets::assembly_shortages
     Instant next_stall_check_{};
 };
 

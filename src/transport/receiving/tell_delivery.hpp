@@ -166,7 +166,7 @@ private:
         }
         try {
             sink->deliver_batch(tells);
-            context_.counters.tells_delivered.add(tells.size());
+            context_.count_delivered(tells.size());
         } catch (...) {
             sink_failed(context_, tells, peer());
         }

@@ -142,9 +142,7 @@ void LaneQueue::tell_when_room(const Tell& tell, UniqueFunction<void(TellResult)
         result = answer(outbox_.put_when_room(frame_for_waiting(tell, bytes), done, recipient_party(tell)));
     }
     if (!done) return; // the tell waits, and complete_granted() answers
-    lifeline_.use([&](net::Runtime& runtime, Counters&) {
-        runtime.post([done = std::move(done), result]() mutable { done(result); });
-    });
+    lifeline_.post_callback([done = std::move(done), result]() mutable { done(result); });
 }
 
 /// The waiters belong to the loop, where room is freed, so none can miss that.
@@ -159,7 +157,7 @@ result<void> LaneQueue::when_room(RoomWaiter waiter) {
             return room_waiters_->push_back(std::move(added));
         }
         room_awaited_.fetch_sub(1, std::memory_order_relaxed);
-        added.callback();
+        lifeline_.dispatch_callback(std::move(added.callback));
     };
     bool is_posted = false;
     lifeline_.use([&](net::Runtime& runtime, Counters&) {
@@ -307,10 +305,8 @@ std::size_t LaneQueue::drop_waiting(TellResult result) {
 
 /// Through the Runtime, since a callback may call anything.
 void LaneQueue::complete(std::vector<Outbox::Done> calls, TellResult result) {
-    if (calls.empty()) return;
-    lifeline_.use([&](net::Runtime& runtime, Counters&) {
-        for (auto& done : calls) runtime.post([done = std::move(done), result]() mutable { done(result); });
-    });
+    for (auto& done : calls)
+        lifeline_.post_callback([done = std::move(done), result]() mutable { done(result); });
 }
 
 void LaneQueue::complete_granted() {
@@ -332,9 +328,7 @@ void LaneQueue::report_room() {
         take_ready(*room_waiters_, [this](const RoomWaiter& waiter) { return has_room_for(waiter); });
     if (room_waiters_->empty()) room_waiters_.reset();
     room_awaited_.fetch_sub(static_cast<std::uint32_t>(ready.size()), std::memory_order_relaxed);
-    lifeline_.use([&](net::Runtime& runtime, Counters&) {
-        for (auto& callback : ready) runtime.post(std::move(callback));
-    });
+    for (auto& callback : ready) lifeline_.post_callback(std::move(callback));
 }
 
 } // namespace muster::transport

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The queued and unconfirmed tells of one lane.
+#include "base/observed_count.hpp"
 #include "large_tells.hpp"
 #include "outbox.hpp"
 #include "transport/common/lifeline.hpp"
@@ -82,6 +83,9 @@ public:
 
     /// How many tells were answered Full since the last call.
     std::uint32_t take_refusals() noexcept { return refusals_.exchange(0, std::memory_order_relaxed); }
+    /// Rises whenever the SessionAccount starts to count this lane's own tells anew. Any thread may read it.
+    ObservedCount<std::uint32_t>& account_period() noexcept { return account_period_; }
+
     bool empty() const { return !large_.any() && outbox_.empty(); }
     Outbox& outbox() noexcept { return outbox_; }
     LargeTells& large() noexcept { return large_; }
@@ -115,6 +119,7 @@ private:
     bool interns_ = false;
     std::atomic<std::uint32_t> room_awaited_{0}; ///< room_waiters_, and those on their way to the loop
     std::atomic<std::uint32_t> refusals_{0};
+    ObservedCount<std::uint32_t> account_period_;
     std::unique_ptr<std::vector<RoomWaiter>> room_waiters_; ///< null while none waits
 };
 

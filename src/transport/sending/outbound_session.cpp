@@ -44,7 +44,7 @@ void OutboundSession::attach(const UniqueAddress& peer, const wire::Agreement& a
     if (stream_) {
         queues_.resume();
     } else if (const std::size_t dropped = queues_.begin(agreement); dropped != 0) {
-        *account_ = {};
+        reset_account();
         report(SessionEnd::Reason::Lost, dropped);
     }
     attached_ = true;
@@ -55,7 +55,7 @@ void OutboundSession::detach() {
     if (stream_ && !stream_->sender.is_established()) stream_.reset();
     if (stream_ && !has_tells()) {
         stream_.reset();
-        *account_ = {};
+        reset_account();
     }
     if (stream_) stream_->sender.disconnect();
     queues_.suspend(stream_ != nullptr);
@@ -162,9 +162,15 @@ Violation OutboundSession::receive(const wire::SessionFrame& frame) {
 }
 
 void OutboundSession::settle(wire::Lane lane) {
-    const LaneQueue* const queue = queues_.find(lane);
-    if (queue && stream_->sender.is_settled(lane) && queue->empty())
-        account_->settle(lane, stream_->sender.tells(lane));
+    LaneQueue* const queue = queues_.find(lane);
+    if (!queue || !stream_->sender.is_settled(lane) || !queue->empty()) return;
+    account_->settle(lane, stream_->sender.tells(lane));
+    queue->account_period().add(1);
+}
+
+void OutboundSession::reset_account() {
+    *account_ = {};
+    queues_.for_each([](LaneQueue& queue) { queue.account_period().add(1); });
 }
 
 Violation OutboundSession::resumed(const wire::Resumed& reply) {
@@ -217,7 +223,7 @@ void OutboundSession::end(SessionEnd::Reason reason, Unsent unsent) {
         if (is_final) context_.counters.own_tells_dropped.add(loss.own);
     }
     stream_.reset();
-    *account_ = {};
+    reset_account();
     attached_ = false;
     if (reason != SessionEnd::Reason::Lost) checked_at_.reset();
     report(reason, tells);

@@ -56,6 +56,7 @@ private:
     Violation resumed(const wire::Resumed& reply);
     void release(wire::Lane lane, std::uint64_t consumed);
     void settle(wire::Lane lane);
+    void reset_account();
     SessionAccount::Loss drop(wire::Lane lane, Unsent unsent);
     void report(SessionEnd::Reason reason, std::uint64_t tells);
 

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/// What a daemon does because its transport has I/O loops (io-loops.md).
+#include "daemon_impl.hpp"
+
+namespace muster {
+
+using Daemon = ClusterDaemonHandle::Daemon;
+
+std::unique_ptr<transport::LoopReceiver> Daemon::make_receiver(net::Runtime& io_loop) {
+    return messaging_.make_receiver(io_loop);
+}
+
+void Daemon::publish_detoured() noexcept { messaging_.publish_from_loop(); }
+
+/// A stall is then noticed within one heartbeat interval, before any peer can be suspected.
+Duration Daemon::io_loop_probe_interval() const noexcept {
+    const FailureDetectorSettings& detector = config_.cluster.failure_detector;
+    const Duration heartbeats = std::min(detector.fast_heartbeat_interval, detector.heartbeat_interval);
+    return heartbeats / 2;
+}
+
+void Daemon::on_io_loops_replied(Instant sent) {
+    is_io_loop_stalled_ = false;
+    note_tick(sent);
+    io_loops_replied_.notify();
+    // Not at once, so that the heartbeats that came meanwhile go first.
+    for (const TimerKey key : std::exchange(postponed_timers_, {})) {
+        effect::SetTimer again{.key = key, .delay = {}};
+        carry_out(again);
+    }
+}
+
+void Daemon::after_io_loops(UniqueFunction<void()> action) {
+    if (io_loops_ == nullptr) return action();
+    io_loops_->when_settled(std::move(action));
+}
+
+} // namespace muster

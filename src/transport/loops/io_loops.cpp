@@ -1,0 +1,346 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "io_loops.hpp"
+
+#include "base/actor_access.hpp"
+#include <algorithm>
+#include <muster/ensure.hpp>
+
+namespace muster::transport {
+namespace {
+
+/// After that time a knock gets a whole handshake, as if no loop knew it.
+constexpr Duration knock_timeout = std::chrono::milliseconds{250};
+/// The loops stop this much before the deadline of a shutdown, so that their last reports arrive in time.
+constexpr Duration last_reports_time_max = std::chrono::milliseconds{50};
+
+/// Releases a Hub on its own loop, whether the loop runs this or destroys it.
+struct ReleaseHub {
+    void operator()(LoopHub* hub) const { hub->release(); }
+    std::shared_ptr<LoopHub> owner;
+};
+
+} // namespace
+
+IoLoops::IoLoops(Hub& home, std::vector<net::Runtime*> loops)
+    : home_(home), runtimes_(std::move(loops)),
+      commands_dropped_(home.runtime.metrics().counter("transport.io_loops.commands.dropped")),
+      placement_(runtimes_.size()), node_(home, roster_listener()),
+      probe_(home, runtimes_.size(), probe_listener()), shutdown_timer_(home.runtime, [this] { finish(); }) {
+    const WayToNode way{home.runtime, std::shared_ptr<NodeSide>{home.shared_from_this(), &node_}};
+    loops_.reserve(runtimes_.size());
+    for (net::Runtime* const runtime : runtimes_)
+        loops_.push_back({.hub = std::make_shared<LoopHub>(*runtime, home, way)});
+    home.peer_loops = this;
+}
+
+IoLoops::~IoLoops() = default;
+
+// --- commands
+
+template <class Command>
+void IoLoops::post(std::size_t loop, Command command) {
+    const Loop& target = loops_.at(loop);
+    if (!target.hub) return;
+    target.commands->fetch_add(1, std::memory_order_relaxed);
+    runtimes_[loop]->post([target, command = std::move(command)]() mutable {
+        target.commands->fetch_sub(1, std::memory_order_relaxed);
+        command(*target.hub);
+    });
+}
+
+template <class Command>
+bool IoLoops::post_if_room(std::size_t loop, Command command) {
+    const bool has_room = loops_.at(loop).commands->load(std::memory_order_relaxed) < commands_max;
+    if (has_room)
+        post(loop, std::move(command));
+    else
+        commands_dropped_.add();
+    return has_room;
+}
+
+/// Best effort, behind what the node knows about `peer` now.
+template <class Command>
+void IoLoops::post_for(const Destination& peer, Command command) {
+    if (!serves(peer.address)) return command(home_);
+    node_.look_at(peer);
+    post_if_room(placement_.loop_of(peer.address), std::move(command));
+}
+
+/// Calls `then` on the node's loop, behind the tells that the I/O loop had taken when it ran `command`.
+template <class Command, class Then>
+void IoLoops::post_and_settle(std::size_t loop, Command command, Then then) {
+    const std::uint64_t number = next_command_++;
+    unsettled_.insert(number);
+    post(loop, [this, number, command = std::move(command), then = std::move(then)](LoopHub& hub) {
+        command(hub);
+        hub.flush_tells();
+        hub.way_to_node().report([this, number, then](NodeSide&) {
+            then();
+            unsettled_.erase(number);
+            run_waiters();
+        });
+    });
+}
+
+void IoLoops::when_settled(UniqueFunction<void()> action) {
+    if (is_finished_ || (unsettled_.empty() && waiters_.empty())) return action();
+    waiters_.push_back({next_command_, std::move(action)});
+}
+
+void IoLoops::run_waiters() {
+    while (!waiters_.empty() && (unsettled_.empty() || *unsettled_.begin() >= waiters_.front().after)) {
+        UniqueFunction<void()> action = std::move(waiters_.front().action);
+        waiters_.pop_front();
+        action();
+    }
+}
+
+// --- tells
+
+bool IoLoops::serves(const Address& address) const noexcept {
+    return home_.can_be_peer(address) && address != home_.identity.address();
+}
+
+Hub* IoLoops::hub_of(const Address& address) {
+    if (is_closed_.load(std::memory_order_relaxed)) return nullptr;
+    return serves(address) ? loops_[placement_.loop_of(address)].hub.get() : &home_;
+}
+
+std::optional<TellResult> IoLoops::tell(const ActorAddress& to, const Tell& tell) {
+    const muster::detail::ActorNode* const node = muster::detail::ActorAccess::node(to);
+    if (node == nullptr || is_closed_.load(std::memory_order_relaxed)) return std::nullopt;
+
+    std::atomic<std::uint8_t>& hint = hints_[node->serial % hints_.size()];
+    AssociationTable& likely = loops_[hint.load(std::memory_order_relaxed)].hub->table();
+    if (const std::optional<TellResult> told = likely.tell_if_cached(*node, tell)) [[likely]]
+        return told;
+
+    if (!serves(node->address)) return home_.table().tell(to, tell);
+    const std::size_t loop = placement_.loop_of(node->address);
+    hint.store(static_cast<std::uint8_t>(loop), std::memory_order_relaxed);
+    return loops_[loop].hub->table().tell(to, tell);
+}
+
+PeerTraffic IoLoops::traffic(const Address& peer) {
+    const std::optional<std::size_t> loop = serves(peer) ? placement_.find(peer) : std::nullopt;
+    return loop ? loops_[*loop].hub->traffic(peer) : home_.traffic(peer);
+}
+
+// --- the node's calls
+
+void IoLoops::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink) {
+    home_.start(handler, sink);
+    node_.session_handler = &handler;
+    user_ = dynamic_cast<IoLoopUser*>(&handler);
+    if (user_ != nullptr) user_->attach_io_loops(*this);
+
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop) {
+        std::unique_ptr<LoopReceiver> receiver;
+        if (user_ != nullptr)
+            receiver = user_->make_receiver(*runtimes_[loop]);
+        else if (sink && sink->accepts_calls_on_io_loops())
+            receiver = receiver_that_calls(sink);
+        post(loop, [offer = home_.identity.offer(), receiver = std::move(receiver)](LoopHub& hub) mutable {
+            hub.begin(offer, std::move(receiver));
+        });
+    }
+    node_.detours.start(std::move(sink), user_);
+    probe_.start(user_ != nullptr ? user_->io_loop_probe_interval() : probe_interval_default);
+}
+
+void IoLoops::send(const Destination& to, const ClusterMessage& message) {
+    post_for(to, [to, message](Hub& hub) { hub.routes().send(to, message); });
+}
+
+void IoLoops::send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) {
+    post_for(to,
+             [to, copy = Slice::copy_of(fields)](Hub& hub) { hub.routes().send_metadata(to, copy.bytes()); });
+}
+
+bool IoLoops::send_grant(const UniqueAddress& to, std::span<const std::byte> fields) {
+    if (!serves(to.address())) return false;
+    return post_if_room(placement_.loop_of(to.address()), [to, copy = Slice::copy_of(fields)](LoopHub& hub) {
+        if (!hub.routes().send_grant(to, copy.bytes())) hub.relay().on_grant_unsent(to, copy.bytes());
+    });
+}
+
+void IoLoops::prove(const UniqueAddress& node) {
+    post_for(node, [node](Hub& hub) { hub.claims().prove(node); });
+}
+
+void IoLoops::probe(const UniqueAddress& node) {
+    post_for(node, [node](Hub& hub) { hub.claims().probe(node); });
+}
+
+void IoLoops::quarantine(const UniqueAddress& node, bool harmless) {
+    if (!serves(node.address())) return home_.quarantine(node, harmless);
+    home_.note_quarantine(node, harmless); // for the messages that are on their way here
+    node_.look_at(node);
+    post_and_settle(
+        placement_.loop_of(node.address()),
+        [node, harmless](LoopHub& hub) { hub.quarantine(node, harmless); },
+        [this, node] { node_.detours.finish(node.address(), DetourDelivery::HeldLanes::AreDelivered); });
+}
+
+void IoLoops::expect(const UniqueAddress& node) {
+    if (!serves(node.address())) return home_.expect(node);
+    node_.look_at(node);
+    post_and_settle(
+        placement_.loop_of(node.address()), [node](LoopHub& hub) { hub.expect(node); }, [] {});
+}
+
+void IoLoops::renew_incarnation(Uid uid) {
+    home_.renew_incarnation(uid);
+    ++node_.renewals;
+    const auto key = home_.guard ? home_.guard->key() : nullptr;
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        post_and_settle(
+            loop, [uid, key](LoopHub& hub) { hub.follow_renewal(uid, key); }, [] {});
+}
+
+// --- accepted connections
+
+void IoLoops::hand_over(UniqueAddress peer, std::shared_ptr<net::Connection> connection, Slice received) {
+    home_.tasks.spawn(move_connection(home_.shared_from_this(), std::move(peer), std::move(connection),
+                                      std::move(received)));
+}
+
+net::Task<void> IoLoops::move_connection(std::shared_ptr<Context> /*keep*/, UniqueAddress peer,
+                                         std::shared_ptr<net::Connection> connection, Slice received) {
+    auto moving = std::make_unique<MovingConnection>(home_.budgets, std::move(received));
+    if (auto* const secured = dynamic_cast<tls::Connection*>(connection.get())) {
+        std::unique_ptr<net::Connection> inner = secured->take_apart(moving->tls.emplace());
+        connection = std::move(inner);
+    }
+    auto* const detachable = dynamic_cast<net::DetachableConnection*>(connection.get());
+    MUSTER_ENSURE(detachable != nullptr, "a Runtime with I/O loops can move its connections");
+    auto detached = co_await detachable->detach();
+    if (!detached) {
+        home_.counters.handshakes_failed.add();
+        co_return;
+    }
+
+    moving->socket = std::move(*detached);
+    // As a report, so that the node answers no new connection while one of its loops is stalled.
+    node_.reports.add([this, peer = std::move(peer), moving = std::move(moving)]() mutable {
+        node_.look_at(peer);
+        post(placement_.loop_of(peer.address()),
+             [arrived = std::move(moving)](LoopHub& hub) { hub.adopt(*arrived); });
+    });
+}
+
+net::Task<bool> IoLoops::answer_knock(wire::Token held, wire::Token challenge) {
+    struct Poll {
+        explicit Poll(net::Runtime& runtime) : wake(runtime) {}
+        net::Notifier wake;
+        std::size_t awaited = 0;
+        bool is_answered = false;
+    };
+    const auto poll = std::make_shared<Poll>(home_.runtime);
+    const auto ask = [held, challenge, weak = std::weak_ptr{poll}](LoopHub& hub) {
+        hub.way_to_node().post([weak, is_answered = hub.answers_knock(held, challenge)](NodeSide&) {
+            const std::shared_ptr<Poll> waiting = weak.lock();
+            if (!waiting) return;
+            waiting->is_answered = waiting->is_answered || is_answered;
+            if (--waiting->awaited == 0 || is_answered) waiting->wake.notify();
+        });
+    };
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        if (post_if_room(loop, ask)) ++poll->awaited;
+
+    const Instant deadline = home_.now() + knock_timeout;
+    co_await poll->wake.wait_until(deadline);
+    co_return poll->is_answered;
+}
+
+// --- what the loops learn of the node, and the node of them
+
+Roster::Listener IoLoops::roster_listener() {
+    const auto changed = [this](const Address& address, const Standing& standing) {
+        const std::size_t loop = placement_.loop_of(address);
+        if (standing.is_acquainted) placement_.set_active(address, true);
+        post(loop, [address, standing](LoopHub& hub) { hub.relay().set_standing(address, standing); });
+    };
+    return {changed, [this](const Address& address) { placement_.set_active(address, false); }};
+}
+
+LoopProbe::Listener IoLoops::probe_listener() {
+    const auto send = [this](std::size_t loop) {
+        post(loop, [this, loop, patience = home_.reporter.patience(),
+                    has_handshakes = home_.has_waiting_handshakes()](LoopHub& hub) {
+            hub.on_probe(patience, has_handshakes);
+            hub.way_to_node().post([this, loop](NodeSide&) { probe_.on_reply(loop); });
+        });
+    };
+    const auto stalled = [this] {
+        node_.reports.set_held(true);
+        if (user_ != nullptr) user_->on_io_loop_stalled();
+    };
+    const auto replied = [this](Instant sent) {
+        if (const TransportHandler* const handler = home_.reporter.handler())
+            node_.roster.review(*handler, home_.now());
+        node_.reports.set_held(false);
+        if (user_ != nullptr) user_->on_io_loops_replied(sent);
+    };
+    return {send, stalled, replied};
+}
+
+// --- the end
+
+void IoLoops::shutdown(Instant deadline, UniqueFunction<void()> done) {
+    if (is_closed_.exchange(true)) return home_.runtime.post(std::move(done));
+    probe_.stop();
+    node_.reports.set_held(false);
+    on_finished_ = std::move(done);
+    shutdown_timer_.set(deadline);
+
+    const Instant loops_deadline =
+        deadline - std::clamp((deadline - home_.now()) / 8, Duration{}, last_reports_time_max);
+    parts_running_ = loops_.size() + 1;
+    home_.shutdown(loops_deadline, [this] { on_part_ended(); });
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop)
+        post(loop,
+             [this, loops_deadline](LoopHub& hub) { hub.end(loops_deadline, [this] { on_part_ended(); }); });
+}
+
+void IoLoops::on_part_ended() {
+    MUSTER_ENSURE(parts_running_ != 0, "each part of a transport ends once");
+    if (--parts_running_ == 0) finish();
+}
+
+void IoLoops::finish() {
+    if (!on_finished_) return;
+    const auto keep = home_.shared_from_this(); // a handler may destroy the transport
+    UniqueFunction<void()> done = std::move(on_finished_);
+    node_.detours.finish_all();
+    unsettled_.clear();
+    run_waiters();
+    stop_reporting();
+    done();
+}
+
+void IoLoops::stop_reporting() {
+    is_finished_ = true;
+    shutdown_timer_.set(std::nullopt);
+    probe_.stop();
+    node_.detours.stop();
+    node_.reports.stop();
+    node_.session_handler = nullptr;
+    home_.reporter.finish();
+    user_ = nullptr;
+    waiters_.clear();
+}
+
+void IoLoops::abandon() {
+    is_closed_ = true;
+    stop_reporting();
+    for (std::size_t loop = 0; loop < loops_.size(); ++loop) {
+        std::shared_ptr<LoopHub> hub = std::move(loops_[loop].hub);
+        LoopHub* const released = hub.get();
+        runtimes_[loop]->post([last = std::unique_ptr<LoopHub, ReleaseHub>{released, {std::move(hub)}}] {});
+    }
+    // A shutdown that is under way completes, as that of a single Hub does.
+    if (on_finished_) home_.runtime.post(std::move(on_finished_));
+}
+
+} // namespace muster::transport

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Divides the peers of a TcpClusterTransport among I/O loops (io-loops.md).
+///
+/// Each loop has a LoopHub with the associations, links and sessions of its peers. The Hub on the node's loop
+/// keeps the listener, and the tells that the node sends to itself. A *command* is a call of the node that is
+/// posted to a loop, and a *report* goes the other way. Each keeps its order.
+#include "loop_hub.hpp"
+#include "loop_probe.hpp"
+#include "peer_placement.hpp"
+#include "transport/common/peer_loops.hpp"
+#include <array>
+#include <atomic>
+#include <deque>
+#include <set>
+
+namespace muster::transport {
+
+/// It belongs to the Hub on the node's loop, and to that thread unless marked "any thread".
+class IoLoops final : public PeerLoops, public IoLoopControl {
+public:
+    /// Commands that wait for one loop. Beyond it, those that are best effort are dropped and counted.
+    static constexpr std::size_t commands_max = 16'384;
+    /// For a handler that is no IoLoopUser.
+    static constexpr Duration probe_interval_default = std::chrono::milliseconds{100};
+
+    /// `home` is owned by a shared_ptr.
+    IoLoops(Hub& home, std::vector<net::Runtime*> loops);
+    virtual ~IoLoops();
+    IoLoops(const IoLoops&) = delete;
+    IoLoops& operator=(const IoLoops&) = delete;
+
+    // --- any thread
+    /// The Hub that serves `address`, which is the node's own if no loop does. Null after shutdown().
+    Hub* hub_of(const Address& address);
+    /// As AssociationTable::tell().
+    std::optional<TellResult> tell(const ActorAddress& to, const Tell& tell);
+    PeerTraffic traffic(const Address& peer);
+
+    // --- as ClusterTransport
+    void start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink> sink);
+    void send(const Destination& to, const ClusterMessage& message);
+    void quarantine(const UniqueAddress& node, bool harmless);
+    void expect(const UniqueAddress& node);
+    void prove(const UniqueAddress& node);
+    void probe(const UniqueAddress& node);
+    void renew_incarnation(Uid uid);
+    void shutdown(Instant deadline, UniqueFunction<void()> done);
+    /// As Hub::abandon(). Each loop releases its part when it next runs, or when it is destroyed.
+    void abandon();
+
+    bool serves(const Address& address) const noexcept override;
+    void hand_over(UniqueAddress peer, std::shared_ptr<net::Connection> connection, Slice received) override;
+    net::Task<bool> answer_knock(wire::Token held, wire::Token challenge) override;
+    void send_metadata(const UniqueAddress& to, std::span<const std::byte> fields) override;
+    bool send_grant(const UniqueAddress& to, std::span<const std::byte> fields) override;
+
+    std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
+    void when_settled(UniqueFunction<void()> action) override;
+
+private:
+    struct Loop {
+        std::shared_ptr<LoopHub> hub; ///< null after abandon()
+        std::shared_ptr<std::atomic<std::size_t>> commands = std::make_shared<std::atomic<std::size_t>>(0);
+    };
+    struct Waiter {
+        std::uint64_t after = 0; ///< it waits for the commands with lower numbers
+        UniqueFunction<void()> action;
+    };
+
+    template <class Command>
+    void post(std::size_t loop, Command command);
+    template <class Command>
+    bool post_if_room(std::size_t loop, Command command);
+    template <class Command>
+    void post_for(const Destination& peer, Command command);
+    template <class Command, class Then>
+    void post_and_settle(std::size_t loop, Command command, Then then);
+    void run_waiters();
+    net::Task<void> move_connection(std::shared_ptr<Context> keep, UniqueAddress peer,
+                                    std::shared_ptr<net::Connection> connection, Slice received);
+    Roster::Listener roster_listener();
+    LoopProbe::Listener probe_listener();
+    void on_part_ended();
+    void finish();
+    void stop_reporting();
+
+    Hub& home_;
+    const std::vector<net::Runtime*> runtimes_;
+    Counter& commands_dropped_;
+    PeerPlacement placement_;
+    /// By ActorNode::serial: the loop whose AssociationCache may know that node.
+    std::array<std::atomic<std::uint8_t>, 1024> hints_{};
+    std::atomic<bool> is_closed_{false};
+    std::vector<Loop> loops_;
+    NodeSide node_;
+    LoopProbe probe_;
+    IoLoopUser* user_ = nullptr;
+
+    std::uint64_t next_command_ = 0;
+    std::set<std::uint64_t> unsettled_; ///< the numbers of the commands that when_settled() waits for
+    std::deque<Waiter> waiters_;
+
+    std::size_t parts_running_ = 0; ///< during the shutdown: the loops, and the node's own Hub
+    UniqueFunction<void()> on_finished_;
+    DeadlineTimer shutdown_timer_;
+    bool is_finished_ = false; ///< no report arrives any more
+};
+
+} // namespace muster::transport

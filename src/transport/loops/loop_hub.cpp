@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "loop_hub.hpp"
+
+#include <muster/ensure.hpp>
+
+namespace muster::transport {
+namespace {
+
+constexpr Duration loop_trim_interval = std::chrono::seconds{1};
+
+} // namespace
+
+LoopHub::LoopHub(net::Runtime& loop, const Context& node, WayToNode way)
+    : Hub(loop, node), way_(std::move(way)) {}
+
+void LoopHub::begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver) {
+    MUSTER_ENSURE(runtime.in_runtime_thread() && !loop_sink_, "an I/O loop's Hub begins once, on that loop");
+    identity.set_offer(offer);
+    loop_sink_ = std::make_shared<LoopSink>(*this, way_, std::move(receiver));
+    relay_.start(*loop_sink_);
+    if (!stopping) listen_on_this_host();
+    start(relay_, loop_sink_);
+}
+
+void LoopHub::adopt(MovingConnection& moving) {
+    if (cancelled()) return;
+    auto attached = moving.socket->attach(runtime);
+    if (attached && moving.tls) attached = guard->resume(std::move(*attached), std::move(*moving.tls));
+    if (!attached) {
+        counters.handshakes_failed.add();
+        log().warning("transport.handshake.failed", {},
+                      {{"error", attached.error().message()}, {"side", "acceptor"}});
+        return;
+    }
+    moving.place.set(0);
+    acceptor().serve(std::move(*attached), std::move(moving.received));
+}
+
+void LoopHub::follow_renewal(Uid uid, std::shared_ptr<const tls::IncarnationKey> key) {
+    if (guard) guard->set_next_key(std::move(key));
+    relay_.note_renewal();
+    take_uid(uid);
+}
+
+void LoopHub::on_probe(unsigned patience, bool has_waiting_handshakes) {
+    relay_.set_patience(patience);
+    node_has_waiting_handshakes = has_waiting_handshakes;
+    if (now() - trimmed_at_ < loop_trim_interval) return;
+    trimmed_at_ = now();
+    loop_sink_->trim();
+    table().make_room();
+}
+
+void LoopHub::flush_tells() {
+    if (loop_sink_) loop_sink_->flush();
+}
+
+void LoopHub::gate_opened(const Address& peer) {
+    loop_sink_->on_gate_opened();
+    Hub::gate_opened(peer);
+}
+
+void LoopHub::end(Instant deadline, UniqueFunction<void()> done) {
+    shutdown(deadline, [this, done = std::move(done)]() mutable {
+        if (loop_sink_) loop_sink_->stop();
+        way_.report([report = std::move(done)](NodeSide&) mutable { report(); });
+    });
+}
+
+void LoopHub::release() {
+    abandon();
+    if (loop_sink_) loop_sink_->stop();
+}
+
+} // namespace muster::transport

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The part of a transport that runs on one I/O loop.
+#include "net/connection_transfer.hpp"
+#include "relay.hpp"
+#include "tls/connection.hpp"
+#include "transport/hub.hpp"
+
+namespace muster::transport {
+
+/// An accepted connection between two loops. It counts as an inbound connection meanwhile.
+struct MovingConnection {
+    MovingConnection(const std::shared_ptr<NodeBudgets>& budgets, Slice first_bytes) noexcept
+        : place(budgets, &NodeBudgets::inbound_links), received(std::move(first_bytes)) {
+        place.set(1);
+    }
+
+    BudgetShare place;
+    Slice received;
+    std::optional<tls::Connection::Progress> tls; ///< empty if the transport has no TLS
+    std::unique_ptr<net::DetachedConnection> socket;
+};
+
+/// A Hub without a TCP listener, which reports to a Relay and delivers to a LoopSink. It is made on any
+/// thread, and then belongs to its I/O loop, except for what a Hub allows on any thread.
+class LoopHub final : public Hub {
+public:
+    LoopHub(net::Runtime& loop, const Context& node, WayToNode way);
+
+    /// `receiver` may be null.
+    void begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver);
+    /// Goes on with the handshake of a connection that the node's loop has accepted.
+    void adopt(MovingConnection& moving);
+    /// `key` is null without TLS.
+    void follow_renewal(Uid uid, std::shared_ptr<const tls::IncarnationKey> key);
+    /// The node's state comes with each probe.
+    void on_probe(unsigned patience, bool has_waiting_handshakes);
+    /// Hands on the tells that were delivered so far.
+    void flush_tells();
+    /// As shutdown(). `done` is a report, behind the last tells and the ends of the sessions.
+    void end(Instant deadline, UniqueFunction<void()> done);
+    /// As abandon().
+    void release();
+
+    Relay& relay() noexcept { return relay_; }
+    const WayToNode& way_to_node() const noexcept { return way_; }
+
+private:
+    void gate_opened(const Address& peer) override;
+
+    const WayToNode way_;
+    Relay relay_{*this, way_};
+    std::shared_ptr<LoopSink> loop_sink_; ///< from begin() on
+    Instant trimmed_at_{};
+};
+
+} // namespace muster::transport
