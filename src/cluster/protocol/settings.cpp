@@ -235,8 +235,8 @@ FailureDetectorSettings FailureDetectorSettings::wan() {
 }
 
 std::span<const std::string_view> FailureDetectorSettings::preset_names() noexcept {
-    static constexpr std::array<std::string_view, 4> names{"local", "lan", "wan", "classic"};
-    return names;
+    static constexpr std::array<std::string_view, 4> preset_names{"local", "lan", "wan", "classic"};
+    return preset_names;
 }
 
 std::optional<FailureDetectorSettings> FailureDetectorSettings::preset(std::string_view name) {
