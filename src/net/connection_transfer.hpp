@@ -11,8 +11,8 @@ namespace muster::net {
 class DetachedConnection {
 public:
     virtual ~DetachedConnection() = default;
-    /// Once, on the thread of `loop`. The connection first gives the bytes that its former loop had received
-    /// and nobody had read, so the stream has no gap. Errors: no_memory, limit_reached.
+    /// Once, on the thread of the I/O loop `loop`. The connection first gives the bytes that its former loop
+    /// had received and nobody had read, so the stream has no gap. Errors: no_memory, limit_reached.
     virtual result<std::unique_ptr<Connection>> attach(Runtime& loop) = 0;
 };
 
@@ -20,7 +20,7 @@ public:
 class DetachableConnection {
 public:
     /// No receive or send may be in flight. Afterwards the Connection acts as a closed one, and its end does
-    /// nothing to the socket. Errors: cancelled, closed.
+    /// nothing to the socket. Errors: cancelled, after which the connection is as usable as before; closed.
     virtual Task<result<std::unique_ptr<DetachedConnection>>> detach() = 0;
 
 protected:

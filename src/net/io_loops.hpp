@@ -18,12 +18,16 @@ inline constexpr std::size_t io_loops_max = 64;
 class IoLoopOwner {
 public:
     /// Starts the loop with the first call for its index, which is below io_loops_max. Any thread.
-    /// Errors: no_descriptors, no_memory, a lack of threads, closed (the owner is being destroyed).
+    /// Errors: invalid_argument, no_descriptors, no_memory, a lack of threads, closed (the owner is being
+    /// destroyed), not_supported (in a forked child).
     virtual result<Runtime*> io_loop(std::size_t index) = 0;
 
 protected:
     ~IoLoopOwner() = default;
 };
+
+/// The errors of IoLoopOwner::io_loop() that do not depend on the back end.
+result<void> check_io_loop(std::size_t index, bool is_ending);
 
 /// Errors: those of IoLoopOwner::io_loop(), and not_supported for an application's own Runtime.
 inline result<Runtime*> io_loop_of(Runtime& runtime, std::size_t index) {

@@ -38,10 +38,15 @@ private:
 
 LoopContext::~LoopContext() {
     close();
-    if (inbox_empty()) return;
-    // A Runtime and its workers are closed one after the other, and may post to each other meanwhile.
+    destroy_late_posts();
+}
+
+bool LoopContext::destroy_late_posts() noexcept {
+    if (!closing_ || inbox_empty()) return false;
+    // The loops of a Runtime are closed one after the other, and may post to each other meanwhile.
     const Scope scope(*this);
     destroy_queued();
+    return true;
 }
 
 bool LoopContext::running_in_this_thread() const noexcept {

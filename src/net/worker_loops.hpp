@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The workers of a Runtime (Runtime::worker), and which of them the calling thread runs.
+/// Which worker of a Runtime (Runtime::worker) the calling thread runs. owned_loops.hpp starts them.
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <muster/net/runtime.hpp>
-#include <mutex>
-#include <vector>
 
 namespace muster::net {
 
@@ -32,31 +29,5 @@ private:
 
 /// The errors of Runtime::worker that do not depend on the back end.
 result<void> check_worker(std::size_t index, bool is_ending);
-
-/// Workers use epoll with either back end, since the node's sockets stay on its own loop. The owner calls
-/// stop() before it closes its loop, and terminate() afterwards.
-class WorkerLoops {
-public:
-    WorkerLoops(Runtime& parent, const IdlePolicy& idle);
-    ~WorkerLoops();
-    WorkerLoops(const WorkerLoops&) = delete;
-    WorkerLoops& operator=(const WorkerLoops&) = delete;
-
-    /// Any thread.
-    result<Runtime*> get(std::size_t index);
-    /// Joins the threads, each after its running handler.
-    void stop() noexcept;
-    /// Destroys their coroutines and queued work.
-    void terminate() noexcept;
-
-private:
-    class Worker;
-
-    Runtime& parent_;
-    const IdlePolicy idle_;
-    std::mutex mutex_;
-    std::vector<std::unique_ptr<Worker>> workers_; ///< null where none was started; constant once stopped
-    bool is_stopped_ = false;
-};
 
 } // namespace muster::net

@@ -7,6 +7,7 @@
 #include <muster/sim/runtime.hpp>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 namespace muster::sim {
 
@@ -21,6 +22,9 @@ public:
 
     Balance balance() const override;
     const Metrics& metrics() const noexcept override { return *metrics_; }
+
+    /// From now on balance() covers this I/O loop of the process, too.
+    void add_io_loop(std::shared_ptr<const ProcessLeakCounter> loop) { io_loops_.push_back(std::move(loop)); }
 
     /// The process's loop; null once it has ended.
     const net::LoopContext* loop() const noexcept { return loop_; }
@@ -47,6 +51,9 @@ public:
     }
 
 private:
+    void add_own(Balance& balance) const noexcept;
+
+    std::vector<std::shared_ptr<const ProcessLeakCounter>> io_loops_;
     const net::LoopContext* loop_ = nullptr;
     std::shared_ptr<const Metrics> metrics_;
     std::shared_ptr<const ChunkPool> chunks_;

@@ -37,6 +37,7 @@ void Process::terminate() noexcept {
 }
 
 void Process::turn() {
+    is_woken_ = false;
     if (std::exchange(asleep_, false)) awake();
     // A handler's exception leaves Network::run(); the process goes on.
     struct Sleep {

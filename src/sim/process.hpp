@@ -31,14 +31,20 @@ public:
     void turn();
     /// Turns until nothing is ready; false when that does not come to an end.
     bool settle();
+    /// Whether something was posted since its last turn, which had left nothing ready.
+    bool is_woken() const noexcept { return is_woken_; }
     /// Asks for a turn, so that a timer set from outside a turn is noticed.
     void timer_set();
     /// Destroys coroutines and queued work.
     void terminate() noexcept;
     /// Runtime::spend().
     void spend(Duration cost) noexcept;
-    /// From now on its segments cost time on `cpu`.
-    void run_on(SharedCpu& cpu) noexcept { cpu_ = &cpu; }
+    /// From now on its segments cost time on `cpu`. `thread`: as in SharedCpu::Account.
+    void run_on(SharedCpu& cpu, std::size_t thread) noexcept {
+        cpu_ = &cpu;
+        account_.thread = thread;
+    }
+    SharedCpu* cpu() const noexcept { return cpu_; }
     /// A handler sends `segment`.
     void pay_for(const Segment& segment);
     /// `segment` has arrived. The next turn pays for it.
@@ -55,7 +61,8 @@ public:
         return fabric_.wall_at(fabric_.now() + busy_for()) + clock_.wall_offset;
     }
     void set_clock(Clock clock) noexcept;
-    /// Makes this loop a worker of `parent`'s process, with its clock as it is now.
+    /// Makes this a further loop of `parent`'s process, with its clock as it is now. For an I/O loop,
+    /// `worker` is the default value.
     void follow(const Process& parent, net::CurrentWorker worker) noexcept;
     void pause() noexcept { paused_ = true; }
     void resume();
@@ -65,7 +72,10 @@ public:
 private:
     friend class Fabric;
     void poll(Instant) override {}
-    void wake() noexcept override { fabric_.make_runnable(*this); }
+    void wake() noexcept override {
+        is_woken_ = true;
+        fabric_.make_runnable(*this);
+    }
 
     /// If the process is busy, schedules its next turn for later and returns true.
     bool defer_turn();
@@ -93,6 +103,7 @@ private:
     SharedCpu* cpu_ = nullptr; ///< null: segments cost nothing
     SharedCpu::Account account_{.host = host_};
     bool asleep_ = false;
+    bool is_woken_ = false;
     bool paused_ = false;
     bool queued_ = false; ///< in the Fabric's runnable_
 };

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/runtime.hpp>
 
+#include "net/connection_transfer.hpp"
+#include "net/io_loops.hpp"
 #include "socket.hpp"
 #include <algorithm>
 #include <boost/asio/this_coro.hpp>
 #include <fmt/format.h>
 #include <map>
 #include <muster/ensure.hpp>
+#include <optional>
 #include <vector>
 
 namespace muster::sim {
@@ -15,7 +18,25 @@ namespace asio = boost::asio;
 
 namespace {
 
-class SimConnection final : public net::Connection {
+/// The former loop stays the socket's Process until attach(), so the socket closes when the process ends.
+class SimDetachedConnection final : public net::DetachedConnection {
+public:
+    explicit SimDetachedConnection(std::shared_ptr<Socket> socket)
+        : socket_(std::move(socket)), leak_counter_(socket_->process()->leak_counter()) {
+        leak_counter_->count_stream(1);
+    }
+    ~SimDetachedConnection() override {
+        leak_counter_->count_stream(-1);
+        if (socket_) socket_->close(net::Close::Abort);
+    }
+    result<std::unique_ptr<net::Connection>> attach(net::Runtime& loop) override;
+
+private:
+    std::shared_ptr<Socket> socket_; ///< null once attached
+    std::shared_ptr<ProcessLeakCounter> leak_counter_;
+};
+
+class SimConnection final : public net::Connection, public net::DetachableConnection {
 public:
     SimConnection(std::shared_ptr<Socket> socket, std::shared_ptr<Metrics> metrics,
                   std::shared_ptr<ProcessLeakCounter> leak_counter)
@@ -25,7 +46,7 @@ public:
         leak_counter_->count_stream(1);
     }
     ~SimConnection() override {
-        open_.add(-1);
+        if (!is_detached_) open_.add(-1);
         leak_counter_->count_stream(-1);
         socket_->abandon();
     }
@@ -37,12 +58,38 @@ public:
     void close(net::Close how) override { socket_->close(how); }
     const net::Endpoint& local() const noexcept override { return socket_->names().local; }
     const net::Endpoint& remote() const noexcept override { return socket_->names().remote; }
+    net::Task<result<std::unique_ptr<net::DetachedConnection>>> detach() override {
+        if (!self_) self_ = std::make_shared<SimConnection*>(this);
+        return detach_if_alive(self_);
+    }
 
 private:
+    static net::Task<result<std::unique_ptr<net::DetachedConnection>>>
+    detach_if_alive(std::weak_ptr<SimConnection*> connection) {
+        const auto cancellation = co_await asio::this_coro::cancellation_state;
+        if (cancellation.cancelled() != asio::cancellation_type::none)
+            co_return Error{Errc::cancelled, "detach", {}, {}};
+        const auto alive = connection.lock();
+        if (!alive || !(*alive)->socket_->open()) co_return Error{Errc::closed, "detach", {}, {}};
+        co_return (*alive)->give_up_socket();
+    }
+
+    /// Leaves this handle with a closed socket of the same names.
+    std::unique_ptr<net::DetachedConnection> give_up_socket() {
+        MUSTER_ENSURE(!socket_->has_operation(), "a connection is detached without a receive or send");
+        auto closed = std::make_shared<Socket>(*socket_->process(), socket_->names(), socket_->connection());
+        closed->close(net::Close::Abort);
+        is_detached_ = true;
+        open_.add(-1);
+        return std::make_unique<SimDetachedConnection>(std::exchange(socket_, std::move(closed)));
+    }
+
     std::shared_ptr<Socket> socket_;
     std::shared_ptr<Metrics> metrics_; // may outlive the Runtime with us
     std::shared_ptr<ProcessLeakCounter> leak_counter_;
     Gauge& open_;
+    std::shared_ptr<SimConnection*> self_; ///< for a detach() that starts after this is destroyed
+    bool is_detached_ = false;
 };
 
 class SimListener final : public net::Listener {
@@ -80,7 +127,7 @@ private:
     std::shared_ptr<ProcessLeakCounter> leak_counter_;
 };
 
-class SimRuntime final : public Runtime {
+class SimRuntime final : public Runtime, public net::IoLoopOwner {
 public:
     SimRuntime(Fabric& fabric, HostId host, net::RuntimeOptions options)
         : fabric_(fabric), process_(fabric, host, std::make_shared<ProcessLeakCounter>(metrics_, chunks_)),
@@ -95,21 +142,24 @@ public:
         process_.measure(metrics_->histogram("runtime.timer.lateness_ns"));
     }
 
-    /// A worker of `parent`.
-    SimRuntime(SimRuntime& parent, std::size_t index)
+    /// The worker of `parent` with that index, or without one an I/O loop.
+    SimRuntime(SimRuntime& parent, std::optional<std::size_t> worker_index)
         : metrics_(parent.metrics_), chunks_(parent.chunks_), fabric_(parent.fabric_),
           process_(fabric_, parent.host(), std::make_shared<ProcessLeakCounter>(metrics_, chunks_)),
           random_(fabric_.fork_random()), log_(stderr_log_sink(), [this] { return process_.wall_now(); }, {}),
           resolve_queue_max_(parent.resolve_queue_max_), parent_(&parent) {
-        process_.follow(parent.process_, {index, this});
+        if (worker_index) as_worker_ = {*worker_index, this};
+        process_.follow(parent.process_, as_worker_);
     }
 
     ~SimRuntime() override {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed from inside itself");
         is_ending_ = true;
         process_.terminate();
-        for (const auto& [index, worker] : workers_) worker->process_.terminate();
+        for_each_owned([](SimRuntime& loop) { loop.process_.terminate(); });
+        destroy_late_posts();
         workers_.clear();
+        io_loops_.clear();
         for (const auto& listener : listeners_) {
             if (const auto alive = listener.lock()) alive->close();
         }
@@ -161,6 +211,9 @@ public:
         if (!worker) worker = std::make_unique<SimRuntime>(*this, index);
         return worker.get();
     }
+    result<net::Runtime*> io_loop(std::size_t index) override;
+    /// As DetachedConnection::attach().
+    std::unique_ptr<net::Connection> adopt(std::shared_ptr<Socket> socket);
 
     Logger& log() noexcept override { return parent_ ? parent_->log_ : log_; }
     Metrics& metrics() noexcept override { return *metrics_; }
@@ -169,28 +222,40 @@ public:
     HostId host() const noexcept override { return process_.host(); }
     void pause() noexcept override {
         process_.pause();
-        for (const auto& [index, worker] : workers_) worker->pause();
+        for_each_owned([](SimRuntime& loop) { loop.pause(); });
     }
     void resume() noexcept override {
         process_.resume();
-        for (const auto& [index, worker] : workers_) worker->resume();
+        for_each_owned([](SimRuntime& loop) { loop.resume(); });
     }
     bool paused() const noexcept override { return process_.paused(); }
     void set_clock(Clock clock) noexcept override {
         if (parent_) return parent_->set_clock(clock);
         process_.set_clock(clock);
-        for (const auto& [index, worker] : workers_) worker->process_.follow(process_, {index, worker.get()});
+        for_each_owned([this](SimRuntime& loop) { loop.process_.follow(process_, loop.as_worker_); });
     }
     std::shared_ptr<const LeakCounter> leak_counter() const override { return process_.leak_counter(); }
     bool settle() override {
+        if (!io_loops_.empty()) return settle_with_io_loops();
         bool is_settled = process_.settle();
         for (const auto& [index, worker] : workers_) is_settled = worker->settle() && is_settled;
         return workers_.empty() ? is_settled : process_.settle() && is_settled;
     }
     void spend(Duration cost) noexcept override { process_.spend(cost); }
-    void run_on(SharedCpu& cpu) noexcept { process_.run_on(cpu); }
+    void run_on(SharedCpu& cpu) noexcept {
+        process_.run_on(cpu, 0);
+        for (const auto& [index, loop] : io_loops_) loop->process_.run_on(cpu, 1 + index);
+    }
 
 private:
+    /// The workers, then the I/O loops.
+    template <class Visit>
+    void for_each_owned(const Visit& visit) {
+        for (const auto& [index, worker] : workers_) visit(*worker);
+        for (const auto& [index, loop] : io_loops_) visit(*loop);
+    }
+    bool settle_with_io_loops();
+    void destroy_late_posts() noexcept;
     result<Socket::Names> route(const net::Endpoint& to);
 
     std::shared_ptr<Metrics> metrics_ = std::make_shared<Metrics>();
@@ -202,10 +267,64 @@ private:
     std::vector<std::weak_ptr<ListenSocket>> listeners_;
     std::size_t resolve_queue_max_;
     std::size_t resolving_ = 0;
-    SimRuntime* const parent_ = nullptr; ///< of a worker
+    SimRuntime* const parent_ = nullptr; ///< of a worker or I/O loop
+    net::CurrentWorker as_worker_;
     std::map<std::size_t, std::unique_ptr<SimRuntime>> workers_;
+    std::map<std::size_t, std::unique_ptr<SimRuntime>> io_loops_;
     bool is_ending_ = false;
 };
+
+result<net::Runtime*> SimRuntime::io_loop(std::size_t index) {
+    if (parent_) return parent_->io_loop(index);
+    if (auto ok = net::check_io_loop(index, is_ending_); !ok) return std::move(ok).error();
+    auto& loop = io_loops_[index];
+    if (loop) return loop.get();
+
+    loop = std::make_unique<SimRuntime>(*this, std::nullopt);
+    loop->process_.measure(metrics_->histogram("runtime.timer.lateness_ns"));
+    process_.leak_counter()->add_io_loop(loop->process_.leak_counter());
+    if (SharedCpu* const cpu = process_.cpu()) loop->process_.run_on(*cpu, 1 + index);
+    return loop.get();
+}
+
+std::unique_ptr<net::Connection> SimRuntime::adopt(std::shared_ptr<Socket> socket) {
+    MUSTER_ENSURE(parent_ != nullptr && as_worker_.runtime == nullptr && in_runtime_thread(),
+                  "a connection is attached to an I/O loop, on its thread");
+    MUSTER_ENSURE(socket->process() != nullptr && socket->process()->runtime() == parent_,
+                  "a connection stays in its process");
+    socket->move_to(process_);
+    return std::make_unique<SimConnection>(std::move(socket), metrics_, process_.leak_counter());
+}
+
+result<std::unique_ptr<net::Connection>> SimDetachedConnection::attach(net::Runtime& loop) {
+    MUSTER_ENSURE(socket_ != nullptr, "a connection is attached once");
+    return dynamic_cast<SimRuntime&>(loop).adopt(std::move(socket_));
+}
+
+/// A transport ends by several posts between its loops, so all settle until none has woken another.
+bool SimRuntime::settle_with_io_loops() {
+    constexpr int rounds_max = 100;
+    for (int round = 0; round < rounds_max; ++round) {
+        bool is_settled = process_.settle();
+        for_each_owned(
+            [&is_settled](SimRuntime& loop) { is_settled = loop.process_.settle() && is_settled; });
+        if (!is_settled) return false;
+
+        bool is_woken = process_.is_woken();
+        for_each_owned([&is_woken](SimRuntime& loop) { is_woken = is_woken || loop.process_.is_woken(); });
+        if (!is_woken) return true;
+    }
+    return false;
+}
+
+/// A late post may own an object whose destructor uses any loop, so all are destroyed before the first loop.
+void SimRuntime::destroy_late_posts() noexcept {
+    for (bool found_any = true; found_any;) {
+        found_any = process_.destroy_late_posts();
+        for_each_owned(
+            [&found_any](SimRuntime& loop) { found_any = loop.process_.destroy_late_posts() || found_any; });
+    }
+}
 
 net::Task<result<std::vector<net::Endpoint>>> SimRuntime::resolve(std::string host, std::uint16_t port,
                                                                   Instant deadline, net::NamedBy /*by*/) {

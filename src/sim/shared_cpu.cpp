@@ -58,7 +58,7 @@ Duration SharedCpu::run(Account& account, Duration work, Instant now) {
         at += part;
     }
     idle_at_ = std::max(idle_at_, now) + used / cores_;
-    busy_until_[account.host] = account.busy_until = at;
+    busy_until_[{account.host, account.thread}] = account.busy_until = at;
     return at - began;
 }
 

@@ -3,6 +3,7 @@
 /// Cores that simulated processes share, and that their own traffic uses up (muster-sim.md, Fleets).
 #include <map>
 #include <muster/sim/runtime.hpp>
+#include <utility>
 
 namespace muster::sim {
 
@@ -12,9 +13,10 @@ class SharedCpu {
 public:
     static constexpr Duration time_slice = std::chrono::milliseconds{3};
 
-    /// The state of one process.
+    /// The state of one process, or of one of its I/O loops.
     struct Account {
         HostId host{};
+        std::size_t thread = 0;              ///< 0: the main loop; else 1 + the index of the I/O loop
         Duration unpaid{};                   ///< work that has arrived since its last turn
         Duration slice_left{};               ///< 0: it needs a core again
         Duration wait{};                     ///< for a core, as of the start of its turn
@@ -51,12 +53,14 @@ private:
     std::int64_t cores_;
     Duration segment_cost_;
     std::map<HostId, Slowdown> slowdowns_;
-    std::map<HostId, Instant> busy_until_; ///< of the processes that run or wait for a core
-    Instant idle_at_ = Instant::min();     ///< when the cores have done all work so far
+    /// Of the threads that run or wait for a core.
+    std::map<std::pair<HostId, std::size_t>, Instant> busy_until_;
+    Instant idle_at_ = Instant::min(); ///< when the cores have done all work so far
     std::uint64_t segments_ = 0;
 };
 
-/// From now on the main loop of `process`, which a Network has made, runs on `cpu`. That must outlive it.
+/// From now on the main loop and the I/O loops of `process`, which a Network has made, run on `cpu`. That
+/// must outlive it.
 void run_on(SharedCpu& cpu, Runtime& process);
 
 } // namespace muster::sim

@@ -32,6 +32,9 @@ public:
     void abandon();
     /// The process is gone: closes the connection as its kernel would.
     void orphan() noexcept;
+    /// From now on `loop`, another loop of its process, uses it.
+    void move_to(Process& loop) noexcept { process_ = &loop; }
+    bool has_operation() const noexcept { return sending_ || readable_.waiting(); }
 
     /// Both ends read reset, whatever the network would do.
     void break_connection();

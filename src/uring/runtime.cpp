@@ -2,6 +2,7 @@
 #include "runtime.hpp"
 
 #include "base/own_thread.hpp"
+#include "io_loop.hpp"
 #include "net/descriptor_table.hpp"
 #include "net/owned_run.hpp"
 #include "self_test.hpp"
@@ -24,7 +25,7 @@ WallTime read_wall_clock() noexcept {
 
 Runtime::Runtime(const Options& options)
     : log_(options.log_sink ? options.log_sink : stderr_log_sink(), read_wall_clock, options.log),
-      workers_(*this, options.idle) {
+      owned_(*this, options, [this](net::LoopRole role) { return make_io_loop(*this, role, trusted_); }) {
     log_.count_into(metrics_);
 }
 
@@ -33,6 +34,7 @@ result<std::unique_ptr<net::Runtime>> Runtime::create(Options options) {
     auto trusted = trusted_options(
         options, [](const Options& tried) { return self_test(tried); }, runtime->log_);
     if (!trusted) return trusted.error();
+    runtime->trusted_ = *trusted;
     Capabilities found;
     auto context = Context::create(*trusted, runtime->metrics_, found);
     if (!context) return context.error();
@@ -57,16 +59,18 @@ void Runtime::operator delete(Runtime* runtime, std::destroying_delete_t) noexce
 }
 
 Runtime::~Runtime() {
-    workers_.stop();
+    owned_.stop_workers();
     if (thread_.joinable()) {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed by its own thread");
         stop();
         thread_.join();
     }
+    owned_.stop_io_loops();
     resolver_.reset(); // nothing comes in from its thread any more
+    if (!context_) return;
     // The coroutines die while everything they use is there, also through this Runtime.
-    if (context_) context_->shut_down();
-    workers_.terminate();
+    context_->shut_down();
+    owned_.terminate(*context_);
 }
 
 WallTime Runtime::wall_now() const noexcept { return read_wall_clock(); }
@@ -114,7 +118,12 @@ void Runtime::run_until(Instant when) {
 
 result<net::Runtime*> Runtime::worker(std::size_t index) {
     if (auto claimed = context_->owner().claim(); !claimed) return claimed.error();
-    return workers_.get(index);
+    return owned_.worker(index);
+}
+
+result<net::Runtime*> Runtime::io_loop(std::size_t index) {
+    if (auto claimed = context_->owner().claim(); !claimed) return claimed.error();
+    return owned_.io_loop(index);
 }
 
 void Runtime::start_thread() {

@@ -2,7 +2,7 @@
 #pragma once
 /// net::Runtime on a Context.
 #include "context.hpp"
-#include "net/worker_loops.hpp"
+#include "net/owned_loops.hpp"
 #include <muster/net/resolver.hpp>
 #include <muster/net/runtime.hpp>
 #include <new>
@@ -10,7 +10,7 @@
 
 namespace muster::uring {
 
-class Runtime final : public net::Runtime {
+class Runtime final : public net::Runtime, public net::IoLoopOwner {
 public:
     /// Errors: as uring::make_runtime().
     static result<std::unique_ptr<net::Runtime>> create(Options options);
@@ -39,6 +39,7 @@ public:
     Metrics& metrics() noexcept override { return metrics_; }
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
     result<net::Runtime*> worker(std::size_t index) override;
+    result<net::Runtime*> io_loop(std::size_t index) override;
 
 private:
     explicit Runtime(const Options& options);
@@ -49,7 +50,8 @@ private:
     std::unique_ptr<Context> context_;
     std::optional<net::Resolver> resolver_;
     std::thread thread_;
-    net::WorkerLoops workers_;
+    Options trusted_; ///< what has passed the self-test
+    net::OwnedLoops owned_;
 };
 
 } // namespace muster::uring

@@ -72,7 +72,7 @@ std::unique_ptr<net::PeerProcess> Stream::peer_process() const {
 // --- receiving
 
 void Stream::arm_receive() {
-    if (!receive_.idle() || at_end_ || paused_ || context_->closing()) return;
+    if (!receive_.idle() || at_end_ || paused_ || is_detaching_ || context_->closing()) return;
     if (piecemeal_ && phase_ == Phase::Open && queued_bytes_ >= piecemeal_bytes) return; // pop() goes on
     receive_.self = this;
     context_->start(receive_);
@@ -116,6 +116,7 @@ void Stream::on_receive(int result, std::uint32_t flags) {
             on_end(-result);
     }
     if (!receive_.idle()) return;
+    if (is_detaching_) detacher_.complete({});
     if (phase_ == Phase::Ending) {
         close_if_idle();
     } else if (at_end_) {

@@ -2,6 +2,7 @@
 #pragma once
 /// One connection on the ring, and the handle that users hold.
 #include "context.hpp"
+#include "net/detached_socket.hpp"
 #include "operation.hpp"
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
@@ -29,6 +30,8 @@ public:
     /// Takes over the connected, blocking `descriptor`.
     static Ptr open(Context& context, int descriptor, const net::Endpoint& local,
                     const net::Endpoint& remote);
+    /// Goes on with a socket that another loop has detached.
+    static Ptr adopt(Context& context, net::DetachedSocket& socket);
     ~Stream();
 
     const net::Endpoint& local() const noexcept { return local_; }
@@ -52,6 +55,8 @@ public:
     void close(net::Close how);
     /// Nobody holds the connection any more: aborts what is open, lets a graceful close go on.
     void release();
+    /// As net::DetachableConnection::detach.
+    static net::Task<result<std::unique_ptr<net::DetachedConnection>>> detach(Ptr self);
 
 private:
     class Receive final : public Operation {
@@ -121,6 +126,7 @@ private:
     void close_if_idle();
     void close_descriptor() noexcept;
     void orphan() noexcept override;
+    std::unique_ptr<net::DetachedConnection> give_up_socket();
 
     Context* context_; ///< null when the loop is gone
     int descriptor_;
@@ -150,9 +156,12 @@ private:
     std::size_t direct_bytes_ = 0;
     int send_error_ = 0; ///< once a send failed, every later one does
     net::TimerId linger_timer_ = net::TimerId::None;
+
+    bool is_detaching_ = false;  ///< no further receive starts
+    net::Waiter<void> detacher_; ///< waits for the last completion of receive_
 };
 
-class Connection final : public net::Connection, public net::DirectSender {
+class Connection final : public net::Connection, public net::DirectSender, public net::DetachableConnection {
 public:
     Connection(Stream::Ptr stream, boost::asio::any_io_executor executor) noexcept
         : stream_(std::move(stream)), executor_(std::move(executor)) {}
@@ -169,6 +178,9 @@ public:
     const net::Endpoint& remote() const noexcept override { return stream_->remote(); }
     bool same_user() const noexcept override { return stream_->same_user(); }
     std::unique_ptr<net::PeerProcess> peer_process() const override { return stream_->peer_process(); }
+    net::Task<result<std::unique_ptr<net::DetachedConnection>>> detach() override {
+        return Stream::detach(stream_);
+    }
 
 private:
     Stream::Ptr stream_;

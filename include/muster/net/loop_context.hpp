@@ -113,6 +113,9 @@ public:
     void stop() noexcept;
     bool stop_requested() const noexcept { return stop_.load(std::memory_order_relaxed); }
 
+    /// Destroys the work that was posted after the loop was closed. False if there was none.
+    bool destroy_late_posts() noexcept;
+
     virtual Instant now() const noexcept = 0;
 
 protected:

@@ -103,7 +103,8 @@ public:
 /// run() and run_until() run the whole Network; stop() ends that. start_thread() is an error here (ENSURE).
 ///
 /// Its workers are sim::Runtimes, too, which pause and resume with it. pause() and spend() of a worker stall
-/// only that worker. An exception that leaves a worker's handler leaves run().
+/// only that worker. An exception that leaves a worker's handler leaves run(). The same holds for its I/O
+/// loops, whose resources its LeakCounter covers.
 class Runtime : public net::Runtime {
 public:
     virtual HostId host() const noexcept = 0;

@@ -42,14 +42,17 @@ int to_milliseconds(Duration wait) noexcept {
 } // namespace
 
 void Fd::reset() noexcept {
-    if (fd_ < 0) return;
+    if (fd_ >= 0) ::close(release());
+}
+
+int Fd::release() noexcept {
     if (const auto epoll = epoll_.lock()) {
         // A forked child shares the instance with its parent.
         if (!epoll->fork_stamp.is_foreign()) epoll_ctl(epoll->get(), EPOLL_CTL_DEL, fd_, nullptr);
         --epoll->watched;
     }
     epoll_.reset();
-    ::close(std::exchange(fd_, -1));
+    return std::exchange(fd_, -1);
 }
 
 result<std::unique_ptr<EpollLoop>> EpollLoop::create() {

@@ -38,6 +38,8 @@ public:
     }
     ~Fd() { reset(); }
     void reset() noexcept;
+    /// Leaves the epoll instance. The caller closes the descriptor.
+    int release() noexcept;
     int get() const noexcept { return fd_; }
     explicit operator bool() const noexcept { return fd_ >= 0; }
 

@@ -17,7 +17,7 @@ namespace asio = boost::asio;
 
 namespace {
 
-class EpollConnection final : public Connection, public DirectSender {
+class EpollConnection final : public Connection, public DirectSender, public DetachableConnection {
 public:
     explicit EpollConnection(std::shared_ptr<Stream> stream) noexcept : stream_(std::move(stream)) {}
     ~EpollConnection() override { stream_->abandon(); }
@@ -33,6 +33,7 @@ public:
     const Endpoint& remote() const noexcept override { return stream_->remote(); }
     bool same_user() const noexcept override { return stream_->same_user(); }
     std::unique_ptr<PeerProcess> peer_process() const override { return stream_->peer_process(); }
+    Task<result<std::unique_ptr<DetachedConnection>>> detach() override { return Stream::detach(stream_); }
 
 private:
     std::shared_ptr<Stream> stream_;
@@ -102,6 +103,12 @@ result<std::unique_ptr<Listener>> listen(std::shared_ptr<Shared> shared, Endpoin
     auto acceptor = std::make_shared<Acceptor>(std::move(shared), std::move(fd));
     if (auto opened = acceptor->open(at, options); !opened) return opened.error();
     return std::make_unique<EpollListener>(std::move(acceptor));
+}
+
+result<std::unique_ptr<Connection>> adopt(std::shared_ptr<Shared> shared, DetachedSocket& socket) {
+    auto stream = std::make_shared<Stream>(std::move(shared), Fd{socket.take_descriptor()});
+    if (auto resumed = stream->resume(socket.state()); !resumed) return resumed.error();
+    return std::make_unique<EpollConnection>(std::move(stream));
 }
 
 result<void> Acceptor::open(const Endpoint& at, const ListenOptions& options) {

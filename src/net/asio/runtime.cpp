@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/own_thread.hpp"
 #include "net/descriptor_table.hpp"
+#include "net/owned_loops.hpp"
 #include "net/owned_run.hpp"
-#include "net/worker_loops.hpp"
 #include "sockets.hpp"
 #include <cerrno>
 #include <muster/net/asio_runtime.hpp>
@@ -21,13 +21,17 @@ WallTime read_wall_clock() noexcept {
     return {static_cast<std::int64_t>(t.tv_sec) * 1000 + t.tv_nsec / 1'000'000};
 }
 
-class AsioRuntime final : public Runtime {
+class AsioRuntime final : public Runtime, public IoLoopOwner {
 public:
     AsioRuntime(std::unique_ptr<epoll::EpollLoop> loop, RuntimeOptions options)
-        : loop_(std::move(loop)), shared_(std::make_shared<epoll::Shared>(*loop_)),
+        : loop_(std::move(loop)),
+          shared_(std::make_shared<epoll::Shared>(*loop_, std::make_shared<Metrics>())),
           log_(options.log_sink ? std::move(options.log_sink) : stderr_log_sink(), &read_wall_clock,
                options.log),
-          resolver_(std::in_place, *this, options.resolve_queue_max), workers_(*this, options.idle) {
+          resolver_(std::in_place, *this, options.resolve_queue_max),
+          owned_(*this, options, [this, idle = options.idle](LoopRole role) {
+              return make_epoll_loop(*this, role, idle, shared_->registry);
+          }) {
         shared_->metrics.gauge("runtime.backend.epoll").set(1);
         log_.count_into(shared_->metrics);
         loop_->configure(options.idle, shared_->metrics);
@@ -42,15 +46,16 @@ public:
 
     ~AsioRuntime() override {
         MUSTER_ENSURE(!in_runtime_thread(), "a Runtime is not destroyed from inside itself");
-        workers_.stop();
+        owned_.stop_workers();
         if (thread_.joinable()) {
             loop_->stop();
             thread_.join();
         }
+        owned_.stop_io_loops();
         resolver_.reset();
         // Coroutines are destroyed while everything that their destructors may call still exists.
         loop_->terminate();
-        workers_.terminate();
+        owned_.terminate(*loop_);
     }
 
     std::string_view backend() const noexcept override { return "epoll"; }
@@ -115,7 +120,11 @@ public:
     const std::shared_ptr<ChunkPool>& chunks() noexcept override { return chunks_; }
     result<Runtime*> worker(std::size_t index) override {
         if (auto claimed = loop_->owner().claim(); !claimed) return claimed.error();
-        return workers_.get(index);
+        return owned_.worker(index);
+    }
+    result<Runtime*> io_loop(std::size_t index) override {
+        if (auto claimed = loop_->owner().claim(); !claimed) return claimed.error();
+        return owned_.io_loop(index);
     }
 
 private:
@@ -125,7 +134,7 @@ private:
     Logger log_;
     std::optional<Resolver> resolver_;
     std::thread thread_;
-    WorkerLoops workers_;
+    OwnedLoops owned_;
 };
 
 result<std::unique_ptr<Runtime>> make(result<std::unique_ptr<epoll::EpollLoop>> loop,

@@ -5,6 +5,7 @@
 /// The object a user holds (a Connection) is a handle on a Stream, which the operations in flight share: they
 /// end in order when the handle goes first.
 #include "epoll_loop.hpp"
+#include "net/detached_socket.hpp"
 #include <muster/buffer.hpp>
 #include <muster/net/runtime.hpp>
 #include <optional>
@@ -14,14 +15,15 @@ namespace muster::net::epoll {
 
 /// What all sockets of one Runtime share. Outlives the Runtime with them; only `loop` does not.
 struct Shared {
-    explicit Shared(EpollLoop& l);
+    Shared(EpollLoop& l, std::shared_ptr<Metrics> r);
 
     EpollLoop& loop;
     boost::asio::any_io_executor executor;
     /// Large, so that one system call receives a burst of frames or a whole large payload.
     static constexpr std::size_t receive_buffer_bytes = 256 * 1024;
     std::shared_ptr<ChunkPool> receive_buffers = ChunkPool::create(receive_buffer_bytes, 16);
-    Metrics metrics;
+    std::shared_ptr<Metrics> registry; ///< a Runtime and its I/O loops have the same
+    Metrics& metrics = *registry;
     Counter& bytes_received = metrics.counter("net.receive.bytes");
     Counter& receives = metrics.counter("net.receive.calls");
     Counter& bytes_sent = metrics.counter("net.send.bytes");
@@ -36,6 +38,8 @@ struct Shared {
 Task<result<std::unique_ptr<Connection>>> connect(std::shared_ptr<Shared> shared, Endpoint to,
                                                   ConnectOptions options);
 result<std::unique_ptr<Listener>> listen(std::shared_ptr<Shared> shared, Endpoint at, ListenOptions options);
+/// As OwnedLoop::adopt().
+result<std::unique_ptr<Connection>> adopt(std::shared_ptr<Shared> shared, DetachedSocket& socket);
 
 /// One connected socket.
 class Stream final : public Watched {
@@ -63,6 +67,10 @@ public:
     void close(Close how);
     /// The handle is gone.
     void abandon();
+    /// As DetachableConnection::detach.
+    static Task<result<std::unique_ptr<DetachedConnection>>> detach(std::shared_ptr<Stream> self);
+    /// Goes on with a socket that another loop has detached. Errors: no_memory, limit_reached.
+    result<void> resume(const DetachedSocket::State& state);
 
     const Endpoint& local() const noexcept { return local_; }
     const Endpoint& remote() const noexcept { return remote_; }
@@ -88,6 +96,7 @@ private:
     void finish_sending() noexcept;
     void shut(bool reset) noexcept;
     void drop_unread() noexcept;
+    std::unique_ptr<DetachedConnection> give_up_socket();
     Error failure(int errno_value) const;
     Error closed() const;
 

@@ -39,7 +39,8 @@ private:
 
 } // namespace
 
-Shared::Shared(EpollLoop& l) : loop(l), executor(l.get_executor()) {}
+Shared::Shared(EpollLoop& l, std::shared_ptr<Metrics> r)
+    : loop(l), executor(l.get_executor()), registry(std::move(r)) {}
 
 Stream::Stream(std::shared_ptr<Shared> shared, Fd fd) : shared_(std::move(shared)), fd_(std::move(fd)) {}
 
@@ -304,7 +305,7 @@ void Stream::abandon() { shut(!send_closed_); }
 void Stream::shut(bool reset) noexcept {
     if (std::exchange(shut_, true)) return;
     if (established_) shared_->open.add(-1);
-    const bool is_ours = !made_.is_foreign();
+    const bool is_ours = fd_ && !made_.is_foreign();
     if (is_ours && reset) {
         const linger now{.l_onoff = 1, .l_linger = 0};
         setsockopt(fd_.get(), SOL_SOCKET, SO_LINGER, &now, sizeof(now));

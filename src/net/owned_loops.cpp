@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "owned_loops.hpp"
+
+#include "loop_loan.hpp"
+#include "worker_loops.hpp"
+#include <utility>
+
+namespace muster::net {
+
+result<void> check_io_loop(std::size_t index, bool is_ending) {
+    const std::string subject = "I/O loop " + std::to_string(index);
+    if (index >= io_loops_max)
+        return Error{Errc::invalid_argument, subject,
+                     "a Runtime has at most " + std::to_string(io_loops_max) + " I/O loops"};
+    if (is_ending) return Error{Errc::closed, subject, "its Runtime is being destroyed"};
+    return {};
+}
+
+OwnedLoops::OwnedLoops(Runtime& owner, const RuntimeOptions& options, MakeIoLoop make_io_loop)
+    : owner_(owner), idle_(options.idle), resolve_queue_max_(options.resolve_queue_max),
+      make_io_loop_(std::move(make_io_loop)) {}
+
+result<Runtime*> OwnedLoops::worker(std::size_t index) {
+    const std::scoped_lock lock{mutex_};
+    if (auto ok = check_worker(index, is_stopped_); !ok) return std::move(ok).error();
+    if (index < workers_.size() && workers_[index]) return workers_[index].get();
+
+    // The owner's metrics of timers and spins describe the loops that do network work.
+    const LoopRole role{LoopRole::Kind::Worker, index};
+    return launch(workers_, make_epoll_loop(owner_, role, idle_, std::make_shared<Metrics>()));
+}
+
+result<Runtime*> OwnedLoops::io_loop(std::size_t index) {
+    const std::scoped_lock lock{mutex_};
+    if (auto ok = check_io_loop(index, is_stopped_); !ok) return std::move(ok).error();
+    if (index < io_loops_.size() && io_loops_[index]) return io_loops_[index].get();
+
+    auto made = make_io_loop_({LoopRole::Kind::IoLoop, index});
+    if (made) return launch(io_loops_, std::move(made));
+    Error why = std::move(made).error();
+    why.subject = "I/O loop " + std::to_string(index) + ": " + why.subject;
+    return why;
+}
+
+result<Runtime*> OwnedLoops::launch(Loops& loops, result<std::unique_ptr<OwnedLoop>> made) {
+    if (!made) return std::move(made).error();
+    std::unique_ptr<OwnedLoop> loop = std::move(*made);
+    const std::size_t index = loop->role().index;
+    if (index >= loops.size()) loops.resize(index + 1);
+    if (auto launched = loop->launch(resolve_queue_max_); !launched) return std::move(launched).error();
+
+    loops[index] = std::move(loop);
+    if (!workers_.empty()) note_workers();
+    return loops[index].get();
+}
+
+void OwnedLoops::note_workers() {
+    LoopLoan::of(owner_.executor())->note_worker();
+    for (const auto& loop : io_loops_)
+        if (loop) LoopLoan::of(loop->executor())->note_worker();
+}
+
+void OwnedLoops::stop(const Loops& loops) noexcept {
+    {
+        const std::scoped_lock lock{mutex_};
+        is_stopped_ = true;
+    }
+    for (const auto& loop : loops)
+        if (loop) loop->request_stop();
+    for (const auto& loop : loops)
+        if (loop) loop->join();
+}
+
+void OwnedLoops::terminate(LoopContext& owners_loop) noexcept {
+    const auto for_each_loop = [this](const auto& visit) {
+        for (const Loops* const loops : {&workers_, &io_loops_})
+            for (const auto& loop : *loops)
+                if (loop) visit(*loop);
+    };
+    for_each_loop([](OwnedLoop& loop) { loop.terminate(); });
+
+    // A late post may own an object whose destructor uses any loop, so all are destroyed before the first
+    // loop.
+    for (bool found_any = true; found_any;) {
+        found_any = owners_loop.destroy_late_posts();
+        for_each_loop([&found_any](OwnedLoop& loop) { found_any = loop.destroy_late_posts() || found_any; });
+    }
+}
+
+} // namespace muster::net

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The workers and the I/O loops of a Runtime with real threads. owned_loop.hpp defines the terms.
+///
+/// The owner's destructor calls stop_workers(), stops its own thread, calls stop_io_loops(), closes its own
+/// loop, and calls terminate(). Workers stop first, because their running handlers may wait for the others.
+#include "owned_loop.hpp"
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+namespace muster::net {
+
+class OwnedLoops {
+public:
+    using MakeIoLoop = std::function<result<std::unique_ptr<OwnedLoop>>(LoopRole role)>;
+
+    OwnedLoops(Runtime& owner, const RuntimeOptions& options, MakeIoLoop make_io_loop);
+
+    /// As Runtime::worker(). Workers use epoll with either back end, since they have no sockets of a node.
+    result<Runtime*> worker(std::size_t index);
+    /// As IoLoopOwner::io_loop().
+    result<Runtime*> io_loop(std::size_t index);
+
+    /// Each joins the threads after their running handlers. From the first call on no loop starts.
+    void stop_workers() noexcept { stop(workers_); }
+    void stop_io_loops() noexcept { stop(io_loops_); }
+    /// Destroys the coroutines and queued work of the workers, then those of the I/O loops, and then what the
+    /// destructors have posted to any closed loop. `owners_loop` is closed already.
+    void terminate(LoopContext& owners_loop) noexcept;
+
+private:
+    /// By index; null where none was started. Constant once stopped.
+    using Loops = std::vector<std::unique_ptr<OwnedLoop>>;
+
+    result<Runtime*> launch(Loops& loops, result<std::unique_ptr<OwnedLoop>> made);
+    void note_workers();
+    void stop(const Loops& loops) noexcept;
+
+    Runtime& owner_;
+    const IdlePolicy idle_;
+    const std::size_t resolve_queue_max_;
+    const MakeIoLoop make_io_loop_;
+    std::mutex mutex_;
+    Loops workers_;
+    Loops io_loops_;
+    bool is_stopped_ = false;
+};
+
+} // namespace muster::net
