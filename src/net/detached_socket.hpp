@@ -21,8 +21,8 @@ public:
         bool is_send_closed = false;    ///< FIN has been sent
     };
 
-    DetachedSocket(int descriptor, State state) noexcept
-        : descriptor_(descriptor), state_(std::move(state)) {}
+    /// It gets its descriptor afterwards, so that a failed allocation leaves the connection as it was.
+    explicit DetachedSocket(State state) noexcept : state_(std::move(state)) {}
     ~DetachedSocket() override;
     DetachedSocket(const DetachedSocket&) = delete;
     DetachedSocket& operator=(const DetachedSocket&) = delete;
@@ -30,11 +30,12 @@ public:
     result<std::unique_ptr<Connection>> attach(Runtime& loop) override;
 
     State& state() noexcept { return state_; }
+    void set_descriptor(int descriptor) noexcept { descriptor_ = descriptor; }
     /// The caller closes it.
     int take_descriptor() noexcept { return std::exchange(descriptor_, -1); }
 
 private:
-    int descriptor_;
+    int descriptor_ = -1;
     State state_;
     const ForkStamp made_{}; ///< a forked child closes its copy of the socket, and does nothing else to it
 };

@@ -5,6 +5,8 @@
 #include "net/io_loops.hpp"
 #include "socket.hpp"
 #include <algorithm>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/this_coro.hpp>
 #include <fmt/format.h>
 #include <map>
@@ -67,6 +69,9 @@ private:
     static net::Task<result<std::unique_ptr<net::DetachedConnection>>>
     detach_if_alive(std::weak_ptr<SimConnection*> connection) {
         const auto cancellation = co_await asio::this_coro::cancellation_state;
+        // As on io_uring, other work of the loop runs meanwhile.
+        auto later = asio::post(asio::deferred);
+        co_await std::move(later);
         if (cancellation.cancelled() != asio::cancellation_type::none)
             co_return Error{Errc::cancelled, "detach", {}, {}};
         const auto alive = connection.lock();

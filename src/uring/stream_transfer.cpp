@@ -39,12 +39,11 @@ std::unique_ptr<net::DetachedConnection> Stream::give_up_socket() {
     MUSTER_ENSURE(receive_.idle() && send_.idle(), "the ring has no operation on a socket that leaves it");
     net::DetachedSocket::State state{
         .local = local_, .remote = remote_, .send_error = send_error_, .is_send_closed = send_closed_};
-    queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(first_));
-    state.unread = std::move(queue_);
+    state.unread.assign(queue_.begin() + static_cast<std::ptrdiff_t>(first_), queue_.end());
     if (at_end_) state.receive_end = end_error_;
-    auto socket = std::make_unique<net::DetachedSocket>(descriptor_, std::move(state));
+    auto socket = std::make_unique<net::DetachedSocket>(std::move(state));
 
-    descriptor_ = -1;
+    socket->set_descriptor(std::exchange(descriptor_, -1));
     phase_ = Phase::Closed;
     context_->counters().connections.add(-1);
     drop_received();

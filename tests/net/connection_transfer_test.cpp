@@ -51,8 +51,8 @@ protected:
     /// A ring reads ahead meanwhile. The tests hold whether or not it has.
     Task<void> let_bytes_arrive() { static_cast<void>(co_await runtime().sleep_for(5ms)); }
 
-    /// Starts to detach the server's end, and calls `interrupt` while a ring waits for its receive to end.
-    /// The other back ends have detached it by then.
+    /// Starts to detach the server's end, and calls `interrupt` while detach() is suspended. On epoll it has
+    /// completed by then.
     Task<result<Detached>> detach_interrupted(Pair& pair, const std::function<void(TaskGroup&)>& interrupt) {
         std::optional<result<Detached>> outcome;
         TaskGroup group{runtime()};
@@ -67,7 +67,7 @@ protected:
         co_return std::move(*outcome);
     }
 
-    bool has_ring() { return runtime().backend() == "uring"; }
+    bool detach_suspends() { return runtime().backend() != "epoll"; }
     std::int64_t open_connections() { return runtime().metrics().value("net.connections.open"); }
 };
 
@@ -211,7 +211,7 @@ TEST_P(MovedConnections, StayUsableWhenTheMoveIsCancelled) {
         auto pair = co_await connect_pair();
         CO_ASSERT(pair.server);
         auto detached = co_await detach_interrupted(pair, cancel);
-        CO_ASSERT(detached.has_value() != has_ring());
+        CO_ASSERT(detached.has_value() != detach_suspends());
         if (detached) co_return;
 
         EXPECT_EQ(detached.error(), Errc::cancelled);
@@ -230,7 +230,7 @@ TEST_P(MovedConnections, MayBeClosedOrDestroyedDuringTheMove) {
             pair.server.reset();
         };
         auto detached = co_await detach_interrupted(pair, destroy);
-        CO_ASSERT(detached.has_value() != has_ring());
+        CO_ASSERT(detached.has_value() != detach_suspends());
         if (detached) co_return;
 
         EXPECT_EQ(detached.error(), Errc::closed);

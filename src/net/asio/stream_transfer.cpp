@@ -18,8 +18,9 @@ std::unique_ptr<DetachedConnection> Stream::give_up_socket() {
     MUSTER_ENSURE(!sending_ && !readable_.waiting(), "a connection is detached without a receive or send");
     DetachedSocket::State state{.local = local_, .remote = remote_, .is_send_closed = send_closed_};
     if (end_) state.receive_end = end_->cause.value();
-    auto socket = std::make_unique<DetachedSocket>(fd_.release(), std::move(state));
+    auto socket = std::make_unique<DetachedSocket>(std::move(state));
 
+    socket->set_descriptor(fd_.release());
     end_.reset(); // the end of the stream has left with the socket
     shut(true);
     return socket;
