@@ -32,13 +32,25 @@ private:
 
 } // namespace
 
+LoopLoan::StandingOffer::StandingOffer(std::shared_ptr<LoopLoan> loan,
+                                       UniqueFunction<bool()> is_asleep) noexcept
+    : loan_(std::move(loan)) {
+    loan_->is_asleep_ = std::move(is_asleep);
+    loan_->unlock();
+}
+
+LoopLoan::StandingOffer::~StandingOffer() {
+    loan_->lock();
+    loan_->is_asleep_ = {};
+}
+
 LoopLoan::LoopLoan() : mutex_(std::make_unique<BriefMutex>()) { lock(); }
 
 LoopLoan::~LoopLoan() = default;
 
 void LoopLoan::lock() noexcept { mutex_->lock(); }
 
-bool LoopLoan::try_lock() noexcept { return mutex_->try_lock(); }
+bool LoopLoan::try_lock() noexcept { return (!is_asleep_ || is_asleep_()) && mutex_->try_lock(); }
 
 void LoopLoan::unlock() noexcept { mutex_->unlock(); }
 
@@ -54,10 +66,12 @@ void LoopLoan::yield() noexcept {
 
 void LoopLoan::allow_one() noexcept { may_borrow_a_loop = true; }
 
+void LoopLoan::allow_none() noexcept { may_borrow_a_loop = false; }
+
 bool LoopLoan::take_allowance() noexcept { return std::exchange(may_borrow_a_loop, false); }
 
 std::size_t send_without_waiting(int socket, std::span<const Slice> parts) noexcept {
-    std::array<iovec, 16> vectors{};
+    std::array<iovec, direct_send_parts_max> vectors{};
     msghdr message{};
     message.msg_iov = vectors.data();
     for (const Slice& part : parts.first(std::min(parts.size(), vectors.size()))) {

@@ -14,6 +14,8 @@ class BriefMutex;
 
 namespace muster::net {
 
+class ReusableTask;
+
 /// The right to use a loop's data. The loop has it at all times, except while it sleeps or yields. It may
 /// outlive the loop.
 class LoopLoan {
@@ -28,6 +30,18 @@ public:
 
     private:
         LoopLoan& loan_;
+    };
+
+    /// For a simulated loop, which shares its thread with the borrowers: lends it whenever `is_asleep` holds.
+    class StandingOffer {
+    public:
+        StandingOffer(std::shared_ptr<LoopLoan> loan, UniqueFunction<bool()> is_asleep) noexcept;
+        ~StandingOffer();
+        StandingOffer(const StandingOffer&) = delete;
+        StandingOffer& operator=(const StandingOffer&) = delete;
+
+    private:
+        const std::shared_ptr<LoopLoan> loan_;
     };
 
     /// Offers the CPU to other threads, and lends the loop meanwhile. The loop's thread.
@@ -48,6 +62,8 @@ public:
     /// Lets the calling thread try one borrow(). A worker calls it in each iteration, so the rest of a burst
     /// goes to the loop, which sends it in batches.
     static void allow_one() noexcept;
+    /// Ends an unused allowance. A simulated worker calls it before its thread runs another loop.
+    static void allow_none() noexcept;
     /// Returns `use()`, or false without a call if the loop is awake or this thread is not allowed. `use`
     /// must be brief, since the loop may be waiting. It may neither set timers nor start operations.
     template <class Use>
@@ -68,18 +84,26 @@ private:
 
     const std::unique_ptr<BriefMutex> mutex_;
     std::atomic<bool> has_workers_{false};
+    UniqueFunction<bool()> is_asleep_; ///< only during a StandingOffer
 };
 
-/// A Connection to which the borrower of its loop can write.
+/// A Connection to which a task of its loop, or the borrower of its loop, can write without a coroutine.
 class DirectSender {
 public:
     /// Sends what the socket takes without waiting, and returns the number of bytes. Errors are left to the
     /// next Connection::send(). No other send may be in flight.
     virtual std::size_t send_directly(std::span<const Slice> parts) noexcept = 0;
+    /// Posts `sender`, which is going to call send_directly(). False if the output belongs in a
+    /// Connection::send(): it can share a system call with that of other connections, or this connection has
+    /// sent its share of the loop iteration. The loop's thread.
+    virtual bool post_sender(ReusableTask& /*sender*/) noexcept { return false; }
 
 protected:
     ~DirectSender() = default;
 };
+
+/// The most parts that send_without_waiting() looks at.
+inline constexpr std::size_t direct_send_parts_max = 16;
 
 /// One sendmsg() for DirectSender.
 std::size_t send_without_waiting(int socket, std::span<const Slice> parts) noexcept;

@@ -15,7 +15,7 @@ namespace asio = boost::asio;
 
 namespace {
 
-class SimConnection final : public net::Connection {
+class SimConnection final : public net::Connection, public net::DirectSender, public net::ReadableSignal {
 public:
     SimConnection(std::shared_ptr<Socket> socket, std::shared_ptr<Metrics> metrics,
                   std::shared_ptr<ProcessLeakCounter> leak_counter)
@@ -31,6 +31,14 @@ public:
     }
     net::Task<result<Slice>> receive() override { return Socket::receive(socket_); }
     bool try_receive(Slice& out) override { return socket_->try_receive(out); }
+    std::size_t send_directly(std::span<const Slice> parts) noexcept override {
+        return socket_->send_directly(parts);
+    }
+    bool post_sender(net::ReusableTask& sender) noexcept override { return socket_->post_sender(sender); }
+    bool post_when_readable(net::ReusableTask& reader) noexcept override {
+        return socket_->post_when_readable(reader);
+    }
+    void forget_reader() noexcept override { socket_->forget_reader(); }
     net::Task<result<void>> send(std::span<const Slice> parts) override {
         return Socket::send(socket_, parts);
     }

@@ -76,10 +76,10 @@ Error Socket::error(Errc code) const { return Error{code, names_.remote.to_strin
 // -------------------------------------------------------------------------------------------------
 
 /// A segment sent by a handler leaves after the time that the process has spent. The kernel's own segments,
-/// such as retransmissions, do not wait for the process.
+/// such as retransmissions, do not wait for the process. A borrower's segment counts as one of its loop.
 Fate Socket::decide(const Segment& segment, std::span<std::byte> payload) {
     Fate fate = fabric_.decide(segment, payload);
-    if (!process_ || !process_->running_in_this_thread()) return fate;
+    if (!process_ || !(sends_directly_ || process_->running_in_this_thread())) return fate;
     process_->pay_for(segment);
     fate.delay += process_->busy_for();
     return fate;
@@ -308,6 +308,7 @@ void Socket::arrive(const Transmission& segment) {
             return fail(error(Errc::closed));
         }
         received_.push_back(segment.payload);
+        post_reader();
         readable_.complete({});
         return;
     case Segment::Kind::Window:
@@ -316,6 +317,7 @@ void Socket::arrive(const Transmission& segment) {
         return;
     case Segment::Kind::Finish:
         peer_finished_ = true;
+        post_reader();
         readable_.complete({});
         return;
     case Segment::Kind::Connect:
@@ -330,6 +332,7 @@ void Socket::fail(Error why) {
     connecting_ = false;
     stalled_.clear();
     fabric_.cancel(std::exchange(retry_, net::TimerId::None));
+    post_reader();
     readable_.complete({});
     writable_.complete({});
 }
@@ -365,6 +368,7 @@ void Socket::abort() {
     received_.clear();
     stalled_.clear();
     fabric_.cancel(std::exchange(retry_, net::TimerId::None));
+    post_reader();
     readable_.complete(error(Errc::closed));
     writable_.complete(error(Errc::closed));
 }
@@ -397,6 +401,16 @@ bool Socket::take(Slice& out) {
 }
 
 bool Socket::try_receive(Slice& out) { return !shut_ && take(out); }
+
+bool Socket::post_when_readable(net::ReusableTask& reader) noexcept {
+    if (shut_ || !received_.empty() || peer_finished_ || error_) return false;
+    reader_ = &reader;
+    return true;
+}
+
+void Socket::post_reader() noexcept {
+    if (reader_ && process_) std::exchange(reader_, nullptr)->post(*process_);
+}
 
 net::Task<result<Slice>> Socket::receive(std::shared_ptr<Socket> self) {
     const auto cancellation = co_await asio::this_coro::cancellation_state;
@@ -443,6 +457,26 @@ bool Socket::push(std::span<const Slice> parts, std::size_t& part, std::size_t& 
                   .payload = Slice::adopt(buffer, {buffer->data(), size}),
                   .bytes = size});
     }
+}
+
+std::size_t Socket::send_directly(std::span<const Slice> parts) noexcept {
+    if (send_closed_ || shut_ || sending_ || error_) return 0;
+    const std::size_t credit = credit_;
+    sends_directly_ = true;
+    try {
+        std::size_t part = 0, offset = 0;
+        push(parts, part, offset);
+    } catch (const std::bad_alloc&) {
+        fail(Error{Errc::no_memory, {}, {}, {}}); // the stream may have a hole
+    }
+    sends_directly_ = false;
+    return credit - credit_;
+}
+
+bool Socket::post_sender(net::ReusableTask& sender) noexcept {
+    if (!process_) return false;
+    sender.post(*process_);
+    return true;
 }
 
 net::Task<result<void>> Socket::send(std::shared_ptr<Socket> self, std::span<const Slice> parts) {

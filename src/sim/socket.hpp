@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Streams and listeners of the simulated network.
+#include "net/readable_signal.hpp"
 #include "process.hpp"
 #include <deque>
 #include <optional>
@@ -26,6 +27,12 @@ public:
     static net::Task<result<void>> connect(std::shared_ptr<Socket> self, Instant deadline);
     static net::Task<result<Slice>> receive(std::shared_ptr<Socket> self);
     bool try_receive(Slice& out);
+    /// As net::ReadableSignal.
+    bool post_when_readable(net::ReusableTask& reader) noexcept;
+    void forget_reader() noexcept { reader_ = nullptr; }
+    /// As net::DirectSender. It sends what the peer's window has room for.
+    std::size_t send_directly(std::span<const Slice> parts) noexcept;
+    bool post_sender(net::ReusableTask& sender) noexcept;
     static net::Task<result<void>> send(std::shared_ptr<Socket> self, std::span<const Slice> parts);
     void close(net::Close how);
     /// The user's handle is gone.
@@ -74,6 +81,7 @@ private:
     void arrive(const Transmission& segment);
     void fail(Error error);
     void abort();
+    void post_reader() noexcept;
     bool take(Slice& out);
     bool push(std::span<const Slice> parts, std::size_t& part, std::size_t& offset);
     void finish_sending();
@@ -87,6 +95,7 @@ private:
     std::weak_ptr<Socket> peer_;
     net::Waiter<void> readable_;
     net::Waiter<void> writable_;
+    net::ReusableTask* reader_ = nullptr; ///< waits in place of a receive()
 
     // Sending.
     std::size_t credit_; ///< bytes the peer has room for
@@ -96,8 +105,9 @@ private:
     Duration backoff_{};
     net::TimerId retry_ = net::TimerId::None;
     bool sending_ = false;
-    bool send_closed_ = false; ///< close(Graceful)
-    bool finished_ = false;    ///< FIN is on its way
+    bool sends_directly_ = false; ///< inside send_directly(), perhaps for a worker
+    bool send_closed_ = false;    ///< close(Graceful)
+    bool finished_ = false;       ///< FIN is on its way
 
     // Receiving.
     std::deque<Slice> received_;

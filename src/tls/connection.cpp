@@ -33,7 +33,8 @@ struct Connection::State {
     using Self = std::shared_ptr<State>;
 
     State(net::Runtime& r, std::unique_ptr<net::Connection> i, net::ConnectionRole ro, ConnectionSettings s)
-        : runtime(r), inner(std::move(i)), role(ro), settings(std::move(s)) {}
+        : runtime(r), inner(std::move(i)), inner_signal(dynamic_cast<net::ReadableSignal*>(inner.get())),
+          role(ro), settings(std::move(s)) {}
     ~State() {
         release_buffer(false);
         if (const auto keyring = settings.keyring.lock()) keyring->remove(check_number);
@@ -78,7 +79,8 @@ struct Connection::State {
     void check_trust();
 
     net::Runtime& runtime;
-    std::unique_ptr<net::Connection> inner; // null when the owner has gone
+    std::unique_ptr<net::Connection> inner;  // null when the owner has gone
+    net::ReadableSignal* const inner_signal; ///< valid while there is `inner`; null over a decorator
     const net::ConnectionRole role;
     ConnectionSettings settings;
     Phase phase = Phase::Fresh;
@@ -356,6 +358,22 @@ bool Connection::try_receive(Slice& out) {
         if (!self.inner->try_receive(received)) return false;
         self.session->feed(std::move(received));
     }
+}
+
+bool Connection::post_when_readable(net::ReusableTask& reader) noexcept {
+    State& self = *state_;
+    if (!self.inner || self.inner_signal == nullptr || self.distrust) return false;
+    if (self.phase == State::Phase::Plain)
+        return self.plain.empty() && self.inner_signal->post_when_readable(reader);
+    if (self.phase != State::Phase::Secured || !self.session->is_dry()) return false;
+    self.release_buffer(true); // as in receive()
+    if (!self.inner_signal->post_when_readable(reader)) return false;
+    self.session->begin_turn();
+    return true;
+}
+
+void Connection::forget_reader() noexcept {
+    if (state_->inner && state_->inner_signal != nullptr) state_->inner_signal->forget_reader();
 }
 
 // --- sending

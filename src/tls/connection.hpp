@@ -2,6 +2,7 @@
 #pragma once
 /// TLS around a connection, over any Runtime.
 #include "keyring.hpp"
+#include "net/readable_signal.hpp"
 #include "net/turn_queue.hpp"
 #include "session.hpp"
 #include <cstdint>
@@ -41,7 +42,7 @@ struct ConnectionSettings {
 /// or send(). Its failure ends the connection, and the peer is not told why. Close::Graceful says
 /// close_notify behind what was sent. An end of the stream is reported as it comes, with close_notify or
 /// without: what muster says over it has its own last word.
-class Connection final : public net::Connection {
+class Connection final : public net::Connection, public net::ReadableSignal {
 public:
     Connection(net::Runtime& runtime, std::unique_ptr<net::Connection> inner, net::ConnectionRole role,
                ConnectionSettings settings);
@@ -71,6 +72,8 @@ public:
 
     net::Task<result<Slice>> receive() override;
     bool try_receive(Slice& out) override;
+    bool post_when_readable(net::ReusableTask& reader) noexcept override;
+    void forget_reader() noexcept override;
     net::Task<result<void>> send(std::span<const Slice> parts) override;
     void close(net::Close how) override;
     const net::Endpoint& local() const noexcept override { return local_; }

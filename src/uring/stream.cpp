@@ -158,7 +158,18 @@ void Stream::on_end(int error) {
     deliver();
 }
 
+bool Stream::post_when_readable(net::ReusableTask& reader) noexcept {
+    if (first_ != queue_.size() || phase_ != Phase::Open || at_end_) return false;
+    reader_ = &reader;
+    return true;
+}
+
+void Stream::post_reader() noexcept {
+    if (reader_) std::exchange(reader_, nullptr)->post(*context_);
+}
+
 void Stream::deliver() {
+    post_reader();
     if (!receiver_.waiting()) return;
     if (auto ready = take()) receiver_.complete(std::move(*ready));
 }
@@ -242,7 +253,21 @@ std::size_t Stream::send_directly(std::span<const Slice> parts) noexcept {
     const std::size_t sent = net::send_without_waiting(descriptor_, parts);
     context_->counters().sent_bytes.add(sent);
     context_->counters().sent_at_once.add();
+    direct_bytes_ += sent;
     return sent;
+}
+
+bool Stream::post_sender(net::ReusableTask& sender) noexcept {
+    if (phase_ != Phase::Open || !may_send_at_once()) return false;
+    sender.post(*context_);
+    return true;
+}
+
+/// Notes that this connection has output.
+bool Stream::may_send_at_once() noexcept {
+    if (!context_->sends_alone(this)) return false;
+    if (std::exchange(direct_turn_, context_->turn()) != context_->turn()) direct_bytes_ = 0;
+    return direct_bytes_ < direct_bytes_max;
 }
 
 void Stream::next_message() noexcept {
@@ -253,9 +278,7 @@ void Stream::next_message() noexcept {
 /// True when everything was sent. The rest, and every error, is left to the ring. So are the sends of several
 /// connections, which then share one system call; a single one would need two there.
 bool Stream::send_at_once() {
-    if (!context_->sends_alone(this)) return false;
-    if (std::exchange(direct_turn_, context_->turn()) != context_->turn()) direct_bytes_ = 0;
-    if (direct_bytes_ >= direct_bytes_max) return false;
+    if (!may_send_at_once()) return false;
     next_message();
     const ssize_t sent = ::sendmsg(descriptor_, &message_, MSG_NOSIGNAL | MSG_DONTWAIT);
     if (sent <= 0) return false;
@@ -369,6 +392,7 @@ void Stream::drop_received() {
     first_ = 0;
     queued_bytes_ = 0;
     paused_ = false;
+    post_reader();
     receiver_.complete(closed_error());
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 /// One connection on the ring, and the handle that users hold.
 #include "context.hpp"
+#include "net/readable_signal.hpp"
 #include "operation.hpp"
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
@@ -40,12 +41,17 @@ public:
     /// The next bytes or the stream's end when they are known already.
     std::optional<result<Slice>> take();
     bool take_bytes(Slice& out);
+    /// As net::ReadableSignal.
+    bool post_when_readable(net::ReusableTask& reader) noexcept;
+    void forget_reader() noexcept { reader_ = nullptr; }
     net::Waiter<Slice>& receiver() noexcept { return receiver_; }
 
     /// Starts to send; nothing when there is nothing to wait for. `parts` live until sender() completes.
     std::optional<result<void>> begin_send(std::span<const Slice> parts);
     /// As net::DirectSender::send_directly.
     std::size_t send_directly(std::span<const Slice> parts) noexcept;
+    /// As net::DirectSender::post_sender.
+    bool post_sender(net::ReusableTask& sender) noexcept;
     void cancel_send();
     net::Waiter<void>& sender() noexcept { return sender_; }
 
@@ -100,10 +106,12 @@ private:
     void on_bytes(Slice bytes);
     void on_end(int error);
     void deliver();
+    void post_reader() noexcept;
     Slice pop();
     void at_turn_end() override;
 
     void next_message() noexcept;
+    bool may_send_at_once() noexcept;
     bool send_at_once();
     void on_send(int result);
     void trim_parts() noexcept;
@@ -136,7 +144,8 @@ private:
 
     Receive receive_{*this};
     net::Waiter<Slice> receiver_;
-    std::vector<Slice> queue_; ///< from first_ on
+    net::ReusableTask* reader_ = nullptr; ///< waits in place of a receive()
+    std::vector<Slice> queue_;            ///< from first_ on
     std::size_t first_ = 0;
     std::size_t queued_bytes_ = 0;
     std::size_t dropped_bytes_ = 0;
@@ -152,7 +161,7 @@ private:
     net::TimerId linger_timer_ = net::TimerId::None;
 };
 
-class Connection final : public net::Connection, public net::DirectSender {
+class Connection final : public net::Connection, public net::DirectSender, public net::ReadableSignal {
 public:
     Connection(Stream::Ptr stream, boost::asio::any_io_executor executor) noexcept
         : stream_(std::move(stream)), executor_(std::move(executor)) {}
@@ -160,6 +169,11 @@ public:
 
     net::Task<result<Slice>> receive() override;
     bool try_receive(Slice& out) override { return stream_->take_bytes(out); }
+    bool post_sender(net::ReusableTask& sender) noexcept override { return stream_->post_sender(sender); }
+    bool post_when_readable(net::ReusableTask& reader) noexcept override {
+        return stream_->post_when_readable(reader);
+    }
+    void forget_reader() noexcept override { stream_->forget_reader(); }
     net::Task<result<void>> send(std::span<const Slice> parts) override;
     std::size_t send_directly(std::span<const Slice> parts) noexcept override {
         return stream_->send_directly(parts);

@@ -17,13 +17,18 @@ namespace asio = boost::asio;
 
 namespace {
 
-class EpollConnection final : public Connection, public DirectSender {
+class EpollConnection final : public Connection, public DirectSender, public ReadableSignal {
 public:
     explicit EpollConnection(std::shared_ptr<Stream> stream) noexcept : stream_(std::move(stream)) {}
     ~EpollConnection() override { stream_->abandon(); }
 
     Task<result<Slice>> receive() override { return Stream::receive(stream_); }
     bool try_receive(Slice& out) override { return stream_->try_receive(out); }
+    bool post_sender(ReusableTask& sender) noexcept override { return stream_->post_sender(sender); }
+    bool post_when_readable(ReusableTask& reader) noexcept override {
+        return stream_->post_when_readable(reader);
+    }
+    void forget_reader() noexcept override { stream_->forget_reader(); }
     Task<result<void>> send(std::span<const Slice> parts) override { return Stream::send(stream_, parts); }
     std::size_t send_directly(std::span<const Slice> parts) noexcept override {
         return stream_->send_directly(parts);

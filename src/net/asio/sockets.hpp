@@ -5,6 +5,7 @@
 /// The object a user holds (a Connection) is a handle on a Stream, which the operations in flight share: they
 /// end in order when the handle goes first.
 #include "epoll_loop.hpp"
+#include "net/readable_signal.hpp"
 #include <muster/buffer.hpp>
 #include <muster/net/runtime.hpp>
 #include <optional>
@@ -57,9 +58,14 @@ public:
 
     static Task<result<Slice>> receive(std::shared_ptr<Stream> self);
     bool try_receive(Slice& out);
+    /// As ReadableSignal.
+    bool post_when_readable(ReusableTask& reader) noexcept;
+    void forget_reader() noexcept { reader_ = nullptr; }
     static Task<result<void>> send(std::shared_ptr<Stream> self, std::span<const Slice> parts);
     /// As DirectSender::send_directly.
     std::size_t send_directly(std::span<const Slice> parts) noexcept;
+    /// As DirectSender::post_sender.
+    bool post_sender(ReusableTask& sender) noexcept;
     void close(Close how);
     /// The handle is gone.
     void abandon();
@@ -82,6 +88,7 @@ private:
     };
 
     Step read(Slice& out);
+    void post_reader() noexcept;
     Step write(std::span<const Slice> parts, Cursor& cursor, Error& error);
     bool spend(std::size_t& spent);
     void release_buffer(bool only_if_unshared) noexcept;
@@ -98,7 +105,8 @@ private:
     Endpoint remote_;
     Waiter<void> readable_;
     Waiter<void> writable_;
-    Buffer* buffer_ = nullptr; ///< being filled; one reference is ours
+    ReusableTask* reader_ = nullptr; ///< waits in place of a receive()
+    Buffer* buffer_ = nullptr;       ///< being filled; one reference is ours
     std::size_t buffer_used_ = 0;
     std::optional<Error> end_; ///< why nothing more will be received
     std::uint64_t turn_ = 0;   ///< in which received_ and sent_ were spent

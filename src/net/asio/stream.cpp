@@ -129,6 +129,7 @@ void Stream::on_events(std::uint32_t events) {
     const bool next_turn = events == 0;
     if (next_turn || (events & (EPOLLIN | ended))) {
         may_read_ = may_read_ || !next_turn;
+        if (may_read_) post_reader();
         readable_.complete({});
     }
     if (next_turn || (events & (EPOLLOUT | EPOLLHUP | EPOLLERR))) {
@@ -208,6 +209,17 @@ Task<result<Slice>> Stream::receive(std::shared_ptr<Stream> self) {
 
 bool Stream::try_receive(Slice& out) { return !made_.is_foreign() && read(out) == Step::Done; }
 
+bool Stream::post_when_readable(ReusableTask& reader) noexcept {
+    if (may_read_ || end_) return false;
+    release_buffer(true); // as in receive()
+    reader_ = &reader;
+    return true;
+}
+
+void Stream::post_reader() noexcept {
+    if (reader_) std::exchange(reader_, nullptr)->post(shared_->loop);
+}
+
 Stream::Step Stream::write(std::span<const Slice> parts, Cursor& cursor, Error& error) {
     constexpr std::size_t gathered_max = 128;
     std::array<iovec, gathered_max> vectors;
@@ -284,7 +296,14 @@ std::size_t Stream::send_directly(std::span<const Slice> parts) noexcept {
     const std::size_t sent = send_without_waiting(fd_.get(), parts);
     shared_->sends.add();
     shared_->bytes_sent.add(sent);
+    sent_ += sent;
     return sent;
+}
+
+bool Stream::post_sender(ReusableTask& sender) noexcept {
+    if (shut_ || !may_write_ || !spend(sent_)) return false;
+    sender.post(shared_->loop);
+    return true;
 }
 
 /// Sends FIN, once no send is in progress.
@@ -315,6 +334,7 @@ void Stream::shut(bool reset) noexcept {
     release_buffer(false);
     if (is_linked()) unlink();
     if (!end_) end_ = closed();
+    post_reader();
     readable_.complete(closed());
     writable_.complete(closed());
 }
