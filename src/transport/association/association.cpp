@@ -54,6 +54,7 @@ void Association::notify() {
 void Association::kick() {
     const std::shared_ptr<Context> context = alive_.lock();
     if (!context || !context->started || context->cancelled()) return;
+    if (outgoing_.idle_writer) return outgoing_.idle_writer->look();
     if (wake_) return wake_->notify();
     if (!dialler_.dialling().begin()) return; // run() is about to begin
     services_.observer.runs(*this);

@@ -21,7 +21,9 @@ LinkWriter::LinkWriter(Context& context, std::shared_ptr<LiveLink> link, Outgoin
                        net::Notifier& wake)
     : context_(context), link_(std::move(link)), outflow_(link_->link().outflow()), outgoing_(outgoing),
       pair_(pair), wake_(wake), watch_(context, *link_, outgoing.session, outgoing.heartbeats, wake),
-      socket_(dynamic_cast<net::DirectSender*>(&link_->connection())) {
+      socket_(dynamic_cast<net::DirectSender*>(&link_->connection())), idle_send_([this] {
+          if (!send_while_idle()) wake_.notify();
+      }) {
     link_->set_sender(this);
 }
 
@@ -104,35 +106,77 @@ net::Task<void> LinkWriter::write_until_end() {
             std::this_thread::yield();
             continue;
         }
-        if (!(link_->link().has_sessions() ? outgoing_.session.sleep() : outgoing_.tells.sleep())) continue;
+        if (!sleep()) continue;
         outgoing_.idle_writer = this;
         co_await wake_.wait_until(*deadline);
         outgoing_.idle_writer = nullptr;
+        idle_send_.cancel();
         outgoing_.tells.wake();
         if (lacked_memory_) throw std::bad_alloc{};
         if (batch_.empty()) continue;
         // The rest of a direct send. It precedes everything else, also a Goodbye.
         auto sent = co_await link_->connection().send(batch_.parts());
         if (!written(sent)) break;
+        if (tells_ >= stream_tells_min) std::this_thread::yield(); // as above
     }
+}
+
+/// Makes the next tell wake the writer. False: there is something to send.
+bool LinkWriter::sleep() {
+    return link_->link().has_sessions() ? outgoing_.session.sleep() : outgoing_.tells.sleep();
+}
+
+/// Whether the coroutine waits, and would do nothing but collect and send if it were woken.
+bool LinkWriter::is_idle() const noexcept {
+    return outgoing_.idle_writer == this && socket_ != nullptr && link_->is_open() && !context_.cancelled() &&
+           outflow_.rests() && !lacked_memory_;
+}
+
+/// The task runs behind the loop's ready work, so tells that are made meanwhile leave in the same send.
+void LinkWriter::look() {
+    if (!is_idle() || !socket_->post_sender(idle_send_)) wake_.notify();
+}
+
+/// One round of write_until_end(), as a task of the loop. False: the coroutine has to go on.
+bool LinkWriter::send_while_idle() noexcept try {
+    if (!is_idle()) return false;
+    const Traffic what = collect();
+    if (!batch_.empty()) {
+        outflow_.begins(context_.now(), what);
+        const bool is_stream =
+            tells_ >= stream_tells_min || batch_.parts().size() > net::direct_send_parts_max;
+        if (is_stream || !write_batch_directly()) return false;
+    }
+    return outgoing_.messages.empty() && sleep();
+} catch (const std::bad_alloc&) {
+    lacked_memory_ = true;
+    return false;
+}
+
+/// False if a part of the batch is left.
+bool LinkWriter::write_batch_directly() {
+    batch_.skip(socket_->send_directly(batch_.parts()));
+    return batch_.empty() && written({});
+}
+
+/// A peer that is about to get a Goodbye is owed every Ack.
+AckPacing LinkWriter::ack_pacing() const noexcept {
+    return outflow_.due() == Outflow::Due::Nothing ? AckPacing::On : AckPacing::Off;
 }
 
 /// Whether only tells are due, and collecting them sets no timer.
 bool LinkWriter::can_send_directly() const noexcept {
     const SessionSender* const sender = outgoing_.session.sender();
-    return socket_ != nullptr && link_->is_open() && !context_.cancelled() && outflow_.rests() &&
-           !lacked_memory_ && sender != nullptr && sender->is_attached() && watch_.is_armed();
+    return is_idle() && sender != nullptr && sender->is_attached() && watch_.is_armed();
 }
 
 bool LinkWriter::send_directly() noexcept try {
     if (!can_send_directly()) return false;
-    link_->collect_control(batch_);
+    link_->collect_control(batch_, ack_pacing());
     outgoing_.session.collect(batch_);
     if (!batch_.empty()) {
         outflow_.begins(context_.now());
-        batch_.skip(socket_->send_directly(batch_.parts()));
-        if (!batch_.empty()) return false;
-        written({});
+        if (!write_batch_directly()) return false;
         context_.counters.sends_direct.add();
     }
     return outgoing_.session.sleep();
@@ -152,7 +196,7 @@ std::optional<Instant> LinkWriter::wait_deadline() {
 Traffic LinkWriter::collect() {
     if (outflow_.due() == Outflow::Due::AtOnce) return Traffic::OwnWords;
     while (const auto token = pair_.owed()) batch_.add(wire::encode_frame(wire::Proof{*token}).value());
-    link_->collect_control(batch_);
+    link_->collect_control(batch_, ack_pacing());
 
     MessageQueue& messages = outgoing_.messages;
     Traffic what = messages.empty() ? Traffic::OwnWords : Traffic::Gossip;

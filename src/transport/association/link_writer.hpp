@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Writes the messages and tells of an association on one link.
+#include "net/reusable_task.hpp"
 #include "stall_watch.hpp"
 #include "stream_watch.hpp"
 #include "transport/sending/outbound_session.hpp"
@@ -25,6 +26,10 @@ struct Outgoing {
 };
 
 /// Each send has the link's control frames first, then membership messages, then tells. Runtime's thread.
+///
+/// The writer is *idle* while its coroutine, run(), waits for work. Then a task of the loop or a borrower may
+/// send in its place. What either leaves in the batch is the coroutine's next send, and nobody else sends
+/// before that has completed.
 class LinkWriter final : private LinkSender {
 public:
     LinkWriter(Context& context, std::shared_ptr<LiveLink> link, Outgoing& outgoing, Pair& pair,
@@ -38,18 +43,24 @@ public:
     /// As QueueOwner::send_directly, while this is the idle_writer. What the socket refuses stays in the
     /// batch.
     bool send_directly() noexcept;
+    /// There may be something to send. Leaves the coroutine suspended if it can.
+    void look() override;
 
 private:
     void begin();
     net::Task<void> write_until_end();
+    bool is_idle() const noexcept;
     bool can_send_directly() const noexcept;
+    bool send_while_idle() noexcept;
+    bool write_batch_directly();
+    bool sleep();
+    AckPacing ack_pacing() const noexcept;
     Traffic collect();
     void refuse_tells();
     bool written(const result<void>& sent);
     std::optional<Instant> wait_deadline();
     void credited() override;
     void acknowledged(const wire::SessionFrame& frame) override;
-    void look() override { wake_.notify(); }
 
     Context& context_;
     const std::shared_ptr<LiveLink> link_;
@@ -59,11 +70,12 @@ private:
     net::Notifier& wake_;
     StreamWatch watch_;
     net::DirectSender* const socket_; ///< null under TLS and other decorators
+    net::ReusableTask idle_send_;     ///< calls send_while_idle()
     SendBatch batch_;
     std::size_t messages_ = 0; ///< in the batch
     std::size_t tells_ = 0;
     bool said_stopping_ = false;
-    bool lacked_memory_ = false; ///< in send_directly()
+    bool lacked_memory_ = false; ///< while the writer was idle
 };
 
 } // namespace muster::transport

@@ -128,48 +128,11 @@ net::Task<void> LiveLink::receive_until_end() {
     bool received_before = dials() || reader_.mid_frame(); // what came behind the reply, or by begin_with()
     bool is_silent = !received_before;
     end_former();
+    Step step = Step::More; // where take_frames() has stopped, here or in the callback
+    CallbackReader callback{context_.runtime, *connection_,
+                            [this, &callback, &step] { return receive_while_parked(callback, step); }};
     for (;;) {
-        Slice bytes;
-        if (budget_.spent()) {
-            co_await context_.turns.next();
-            budget_.begin(context_.now(), context_.turns.waiting());
-            if (context_.cancelled()) co_return;
-        }
-        if (!std::exchange(received_before, false) && !connection_->try_receive(bytes)) {
-            const Turns::PartialHold hold{context_.turns, reader_};
-            auto received = co_await connection_->receive();
-            if (!received) {
-                if (is_silent && !context_.cancelled() && is_health_check(*connection_, received.error())) {
-                    note_health_check(context_, peer_text(), received.error());
-                    reported_ = true;
-                }
-                std::unique_ptr<net::PeerProcess> process =
-                    connection_->peer_process(); // before it is closed
-                drive([&](Link& link, LinkActions& out) { link.stream_ended(received.error(), out); });
-                if (process && link_.loss() == LinkEnd::Broken)
-                    expect_process_end(context_, peer(), std::move(process));
-                co_return;
-            }
-            bytes = std::move(*received);
-            budget_.begin(context_.now(), context_.turns.waiting());
-        }
-        is_silent = false;
-        context_.counters.bytes_received.add(bytes.size());
-        if (bytes_of_peer_) bytes_of_peer_->add(bytes.size());
-        budget_.received(bytes.size());
-        if (context_.cancelled()) {
-            discard(std::move(bytes));
-            co_return;
-        }
-        if (!takes_frames()) {
-            discard(std::move(bytes));
-            continue;
-        }
-        if (!bytes.empty()) {
-            link_.received(context_.now());
-            reader_.feed(std::move(bytes));
-        }
-        for (Step step = take_frames(); step != Step::More; step = take_frames()) {
+        for (; step != Step::More; step = take_frames()) {
             if (step == Step::Greeted) {
                 co_await finish_handshake();
                 if (context_.cancelled() || link_.phase() == Link::Phase::Ended) co_return;
@@ -183,7 +146,84 @@ net::Task<void> LiveLink::receive_until_end() {
             if (context_.cancelled()) co_return;
         }
         if (is_handed_over_) co_return;
+        if (budget_.spent()) {
+            co_await context_.turns.next();
+            budget_.begin(context_.now(), context_.turns.waiting());
+            if (context_.cancelled()) co_return;
+        }
+
+        Slice bytes;
+        if (!std::exchange(received_before, false) && !connection_->try_receive(bytes)) {
+            if (park(callback)) {
+                co_await callback.wait();
+                continue;
+            }
+            const Turns::PartialHold hold{context_.turns, reader_};
+            auto received = co_await connection_->receive();
+            if (!received) {
+                end_stream(received.error(), is_silent);
+                co_return;
+            }
+            bytes = std::move(*received);
+            budget_.begin(context_.now(), context_.turns.waiting());
+        }
+        is_silent = false;
+        count_received(bytes.size());
+        if (context_.cancelled()) {
+            discard(std::move(bytes));
+            co_return;
+        }
+        if (!takes_frames()) {
+            discard(std::move(bytes));
+            continue;
+        }
+        if (!bytes.empty()) {
+            link_.received(context_.now());
+            reader_.feed(std::move(bytes));
+        }
+        step = take_frames();
     }
+}
+
+/// Leaves the next bytes to the callback, if it can take them. A link that still greets is not open, so no
+/// callback is armed when a connection is handed over.
+bool LiveLink::park(CallbackReader& callback) {
+    if (!is_open() || context_.cancelled() || reader_.mid_frame()) return false;
+    reader_.detach(); // an idle link keeps no receive buffer
+    return callback.arm();
+}
+
+/// Does what receive_until_end() does as long as that needs no wait. False: the coroutine goes on at `step`.
+bool LiveLink::receive_while_parked(CallbackReader& callback, Step& step) {
+    const Instant woken_at = context_.now();
+    budget_.begin(woken_at, context_.turns.waiting());
+    for (bool is_first = true; is_open() && !context_.cancelled() && !budget_.spent(); is_first = false) {
+        Slice bytes;
+        if (!connection_->try_receive(bytes)) return park(callback);
+        count_received(bytes.size());
+        link_.received(is_first ? woken_at : context_.now());
+        reader_.feed(std::move(bytes));
+        step = take_frames();
+        if (step != Step::More) break;
+    }
+    return false;
+}
+
+void LiveLink::count_received(std::size_t bytes) {
+    context_.counters.bytes_received.add(bytes);
+    if (bytes_of_peer_) bytes_of_peer_->add(bytes);
+    budget_.received(bytes);
+}
+
+/// `is_silent`: the link has seen no byte.
+void LiveLink::end_stream(const Error& end, bool is_silent) {
+    if (is_silent && !context_.cancelled() && is_health_check(*connection_, end)) {
+        note_health_check(context_, peer_text(), end);
+        reported_ = true;
+    }
+    std::unique_ptr<net::PeerProcess> process = connection_->peer_process(); // before it is closed
+    drive([&](Link& link, LinkActions& out) { link.stream_ended(end, out); });
+    if (process && link_.loss() == LinkEnd::Broken) expect_process_end(context_, peer(), std::move(process));
 }
 
 /// Sends the reply, and waits until a claim of the peer has been checked.
@@ -205,7 +245,7 @@ void LiveLink::end_former() {
 net::Task<void> LiveLink::write_own(std::shared_ptr<Context> context, std::shared_ptr<LiveLink> /*keep*/) {
     for (SendBatch batch;; batch.clear()) {
         const bool is_control = to_write_.empty();
-        if (!is_control || is_open()) collect_control(batch);
+        if (!is_control || is_open()) collect_control(batch, AckPacing::Off);
         batch.add(std::exchange(to_write_, Slice{}));
         if (batch.empty()) break;
         auto sent = co_await connection_->send(batch.parts());
@@ -217,9 +257,9 @@ net::Task<void> LiveLink::write_own(std::shared_ptr<Context> context, std::share
     if (sender_) sender_->look();
 }
 
-void LiveLink::collect_control(SendBatch& batch) {
+void LiveLink::collect_control(SendBatch& batch, AckPacing pacing) {
     batch.add(std::exchange(credit_, Slice{}));
-    session_.collect(batch);
+    session_.collect(batch, pacing);
 }
 
 void LiveLink::write_soon() {

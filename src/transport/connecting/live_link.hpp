@@ -2,6 +2,7 @@
 #pragma once
 /// One connection with a peer, whoever opened it: carries for its Link.
 #include "base/observed_count.hpp"
+#include "callback_reader.hpp"
 #include "link_services.hpp"
 #include "same_host.hpp"
 #include "transport/common/context.hpp"
@@ -37,8 +38,9 @@ protected:
     ~LinkSender() = default;
 };
 
-/// Reads one connection in a coroutine, run(), and hands over what arrives. The sender also sends the link's
-/// own frames; without a sender another coroutine does. Runtime's thread.
+/// Reads one connection in a coroutine, run(), and hands over what arrives. While the link is open and no
+/// frame is incomplete, a CallbackReader reads in its place. The sender also sends the link's own frames;
+/// without a sender another coroutine does. Runtime's thread.
 class LiveLink final : public SessionCarrier, public std::enable_shared_from_this<LiveLink> {
 public:
     using ByteCount = ObservedCount<std::uint64_t>;
@@ -94,7 +96,7 @@ public:
     bool is_writing() const noexcept { return writing_; }
     net::Connection& connection() noexcept { return *connection_; }
     /// Adds the credit and the acknowledgements that are due.
-    void collect_control(SendBatch& batch);
+    void collect_control(SendBatch& batch, AckPacing pacing);
     /// Sends the link's own frames, such as a Goodbye.
     net::Task<void> write_own(std::shared_ptr<Context> context, std::shared_ptr<LiveLink> keep);
 
@@ -109,6 +111,10 @@ private:
     LogPeer peer_text() const;
     bool greeting() const noexcept { return link_.phase() == Link::Phase::Greeting; }
     net::Task<void> receive_until_end();
+    bool park(CallbackReader& callback);
+    bool receive_while_parked(CallbackReader& callback, Step& step);
+    void count_received(std::size_t bytes);
+    void end_stream(const Error& end, bool is_silent);
     net::Task<void> finish_handshake();
     void end_former();
     Step take_frames();

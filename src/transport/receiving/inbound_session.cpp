@@ -1,7 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "inbound_session.hpp"
 
+#include "transport/session/flight_window.hpp"
+
 namespace muster::transport {
+namespace {
+
+/// A sender requests an Ack once a quarter of its flight window is unacknowledged, and a requested Ack cannot
+/// wait for the reply from a worker. Half of that leaves room for the next small ask.
+constexpr std::size_t postponed_bytes_max = FlightWindow::bytes_initial / 8;
+
+} // namespace
 
 InboundSession::InboundSession(Context& context, ReceiveBudget& budget, TellOrigin origin,
                                const wire::Resume& opening)
@@ -48,7 +57,18 @@ void InboundSession::on_ack_timer() {
         carrier_->write_soon();
 }
 
-void InboundSession::collect_acks(SendBatch& batch) {
+/// The timer has to run, since no further send may come.
+bool InboundSession::may_postpone_acks(Instant now) const noexcept {
+    return now < paced_until_ && ack_timer_.is_set() && receiver_.unacknowledged() < postponed_bytes_max;
+}
+
+void InboundSession::collect_acks(SendBatch& batch, AckPacing pacing) {
+    const AckDue due = receiver_.ack_due();
+    if (due == AckDue::No) return ack_deadline_.reset();
+    const Instant now = context_.now();
+    if (due == AckDue::Delayed && pacing == AckPacing::On && may_postpone_acks(now)) return;
+
+    paced_until_ = now + ack_interval_min;
     ack_deadline_.reset();
     for (const wire::Lane lane : wire::all_lanes) {
         UndeliveredBytes& undelivered = receiver_.undelivered(lane);

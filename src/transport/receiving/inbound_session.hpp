@@ -16,10 +16,15 @@ public:
     virtual void close(wire::GoodbyeReason reason, std::string_view detail) = 0;
 };
 
+/// Whether a send may leave a delayed Ack to a later send or to the timer. The last sends of a link may not.
+enum class AckPacing : std::uint8_t { Off, On };
+
 /// Goes on delivering what it has received while it has no connection. Runtime's thread.
 class InboundSession {
 public:
     static constexpr std::chrono::milliseconds ack_delay_max{20};
+    /// The time between two delayed Acks in an exchange of small tells.
+    static constexpr std::chrono::milliseconds ack_interval_min{1};
 
     InboundSession(Context& context, ReceiveBudget& budget, TellOrigin origin, const wire::Resume& opening);
 
@@ -34,7 +39,7 @@ public:
     DeliveryStop deliver(wire::Lane lane, Instant deadline);
     /// Has the carrier acknowledge, now or after the delay, if there is news.
     void schedule_acks();
-    void collect_acks(SendBatch& batch);
+    void collect_acks(SendBatch& batch, AckPacing pacing);
 
     /// Discards what was not delivered, which the sender counts as unconfirmed.
     void close();
@@ -45,6 +50,7 @@ public:
 
 private:
     void on_ack_timer();
+    bool may_postpone_acks(Instant now) const noexcept;
 
     Context& context_;
     ReceiveBudget& budget_;
@@ -55,7 +61,8 @@ private:
     wire::PerLane<bool> scheduled_;
     SessionCarrier* carrier_ = nullptr;
     std::optional<Instant> unused_since_;
-    std::optional<Instant> ack_deadline_; ///< of the oldest news that was not acknowledged
+    std::optional<Instant> ack_deadline_;  ///< of the oldest news that was not acknowledged
+    Instant paced_until_ = Instant::min(); ///< ack_interval_min after the last Ack
     DeadlineTimer ack_timer_;
     bool closed_ = false;
 };

@@ -68,9 +68,9 @@ void SessionInput::flush() {
     if (const auto session = attached()) session->schedule_acks();
 }
 
-void SessionInput::collect(SendBatch& batch) {
+void SessionInput::collect(SendBatch& batch, AckPacing pacing) {
     if (reply_) batch.add_frame(*std::exchange(reply_, std::nullopt));
-    if (const auto session = attached()) session->collect_acks(batch);
+    if (const auto session = attached()) session->collect_acks(batch, pacing);
 }
 
 } // namespace muster::transport

@@ -22,7 +22,7 @@ public:
     /// The connection has no further bytes for now: delivers and acknowledges.
     void flush();
     /// Adds the frames that the peer waits for.
-    void collect(SendBatch& batch);
+    void collect(SendBatch& batch, AckPacing pacing);
     void detach() noexcept;
     /// The peer will not resume: frees its session, unless that still has tells to deliver.
     void peer_stops();

@@ -43,6 +43,12 @@ public:
         for (const UndeliveredBytes& lane : lanes_.items) due = std::max(due, lane.ack_due());
         return due;
     }
+    /// Bytes that were received since the last Acks.
+    std::size_t unacknowledged() const noexcept {
+        std::size_t bytes = 0;
+        for (const UndeliveredBytes& lane : lanes_.items) bytes += lane.unacknowledged();
+        return bytes;
+    }
     /// Bytes that were received and not delivered.
     std::size_t backlog() const noexcept {
         std::size_t bytes = 0;

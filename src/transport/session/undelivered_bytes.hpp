@@ -43,6 +43,7 @@ public:
     std::uint64_t delivered() const noexcept { return position_.tells; }
     std::size_t window() const noexcept { return window_; }
     std::size_t backlog() const noexcept { return position_.received - position_.consumed; }
+    std::size_t unacknowledged() const noexcept { return position_.received - acked_.received; }
     std::size_t pinned() const noexcept { return pinned_; }
 
 private:
