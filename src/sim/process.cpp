@@ -21,6 +21,9 @@ Process::Process(Fabric& fabric, HostId host, std::shared_ptr<ProcessLeakCounter
     number_ = fabric_.enter(*this);
     lateness_ = Random(fabric_.options().seed ^ number_ << 32);
     asleep_ = prepare_sleep();
+    // A loop that is still spending time stands for a thread that runs, and a paused one for a stuck thread.
+    offer_.emplace(net::LoopLoan::of(executor_),
+                   [this] { return asleep_ && !paused_ && busy_for() == Duration::zero(); });
 }
 
 Process::~Process() {
@@ -29,6 +32,7 @@ Process::~Process() {
 }
 
 void Process::terminate() noexcept {
+    offer_.reset();
     if (std::exchange(asleep_, false)) awake();
     disarm();
     fabric_.cancel(std::exchange(deferred_turn_, net::TimerId::None));
@@ -41,9 +45,13 @@ void Process::turn() {
     // A handler's exception leaves Network::run(); the process goes on.
     struct Sleep {
         Process& process;
-        ~Sleep() { process.sleep(); }
+        ~Sleep() {
+            net::LoopLoan::allow_none();
+            process.sleep();
+        }
     } sleep_after{*this};
     const net::OnWorker on_worker{worker_};
+    if (worker_.runtime != nullptr) net::LoopLoan::allow_one();
     if (cpu_ != nullptr) spend(cpu_->begin_turn(account_, fabric_.now()));
     run_until(now(), AtLimit::Return);
 }

@@ -3,10 +3,12 @@
 /// One simulated process: a loop that runs when the Fabric gives it a turn.
 #include "fabric.hpp"
 #include "leak_counter.hpp"
+#include "net/loop_loan.hpp"
 #include "net/worker_loops.hpp"
 #include "shared_cpu.hpp"
 #include <muster/net/loop_context.hpp>
 #include <muster/net/waiter.hpp>
+#include <optional>
 
 namespace muster::sim {
 
@@ -82,6 +84,7 @@ private:
     std::shared_ptr<ProcessLeakCounter> leak_counter_;
     boost::asio::any_io_executor executor_;
     net::ParkingLot* parking_lot_;
+    std::optional<net::LoopLoan::StandingOffer> offer_; ///< to workers, until the loop ends
     Clock clock_;
     Random lateness_{0};
     Instant world_base_; ///< when clock_ was set, by both clocks

@@ -2,7 +2,7 @@
 # Tests of the simulated network, below any cluster.
 test('sim', executable('muster-sim-tests',
   files('busy_process_test.cpp', 'determinism_test.cpp', 'faults_test.cpp', 'network_test.cpp', 'process_test.cpp',
-        'shared_cpu_test.cpp', 'stream_test.cpp'),
+        'loop_loan_test.cpp', 'shared_cpu_test.cpp', 'stream_test.cpp'),
   objects: net_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_sim, muster_runtime, gtest, threads]),
   protocol: 'gtest', timeout: 300)
 
