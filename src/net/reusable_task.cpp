@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "reusable_task.hpp"
 
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::net {
@@ -15,19 +16,31 @@ struct ReusableTask::Node final : LoopTask {
         if (!node->has_owner) {
             delete node;
         } else if (std::exchange(node->is_wanted, false) && how == Act::Run) {
-            node->callback();
+            node->run();
         }
+    }
+
+    void run() {
+        struct Running {
+            bool& flag;
+            ~Running() { flag = false; }
+        };
+        is_running = true;
+        const Running running{is_running};
+        callback();
     }
 
     UniqueFunction<void()> callback;
     bool is_queued = false;
     bool is_wanted = false;
+    bool is_running = false;
     bool has_owner = true;
 };
 
 ReusableTask::ReusableTask(UniqueFunction<void()> callback) : node_(new Node(std::move(callback))) {}
 
 ReusableTask::~ReusableTask() {
+    MUSTER_ENSURE(!node_->is_running, "a task is not destroyed inside its callback");
     node_->has_owner = false;
     if (!node_->is_queued) delete node_;
 }

@@ -403,6 +403,7 @@ bool Socket::take(Slice& out) {
 bool Socket::try_receive(Slice& out) { return !shut_ && take(out); }
 
 bool Socket::post_when_readable(net::ReusableTask& reader) noexcept {
+    MUSTER_ENSURE(!readable_.waiting(), "a connection has one reader at a time");
     if (shut_ || !received_.empty() || peer_finished_ || error_) return false;
     reader_ = &reader;
     return true;

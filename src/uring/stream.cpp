@@ -159,6 +159,7 @@ void Stream::on_end(int error) {
 }
 
 bool Stream::post_when_readable(net::ReusableTask& reader) noexcept {
+    MUSTER_ENSURE(!receiver_.waiting(), "a connection has one reader at a time");
     if (first_ != queue_.size() || phase_ != Phase::Open || at_end_) return false;
     reader_ = &reader;
     return true;

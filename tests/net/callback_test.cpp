@@ -3,6 +3,7 @@
 #include "net/loop_loan.hpp"
 #include "net/readable_signal.hpp"
 #include "suite.hpp"
+#include <array>
 #include <optional>
 
 namespace muster::net::test {
@@ -21,7 +22,10 @@ protected:
     }
     ReadableSignal& signal() { return dynamic_cast<ReadableSignal&>(*ends.server); }
     DirectSender& sender() { return dynamic_cast<DirectSender&>(*ends.client); }
-    void run_briefly() { runtime().run_until(runtime().monotonic_now() + 2ms); }
+    void run_briefly() {
+        const auto sleep = [this]() -> Task<void> { co_await runtime().sleep_for(2ms); };
+        run(sleep());
+    }
     bool eventually(const std::function<bool()>& holds) {
         const Instant deadline = runtime().monotonic_now() + 20s;
         while (!holds() && runtime().monotonic_now() < deadline) run_briefly();

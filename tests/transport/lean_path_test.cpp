@@ -227,6 +227,25 @@ TEST_P(LeanPath, ALackOfMemoryInsideTheCallbackEndsOnlyTheLink) {
     exchange(10);
 }
 
+TEST_P(LeanPath, TheRuntimeMayEndWithParkedReadersAndAQueuedSend) {
+    Backend own = GetParam().make(log_);
+    for (Side* const side : {&a, &b}) {
+        side->transport = TcpClusterTransport::listen(*own.runtime, options()).value();
+        side->transport->start(side->handler, side->acting);
+    }
+    tell(a, b, "first");
+    const Instant deadline = own.runtime->monotonic_now() + 20s;
+    while (b.acting->texts.empty() && own.runtime->monotonic_now() < deadline)
+        own.runtime->run_until(own.runtime->monotonic_now() + 1ms);
+
+    tell(a, b, "queued");
+    a.transport.reset();
+    b.transport.reset();
+    own.runtime.reset();
+    EXPECT_EQ(b.acting->texts, std::vector<std::string>{"first"});
+    EXPECT_EQ(b.acting.use_count(), 1) << "nothing keeps the transport's state";
+}
+
 TEST_P(LeanPath, SendsToSeveralPeersShareTheRing) {
     if (runtime_->backend() != "uring") GTEST_SKIP() << "only io_uring has a shared system call";
     const auto sender = node();

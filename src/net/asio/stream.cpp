@@ -210,6 +210,7 @@ Task<result<Slice>> Stream::receive(std::shared_ptr<Stream> self) {
 bool Stream::try_receive(Slice& out) { return !made_.is_foreign() && read(out) == Step::Done; }
 
 bool Stream::post_when_readable(ReusableTask& reader) noexcept {
+    MUSTER_ENSURE(!readable_.waiting(), "a connection has one reader at a time");
     if (may_read_ || end_) return false;
     release_buffer(true); // as in receive()
     reader_ = &reader;

@@ -140,6 +140,7 @@ void LinkWriter::look() {
 /// One round of write_until_end(), as a task of the loop. False: the coroutine has to go on.
 bool LinkWriter::send_while_idle() noexcept try {
     if (!is_idle()) return false;
+    MUSTER_ENSURE(batch_.empty(), "an idle writer has sent all that it has collected");
     const Traffic what = collect();
     if (!batch_.empty()) {
         outflow_.begins(context_.now(), what);
@@ -172,6 +173,7 @@ bool LinkWriter::can_send_directly() const noexcept {
 
 bool LinkWriter::send_directly() noexcept try {
     if (!can_send_directly()) return false;
+    MUSTER_ENSURE(batch_.empty(), "an idle writer has sent all that it has collected");
     link_->collect_control(batch_, ack_pacing());
     outgoing_.session.collect(batch_);
     if (!batch_.empty()) {

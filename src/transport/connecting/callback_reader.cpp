@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "callback_reader.hpp"
 
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::transport {
 
 CallbackReader::CallbackReader(net::Runtime& runtime, net::Connection& connection,
                                UniqueFunction<bool()> on_readable)
-    : signal_(dynamic_cast<net::ReadableSignal*>(&connection)), on_readable_(std::move(on_readable)),
-      task_([this] { run_callback(); }), resume_(runtime) {}
+    : runtime_(runtime), signal_(dynamic_cast<net::ReadableSignal*>(&connection)),
+      on_readable_(std::move(on_readable)), task_([this] { run_callback(); }), resume_(runtime) {}
 
 net::Task<void> CallbackReader::wait() {
+    MUSTER_ENSURE(runtime_.in_runtime_thread() && signal_ != nullptr,
+                  "a reader parks on its loop, after arm()");
     co_await resume_.wait();
     disarm();
     if (thrown_) std::rethrow_exception(std::exchange(thrown_, nullptr));

@@ -29,6 +29,7 @@ private:
     void run_callback() noexcept;
     void disarm() noexcept;
 
+    net::Runtime& runtime_;
     net::ReadableSignal* const signal_;
     UniqueFunction<bool()> on_readable_;
     net::ReusableTask task_;
