@@ -3,6 +3,7 @@
 /// One connection on the ring, and the handle that users hold.
 #include "context.hpp"
 #include "net/detached_socket.hpp"
+#include "net/readable_signal.hpp"
 #include "operation.hpp"
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
@@ -43,12 +44,17 @@ public:
     /// The next bytes or the stream's end when they are known already.
     std::optional<result<Slice>> take();
     bool take_bytes(Slice& out);
+    /// As net::ReadableSignal.
+    bool post_when_readable(net::ReusableTask& reader) noexcept;
+    void forget_reader() noexcept { reader_ = nullptr; }
     net::Waiter<Slice>& receiver() noexcept { return receiver_; }
 
     /// Starts to send; nothing when there is nothing to wait for. `parts` live until sender() completes.
     std::optional<result<void>> begin_send(std::span<const Slice> parts);
     /// As net::DirectSender::send_directly.
     std::size_t send_directly(std::span<const Slice> parts) noexcept;
+    /// As net::DirectSender::post_sender.
+    bool post_sender(net::ReusableTask& sender) noexcept;
     void cancel_send();
     net::Waiter<void>& sender() noexcept { return sender_; }
 
@@ -105,10 +111,12 @@ private:
     void on_bytes(Slice bytes);
     void on_end(int error);
     void deliver();
+    void post_reader() noexcept;
     Slice pop();
     void at_turn_end() override;
 
     void next_message() noexcept;
+    bool may_send_at_once() noexcept;
     bool send_at_once();
     void on_send(int result);
     void trim_parts() noexcept;
@@ -142,7 +150,8 @@ private:
 
     Receive receive_{*this};
     net::Waiter<Slice> receiver_;
-    std::vector<Slice> queue_; ///< from first_ on
+    net::ReusableTask* reader_ = nullptr; ///< waits in place of a receive()
+    std::vector<Slice> queue_;            ///< from first_ on
     std::size_t first_ = 0;
     std::size_t queued_bytes_ = 0;
     std::size_t dropped_bytes_ = 0;
@@ -161,7 +170,10 @@ private:
     net::Waiter<void> detacher_; ///< waits for the last completion of receive_
 };
 
-class Connection final : public net::Connection, public net::DirectSender, public net::DetachableConnection {
+class Connection final : public net::Connection,
+                         public net::DirectSender,
+                         public net::ReadableSignal,
+                         public net::DetachableConnection {
 public:
     Connection(Stream::Ptr stream, boost::asio::any_io_executor executor) noexcept
         : stream_(std::move(stream)), executor_(std::move(executor)) {}
@@ -169,6 +181,11 @@ public:
 
     net::Task<result<Slice>> receive() override;
     bool try_receive(Slice& out) override { return stream_->take_bytes(out); }
+    bool post_sender(net::ReusableTask& sender) noexcept override { return stream_->post_sender(sender); }
+    bool post_when_readable(net::ReusableTask& reader) noexcept override {
+        return stream_->post_when_readable(reader);
+    }
+    void forget_reader() noexcept override { stream_->forget_reader(); }
     net::Task<result<void>> send(std::span<const Slice> parts) override;
     std::size_t send_directly(std::span<const Slice> parts) noexcept override {
         return stream_->send_directly(parts);
