@@ -2,6 +2,8 @@
 #pragma once
 /// One connection on the ring, and the handle that users hold.
 #include "context.hpp"
+#include "net/detached_socket.hpp"
+#include "net/readable_signal.hpp"
 #include "operation.hpp"
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
@@ -29,6 +31,8 @@ public:
     /// Takes over the connected, blocking `descriptor`.
     static Ptr open(Context& context, int descriptor, const net::Endpoint& local,
                     const net::Endpoint& remote);
+    /// Goes on with a socket that another loop has detached.
+    static Ptr adopt(Context& context, net::DetachedSocket& socket);
     ~Stream();
 
     const net::Endpoint& local() const noexcept { return local_; }
@@ -40,18 +44,25 @@ public:
     /// The next bytes or the stream's end when they are known already.
     std::optional<result<Slice>> take();
     bool take_bytes(Slice& out);
+    /// As net::ReadableSignal.
+    bool post_when_readable(net::ReusableTask& reader) noexcept;
+    void forget_reader() noexcept { reader_ = nullptr; }
     net::Waiter<Slice>& receiver() noexcept { return receiver_; }
 
     /// Starts to send; nothing when there is nothing to wait for. `parts` live until sender() completes.
     std::optional<result<void>> begin_send(std::span<const Slice> parts);
     /// As net::DirectSender::send_directly.
     std::size_t send_directly(std::span<const Slice> parts) noexcept;
+    /// As net::DirectSender::post_sender.
+    bool post_sender(net::ReusableTask& sender) noexcept;
     void cancel_send();
     net::Waiter<void>& sender() noexcept { return sender_; }
 
     void close(net::Close how);
     /// Nobody holds the connection any more: aborts what is open, lets a graceful close go on.
     void release();
+    /// As net::DetachableConnection::detach.
+    static net::Task<result<std::unique_ptr<net::DetachedConnection>>> detach(Ptr self);
 
 private:
     class Receive final : public Operation {
@@ -100,10 +111,12 @@ private:
     void on_bytes(Slice bytes);
     void on_end(int error);
     void deliver();
+    void post_reader() noexcept;
     Slice pop();
     void at_turn_end() override;
 
     void next_message() noexcept;
+    bool may_send_at_once() noexcept;
     bool send_at_once();
     void on_send(int result);
     void trim_parts() noexcept;
@@ -121,6 +134,7 @@ private:
     void close_if_idle();
     void close_descriptor() noexcept;
     void orphan() noexcept override;
+    std::unique_ptr<net::DetachedConnection> give_up_socket();
 
     Context* context_; ///< null when the loop is gone
     int descriptor_;
@@ -136,7 +150,8 @@ private:
 
     Receive receive_{*this};
     net::Waiter<Slice> receiver_;
-    std::vector<Slice> queue_; ///< from first_ on
+    net::ReusableTask* reader_ = nullptr; ///< waits in place of a receive()
+    std::vector<Slice> queue_;            ///< from first_ on
     std::size_t first_ = 0;
     std::size_t queued_bytes_ = 0;
     std::size_t dropped_bytes_ = 0;
@@ -150,9 +165,15 @@ private:
     std::size_t direct_bytes_ = 0;
     int send_error_ = 0; ///< once a send failed, every later one does
     net::TimerId linger_timer_ = net::TimerId::None;
+
+    bool is_detaching_ = false;  ///< no further receive starts
+    net::Waiter<void> detacher_; ///< waits for the last completion of receive_
 };
 
-class Connection final : public net::Connection, public net::DirectSender {
+class Connection final : public net::Connection,
+                         public net::DirectSender,
+                         public net::ReadableSignal,
+                         public net::DetachableConnection {
 public:
     Connection(Stream::Ptr stream, boost::asio::any_io_executor executor) noexcept
         : stream_(std::move(stream)), executor_(std::move(executor)) {}
@@ -160,6 +181,11 @@ public:
 
     net::Task<result<Slice>> receive() override;
     bool try_receive(Slice& out) override { return stream_->take_bytes(out); }
+    bool post_sender(net::ReusableTask& sender) noexcept override { return stream_->post_sender(sender); }
+    bool post_when_readable(net::ReusableTask& reader) noexcept override {
+        return stream_->post_when_readable(reader);
+    }
+    void forget_reader() noexcept override { stream_->forget_reader(); }
     net::Task<result<void>> send(std::span<const Slice> parts) override;
     std::size_t send_directly(std::span<const Slice> parts) noexcept override {
         return stream_->send_directly(parts);
@@ -169,6 +195,9 @@ public:
     const net::Endpoint& remote() const noexcept override { return stream_->remote(); }
     bool same_user() const noexcept override { return stream_->same_user(); }
     std::unique_ptr<net::PeerProcess> peer_process() const override { return stream_->peer_process(); }
+    net::Task<result<std::unique_ptr<net::DetachedConnection>>> detach() override {
+        return Stream::detach(stream_);
+    }
 
 private:
     Stream::Ptr stream_;

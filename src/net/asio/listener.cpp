@@ -17,13 +17,21 @@ namespace asio = boost::asio;
 
 namespace {
 
-class EpollConnection final : public Connection, public DirectSender {
+class EpollConnection final : public Connection,
+                              public DirectSender,
+                              public ReadableSignal,
+                              public DetachableConnection {
 public:
     explicit EpollConnection(std::shared_ptr<Stream> stream) noexcept : stream_(std::move(stream)) {}
     ~EpollConnection() override { stream_->abandon(); }
 
     Task<result<Slice>> receive() override { return Stream::receive(stream_); }
     bool try_receive(Slice& out) override { return stream_->try_receive(out); }
+    bool post_sender(ReusableTask& sender) noexcept override { return stream_->post_sender(sender); }
+    bool post_when_readable(ReusableTask& reader) noexcept override {
+        return stream_->post_when_readable(reader);
+    }
+    void forget_reader() noexcept override { stream_->forget_reader(); }
     Task<result<void>> send(std::span<const Slice> parts) override { return Stream::send(stream_, parts); }
     std::size_t send_directly(std::span<const Slice> parts) noexcept override {
         return stream_->send_directly(parts);
@@ -33,6 +41,7 @@ public:
     const Endpoint& remote() const noexcept override { return stream_->remote(); }
     bool same_user() const noexcept override { return stream_->same_user(); }
     std::unique_ptr<PeerProcess> peer_process() const override { return stream_->peer_process(); }
+    Task<result<std::unique_ptr<DetachedConnection>>> detach() override { return Stream::detach(stream_); }
 
 private:
     std::shared_ptr<Stream> stream_;
@@ -102,6 +111,12 @@ result<std::unique_ptr<Listener>> listen(std::shared_ptr<Shared> shared, Endpoin
     auto acceptor = std::make_shared<Acceptor>(std::move(shared), std::move(fd));
     if (auto opened = acceptor->open(at, options); !opened) return opened.error();
     return std::make_unique<EpollListener>(std::move(acceptor));
+}
+
+result<std::unique_ptr<Connection>> adopt(std::shared_ptr<Shared> shared, DetachedSocket& socket) {
+    auto stream = std::make_shared<Stream>(std::move(shared), Fd{socket.take_descriptor()});
+    if (auto resumed = stream->resume(socket.state()); !resumed) return resumed.error();
+    return std::make_unique<EpollConnection>(std::move(stream));
 }
 
 result<void> Acceptor::open(const Endpoint& at, const ListenOptions& options) {

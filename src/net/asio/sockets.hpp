@@ -5,6 +5,8 @@
 /// The object a user holds (a Connection) is a handle on a Stream, which the operations in flight share: they
 /// end in order when the handle goes first.
 #include "epoll_loop.hpp"
+#include "net/detached_socket.hpp"
+#include "net/readable_signal.hpp"
 #include <muster/buffer.hpp>
 #include <muster/net/runtime.hpp>
 #include <optional>
@@ -14,14 +16,15 @@ namespace muster::net::epoll {
 
 /// What all sockets of one Runtime share. Outlives the Runtime with them; only `loop` does not.
 struct Shared {
-    explicit Shared(EpollLoop& l);
+    Shared(EpollLoop& l, std::shared_ptr<Metrics> r);
 
     EpollLoop& loop;
     boost::asio::any_io_executor executor;
     /// Large, so that one system call receives a burst of frames or a whole large payload.
     static constexpr std::size_t receive_buffer_bytes = 256 * 1024;
     std::shared_ptr<ChunkPool> receive_buffers = ChunkPool::create(receive_buffer_bytes, 16);
-    Metrics metrics;
+    std::shared_ptr<Metrics> registry; ///< a Runtime and its I/O loops have the same
+    Metrics& metrics = *registry;
     Counter& bytes_received = metrics.counter("net.receive.bytes");
     Counter& receives = metrics.counter("net.receive.calls");
     Counter& bytes_sent = metrics.counter("net.send.bytes");
@@ -36,6 +39,8 @@ struct Shared {
 Task<result<std::unique_ptr<Connection>>> connect(std::shared_ptr<Shared> shared, Endpoint to,
                                                   ConnectOptions options);
 result<std::unique_ptr<Listener>> listen(std::shared_ptr<Shared> shared, Endpoint at, ListenOptions options);
+/// As OwnedLoop::adopt().
+result<std::unique_ptr<Connection>> adopt(std::shared_ptr<Shared> shared, DetachedSocket& socket);
 
 /// One connected socket.
 class Stream final : public Watched {
@@ -57,12 +62,21 @@ public:
 
     static Task<result<Slice>> receive(std::shared_ptr<Stream> self);
     bool try_receive(Slice& out);
+    /// As ReadableSignal.
+    bool post_when_readable(ReusableTask& reader) noexcept;
+    void forget_reader() noexcept { reader_ = nullptr; }
     static Task<result<void>> send(std::shared_ptr<Stream> self, std::span<const Slice> parts);
     /// As DirectSender::send_directly.
     std::size_t send_directly(std::span<const Slice> parts) noexcept;
+    /// As DirectSender::post_sender.
+    bool post_sender(ReusableTask& sender) noexcept;
     void close(Close how);
     /// The handle is gone.
     void abandon();
+    /// As DetachableConnection::detach.
+    static Task<result<std::unique_ptr<DetachedConnection>>> detach(std::shared_ptr<Stream> self);
+    /// Goes on with a socket that another loop has detached. Errors: no_memory, limit_reached.
+    result<void> resume(const DetachedSocket::State& state);
 
     const Endpoint& local() const noexcept { return local_; }
     const Endpoint& remote() const noexcept { return remote_; }
@@ -82,12 +96,14 @@ private:
     };
 
     Step read(Slice& out);
+    void post_reader() noexcept;
     Step write(std::span<const Slice> parts, Cursor& cursor, Error& error);
     bool spend(std::size_t& spent);
     void release_buffer(bool only_if_unshared) noexcept;
     void finish_sending() noexcept;
     void shut(bool reset) noexcept;
     void drop_unread() noexcept;
+    std::unique_ptr<DetachedConnection> give_up_socket();
     Error failure(int errno_value) const;
     Error closed() const;
 
@@ -98,7 +114,8 @@ private:
     Endpoint remote_;
     Waiter<void> readable_;
     Waiter<void> writable_;
-    Buffer* buffer_ = nullptr; ///< being filled; one reference is ours
+    ReusableTask* reader_ = nullptr; ///< waits in place of a receive()
+    Buffer* buffer_ = nullptr;       ///< being filled; one reference is ours
     std::size_t buffer_used_ = 0;
     std::optional<Error> end_; ///< why nothing more will be received
     std::uint64_t turn_ = 0;   ///< in which received_ and sent_ were spent
