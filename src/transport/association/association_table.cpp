@@ -83,6 +83,11 @@ void AssociationTable::make_room() {
     if (count_.total() >= context_.options.associations_max) forget_dormant();
 }
 
+void AssociationTable::seal_routes() {
+    const std::scoped_lock lock{mutex_};
+    for (const auto& [address, association] : table_) association->tells().seal();
+}
+
 void AssociationTable::close() {
     const std::scoped_lock lock{mutex_};
     closed_ = true;

@@ -39,6 +39,8 @@ public:
     std::vector<std::shared_ptr<Association>> all();
     /// Drops dormant associations if the node is at its limit, since another loop may need their places.
     void make_room();
+    /// Any thread. The routes that exist answer NoRoute from now on.
+    void seal_routes();
     /// Nothing is made any more.
     void close();
 

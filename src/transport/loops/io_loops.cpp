@@ -287,8 +287,15 @@ LoopProbe::Listener IoLoops::probe_listener() {
 
 // --- the end
 
+/// Here and not by a command, so that no tell is accepted once shutdown() or the destructor has returned.
+void IoLoops::refuse_tells() {
+    if (is_closed_.exchange(true)) return;
+    for (const Loop& loop : loops_) loop.hub->table().seal_routes();
+}
+
 void IoLoops::shutdown(Instant deadline, UniqueFunction<void()> done) {
-    if (is_closed_.exchange(true)) return home_.runtime.post(std::move(done));
+    if (is_closed_) return home_.runtime.post(std::move(done));
+    refuse_tells();
     probe_.stop();
     node_.reports.set_held(false);
     on_finished_ = std::move(done);
@@ -332,7 +339,7 @@ void IoLoops::stop_reporting() {
 }
 
 void IoLoops::abandon() {
-    is_closed_ = true;
+    refuse_tells();
     stop_reporting();
     for (std::size_t loop = 0; loop < loops_.size(); ++loop) {
         std::shared_ptr<LoopHub> hub = std::move(loops_[loop].hub);

@@ -81,6 +81,7 @@ private:
                                     std::shared_ptr<net::Connection> connection, Slice received);
     Roster::Listener roster_listener();
     LoopProbe::Listener probe_listener();
+    void refuse_tells();
     void on_part_ended();
     void finish();
     void stop_reporting();

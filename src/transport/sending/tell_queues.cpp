@@ -92,8 +92,14 @@ void TellQueues::limit(std::uint64_t tell_bytes_max) {
 
 void TellQueues::set_closed(bool closed) {
     const std::scoped_lock lock{mutex_};
-    closed_ = closed;
-    for_each([&](LaneQueue& queue) { queue.set_closed(closed); });
+    closed_ = closed || is_sealed_;
+    for_each([this](LaneQueue& queue) { queue.set_closed(closed_); });
+}
+
+void TellQueues::seal() {
+    const std::scoped_lock lock{mutex_};
+    closed_ = is_sealed_ = true;
+    for_each([](LaneQueue& queue) { queue.outbox().set_closed(true); });
 }
 
 } // namespace muster::transport

@@ -63,6 +63,8 @@ public:
     void limit(std::uint64_t tell_bytes_max);
     /// While closed, tells answer NoRoute.
     void set_closed(bool closed);
+    /// Closes them for good. Any thread; the loop's set_closed() must follow, for those who wait for room.
+    void seal();
     /// LaneQueue::sleep() for all lanes.
     bool sleep() const {
         return sum([](LaneQueue& queue) { return !queue.sleep(); }) == 0;
@@ -96,6 +98,7 @@ private:
     std::optional<std::uint64_t> peer_tell_bytes_max_;
     bool suspended_ = false;
     bool closed_ = false;
+    bool is_sealed_ = false;
 };
 
 } // namespace muster::transport
