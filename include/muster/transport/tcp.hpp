@@ -181,6 +181,7 @@ public:
     static result<std::unique_ptr<TcpClusterTransport>> listen(net::Runtime& runtime,
                                                                TcpTransportOptions options);
     /// On the Runtime's thread, or after the Runtime stopped. Aborts the connections unless shutdown() ran.
+    /// Waits for the sink's calls on I/O loops, and none follows.
     ~TcpClusterTransport() override;
 
     UniqueAddress self() const override;

@@ -24,7 +24,7 @@ struct ReleaseHub {
 IoLoops::IoLoops(Hub& home, std::vector<net::Runtime*> loops)
     : home_(home), runtimes_(std::move(loops)),
       commands_dropped_(home.runtime.metrics().counter("transport.io_loops.commands.dropped")),
-      placement_(runtimes_.size()), node_(home, roster_listener()),
+      sink_calls_(std::make_shared<RuntimeGate>(home.runtime)), placement_(runtimes_.size()), node_(home, roster_listener()),
       probe_(home, runtimes_.size(), probe_listener()), shutdown_timer_(home.runtime, [this] { finish(); }) {
     const WayToNode way{home.runtime, std::shared_ptr<NodeSide>{home.shared_from_this(), &node_}};
     loops_.reserve(runtimes_.size());
@@ -83,7 +83,7 @@ void IoLoops::post_and_settle(std::size_t loop, Command command, Then then) {
 }
 
 void IoLoops::when_settled(UniqueFunction<void()> action) {
-    if (is_finished_ || (unsettled_.empty() && waiters_.empty())) return action();
+    if (*node_.has_ended || (unsettled_.empty() && waiters_.empty())) return action();
     waiters_.push_back({next_command_, std::move(action)});
 }
 
@@ -139,7 +139,7 @@ void IoLoops::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink
         if (user_ != nullptr)
             receiver = user_->make_receiver(*runtimes_[loop]);
         else if (sink && sink->accepts_calls_on_io_loops())
-            receiver = receiver_that_calls(sink);
+            receiver = receiver_that_calls(sink, sink_calls_);
         post(loop, [offer = home_.identity.offer(), receiver = std::move(receiver)](LoopHub& hub) mutable {
             hub.begin(offer, std::move(receiver));
         });
@@ -303,22 +303,26 @@ void IoLoops::shutdown(Instant deadline, UniqueFunction<void()> done) {
 
     const Instant loops_deadline =
         deadline - std::clamp((deadline - home_.now()) / 8, Duration{}, last_reports_time_max);
-    parts_running_ = loops_.size() + 1;
-    home_.shutdown(loops_deadline, [this] { on_part_ended(); });
+    home_.shutdown(loops_deadline, [this] {
+        has_home_ended_ = true;
+        if (loops_ended_ == loops_.size()) finish();
+    });
     for (std::size_t loop = 0; loop < loops_.size(); ++loop)
         post(loop,
-             [this, loops_deadline](LoopHub& hub) { hub.end(loops_deadline, [this] { on_part_ended(); }); });
+             [this, loops_deadline](LoopHub& hub) { hub.end(loops_deadline, [this] { on_loop_ended(); }); });
 }
 
-void IoLoops::on_part_ended() {
-    MUSTER_ENSURE(parts_running_ != 0, "each part of a transport ends once");
-    if (--parts_running_ == 0) finish();
+void IoLoops::on_loop_ended() {
+    MUSTER_ENSURE(loops_ended_ < loops_.size(), "each loop of a transport ends once");
+    if (++loops_ended_ == loops_.size() && has_home_ended_) finish();
 }
 
 void IoLoops::finish() {
     if (!on_finished_) return;
     const auto keep = home_.shared_from_this(); // a handler may destroy the transport
     UniqueFunction<void()> done = std::move(on_finished_);
+    if (const std::size_t late = loops_.size() - loops_ended_; late != 0)
+        home_.log().warning("transport.shutdown.late", {}, {{"io_loops", std::to_string(late)}});
     node_.detours.finish_all();
     unsettled_.clear();
     run_waiters();
@@ -327,7 +331,7 @@ void IoLoops::finish() {
 }
 
 void IoLoops::stop_reporting() {
-    is_finished_ = true;
+    *node_.has_ended = true;
     shutdown_timer_.set(std::nullopt);
     probe_.stop();
     node_.detours.stop();
@@ -341,6 +345,7 @@ void IoLoops::stop_reporting() {
 void IoLoops::abandon() {
     refuse_tells();
     stop_reporting();
+    sink_calls_->close(); // first, since a call may use the transport
     for (std::size_t loop = 0; loop < loops_.size(); ++loop) {
         std::shared_ptr<LoopHub> hub = std::move(loops_[loop].hub);
         LoopHub* const released = hub.get();

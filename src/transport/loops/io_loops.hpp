@@ -46,7 +46,7 @@ public:
     void probe(const UniqueAddress& node);
     void renew_incarnation(Uid uid);
     void shutdown(Instant deadline, UniqueFunction<void()> done);
-    /// As Hub::abandon(). Each loop releases its part when it next runs, or when it is destroyed.
+    /// As Hub::abandon(). Waits for the sink's calls on I/O loops. Each loop releases its part when it next runs, or when it is destroyed.
     void abandon();
 
     bool serves(const Address& address) const noexcept override;
@@ -82,13 +82,14 @@ private:
     Roster::Listener roster_listener();
     LoopProbe::Listener probe_listener();
     void refuse_tells();
-    void on_part_ended();
+    void on_loop_ended();
     void finish();
     void stop_reporting();
 
     Hub& home_;
     const std::vector<net::Runtime*> runtimes_;
     Counter& commands_dropped_;
+    const std::shared_ptr<RuntimeGate> sink_calls_; ///< of a sink that accepts calls on I/O loops
     PeerPlacement placement_;
     /// By ActorNode::serial: the loop whose AssociationCache may know that node.
     std::array<std::atomic<std::uint8_t>, 1024> hints_{};
@@ -102,10 +103,11 @@ private:
     std::set<std::uint64_t> unsettled_; ///< the numbers of the commands that when_settled() waits for
     std::deque<Waiter> waiters_;
 
-    std::size_t parts_running_ = 0; ///< during the shutdown: the loops, and the node's own Hub
+    // The shutdown.
+    std::size_t loops_ended_ = 0;
+    bool has_home_ended_ = false;
     UniqueFunction<void()> on_finished_;
     DeadlineTimer shutdown_timer_;
-    bool is_finished_ = false; ///< no report arrives any more
 };
 
 } // namespace muster::transport

@@ -9,22 +9,25 @@ namespace {
 
 class SinkCaller final : public LoopReceiver, public LaneReceiver {
 public:
-    explicit SinkCaller(std::shared_ptr<RemoteMessageSink> sink) noexcept : sink_(std::move(sink)) {}
+    SinkCaller(std::shared_ptr<RemoteMessageSink> sink, std::shared_ptr<RuntimeGate> gate) noexcept
+        : sink_(std::move(sink)), gate_(std::move(gate)) {}
 
-    std::unique_ptr<LaneReceiver> open_lane() override { return std::make_unique<SinkCaller>(sink_); }
+    std::unique_ptr<LaneReceiver> open_lane() override { return std::make_unique<SinkCaller>(sink_, gate_); }
     void flush() noexcept override {}
-    void receive(std::span<const ReceivedTell> tells, Detour& /*detour*/) override {
-        sink_->deliver_batch(tells);
+    void receive(std::span<const ReceivedTell> tells, Detour& detour) override {
+        if (gate_->pass([&](net::Runtime&) { sink_->deliver_batch(tells); })) return;
+        for (const ReceivedTell& tell : tells) detour.add(tell);
     }
 
 private:
     const std::shared_ptr<RemoteMessageSink> sink_;
+    const std::shared_ptr<RuntimeGate> gate_;
 };
 
 } // namespace
 
-std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageSink> sink) {
-    return std::make_unique<SinkCaller>(std::move(sink));
+std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageSink> sink, std::shared_ptr<RuntimeGate> gate) {
+    return std::make_unique<SinkCaller>(std::move(sink), std::move(gate));
 }
 
 class LoopSink::Lane final : public Detour {
@@ -41,7 +44,8 @@ public:
         from_ = tells.front().from;
         // A paused lane may still hand over the tells that it had collected. They extend the fence.
         const bool is_fenced = shared_->account.is_paused();
-        if (receiver_ && !is_fenced) return receiver_->receive(tells, *this);
+        // After the node's end the detour drops and counts them.
+        if (receiver_ && !is_fenced && !sink_.node_.has_node_ended()) return receiver_->receive(tells, *this);
         for (const ReceivedTell& tell : tells) add(tell);
         if (is_fenced) fence();
     }
@@ -57,10 +61,10 @@ public:
         if (!batch.pause) batch.pause = shared_->account.pause();
     }
 
+    /// Whether tells or a fence wait for the node's loop.
+    bool awaits_node() const noexcept { return !is_empty() || shared_->account.is_paused(); }
     /// Whether it has been idle since the last call.
-    bool has_rested() noexcept {
-        return !std::exchange(is_used_, false) && is_empty() && !shared_->account.is_paused();
-    }
+    bool has_rested() noexcept { return !std::exchange(is_used_, false) && !awaits_node(); }
 
 private:
     /// The lane's last batch of this iteration.
@@ -119,14 +123,11 @@ void LoopSink::post_flush() {
 
 void LoopSink::flush() {
     if (receiver_) receiver_->flush();
-    if (batches_.empty()) return;
-    node_.post([batches = std::exchange(batches_, {})](NodeSide& node) mutable {
-        for (DetourBatch& batch : batches) node.detours.add(std::move(batch));
-    });
+    if (!batches_.empty()) node_.post_tells(std::exchange(batches_, {}), loop_.counters.tells_shutdown);
 }
 
 void LoopSink::on_gate_opened() const {
-    if (std::ranges::any_of(lanes_, [](const auto& lane) { return !lane.second->is_empty(); }))
+    if (std::ranges::any_of(lanes_, [](const auto& lane) { return lane.second->awaits_node(); }))
         node_.post([](NodeSide& node) { node.detours.retry(); });
 }
 

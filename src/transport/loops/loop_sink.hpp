@@ -47,7 +47,7 @@ private:
     bool is_stopped_ = false;
 };
 
-/// For a sink that accepts calls on I/O loops.
-std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageSink> sink);
+/// For a sink that accepts calls on I/O loops. Each call passes `gate`.
+std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageSink> sink, std::shared_ptr<RuntimeGate> gate);
 
 } // namespace muster::transport

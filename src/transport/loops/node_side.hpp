@@ -24,14 +24,19 @@ struct NodeSide {
     /// From the start until the last loop has stopped, which is later than the reporter's end.
     TransportHandler* session_handler = nullptr;
     std::uint64_t renewals = 0; ///< how often the node has taken a new uid
+    /// No tell or report is wanted any more. The loops read it.
+    const std::shared_ptr<std::atomic<bool>> has_ended = std::make_shared<std::atomic<bool>>(false);
 };
 
 /// What one thread sends this way arrives in order, unless the transport is gone. An I/O loop never owns the
 /// NodeSide, which therefore ends on the node's loop. Thread-safe.
 class WayToNode {
 public:
-    WayToNode(net::Runtime& node, std::weak_ptr<NodeSide> side) noexcept
-        : node_(&node), side_(std::move(side)) {}
+    WayToNode(net::Runtime& node, const std::shared_ptr<NodeSide>& side) noexcept
+        : node_(&node), side_(side), has_ended_(side->has_ended) {}
+
+    /// Whether the transport has stopped, perhaps without waiting for this loop.
+    bool has_node_ended() const noexcept { return has_ended_->load(std::memory_order_relaxed); }
 
     /// Calls `action(side)` on the node's loop.
     template <class Action>
@@ -40,7 +45,19 @@ public:
             if (const std::shared_ptr<NodeSide> side = weak.lock()) action(*side);
         });
     }
-    /// The same through the ReportQueue.
+    /// To the end of the detours. `dropped` counts the tells if the transport is gone.
+    void post_tells(std::vector<DetourBatch> batches, Counter& dropped) const {
+        node_->post([weak = side_, batches = std::move(batches), &dropped]() mutable {
+            const std::shared_ptr<NodeSide> side = weak.lock();
+            for (DetourBatch& batch : batches) {
+                if (side)
+                    side->detours.add(std::move(batch));
+                else
+                    dropped.add(batch.tells.unread());
+            }
+        });
+    }
+    /// As post(), but through the ReportQueue.
     template <class Action>
     void report(Action action) const {
         post([action = std::move(action)](NodeSide& side) mutable {
@@ -51,6 +68,7 @@ public:
 private:
     net::Runtime* node_;
     std::weak_ptr<NodeSide> side_;
+    std::shared_ptr<const std::atomic<bool>> has_ended_;
 };
 
 } // namespace muster::transport
