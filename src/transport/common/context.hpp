@@ -174,6 +174,7 @@ struct Context : std::enable_shared_from_this<Context> {
     std::map<Address, std::weak_ptr<SessionAccount>> accounts;
     SplitMix64 random; ///< for jitter
     std::shared_ptr<RemoteMessageSink> sink;
+    std::size_t message_bytes = 0;            ///< of the frame behind the handler's present on_message()
     std::size_t tells_detoured = 0;           ///< in the sink's present call
     PeerLoops* peer_loops = nullptr;          ///< only on the node's loop, and only if there are I/O loops
     bool node_has_waiting_handshakes = false; ///< only on an I/O loop

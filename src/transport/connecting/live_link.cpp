@@ -282,6 +282,7 @@ bool LiveLink::take_frame(FrameReader::Frame& frame) {
         return true;
     }
     bool goes_on = false;
+    context_.message_bytes = frame.body.size();
     drive([&](Link& link, LinkActions& out) { goes_on = link.frame(frame, context_.now(), out); });
     budget_.frame(TurnBudget::Cost::Heavy, clock);
     return goes_on;

@@ -2,18 +2,22 @@
 #include "relay.hpp"
 
 #include "base/backlog.hpp"
+#include <algorithm>
 
 namespace muster::transport {
 namespace {
 
 constexpr std::size_t report_bytes = 1024;
-/// A decoded membership state has no size that is cheap to find. This lets 32 of them wait.
+/// A decoded membership state is larger than its frame, and has no size that is cheap to find. This lets at
+/// most 32 of them wait.
 constexpr std::size_t whole_state_bytes = std::size_t{32} << 10;
+/// A heartbeat is estimated below it.
+constexpr std::size_t small_report_bytes_max = 2 * report_bytes;
 
-std::size_t estimated_bytes(const ClusterMessage& message) noexcept {
+std::size_t estimated_bytes(const ClusterMessage& message, std::size_t frame_bytes) noexcept {
     const bool has_state =
         std::holds_alternative<GossipEnvelope>(message) || std::holds_alternative<Welcome>(message);
-    return has_state ? whole_state_bytes : report_bytes;
+    return std::max(frame_bytes, has_state ? whole_state_bytes : report_bytes);
 }
 
 } // namespace
@@ -69,7 +73,8 @@ void Relay::pass_if_room(const std::shared_ptr<WaitingBytes>& waiting, std::size
 template <class Take>
 void Relay::pass_message(const UniqueAddress& peer, std::size_t bytes, Take take) {
     const auto found = known_.find(peer.address());
-    pass_if_room(found == known_.end() ? waiting_of_strangers_ : found->second.waiting, bytes,
+    const WaitingMessages& waiting = found == known_.end() ? waiting_of_strangers_ : found->second.waiting;
+    pass_if_room(bytes <= small_report_bytes_max ? waiting.small : waiting.large, bytes,
                  [peer, renewals = renewals_, take = std::move(take)](NodeSide& node) mutable {
                      Context& context = node.context;
                      if (context.reporter.handler() == nullptr)
@@ -92,7 +97,7 @@ void Relay::pass_notice(Tell tell) {
 }
 
 void Relay::on_message(const UniqueAddress& peer, ClusterMessage message, Instant received) {
-    const std::size_t bytes = estimated_bytes(message);
+    const std::size_t bytes = estimated_bytes(message, loop_.message_bytes);
     pass_message(peer, bytes, [peer, message = std::move(message), received](Reporter& node) mutable {
         node.handler()->on_message(peer, std::move(message), received);
     });
@@ -131,7 +136,10 @@ void Relay::on_connect_refused(const Address& peer) {
 }
 
 void Relay::on_handshake_refused(const Address& peer, const Error& why) {
-    pass_notice([peer, why](TransportHandler& node) { node.on_handshake_refused(peer, why); });
+    pass_if_room(waiting_notices_, report_bytes, [peer, why](NodeSide& node) {
+        node.look_at(peer); // the loop may have taken a seed for a non-member
+        node.context.reporter.handshake_refused(peer, why);
+    });
 }
 
 void Relay::on_other_address(const Address& dialled, const Address& advertised) {

@@ -12,15 +12,16 @@ namespace muster::transport {
 /// Passes reports to the node's loop, and answers questions from what the node has last said.
 ///
 /// Messages that wait for the node have a limit for each member, and one for all non-members together, so
-/// that no peer displaces another's heartbeats. Link events and the ends of sessions are never dropped. Their
-/// number is bounded all the same, since a loop gets no connection while the node takes no reports. The
-/// thread of the I/O loop.
+/// that no peer displaces another's heartbeats. Large messages count apart from small ones, so that a peer's
+/// gossip does not displace its own. Link events and the ends of sessions are never dropped. While the node
+/// takes no reports a loop gets no accepted connection, so these come only from the links that it has, and
+/// from those that it dials for tells. The thread of the I/O loop.
 class Relay final : public TransportHandler,
                     public LocalLoad,
                     public wire::MetadataEndpoint,
                     public wire::GrantEndpoint {
 public:
-    /// Of one peer's waiting messages, by their estimated size.
+    /// Of one peer's small waiting messages, and of its large ones, by their estimated size.
     static constexpr std::size_t waiting_bytes_max = std::size_t{1} << 20;
 
     Relay(Context& loop, WayToNode node);
@@ -61,9 +62,13 @@ public:
 
 private:
     using WaitingBytes = std::atomic<std::size_t>;
+    struct WaitingMessages {
+        std::shared_ptr<WaitingBytes> small = std::make_shared<WaitingBytes>(0);
+        std::shared_ptr<WaitingBytes> large = std::make_shared<WaitingBytes>(0);
+    };
     struct Known {
         Standing standing;
-        std::shared_ptr<WaitingBytes> waiting = std::make_shared<WaitingBytes>(0);
+        WaitingMessages waiting;
     };
     /// The loop makes one dial of a priority on credit, and the next once the node's budget has covered it.
     enum class DialCredit : std::uint8_t { Available, BeingRepaid, Unpaid };
@@ -82,7 +87,7 @@ private:
     LoopSink* sink_ = nullptr;
     Counter& dropped_;
     std::map<Address, Known> known_; ///< no Standing in it has the default value
-    const std::shared_ptr<WaitingBytes> waiting_of_strangers_ = std::make_shared<WaitingBytes>(0);
+    const WaitingMessages waiting_of_strangers_{};
     const std::shared_ptr<WaitingBytes> waiting_notices_ = std::make_shared<WaitingBytes>(0);
     const std::shared_ptr<DialCredits> dial_credits_ = std::make_shared<DialCredits>();
     unsigned patience_ = 1;
