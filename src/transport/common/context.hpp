@@ -160,6 +160,7 @@ struct Context : std::enable_shared_from_this<Context> {
     const std::shared_ptr<Lifeline> lifeline;
     const std::shared_ptr<NodeBudgets> budgets;
     const std::shared_ptr<RetainedBytes> retained = budgets->retained;
+    const std::shared_ptr<std::atomic<std::uint64_t>> links_begun; ///< numbers the links of all loops
     net::TaskGroup tasks;
     Turns turns;
     /// Lets each gossip that arrives share memory with the one before, whichever peer sent that, and to
@@ -181,7 +182,6 @@ struct Context : std::enable_shared_from_this<Context> {
     bool started = false;
     bool stopping = false;         ///< shuts down in order, or is abandoned
     Instant flush_deadline{};      ///< while stopping: until when confirmations are awaited
-    std::uint64_t links_begun = 0; ///< numbers the links
     UniqueFunction<void()> sweep;
     DeadlineTimer sweep_timer{runtime, [this] {
                                   const auto keep = shared_from_this();

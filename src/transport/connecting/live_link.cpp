@@ -38,7 +38,7 @@ void note_health_check(Context& context, LogPeer peer, const Error& end) {
 } // namespace
 
 LiveLink::LiveLink(const LinkServices& services, std::shared_ptr<net::Connection> connection, Link::Role role)
-    : services_(services), context_(services.context), number_(++context_.links_begun), role_(role),
+    : services_(services), context_(services.context), number_(++*context_.links_begun), role_(role),
       connection_(std::move(connection)),
       reader_(context_.options.unauthenticated_bytes_max, &context_.assembly),
       link_(role, context_.link_limits, services.node),

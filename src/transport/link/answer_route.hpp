@@ -25,6 +25,9 @@ public:
     /// For connecting and shaking hands together; an attempt that fails is not repeated.
     static constexpr std::chrono::milliseconds time_max{1000};
 
+    /// An I/O loop has its share of the places.
+    explicit StrangerDials(std::size_t places = unfinished_max) noexcept : places_(places) {}
+
     struct Asked {
         bool connected = false;  ///< or about to be, for another reason
         bool acquainted = false; ///< a member or a seed
@@ -37,10 +40,11 @@ public:
     }
     void begin() noexcept { ++unfinished_; }
     void end() noexcept { --unfinished_; }
-    bool has_place() const noexcept { return unfinished_ < unfinished_max; }
+    bool has_place() const noexcept { return unfinished_ < places_; }
     std::size_t unfinished() const noexcept { return unfinished_; }
 
 private:
+    std::size_t places_;
     std::size_t unfinished_ = 0;
 };
 

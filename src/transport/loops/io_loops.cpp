@@ -29,7 +29,7 @@ IoLoops::IoLoops(Hub& home, std::vector<net::Runtime*> loops)
     const WayToNode way{home.runtime, std::shared_ptr<NodeSide>{home.shared_from_this(), &node_}};
     loops_.reserve(runtimes_.size());
     for (net::Runtime* const runtime : runtimes_)
-        loops_.push_back({.hub = std::make_shared<LoopHub>(*runtime, home, way)});
+        loops_.push_back({.hub = std::make_shared<LoopHub>(*runtime, loops_.size(), home, way)});
     home.peer_loops = this;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "loop_hub.hpp"
 
+#include "net/io_loops.hpp"
 #include <muster/ensure.hpp>
 
 namespace muster::transport {
@@ -10,8 +11,11 @@ constexpr Duration loop_trim_interval = std::chrono::seconds{1};
 
 } // namespace
 
-LoopHub::LoopHub(net::Runtime& loop, const Context& node, WayToNode way)
-    : Hub(loop, node), way_(std::move(way)) {}
+LoopHub::LoopHub(net::Runtime& loop, std::size_t index, const Context& node, WayToNode way)
+    : Hub(loop, node), way_(std::move(way)) {
+    static_assert(net::io_loops_max <= StrangerDials::unfinished_max, "each loop has a place");
+    stranger_dials = StrangerDials{(StrangerDials::unfinished_max + options.io_loops - 1 - index) / options.io_loops};
+}
 
 void LoopHub::begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver) {
     MUSTER_ENSURE(runtime.in_runtime_thread() && !loop_sink_, "an I/O loop's Hub begins once, on that loop");

@@ -25,7 +25,7 @@ struct MovingConnection {
 /// thread, and then belongs to its I/O loop, except for what a Hub allows on any thread.
 class LoopHub final : public Hub {
 public:
-    LoopHub(net::Runtime& loop, const Context& node, WayToNode way);
+    LoopHub(net::Runtime& loop, std::size_t index, const Context& node, WayToNode way);
 
     /// `receiver` may be null.
     void begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver);

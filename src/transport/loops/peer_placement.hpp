@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Which I/O loop serves an address.
+#include <compare>
 #include <cstddef>
 #include <muster/address.hpp>
 #include <mutex>
@@ -12,7 +13,7 @@ namespace muster::transport {
 
 /// An address keeps its loop for ever, because that loop has its session, its quarantines and the routes to
 /// it. A new address gets the loop with the fewest *active* addresses: those that the node has not declared
-/// inactive. Once the table is full it stays as it is, and a hash places every further address. Thread-safe.
+/// inactive. Of several such loops it gets the one with the fewest addresses. Once the table is full it stays as it is, and a hash places every further address. Thread-safe.
 class PeerPlacement {
 public:
     static constexpr std::size_t addresses_max_default = 16'384;
@@ -31,12 +32,17 @@ private:
         std::size_t loop = 0;
         bool is_active = true;
     };
+    struct Load {
+        std::size_t active = 0;
+        std::size_t placed = 0;
+        auto operator<=>(const Load&) const = default;
+    };
     std::optional<std::size_t> find_locked(const Address& address) const;
 
     const std::size_t addresses_max_;
     mutable std::mutex mutex_;
     std::unordered_map<Address, Place> places_;
-    std::vector<std::size_t> active_; ///< by loop
+    std::vector<Load> loads_; ///< by loop
 };
 
 } // namespace muster::transport
