@@ -17,6 +17,12 @@ test('transport', transport_tests, protocol: 'gtest', suite: ['transport', 'wait
 # Counts what operator new gives, for the whole program.
 allocation_tests = executable('muster-allocation-tests',
   files('../../bench/allocations.cpp', 'allocations_test.cpp'), objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
+# A transport with I/O loops.
+transport_loop_tests = executable('muster-transport-loop-tests',
+  files('loops/budgets_test.cpp', 'loops/connections_test.cpp', 'loops/delivery_test.cpp', 'loops/tls_test.cpp',
+        'loops/values_test.cpp', '../tls/pki.cpp'),
+  objects: transport_objects, link_with: transport_harness, kwargs: transport_test_kwargs)
+test('transport-loops', transport_loop_tests, protocol: 'gtest', suite: ['transport', 'waits'], timeout: 300)
 # The room of values: no Runtime, no sockets, no real time.
 link_tests = executable('muster-link-tests',
   files('link/accepted_link_test.cpp', 'link/both_ways_test.cpp', 'link/claims_test.cpp', 'link/credit_test.cpp', 'link/dialled_link_test.cpp',

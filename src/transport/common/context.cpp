@@ -98,8 +98,8 @@ Context::Context(net::Runtime& r, TcpTransportOptions o, std::unique_ptr<Guard> 
       handshake_turns(net::TurnQueue::of(r)),
       lifeline(std::make_shared<Lifeline>(r, node ? node->runtime : r, counters)),
       budgets(node ? node->budgets : std::make_shared<NodeBudgets>(options)),
- links_begun(node ? node->links_begun : std::make_shared<std::atomic<std::uint64_t>>(0)), tasks(r), turns(r, counters),
-      interner(LoopInterner::of(r.executor())), random(seeded(r)) {}
+      links_begun(node ? node->links_begun : std::make_shared<std::atomic<std::uint64_t>>(0)), tasks(r),
+      turns(r, counters), interner(LoopInterner::of(r.executor())), random(seeded(r)) {}
 
 bool Context::can_be_peer(const Address& address) const noexcept {
     return can_be_dialled(address) && address.protocol == options.protocol &&

@@ -180,8 +180,8 @@ struct Context : std::enable_shared_from_this<Context> {
     PeerLoops* peer_loops = nullptr;          ///< only on the node's loop, and only if there are I/O loops
     bool node_has_waiting_handshakes = false; ///< only on an I/O loop
     bool started = false;
-    bool stopping = false;         ///< shuts down in order, or is abandoned
-    Instant flush_deadline{};      ///< while stopping: until when confirmations are awaited
+    bool stopping = false;    ///< shuts down in order, or is abandoned
+    Instant flush_deadline{}; ///< while stopping: until when confirmations are awaited
     UniqueFunction<void()> sweep;
     DeadlineTimer sweep_timer{runtime, [this] {
                                   const auto keep = shared_from_this();

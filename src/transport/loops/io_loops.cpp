@@ -24,8 +24,9 @@ struct ReleaseHub {
 IoLoops::IoLoops(Hub& home, std::vector<net::Runtime*> loops)
     : home_(home), runtimes_(std::move(loops)),
       commands_dropped_(home.runtime.metrics().counter("transport.io_loops.commands.dropped")),
-      sink_calls_(std::make_shared<RuntimeGate>(home.runtime)), placement_(runtimes_.size()), node_(home, roster_listener()),
-      probe_(home, runtimes_.size(), probe_listener()), shutdown_timer_(home.runtime, [this] { finish(); }) {
+      sink_calls_(std::make_shared<RuntimeGate>(home.runtime)), placement_(runtimes_.size()),
+      node_(home, roster_listener()), probe_(home, runtimes_.size(), probe_listener()),
+      shutdown_timer_(home.runtime, [this] { finish(); }) {
     const WayToNode way{home.runtime, std::shared_ptr<NodeSide>{home.shared_from_this(), &node_}};
     loops_.reserve(runtimes_.size());
     for (net::Runtime* const runtime : runtimes_)

@@ -46,7 +46,8 @@ public:
     void probe(const UniqueAddress& node);
     void renew_incarnation(Uid uid);
     void shutdown(Instant deadline, UniqueFunction<void()> done);
-    /// As Hub::abandon(). Waits for the sink's calls on I/O loops. Each loop releases its part when it next runs, or when it is destroyed.
+    /// As Hub::abandon(). Waits for the sink's calls on I/O loops. Each loop releases its part when it next
+    /// runs, or when it is destroyed.
     void abandon();
 
     bool serves(const Address& address) const noexcept override;

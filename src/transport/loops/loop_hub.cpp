@@ -14,7 +14,8 @@ constexpr Duration loop_trim_interval = std::chrono::seconds{1};
 LoopHub::LoopHub(net::Runtime& loop, std::size_t index, const Context& node, WayToNode way)
     : Hub(loop, node), way_(std::move(way)) {
     static_assert(net::io_loops_max <= StrangerDials::unfinished_max, "each loop has a place");
-    stranger_dials = StrangerDials{(StrangerDials::unfinished_max + options.io_loops - 1 - index) / options.io_loops};
+    stranger_dials =
+        StrangerDials{(StrangerDials::unfinished_max + options.io_loops - 1 - index) / options.io_loops};
 }
 
 void LoopHub::begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver) {

@@ -26,7 +26,8 @@ private:
 
 } // namespace
 
-std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageSink> sink, std::shared_ptr<RuntimeGate> gate) {
+std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageSink> sink,
+                                                  std::shared_ptr<RuntimeGate> gate) {
     return std::make_unique<SinkCaller>(std::move(sink), std::move(gate));
 }
 

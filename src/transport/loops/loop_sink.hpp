@@ -48,6 +48,7 @@ private:
 };
 
 /// For a sink that accepts calls on I/O loops. Each call passes `gate`.
-std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageSink> sink, std::shared_ptr<RuntimeGate> gate);
+std::unique_ptr<LoopReceiver> receiver_that_calls(std::shared_ptr<RemoteMessageSink> sink,
+                                                  std::shared_ptr<RuntimeGate> gate);
 
 } // namespace muster::transport

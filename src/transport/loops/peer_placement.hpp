@@ -13,7 +13,8 @@ namespace muster::transport {
 
 /// An address keeps its loop for ever, because that loop has its session, its quarantines and the routes to
 /// it. A new address gets the loop with the fewest *active* addresses: those that the node has not declared
-/// inactive. Of several such loops it gets the one with the fewest addresses. Once the table is full it stays as it is, and a hash places every further address. Thread-safe.
+/// inactive. Of several such loops it gets the one with the fewest addresses. Once the table is full it stays
+/// as it is, and a hash places every further address. Thread-safe.
 class PeerPlacement {
 public:
     static constexpr std::size_t addresses_max_default = 16'384;

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+// A late I/O loop counts as the node's own lateness.
+#include "net/io_loops.hpp"
+#include "world.hpp"
+
+namespace muster::test {
+namespace {
+
+class LateIoLoop : public testing::Test {
+protected:
+    void SetUp() override {
+        for (std::size_t i = 0; i < 3; ++i) world.add_host();
+        for (std::size_t i = 0; i < 3; ++i) {
+            RemoteAdapterConfig config = world.config(i);
+            config.transport.io_loops = 3;
+            world.start(i, std::move(config));
+        }
+        ASSERT_TRUE(world.run_until([this] { return world.agree(world.all()); }));
+        world.network.run_for(5s);
+    }
+    sim::Runtime& io_loop(std::size_t index) {
+        return dynamic_cast<sim::Runtime&>(*net::io_loop_of(*world[2].runtime, index).value());
+    }
+    std::int64_t health_score() { return world[2].runtime->metrics().value("cluster.local_health"); }
+
+    World world;
+};
+
+TEST_F(LateIoLoop, RaisesTheLocalHealthScoreUntilItKeepsUpAgain) {
+    for (std::size_t loop = 0; loop < 3; ++loop) {
+        ASSERT_EQ(health_score(), 0);
+        io_loop(loop).pause();
+        world.network.run_for(300ms);
+        io_loop(loop).resume();
+        world.network.run_for(10ms);
+        EXPECT_GT(health_score(), 0) << loop;
+        ASSERT_TRUE(world.run_until([this] { return health_score() == 0; }));
+    }
+    EXPECT_TRUE(world.run_until([this] { return world.agree(world.all()); }));
+}
+
+TEST_F(LateIoLoop, ThatIsStuckDoesNotKeepItsNodeFromStopping) {
+    io_loop(0).pause();
+    world.network.run_for(300ms);
+    world[2].daemon().shutdown();
+    EXPECT_TRUE(world.run_until([this] { return world[2].stopped.has_value(); }));
+    EXPECT_TRUE(world.run_until([this] { return world.agree(world.all_but(world[2])); }));
+}
+
+} // namespace
+} // namespace muster::test
