@@ -23,7 +23,7 @@ void Daemon::on_io_loops_replied(Instant sent) {
     is_io_loop_stalled_ = false;
     note_tick(sent);
     io_loops_replied_.notify();
-    // Not at once, so that the heartbeats that came meanwhile go first.
+    // Heartbeats may still wait when these fire. After note_tick() the core accuses nobody for that.
     for (const TimerKey key : std::exchange(postponed_timers_, {})) {
         effect::SetTimer again{.key = key, .delay = {}};
         carry_out(again);

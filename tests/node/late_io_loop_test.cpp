@@ -36,7 +36,25 @@ TEST_F(LateIoLoop, RaisesTheLocalHealthScoreUntilItKeepsUpAgain) {
         EXPECT_GT(health_score(), 0) << loop;
         ASSERT_TRUE(world.run_until([this] { return health_score() == 0; }));
     }
-    EXPECT_TRUE(world.run_until([this] { return world.agree(world.all()); }));
+    for (const SimNode* const node : world.all())
+        EXPECT_FALSE(node->saw<UnreachableMember>(world[2].unique_address()));
+    for (const SimNode* const other : world.all_but(world[2]))
+        EXPECT_EQ(other->runtime->metrics().value("cluster.heartbeat.starved"), 0);
+}
+
+/// Otherwise a subscriber's tell to the successor of a quarantined node could find its route still closed.
+TEST_F(LateIoLoop, HoldsTheEventsAboutANewcomerUntilItExpectsThatNode) {
+    world.add_host();
+    const UniqueAddress newcomer = world.start(3).unique_address();
+    const std::size_t events = world[2].events.size();
+    ASSERT_TRUE(world.run_until([&] { return world[2].snapshot().state->latest().has_member(newcomer); }));
+    for (std::size_t loop = 0; loop < 3; ++loop) io_loop(loop).pause();
+    world.network.run_for(20ms);
+    EXPECT_EQ(world[2].events.size(), events);
+
+    world[2].runtime->resume();
+    world.network.run_for(10ms);
+    EXPECT_GT(world[2].events.size(), events);
 }
 
 TEST_F(LateIoLoop, ThatIsStuckDoesNotKeepItsNodeFromStopping) {

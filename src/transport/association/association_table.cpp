@@ -32,6 +32,7 @@ std::shared_ptr<Association> AssociationTable::get(const Address& to) {
         if (count_.total() >= options.associations_max) return nullptr;
     }
     auto made = std::make_shared<Association>(services_, to);
+    if (are_routes_sealed_) made->tells().seal();
     table_.emplace(to, made);
     count_.set(table_.size());
     context_.counters.associations.add(1);
@@ -85,6 +86,7 @@ void AssociationTable::make_room() {
 
 void AssociationTable::seal_routes() {
     const std::scoped_lock lock{mutex_};
+    are_routes_sealed_ = true;
     for (const auto& [address, association] : table_) association->tells().seal();
 }
 

@@ -39,7 +39,7 @@ public:
     std::vector<std::shared_ptr<Association>> all();
     /// Drops dormant associations if the node is at its limit, since another loop may need their places.
     void make_room();
-    /// Any thread. The routes that exist answer NoRoute from now on.
+    /// Any thread. All routes answer NoRoute from now on. Membership messages are still sent.
     void seal_routes();
     /// Nothing is made any more.
     void close();
@@ -60,6 +60,7 @@ private:
     AssociationCache cache_; ///< of table_; needs no lock
     BudgetShare count_;      ///< of table_
     bool closed_ = false;
+    bool are_routes_sealed_ = false;
     bool forgetting_ = false;
     std::optional<Instant> searched_;
     std::vector<Association*> running_;

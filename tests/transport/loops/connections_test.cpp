@@ -17,7 +17,9 @@ TEST_P(IoLoopConnections, AreDividedEvenlyAndAreOneForEachPeerWhoeverDials) {
     start_centre(SinkOn::IoLoops);
     for (std::size_t i = 0; i < 2 * loop_count; ++i) {
         NumberingNode& peer = add_member();
-        if (i % 2 == 0) ASSERT_TRUE(delivers(centre, peer));
+        if (i % 2 == 0) {
+            ASSERT_TRUE(delivers(centre, peer));
+        }
         ASSERT_TRUE(delivers(peer, centre) && delivers(centre, peer) && delivers(peer, centre));
         EXPECT_THAT(centre.sink->loops_of(peer.address), testing::ElementsAre(i % loop_count));
     }
@@ -44,7 +46,9 @@ TEST_P(IoLoopSockets, OnOneHostMoveToAUnixSocketOfThePeersLoop) {
     start_centre(SinkOn::IoLoops, with);
     for (std::size_t i = 0; i < 2 * loop_count; ++i) {
         NumberingNode& peer = add_member(with);
-        if (i % 2 == 0) ASSERT_TRUE(delivers(centre, peer));
+        if (i % 2 == 0) {
+            ASSERT_TRUE(delivers(centre, peer));
+        }
         ASSERT_TRUE(delivers(peer, centre) && delivers(centre, peer));
         EXPECT_THAT(centre.sink->loops_of(peer.address), testing::ElementsAre(i % loop_count));
     }

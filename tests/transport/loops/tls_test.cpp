@@ -26,7 +26,9 @@ protected:
     void link_both_ways(const TcpTransportOptions& with) {
         for (std::size_t i = 0; i < 2 * loop_count; ++i) {
             NumberingNode& peer = add_member(with);
-            if (i % 2 == 0) ASSERT_TRUE(delivers(centre, peer));
+            if (i % 2 == 0) {
+                ASSERT_TRUE(delivers(centre, peer));
+            }
             ASSERT_TRUE(delivers(peer, centre) && delivers(centre, peer));
         }
     }
