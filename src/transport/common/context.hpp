@@ -160,6 +160,7 @@ struct Context : std::enable_shared_from_this<Context> {
     const std::shared_ptr<Lifeline> lifeline;
     const std::shared_ptr<NodeBudgets> budgets;
     const std::shared_ptr<RetainedBytes> retained = budgets->retained;
+    const std::shared_ptr<std::atomic<std::uint64_t>> links_begun; ///< numbers the links of all loops
     net::TaskGroup tasks;
     Turns turns;
     /// Lets each gossip that arrives share memory with the one before, whichever peer sent that, and to
@@ -174,13 +175,13 @@ struct Context : std::enable_shared_from_this<Context> {
     std::map<Address, std::weak_ptr<SessionAccount>> accounts;
     SplitMix64 random; ///< for jitter
     std::shared_ptr<RemoteMessageSink> sink;
+    std::size_t message_bytes = 0;            ///< of the frame behind the handler's present on_message()
     std::size_t tells_detoured = 0;           ///< in the sink's present call
     PeerLoops* peer_loops = nullptr;          ///< only on the node's loop, and only if there are I/O loops
     bool node_has_waiting_handshakes = false; ///< only on an I/O loop
     bool started = false;
-    bool stopping = false;         ///< shuts down in order, or is abandoned
-    Instant flush_deadline{};      ///< while stopping: until when confirmations are awaited
-    std::uint64_t links_begun = 0; ///< numbers the links
+    bool stopping = false;    ///< shuts down in order, or is abandoned
+    Instant flush_deadline{}; ///< while stopping: until when confirmations are awaited
     UniqueFunction<void()> sweep;
     DeadlineTimer sweep_timer{runtime, [this] {
                                   const auto keep = shared_from_this();
