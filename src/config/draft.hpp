@@ -29,6 +29,7 @@ struct Draft {
     std::string indirectly_connected; ///< empty: follows from `classic`
     std::string tls_mode;             ///< empty: require with credentials, otherwise off
     std::string idle_spin = "auto";
+    bool io_loops_follow_workers = false; ///< --io-loops auto
     bool classic = false;
     bool no_eager_gossip = false;
     bool no_death_evidence = false;

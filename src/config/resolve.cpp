@@ -4,6 +4,7 @@
 
 #include "base/address_text.hpp"
 #include "base/problem_text.hpp"
+#include "net/io_loops.hpp"
 #include <algorithm>
 #include <fmt/format.h>
 #include <muster/net/endpoint.hpp>
@@ -93,6 +94,13 @@ result<void> apply_resolver(Draft& draft) {
     return {};
 }
 
+void apply_io_loops(Draft& draft) {
+    constexpr std::size_t workers_per_loop = 4;
+    static_assert(net::Runtime::workers_max / workers_per_loop <= net::io_loops_max);
+    if (draft.io_loops_follow_workers)
+        draft.config.node.transport.io_loops = draft.config.node.daemon.workers / workers_per_loop;
+}
+
 /// The longest leave of a node that has no shards and no shutdown tasks.
 milliseconds membership_time_max(DaemonConfig daemon) {
     for (std::size_t index = 0; index < shutdown_phase_count; ++index) {
@@ -147,6 +155,7 @@ result<void> resolve_node(Draft& draft, const GivenSettings& given) {
                                              transport.listen_host));
     if (auto ok = apply_joining(draft); !ok) return ok;
     apply_detection(draft, given);
+    apply_io_loops(draft);
     config.runtime.idle.spin_always = draft.idle_spin == "always";
     if (draft.idle_spin == "never") config.runtime.idle.spin_max = Duration::zero();
     if (auto ok = apply_resolver(draft); !ok) return ok;

@@ -4,6 +4,7 @@
 
 #include "base/address_text.hpp"
 #include "base/ascii.hpp"
+#include "net/io_loops.hpp"
 #include "value_parts.hpp"
 
 namespace muster::config {
@@ -15,6 +16,17 @@ Value worker_count(std::size_t& field) {
     value.parse = [parse = std::move(value.parse)](const Items& items) {
         const bool is_auto = ascii::lower(ascii::trimmed(items.front())) == "auto";
         return parse(is_auto ? Items{std::to_string(available_workers())} : items);
+    };
+    return value;
+}
+
+/// resolve_node() turns "auto" into a number, once the workers are known.
+Value io_loop_count(Draft& draft) {
+    Value value = integer(draft.config.node.transport.io_loops, 0, net::io_loops_max);
+    value.type += "|auto";
+    value.parse = [parse = std::move(value.parse), &draft](const Items& items) -> result<Parsed> {
+        if (ascii::lower(ascii::trimmed(items.front())) != "auto") return parse(items);
+        return Parsed{{"auto"}, [&draft] { draft.io_loops_follow_workers = true; }};
     };
     return value;
 }
@@ -169,8 +181,12 @@ void add_process_settings(Settings& settings, Draft& draft) {
     s.add("workers", worker_count(config.node.daemon.workers),
           "Further loops for the application. Auto is one less than the usable CPUs, and at least 1.")
         .basic();
+    s.add("io-loops", io_loop_count(draft),
+          "Threads that divide the peers and do their network work. With 0 the node's own loop does it. "
+          "Auto is a quarter of the workers.")
+        .basic();
     s.add("worker-timeout", duration(config.node.daemon.worker_timeout, 1s),
-          "Fails /alive when a worker stays in one call for this long.");
+          "Fails /alive when a worker stays in one call, or an I/O loop stalls, for this long.");
     s.add("exit-deadline", duration(config.exit_deadline),
           "Exits with code 7 if a graceful stop takes longer; 0 allows the time that a leave may need.");
 }

@@ -138,6 +138,32 @@ TEST(Load, TakesANumberOfWorkersOrAuto) {
                 HasSubstr("0 to 256"));
 }
 
+TEST(Load, TakesANumberOfIoLoops) {
+    EXPECT_EQ(loaded({"--workers", "16"}).node.transport.io_loops, 0U);
+    EXPECT_EQ(loaded({"--io-loops", "64"}).node.transport.io_loops, 64U);
+    EXPECT_EQ(loaded({}, {"MUSTER_IO_LOOPS=3"}).node.transport.io_loops, 3U);
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--io-loops", "65"}),
+                AllOf(HasSubstr("--io-loops"), HasSubstr("0 to 64")));
+    EXPECT_THAT(output_of(ExitCode::Usage, {"--io-loops", "many"}),
+                AllOf(HasSubstr("--io-loops"), HasSubstr("'many'")));
+}
+
+TEST(Load, AutoMakesAnIoLoopForEveryFourWorkers) {
+    const auto loops_for = [](const char* workers) {
+        return loaded({"--io-loops", "auto", "--workers", workers}).node.transport.io_loops;
+    };
+    EXPECT_EQ(loops_for("3"), 0U);
+    EXPECT_EQ(loops_for("11"), 2U);
+    EXPECT_EQ(loops_for("256"), 64U);
+    EXPECT_EQ(loops_for("auto"), available_workers() / 4);
+
+    const ScratchFile file{"io-loops = 'auto'\n"};
+    EXPECT_EQ(loaded({"--config", file.path()}, {"MUSTER_WORKERS=8"}).node.transport.io_loops, 2U);
+    EXPECT_EQ(
+        loaded({"--config", file.path(), "--io-loops", "1"}, {"MUSTER_WORKERS=8"}).node.transport.io_loops,
+        1U);
+}
+
 TEST(Load, LetsASettingOverrideItsPreset) {
     const auto detector = loaded({"--acceptable-pause", "1.5s", "--failure-detection", "wan"})
                               .node.daemon.cluster.failure_detector;
