@@ -2,7 +2,7 @@
 muster_net_lib = static_library('muster_net',
   files('asio/epoll_loop.cpp', 'asio/hosted_loop.cpp', 'asio/listener.cpp', 'asio/runtime.cpp', 'asio/stream.cpp',
         'asio/worker_loops.cpp', 'port_wait.cpp', 'runtime_owner.cpp',
-        'congestion.cpp', 'descriptor_table.cpp', 'endpoint.cpp', 'loop_context.cpp', 'loop_loan.cpp', 'resolver.cpp', 'runtime.cpp', 'notifier.cpp',
+        'congestion.cpp', 'descriptor_table.cpp', 'endpoint.cpp', 'loop_context.cpp', 'loop_loan.cpp', 'loop_meter.cpp', 'resolver.cpp', 'runtime.cpp', 'notifier.cpp',
         'send_slice.cpp', 'socket_directory.cpp', 'task_group.cpp', 'runtime_gate.cpp', 'timer_heap.cpp', 'turn_queue.cpp', 'unix_socket.cpp', 'waiter.cpp'),
   include_directories: includes, cpp_args: layer_args, dependencies: [pch['layers'], muster_base], pic: true, override_options: layer_options)
 muster_net = declare_dependency(link_with: muster_net_lib, include_directories: includes, dependencies: [muster_base])

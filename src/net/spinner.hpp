@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Whether, and how long, an idle loop looks for work before it sleeps (architecture.md, The event loop).
+#include "loop_meter.hpp"
 #include <algorithm>
 #include <cstdint>
 #include <muster/metrics.hpp>
@@ -39,6 +40,9 @@ public:
           always_(policy.spin_always), found_(&metrics.counter("runtime.spin.found")),
           in_vain_(&metrics.counter("runtime.spin.in_vain")) {}
 
+    /// From now on `meter` does not count spins as work.
+    void report_to(ThreadMeter& meter) noexcept { meter_ = &meter; }
+
     /// For the next spins. Only loops that hand single messages to each other gain by yielding.
     void allow_yields(bool is_allowed) noexcept { may_yield_ = is_allowed; }
 
@@ -59,6 +63,7 @@ public:
         // What is there already says nothing about spinning: a sleep would have found it, too. Nodes that
         // share a loop leave such work with each message to one another.
         if (look()) return true;
+        if (meter_ != nullptr) meter_->begin_spin(time);
         Instant yield_at = next_yield(time);
         for (Duration left = spin_max_;;) {
             const bool yields = may_yield_ && !always_ && time >= yield_at;
@@ -78,6 +83,7 @@ public:
             const bool displaced =
                 !always_ && (time - before_look >= displaced_min || time - start >= busy_min);
             if (!found && !displaced && left > Duration::zero() && time < deadline) continue;
+            if (meter_ != nullptr) meter_->end_spin(time);
             learn(found, displaced);
             return found;
         }
@@ -124,6 +130,7 @@ private:
     std::uint32_t left_ = 0;  ///< of these, still to come
     Counter* found_ = nullptr;
     Counter* in_vain_ = nullptr;
+    ThreadMeter* meter_ = nullptr;
 };
 
 } // namespace muster::net

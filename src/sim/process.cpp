@@ -14,8 +14,8 @@ constexpr int settle_turns_max = 100;
 } // namespace
 
 Process::Process(Fabric& fabric, HostId host, std::shared_ptr<ProcessLeakCounter> leak_counter)
-    : fabric_(fabric), host_(host), leak_counter_(std::move(leak_counter)),
-      executor_(ProcessExecutor(get_executor(), *leak_counter_)),
+    : net::LoopMeter(static_cast<net::LoopContext&>(*this)), fabric_(fabric), host_(host),
+      leak_counter_(std::move(leak_counter)), executor_(ProcessExecutor(get_executor(), *leak_counter_)),
       parking_lot_(&net::ParkingLot::of(executor_)), world_base_(fabric.now()), local_base_(fabric.now()) {
     leak_counter_->begin(*this);
     number_ = fabric_.enter(*this);
@@ -57,7 +57,14 @@ bool Process::settle() {
 }
 
 void Process::spend(Duration cost) noexcept {
-    if (cost > Duration::zero()) busy_until_ = std::max(busy_until_, fabric_.now()) + cost;
+    if (cost <= Duration::zero()) return;
+    busy_until_ = std::max(busy_until_, fabric_.now()) + cost;
+    spent_ += cost;
+}
+
+net::LoopTimes Process::times(Instant local) const {
+    const Instant world = to_world(local);
+    return {.awake = busy_until_ > world ? spent_ - (busy_until_ - world) : spent_};
 }
 
 void Process::pay_for(const Segment& segment) {

@@ -3,6 +3,7 @@
 /// One simulated process: a loop that runs when the Fabric gives it a turn.
 #include "fabric.hpp"
 #include "leak_counter.hpp"
+#include "net/loop_meter.hpp"
 #include "net/worker_loops.hpp"
 #include "shared_cpu.hpp"
 #include <muster/net/loop_context.hpp>
@@ -12,7 +13,7 @@ namespace muster::sim {
 
 /// A net::LoopContext whose turns the Fabric calls. Between turns it counts as asleep, so every outside event
 /// (a segment, a timer, a post) asks for a turn.
-class Process final : public net::LoopContext {
+class Process final : public net::LoopContext, public net::LoopMeter {
 public:
     Process(Fabric& fabric, HostId host, std::shared_ptr<ProcessLeakCounter> leak_counter);
     ~Process() override;
@@ -49,6 +50,8 @@ public:
     }
 
     Instant now() const noexcept override { return to_local(fabric_.now() + busy_for()); }
+    /// Its work is the time that it has spent.
+    net::LoopTimes times(Instant local) const override;
     /// When this process's clock shows `local`.
     Instant to_world(Instant local) const noexcept;
     WallTime wall_now() const noexcept {
@@ -89,6 +92,7 @@ private:
     net::TimerId timer_ = net::TimerId::None;
     Instant armed_ = Instant::max();
     Instant busy_until_ = Instant::min(); ///< by the world's clock
+    Duration spent_{};                    ///< in all, up to busy_until_
     net::TimerId deferred_turn_ = net::TimerId::None;
     SharedCpu* cpu_ = nullptr; ///< null: segments cost nothing
     SharedCpu::Account account_{.host = host_};

@@ -83,6 +83,7 @@ Context::Context(const Options& options, Metrics& metrics, std::unique_ptr<Ring>
       wake_descriptor_(wake_descriptor) {
     counters_.rings.add();
     measure_lateness(counters_.lateness);
+    spinner_.report_to(meter_);
 }
 
 Context::~Context() {
@@ -150,6 +151,8 @@ void Context::begin_run() {
     owner_.begin_run();
     bind_ring();
     ring_->register_descriptor();
+    meter_.attach_thread(); // the kernel sends and receives inside the call that waits
+    meter_.begin_work(now());
     attached_ = true;
     if (wakeup_.idle()) start(wakeup_);
     // Starting may find the queue full and complete other operations, which wait again, but not in this list.
@@ -191,6 +194,8 @@ void Context::end_run() noexcept {
         counters_.enters.add();
         reap();
     }
+    meter_.end_work(now());
+    meter_.detach_thread();
     ring_->unregister_descriptor();
     owner_.end_run();
 }
@@ -243,11 +248,14 @@ void Context::enter() {
 
 void Context::enter_and_wait(Instant deadline) {
     std::optional<Duration> timeout;
-    if (deadline != Instant::max()) timeout = deadline - now();
+    const Instant start = now();
+    if (deadline != Instant::max()) timeout = deadline - start;
     counters_.enters.add();
     counters_.waits.add();
     const net::LoopLoan::Offer offer{*loan_};
+    meter_.end_work(start);
     ring_->submit_and_wait(timeout);
+    meter_.begin_work(now());
 }
 
 std::size_t Context::reap() {

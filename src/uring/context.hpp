@@ -2,6 +2,7 @@
 #pragma once
 /// The event loop on one io_uring (architecture.md, The event loop).
 #include "net/loop_loan.hpp"
+#include "net/loop_meter.hpp"
 #include "net/runtime_owner.hpp"
 #include "net/spinner.hpp"
 #include "operation.hpp"
@@ -155,6 +156,7 @@ private:
     std::unique_ptr<Ring> ring_;
     pid_t ring_thread_ = 0; ///< the thread that has enabled ring_, 0 before
     Buffers buffers_;
+    net::ThreadMeter meter_{*this};
     net::Spinner spinner_;
     bool multishot_receive_;
     std::size_t receive_queue_bytes_max_;

@@ -49,6 +49,21 @@ protected:
     Duration others_run_{}; ///< at each yield
 };
 
+TEST_F(SpinnerTest, ASpinIsNoWorkOfTheLoop) {
+    boost::asio::execution_context loop;
+    ThreadMeter meter{loop};
+    Spinner spinner = make();
+    spinner.report_to(meter);
+    meter.begin_work(now_);
+
+    EXPECT_EQ(wait(spinner, 20us), 20us);
+    now_ += 7us;
+    EXPECT_EQ(meter.times(now_).awake, 7us);
+    EXPECT_GE(wait(spinner, never), 20us);
+    now_ += 3us;
+    EXPECT_EQ(meter.times(now_).awake, 10us);
+}
+
 TEST_F(SpinnerTest, SpinsBeforeEverySleepWhileItFindsWork) {
     Spinner spinner = make();
     EXPECT_EQ(spins(spinner, 1000, 10us), 1000);

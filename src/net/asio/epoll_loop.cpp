@@ -145,7 +145,10 @@ bool EpollLoop::dispatch(Duration wait) {
     const int size = static_cast<int>(events.size());
     int count = -1;
     std::optional<LoopLoan::Offer> offer;
-    if (wait != Duration::zero()) offer.emplace(*loan_);
+    if (wait != Duration::zero()) {
+        meter_.end_work(now());
+        offer.emplace(*loan_);
+    }
     if (nanosecond_wait_ && wait > Duration::zero()) {
         count = wait_nanoseconds(epoll_->get(), events.data(), size, wait);
         // Kernels before 5.11 and some sandboxes do not have it.
@@ -155,6 +158,7 @@ bool EpollLoop::dispatch(Duration wait) {
         count = epoll_wait(epoll_->get(), events.data(), size, to_milliseconds(wait));
     MUSTER_ENSURE(count >= 0 || errno == EINTR, "epoll_wait fails only when interrupted");
     offer.reset();
+    if (wait != Duration::zero()) meter_.begin_work(now());
 
     ++turn_;
     for (int i = 0; i < count; ++i) {

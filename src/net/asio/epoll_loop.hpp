@@ -6,6 +6,7 @@
 /// would cost an operation and an epoll_ctl per wait, rounds timers up to milliseconds, and calls handlers
 /// back after the Runtime is gone. An io_context only sees that one epoll descriptor become readable.
 #include "net/loop_loan.hpp"
+#include "net/loop_meter.hpp"
 #include "net/runtime_owner.hpp"
 #include "net/spinner.hpp"
 #include <atomic>
@@ -92,6 +93,7 @@ public:
     /// What the Runtime decides: how the loop idles, and where it counts.
     void configure(const IdlePolicy& idle, Metrics& metrics) {
         spinner_ = Spinner(idle, metrics);
+        spinner_.report_to(meter_);
         measure_lateness(metrics.histogram("runtime.timer.lateness_ns"));
     }
     /// Whether the user's io_context runs the loop.
@@ -105,8 +107,14 @@ public:
 protected:
     EpollLoop() = default;
     result<void> open();
-    void begin_run() override { owner_.begin_run(); }
-    void end_run() noexcept override { owner_.end_run(); }
+    void begin_run() override {
+        owner_.begin_run();
+        meter_.begin_work(now());
+    }
+    void end_run() noexcept override {
+        meter_.end_work(now());
+        owner_.end_run();
+    }
     void poll(Instant deadline) override;
     void wake() noexcept override;
     /// Takes the events of epoll, waiting up to `wait` (negative: without limit), and dispatches them. False
@@ -127,6 +135,7 @@ private:
     List next_turn_;
     std::uint64_t turn_ = 0;
     bool nanosecond_wait_ = true;
+    ThreadMeter meter_{*this};
     Spinner spinner_;
     ParkingLot* parking_lot_ = nullptr;
     std::shared_ptr<LoopLoan> loan_;
