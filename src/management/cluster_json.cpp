@@ -191,6 +191,19 @@ json::object why_json(const ConvergenceReport& report) {
     return why;
 }
 
+json::array loops_json(std::span<const ClusterDaemonHandle::LoopStatus> loops) {
+    json::array list;
+    for (const ClusterDaemonHandle::LoopStatus& loop : loops) {
+        json::object one{{"name", loop.io_loop ? std::to_string(*loop.io_loop) : "node"},
+                         {"full", loop.is_full},
+                         {"stalledForMs", loop.stalled_for.count()},
+                         {"failed", loop.has_failed}};
+        if (loop.load) one["load"] = *loop.load;
+        list.push_back(std::move(one));
+    }
+    return list;
+}
+
 json::object workers_json(std::span<const WorkerStatus> workers) {
     json::array list;
     for (const WorkerStatus& worker : workers)

@@ -3,6 +3,7 @@
 /// What a node knows, as JSON: the forms of Pekko Management (operations.md names the differences), and
 /// muster's own. Free of Asio.
 #include "http.hpp"
+#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <muster/cluster/core/report.hpp>
 #include <muster/cluster/failure/peer_health.hpp>
@@ -30,6 +31,7 @@ boost::json::object reachability_json(const MembershipState& state);
 boost::json::object why_json(const ConvergenceReport& report);
 boost::json::object peers_json(std::span<const PeerHealth> peers);
 boost::json::object workers_json(std::span<const WorkerStatus> workers);
+boost::json::array loops_json(std::span<const ClusterDaemonHandle::LoopStatus> loops);
 
 /// The event as data of a server-sent event, with its name as "type".
 boost::json::object event_json(const ClusterEvent& event);

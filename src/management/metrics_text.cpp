@@ -116,7 +116,9 @@ void add_registry(Page& page, const Metrics& metrics) {
         std::ranges::any_of(values, [&](const auto& one) { return is_of_sharding(one.first); });
     for (const DocumentedMetric& documented : documented_metrics())
         // What another back end counts does not exist here, and a gauge that was never set has no value.
+        // A transport that has I/O loops registers their counters itself.
         if (documented.kind == Kind::Counter && !documented.name.starts_with("runtime.uring.") &&
+            !documented.name.starts_with("transport.io_loops.") &&
             (has_sharding || !is_of_sharding(documented.name)))
             values.try_emplace(std::string{documented.name},
                                MetricValue{std::string{documented.name}, Kind::Counter});

@@ -118,9 +118,11 @@ void add_node_routes(Router& router, net::Runtime& runtime, ClusterDaemonHandle&
                 answer(json_response(peers_json(peers)));
             });
         });
-    get("/cluster/workers", "The load of this node's workers", "Workers",
+    get("/cluster/workers", "The load of this node's workers and event loops", "Workers",
         [&daemon](const Request&, const std::string&, Responder answer) {
-            answer(json_response(workers_json(daemon.worker_statuses())));
+            json::object threads = workers_json(daemon.worker_statuses());
+            threads["loops"] = loops_json(daemon.loop_statuses());
+            answer(json_response(threads));
         });
     get("/metrics", "Metrics for Prometheus, or as OpenMetrics if Accept asks for it", "text/plain",
         [prometheus = std::make_shared<MetricsPage>(runtime, daemon, MetricsFormat::Prometheus),

@@ -11,6 +11,10 @@ namespace {
 
 constexpr std::chrono::seconds check_timeout{1};
 
+std::string stall_text(const ClusterDaemonHandle::LoopStatus& loop) {
+    return "I/O loop " + std::to_string(loop.io_loop.value_or(0)) + " has stalled";
+}
+
 } // namespace
 
 class Probes::Quorum final : public QuorumObserver {
@@ -72,6 +76,8 @@ std::vector<std::string> Probes::not_alive() const {
     const std::vector<WorkerStatus> workers = daemon_.worker_statuses();
     for (std::size_t index = 0; index < workers.size(); ++index)
         if (workers[index].has_failed) failing.push_back("worker " + std::to_string(index) + " is stuck");
+    for (const auto& loop : daemon_.loop_statuses())
+        if (loop.has_failed) failing.push_back(stall_text(loop));
     return failing;
 }
 
@@ -86,6 +92,9 @@ std::vector<std::string> Probes::not_ready() const {
                               : "the node has not joined a cluster yet");
     if (ready_needs_quorum_ && quorum_->lost)
         failing.emplace_back("the node is on the losing side of a partition");
+    // The node's protocol pauses meanwhile, so it would not notice a partition or its own removal.
+    for (const auto& loop : daemon_.loop_statuses())
+        if (loop.stalled_for.count() != 0) failing.push_back(stall_text(loop));
     for (const ShardGroupStatus& group : ShardGroup::statuses(daemon_))
         if (const auto& why = group.refusal ? group.refusal : group.obstacle)
             failing.push_back(why->message());

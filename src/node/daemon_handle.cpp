@@ -158,6 +158,10 @@ std::vector<WorkerStatus> ClusterDaemonHandle::worker_statuses() const {
     return daemon_->messaging().worker_statuses();
 }
 
+std::vector<ClusterDaemonHandle::LoopStatus> ClusterDaemonHandle::loop_statuses() const {
+    return daemon_->loop_monitor().statuses();
+}
+
 Registration ClusterDaemonHandle::on_session_ended(SyncFunction<void(const SessionEnd&)> callback) {
     return daemon_->messaging().session_observers().add(daemon_->guarded(std::move(callback)));
 }

@@ -7,6 +7,7 @@
 #include "common/callbacks.hpp"
 #include "common/tick_schedule.hpp"
 #include "lease/lease_keeper.hpp"
+#include "loop_monitor.hpp"
 #include "messaging/messaging.hpp"
 #include "net/timer_slot.hpp"
 #include "service_state.hpp"
@@ -99,6 +100,7 @@ public:
     metadata::Service& member_metadata() const noexcept { return *metadata_; }
     const std::shared_ptr<RuntimeGate>& gate() const noexcept { return gate_; }
     ServiceState& services() noexcept { return services_; }
+    const LoopMonitor& loop_monitor() const noexcept { return loop_monitor_; }
     bool are_removals_settled();
     std::vector<std::shared_ptr<const SbrDecisionRecord>> decisions() const;
     std::vector<UniqueAddress> monitored() const;
@@ -167,7 +169,7 @@ public:
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) override;
     void publish_detoured() noexcept override;
     Duration io_loop_probe_interval() const noexcept override;
-    void on_io_loop_stalled() override { is_io_loop_stalled_ = true; }
+    void on_io_loop_stalled() override;
     void on_io_loops_replied(Instant sent) override;
 
 private:
@@ -293,6 +295,7 @@ private:
     bool is_io_loop_stalled_ = false;
     std::vector<TimerKey> postponed_timers_; ///< they were due meanwhile
     net::Notifier io_loops_replied_{runtime_};
+    LoopMonitor loop_monitor_{runtime_, config_.worker_timeout};
     struct Publication {
         std::shared_ptr<const MembershipState> state;
         std::vector<ClusterEvent> events;

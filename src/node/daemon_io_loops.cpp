@@ -19,7 +19,13 @@ Duration Daemon::io_loop_probe_interval() const noexcept {
     return heartbeats / 2;
 }
 
+void Daemon::on_io_loop_stalled() {
+    is_io_loop_stalled_ = true;
+    loop_monitor_.on_stalled();
+}
+
 void Daemon::on_io_loops_replied(Instant sent) {
+    loop_monitor_.on_replied();
     is_io_loop_stalled_ = false;
     note_tick(sent);
     io_loops_replied_.notify();

@@ -28,6 +28,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
         core_.expect_removal_margin(std::min(resolver_->settings().stable_after, removal_margin(config_)));
     transport_->start(*this, messaging_.dispatcher());
     messaging_.start();
+    loop_monitor_.start(io_loops_);
     tasks_.spawn(publisher());
     tasks_.spawn(ticks());
     if (!settings.seed_nodes.empty()) execute(DaemonCmd::JoinSeedNodes{settings.seed_nodes});
@@ -44,6 +45,7 @@ net::Task<void> Daemon::run(std::unique_ptr<Stake> stake) {
     co_await tasks_.join();
     for (auto& [key, timer] : std::exchange(timers_, {})) runtime_.cancel(timer);
     settle_timer_.cancel(runtime_);
+    loop_monitor_.stop();
     leave_->stop();
     lease_->stop();
     settle_waiters_.clear();
@@ -87,6 +89,7 @@ TickSchedule Daemon::tick_schedule() {
     schedule.add(start + join_tick_interval(), [this] {
         if (!core_.is_joined()) feed([&](const Now& now, Effects& out) { core_.tick_join(now, out); });
         measure_identity();
+        loop_monitor_.sample();
         return join_tick_interval();
     });
     add_for_core(settings.gossip_interval, &ClusterCore::tick_gossip);

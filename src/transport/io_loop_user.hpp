@@ -53,6 +53,8 @@ public:
 class IoLoopControl {
 public:
     virtual std::span<net::Runtime* const> loops() const noexcept = 0;
+    /// Whether that loop has not yet replied to the last probe.
+    virtual bool owes_reply(std::size_t loop) const = 0;
     /// Calls `action` once the loops have executed every quarantine(), expect() and renew_incarnation() so
     /// far, and all tells that they took from a quarantined peer have been delivered. That may be inside this
     /// call. Actions keep their order. They are dropped if the transport is destroyed before its shutdown.

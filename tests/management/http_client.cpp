@@ -104,11 +104,13 @@ management::ManagementOptions ManagedWorld::with_writes() {
     return options;
 }
 
-ManagedWorld::ManagedWorld(std::size_t count, management::ManagementOptions options, std::size_t workers) {
+ManagedWorld::ManagedWorld(std::size_t count, management::ManagementOptions options, std::size_t workers,
+                           std::size_t io_loops) {
     for (std::size_t i = 0; i < count; ++i) add_host();
     for (std::size_t i = 0; i < count; ++i) {
         RemoteAdapterConfig settings = config(i);
         settings.daemon.workers = workers;
+        settings.transport.io_loops = io_loops;
         start(i, std::move(settings));
     }
     MUSTER_ENSURE(run_until([&] { return agree(all()); }), "a cluster at rest");

@@ -46,7 +46,7 @@ public:
 
     /// `count` nodes that have become a cluster.
     explicit ManagedWorld(std::size_t count, management::ManagementOptions options = with_writes(),
-                          std::size_t workers = 0);
+                          std::size_t workers = 0, std::size_t io_loops = 0);
     ~ManagedWorld();
     ManagedWorld(const ManagedWorld&) = delete;
     ManagedWorld& operator=(const ManagedWorld&) = delete;

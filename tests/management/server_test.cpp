@@ -3,6 +3,7 @@
 #include "http_client.hpp"
 
 #include "management/router.hpp"
+#include "net/io_loops.hpp"
 #include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -220,6 +221,46 @@ TEST(Probes, AWorkerThatIsStuckForItsTimeoutFailsAlive) {
     worker.resume();
     world.network.run_for(1s);
     EXPECT_EQ(world.ask(get("/alive")).first, 200);
+}
+
+TEST(Probes, AStalledIoLoopFailsReadyAndAfterTheWorkerTimeoutAlive) {
+    ManagedWorld world(1, ManagedWorld::with_writes(), 0, 2);
+    auto& loop = dynamic_cast<sim::Runtime&>(*net::io_loop_of(*world[0].runtime, 1).value());
+    const std::pair stalled{500, std::string{"Not Healthy\nI/O loop 1 has stalled\n"}};
+    loop.pause();
+    world.network.run_for(2s);
+    EXPECT_EQ(world.ask(get("/ready", ManagedWorld::write_token)), stalled);
+    world.network.run_for(27s);
+    EXPECT_EQ(world.ask(get("/alive")).first, 200);
+    world.network.run_for(2s);
+    EXPECT_EQ(world.ask(get("/alive", ManagedWorld::write_token)), stalled);
+
+    const json::array loops = json::parse(world.ask(get("/cluster/workers")).second).at("loops").as_array();
+    ASSERT_EQ(loops.size(), 3U);
+    EXPECT_EQ(loops[2].at("name").as_string(), "1");
+    EXPECT_GE(loops[2].at("stalledForMs").as_int64(), 30'000);
+    EXPECT_TRUE(loops[2].at("failed").as_bool());
+    EXPECT_THAT(world.ask(get("/metrics")).second,
+                testing::AllOf(HasSubstr("\nmuster_node_io_loops_stalled 1\n"),
+                               HasSubstr("\nmuster_node_loops_load_percent{loop=\"1\"} 0\n"),
+                               HasSubstr("\nmuster_transport_io_loops_reports_dropped_total 0\n")));
+
+    loop.resume();
+    world.network.run_for(1s);
+    EXPECT_EQ(world.ask(get("/alive")).first, 200);
+    EXPECT_EQ(world.ask(get("/ready")).first, 200);
+}
+
+TEST(ManagementServer, ShowsTheLoadOfTheNodesLoopByDefault) {
+    ManagedWorld world(1);
+    world.network.run_for(2s);
+    const json::array loops = json::parse(world.ask(get("/cluster/workers")).second).at("loops").as_array();
+    ASSERT_EQ(loops.size(), 1U);
+    EXPECT_EQ(loops[0].at("name").as_string(), "node");
+    EXPECT_EQ(loops[0].at("load").to_number<double>(), 0);
+    EXPECT_THAT(world.ask(get("/metrics")).second,
+                testing::AllOf(HasSubstr("\nmuster_node_loops_load_percent{loop=\"node\"} 0\n"),
+                               testing::Not(HasSubstr("io_loops"))));
 }
 
 TEST(Probes, ACutOffMinorityIsAliveAndNotReady) {

@@ -23,5 +23,15 @@ TEST(StatusProblems, AreAllThatThePageShowsInRed) {
     EXPECT_EQ(status_problems_view(status_problems({}, {}, {}), false), "problems     none\n");
 }
 
+TEST(StatusProblems, IncludeFullAndStalledLoops) {
+    const auto threads = parsed(R"({"workers": [], "loops": [
+        {"name": "node", "load": 0.97, "full": true, "stalledForMs": 0},
+        {"name": "0", "load": 0.95, "full": false, "stalledForMs": 0},
+        {"name": "1", "load": 1, "full": true, "stalledForMs": 4000}]})");
+    EXPECT_EQ(status_problems_view(status_problems({}, {}, threads), false),
+              "problem      Full loop: node  97 % load; the log names the setting that helps\n"
+              "problem      Stalled I/O loop: 1  for 4 s\n");
+}
+
 } // namespace
 } // namespace muster::tools

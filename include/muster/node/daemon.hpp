@@ -150,7 +150,8 @@ struct DaemonConfig {
     /// Further loops for the application, each on a thread of its own (guide/threads.md). At most
     /// net::Runtime::workers_max. available_workers() fits them to the machine.
     std::size_t workers = 0;
-    /// A worker that stays in one call for this long has failed, and so does /alive. From 1 s to a year.
+    /// A worker that stays in one call for this long has failed, and so does /alive. The same holds for a
+    /// stalled I/O loop. From 1 s to a year.
     std::chrono::milliseconds worker_timeout{30'000};
     /// This node's metadata at the start. ClusterDaemonHandle::set_metadata changes it.
     MemberMetadata metadata{};
@@ -375,6 +376,21 @@ public:
     std::span<net::Runtime* const> workers() const noexcept;
     /// By index.
     std::vector<WorkerStatus> worker_statuses() const;
+
+    /// The Runtime's own loop or an I/O loop (TcpTransportOptions::io_loops), sampled about once a second.
+    struct LoopStatus {
+        std::optional<std::size_t> io_loop{}; ///< its number; empty for the Runtime's own loop
+        /// The share of the last sample's time in which it neither slept nor spun idly, 0 to 1. Empty before
+        /// the first sample, and for an application's own Runtime.
+        std::optional<double> load{};
+        /// The load has been above 0.9 for 10 s, and not lower for as long since.
+        bool is_full = false;
+        /// How long an I/O loop has not replied to the node; 0 below a second.
+        std::chrono::milliseconds stalled_for{0};
+        bool has_failed = false; ///< stalled_for has reached DaemonConfig::worker_timeout
+    };
+    /// The Runtime's own loop, then the I/O loops. Empty until the Runtime has started the node.
+    std::vector<LoopStatus> loop_statuses() const;
 
     /// Hands the tells to a path of this node to `handler` from now on, on the Runtime's thread: see
     /// Dispatcher::receive, which also names the errors.

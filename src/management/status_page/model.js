@@ -15,6 +15,7 @@
  * @typedef {{node: string, nodeUid: string, appVersion: string, musterVersion?: string}} Versions
  * @typedef {{node: string, nodeUid: string, metadata: Record<string, string>}} Metadata
  * @typedef {{load: number, handled: number, waitingBytes: number, stuckForMs: number, stuckIn: string}} WorkerLoad
+ * @typedef {{name: string, load?: number, full: boolean, stalledForMs: number}} LoopLoad
  * @typedef {{type: string, shard: number, owner?: string, reachable?: boolean}} Owner
  * @typedef {{sent: number, delivered: number, dropped: number, refused: number, timedOut: number, failed: number}} Traffic
  * @typedef {Record<string, string | number>} ActivityRow

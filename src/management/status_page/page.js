@@ -91,7 +91,9 @@ class Session {
       this.rates = before && trafficRates(before.totals, now.totals, (now.at - before.at) / 1000);
       this.totals = now.totals;
       before = now;
-      showWorkers((await this.api.json('cluster/workers')).workers);
+      const {workers, loops} = await this.api.json('cluster/workers');
+      showLoops(loops);
+      showWorkers(workers);
       // What the resolver waits for, and a dry run's decision, change without an event.
       if (this.cluster && !this.cluster.why.converged) this.outdate();
       this.show();

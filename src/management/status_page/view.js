@@ -140,6 +140,18 @@ function showActivity(activity) {
   }
 }
 
+/** @param {LoopLoad[]} loops */
+function showLoops(loops) {
+  byId('loops-section').hidden = loops.length === 0;
+  const state = (/** @type {LoopLoad} */ loop) => {
+    if (loop.stalledForMs > 0) return {text: `stalled for ${Math.floor(loop.stalledForMs / 1000)} s`, classes: 'bad-text'};
+    return loop.full ? {text: 'full', classes: 'bad-text'} : 'running';
+  };
+  fillTable('loops', ['Loop', 'Load, %', 'State'], loops.map(loop => [
+    loop.name === 'node' ? 'Node' : `I/O ${loop.name}`,
+    loop.load === undefined ? '–' : Math.round(100 * loop.load), state(loop)]));
+}
+
 /** @param {WorkerLoad[]} workers */
 function showWorkers(workers) {
   byId('workers-section').hidden = workers.length === 0;

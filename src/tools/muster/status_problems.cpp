@@ -32,6 +32,14 @@ boost::json::array status_problems(const boost::json::value& activity, const boo
                 fmt::format("for {:.0f} s in {}", ms / 1000, in.empty() ? "a timer or a coroutine" : in));
         ++index;
     }
+    for (const boost::json::value& loop : list_at(workers, "loops")) {
+        if (const double ms = figure_at(loop, "stalledForMs"); ms > 0)
+            add("Stalled I/O loop", text_at(loop, "name"), fmt::format("for {:.0f} s", ms / 1000));
+        else if (flag_at(loop, "full"))
+            add("Full loop", text_at(loop, "name"),
+                fmt::format("{:.0f} % load; the log names the setting that helps",
+                            100 * figure_at(loop, "load")));
+    }
     for (const boost::json::value& node : list_at(activity, "unanswered"))
         add("No reply", short_address(text_of(node)), "its problems are unknown");
     return problems;

@@ -56,6 +56,7 @@ public:
     bool send_grant(const UniqueAddress& to, std::span<const std::byte> fields) override;
 
     std::span<net::Runtime* const> loops() const noexcept override { return runtimes_; }
+    bool owes_reply(std::size_t loop) const override { return probe_.is_awaited(loop); }
     void when_settled(UniqueFunction<void()> action) override;
 
 private:

@@ -23,6 +23,7 @@ public:
 
     void start(Duration interval);
     void on_reply(std::size_t loop);
+    bool is_awaited(std::size_t loop) const { return is_awaited_.at(loop); }
     /// The listener hears nothing more.
     void stop();
 
