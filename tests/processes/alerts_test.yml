@@ -217,3 +217,19 @@ tests:
       - eval_time: 40m
         alertname: MusterStoreBasic
         exp_alerts: [{exp_labels: {severity: info, job: m}, exp_annotations: {summary: the store of 1 nodes lacks the queue calls}}]
+  - interval: 1m
+    input_series:
+      - series: 'muster_node_loops_load_percent{job="m", instance="a", loop="0"}'
+        values: '97x10'
+      - series: 'muster_node_loops_load_percent{job="m", instance="a", loop="node"}'
+        values: '10 100 100 10 100 100 10 100 100 10 100'
+      - series: 'muster_node_io_loops_stalled{job="m", instance="a"}'
+        values: '0 0 1 1 0'
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: MusterLoopFull
+        exp_alerts: [{exp_labels: {severity: warning, job: m, instance: a, loop: "0"}, exp_annotations: {summary: event loop 0 of a is full}}]
+      - {eval_time: 1m, alertname: MusterIoLoopStalled}
+      - eval_time: 3m
+        alertname: MusterIoLoopStalled
+        exp_alerts: [{exp_labels: {severity: critical, job: m, instance: a}, exp_annotations: {summary: 1 I/O loops of a have stalled}}]

@@ -28,6 +28,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "the event loop of {{ $labels.instance }} is late by {{ $value }} s"}
+      - alert: MusterLoopFull
+        expr: avg_over_time(muster_node_loops_load_percent[5m]) > 90
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "event loop {{ $labels.loop }} of {{ $labels.instance }} is full"}
+      - alert: MusterIoLoopStalled
+        expr: muster_node_io_loops_stalled > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} I/O loops of {{ $labels.instance }} have stalled"}
       - alert: MusterTellsDropped
         expr: sum by (job, instance, reason) (rate(muster_transport_tells_dropped_total[5m])) > 0
         for: 10m
