@@ -237,6 +237,9 @@ private:
         for (const auto& [name, problem] : out_of_range_)
             if (!ok || settings_.find(name)->requirement.holds()) return refusal(name, problem);
         if (!ok) return ok;
+        // The effective settings show the number, as they do for --workers auto.
+        if (draft_.io_loops_follow_workers)
+            given_.at("io-loops").values = value_of(*settings_.find("io-loops"));
         for (const Setting& setting : settings_.all()) {
             const Requirement& needed = setting.requirement;
             if (!changed_.contains(setting.name) || !may_touch(setting) || !needed.holds || needed.holds())

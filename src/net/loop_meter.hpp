@@ -49,6 +49,7 @@ public:
     void start(Instant now) noexcept { store(now.time_since_epoch() - total(now), true); }
     void stop(Instant now) noexcept { store(total(now), false); }
 
+    bool is_running() const noexcept { return (word_.load(std::memory_order_relaxed) & 1) != 0; }
     Duration total(Instant now) const noexcept {
         const std::int64_t word = word_.load(std::memory_order_relaxed);
         const Duration time{word >> 1};
@@ -77,10 +78,12 @@ public:
         awake_.stop(now);
         spinning_.start(now);
     }
+    /// Has no effect if the spin has already ended.
     void end_spin(Instant now) noexcept {
         spinning_.stop(now);
         awake_.start(now);
     }
+    bool is_spinning() const noexcept { return spinning_.is_running(); }
 
     /// The calling thread's CPU time is the loop's from the first call to the second. Each is a system call.
     void attach_thread();

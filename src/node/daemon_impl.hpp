@@ -295,7 +295,7 @@ private:
     bool is_io_loop_stalled_ = false;
     std::vector<TimerKey> postponed_timers_; ///< they were due meanwhile
     net::Notifier io_loops_replied_{runtime_};
-    LoopMonitor loop_monitor_{runtime_, config_.worker_timeout};
+    LoopMonitor loop_monitor_{runtime_, config_};
     struct Publication {
         std::shared_ptr<const MembershipState> state;
         std::vector<ClusterEvent> events;

@@ -36,8 +36,11 @@ void LoopMonitor::watch(net::Runtime& loop, std::optional<std::size_t> io_loop) 
     loops_.push_back(std::move(watched));
 }
 
-void LoopMonitor::stop() noexcept {
+void LoopMonitor::stop() {
     runtime_.cancel(std::exchange(stall_timer_, net::TimerId::None));
+    for (const Watched& loop : std::exchange(loops_, {}))
+        if (loop.load_percent != nullptr) loop.load_percent->set(0);
+    publish();
     io_loops_ = nullptr;
 }
 
@@ -101,12 +104,15 @@ void LoopMonitor::report_fullness(Watched& loop, Instant now) {
     runtime_.log().warning("node.loop.full", {}, std::move(fields));
 }
 
-const char* LoopMonitor::advice_for(const Watched& loop) const noexcept {
-    if (loop.status.io_loop) return "raise --io-loops; one peer never uses more than one loop";
-    if (loops_.size() > 1)
-        return "set --workers and run handlers and entities there; the I/O loops already do the network work";
-    return "if handlers fill it, set --workers and run them there; if network work does, set --io-loops; "
-           "one peer never uses more than one loop";
+std::string LoopMonitor::advice_for(const Watched& loop) const {
+    const std::string limit = "one peer never uses more than one loop";
+    if (loop.status.io_loop) return "raise --io-loops; " + limit;
+
+    const std::string move_handlers =
+        has_workers_ ? "move handlers and entities to the workers" : "set --workers and run handlers there";
+    if (loops_.size() > 1) return move_handlers + ", and let a sink of your own accept calls on I/O loops";
+    if (has_workers_) return "set --io-loops (" + limit + "), or " + move_handlers + " if any run here";
+    return "if handlers fill it, " + move_handlers + "; if network work does, set --io-loops (" + limit + ")";
 }
 
 // --- stalls

@@ -30,13 +30,13 @@ public:
     /// A shorter stall is not reported.
     static constexpr std::chrono::seconds stalled_after{1};
 
-    /// An I/O loop that stalls for `timeout` has failed.
-    LoopMonitor(net::Runtime& runtime, std::chrono::milliseconds timeout) noexcept
-        : runtime_(runtime), timeout_(timeout) {}
+    LoopMonitor(net::Runtime& runtime, const DaemonConfig& config) noexcept
+        : runtime_(runtime), timeout_(config.worker_timeout), has_workers_(config.workers != 0) {}
 
     /// `io_loops` is null if the transport has none. Otherwise it lives until stop().
     void start(const transport::IoLoopControl* io_loops);
-    void stop() noexcept;
+    /// Resets the gauges, because the Runtime may outlive the node.
+    void stop();
     /// To be called about once a second, or more often.
     void sample();
     /// As IoLoopUser.
@@ -61,13 +61,14 @@ private:
 
     void watch(net::Runtime& loop, std::optional<std::size_t> io_loop);
     void report_fullness(Watched& loop, Instant now);
-    const char* advice_for(const Watched& loop) const noexcept;
+    std::string advice_for(const Watched& loop) const;
     void sample_stall();
     void set_silence(Watched& loop, std::chrono::milliseconds silent_for);
     void publish();
 
     net::Runtime& runtime_;
-    const std::chrono::milliseconds timeout_;
+    const std::chrono::milliseconds timeout_; ///< an I/O loop that stalls for this long has failed
+    const bool has_workers_;
     const transport::IoLoopControl* io_loops_ = nullptr; ///< null after stop()
     std::vector<Watched> loops_;                         ///< the node's loop first
     Instant sampled_at_{};

@@ -156,6 +156,8 @@ TEST(Load, AutoMakesAnIoLoopForEveryFourWorkers) {
     EXPECT_EQ(loops_for("11"), 2U);
     EXPECT_EQ(loops_for("256"), 64U);
     EXPECT_EQ(loops_for("auto"), available_workers() / 4);
+    EXPECT_THAT(output_of(ExitCode::Stopped, {"--io-loops", "auto", "--workers", "8", "--print-config"}),
+                HasSubstr("\nio-loops = 2 # flag\n"));
 
     const ScratchFile file{"io-loops = 'auto'\n"};
     EXPECT_EQ(loaded({"--config", file.path()}, {"MUSTER_WORKERS=8"}).node.transport.io_loops, 2U);

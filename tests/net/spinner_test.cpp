@@ -64,6 +64,24 @@ TEST_F(SpinnerTest, ASpinIsNoWorkOfTheLoop) {
     EXPECT_EQ(meter.times(now_).awake, 10us);
 }
 
+TEST_F(SpinnerTest, ALookThatEndsTheSpinItselfIsWork) {
+    boost::asio::execution_context loop;
+    ThreadMeter meter{loop};
+    Spinner spinner = make();
+    spinner.report_to(meter);
+    meter.begin_work(now_);
+
+    const auto look = [&] {
+        if (!meter.is_spinning()) return false;
+        meter.end_spin(now_);
+        now_ += 30us;
+        return true;
+    };
+    EXPECT_TRUE(spinner.spin(
+        Instant::max(), [this] { return now_; }, look, [] {}));
+    EXPECT_EQ(meter.times(now_).awake, 30us);
+}
+
 TEST_F(SpinnerTest, SpinsBeforeEverySleepWhileItFindsWork) {
     Spinner spinner = make();
     EXPECT_EQ(spins(spinner, 1000, 10us), 1000);

@@ -9,9 +9,10 @@ namespace {
 
 class LoopLoads : public NodePair {
 public:
-    void start_loops(std::size_t count) {
-        start([count](RemoteAdapterConfig& config) {
+    void start_loops(std::size_t count, std::size_t workers = 0) {
+        start([count, workers](RemoteAdapterConfig& config) {
             config.transport.io_loops = count;
+            config.daemon.workers = workers;
             config.daemon.worker_timeout = 5s;
         });
     }
@@ -121,6 +122,13 @@ TEST_F(LoopLoads, TheAdviceFitsTheLoop) {
                                                     testing::Not(testing::HasSubstr("--io-loops")))));
 }
 
+TEST_F(LoopLoads, TheAdviceForANodeWithWorkersAndWithoutIoLoopsBeginsWithIoLoops) {
+    start_loops(0, 2);
+    load(own_loop(), 95, 13s);
+    EXPECT_THAT(logged("node.loop.full", "advice"),
+                testing::ElementsAre(testing::StartsWith("set --io-loops")));
+}
+
 TEST_F(LoopLoads, AStalledIoLoopIsNamedAndFailsAfterTheWorkerTimeout) {
     start_loops(3);
     io_loop(2).pause();
@@ -186,9 +194,9 @@ TEST_F(LoopLoads, ANodeStopsWhileAnIoLoopIsStalled) {
     world.network.run_for(2s);
     node(1).leave();
     ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }, 200s));
-    const auto stalled_for = status(1).stalled_for;
     world.network.run_for(2s);
-    EXPECT_EQ(status(1).stalled_for, stalled_for) << "the samples end with the node";
+    EXPECT_THAT(node(1).loop_statuses(), testing::IsEmpty());
+    EXPECT_EQ(metric(1, "node.io_loops.stalled"), 0) << "or its alert would outlive the node";
 }
 
 } // namespace

@@ -389,7 +389,7 @@ public:
         std::chrono::milliseconds stalled_for{0};
         bool has_failed = false; ///< stalled_for has reached DaemonConfig::worker_timeout
     };
-    /// The Runtime's own loop, then the I/O loops. Empty until the Runtime has started the node.
+    /// The Runtime's own loop, then the I/O loops. Empty unless the node runs.
     std::vector<LoopStatus> loop_statuses() const;
 
     /// Hands the tells to a path of this node to `handler` from now on, on the Runtime's thread: see

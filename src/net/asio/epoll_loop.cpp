@@ -159,6 +159,7 @@ bool EpollLoop::dispatch(Duration wait) {
     MUSTER_ENSURE(count >= 0 || errno == EINTR, "epoll_wait fails only when interrupted");
     offer.reset();
     if (wait != Duration::zero()) meter_.begin_work(now());
+    if (count > 0 && meter_.is_spinning()) meter_.end_spin(now()); // the events are work
 
     ++turn_;
     for (int i = 0; i < count; ++i) {
