@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// CallGate: the guard against an owner that ends on another thread.
+///
+/// A thread holds a *passage* while it uses what the gate guards. The owner *closes* the gate before it ends:
+/// later passages are refused, and it waits for those that other threads hold. An owner that ends only one of
+/// several guarded things marks that one as ended, and then *drains* the gate, which waits in the same way and
+/// leaves it open. Passages never wait, and do not exclude each other.
+///
+/// A thread's outermost passage through a gate costs two atomic instructions, and a *nested* one none. So hold
+/// one around a slice of work, unless that runs application code for which the owner must not wait.
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+namespace muster {
+
+template <std::size_t Stripes>
+class StripedGate;
+
+/// Lives on the stack. A thread's passages end in the reverse order of their beginning, so none is held across
+/// the suspension of a coroutine. The gate outlives it.
+class GatePassage {
+public:
+    template <std::size_t Stripes>
+    explicit GatePassage(StripedGate<Stripes>& gate) noexcept : gate_(&gate), outer_(innermost) {
+        if (counted_at(&gate) != nullptr) {
+            is_open_ = !gate.is_closed();
+            return;
+        }
+        // Any stripe would do. A hash of a thread-local address gives most threads a cache line of their own.
+        const std::uint64_t hash = (reinterpret_cast<std::uintptr_t>(&innermost) >> 12U) * 0x9e37'79b9'7f4a'7c15U;
+        word_ = &gate.stripes_[(hash >> 40U) % Stripes].word;
+        is_open_ = (word_->fetch_add(1, std::memory_order_acquire) & closed) == 0;
+        innermost = this;
+    }
+    ~GatePassage() {
+        if (word_ == nullptr) return;
+        innermost = outer_;
+        std::uint32_t before = word_->load(std::memory_order_relaxed);
+        while (!word_->compare_exchange_weak(before, (before & count_mask) == 1 ? before & closed : before - 1,
+                                             std::memory_order_release, std::memory_order_relaxed)) {
+        }
+        if ((before & awaited) != 0) [[unlikely]]
+            word_->notify_all();
+    }
+    GatePassage(const GatePassage&) = delete;
+    GatePassage& operator=(const GatePassage&) = delete;
+
+    /// False if the gate has refused it.
+    explicit operator bool() const noexcept { return is_open_; }
+
+private:
+    template <std::size_t Stripes>
+    friend class StripedGate;
+
+    /// The number of outermost passages in a stripe, and two flags.
+    using Word = std::atomic<std::uint32_t>;
+    static constexpr std::uint32_t closed = 1U << 31U;
+    /// Set by a thread that waits, and cleared by the passage that empties the stripe. So that thread goes on
+    /// even if the next passage has begun before it wakes.
+    static constexpr std::uint32_t awaited = 1U << 30U;
+    static constexpr std::uint32_t count_mask = awaited - 1;
+
+    /// Where this thread's passage through `gate` is counted. Null if it holds none.
+    static const Word* counted_at(const void* gate) noexcept {
+        for (const GatePassage* held = innermost; held != nullptr; held = held->outer_)
+            if (held->gate_ == gate) return held->word_;
+        return nullptr;
+    }
+
+    /// The end of the chain of this thread's counted passages.
+    static inline thread_local const GatePassage* innermost = nullptr;
+
+    const void* const gate_;
+    const GatePassage* const outer_;
+    Word* word_ = nullptr; ///< null if it is nested
+    bool is_open_ = false;
+};
+
+/// Thread-safe. A std::shared_mutex would keep close() waiting for as long as some thread is always inside.
+template <std::size_t Stripes>
+class StripedGate {
+public:
+    StripedGate() = default;
+    ~StripedGate() = default;
+    StripedGate(const StripedGate&) = delete;
+    StripedGate& operator=(const StripedGate&) = delete;
+
+    /// Calls `use()` inside a passage, unless the gate is closed; says whether it did.
+    template <class Use>
+    bool pass(Use&& use) {
+        const GatePassage passage{*this};
+        if (passage) use();
+        return static_cast<bool>(passage);
+    }
+    bool is_closed() const noexcept {
+        return (stripes_[0].word.load(std::memory_order_acquire) & GatePassage::closed) != 0;
+    }
+    bool is_held_by_this_thread() const noexcept { return GatePassage::counted_at(this) != nullptr; }
+
+    // Both may be repeated. They may be called inside a passage, but not by two such threads at once.
+    /// Refuses further passages, and waits for those of other threads.
+    void close() noexcept { mark_and_wait(GatePassage::closed | GatePassage::awaited); }
+    /// Waits for the passages that other threads hold now. Later ones see what this thread has written before.
+    void drain() noexcept { mark_and_wait(GatePassage::awaited); }
+
+private:
+    friend class GatePassage;
+    struct alignas(Stripes == 1 ? alignof(GatePassage::Word) : 64) Stripe {
+        GatePassage::Word word{0};
+    };
+
+    void mark_and_wait(std::uint32_t flags) noexcept {
+        for (Stripe& stripe : stripes_) stripe.word.fetch_or(flags, std::memory_order_acq_rel);
+        const GatePassage::Word* const own = GatePassage::counted_at(this);
+        for (const Stripe& stripe : stripes_) {
+            const std::uint32_t own_count = &stripe.word == own ? 1 : 0;
+            for (std::uint32_t now = stripe.word;
+                 (now & GatePassage::awaited) != 0 && (now & GatePassage::count_mask) != own_count; now = stripe.word)
+                stripe.word.wait(now);
+        }
+    }
+
+    std::array<Stripe, Stripes> stripes_{};
+};
+
+/// For what one thread uses at a time. RuntimeGate has stripes for many.
+using CallGate = StripedGate<1>;
+
+} // namespace muster
