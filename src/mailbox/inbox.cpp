@@ -111,6 +111,17 @@ public:
         const Instant before = std::exchange(now, runtime_.monotonic_now());
         return now - before;
     }
+    /// Holds a passage through `gate`, or none, for the next calls. It must end before any other recipient is
+    /// called, which might wait for the thread that closes the gate.
+    void hold(CallGate* gate) noexcept {
+        if (gate == gate_) return;
+        passage_.reset();
+        gate_ = gate;
+        if (gate) passage_.emplace(*gate);
+    }
+    void hold_for(const Mailbox* mailbox) noexcept {
+        hold(mailbox && mailbox->shares_passages_ ? mailbox->call_gate() : nullptr);
+    }
 
     const boost::asio::any_io_executor executor;
     const Caller caller;
@@ -121,6 +132,8 @@ public:
 private:
     net::Runtime& runtime_;
     const Inbox* const outer_;
+    const CallGate* gate_ = nullptr;
+    std::optional<GatePassage> passage_;
 };
 
 Inbox::Inbox(std::shared_ptr<RuntimeGate> own, std::shared_ptr<RuntimeGate> node)
@@ -237,6 +250,7 @@ void Inbox::run(net::Runtime& runtime) {
     serve_blocks(slice);
     slice.caller.block = nullptr;
     serve_ready(slice);
+    slice.hold(nullptr);
     current_.store(nullptr, std::memory_order_release);
     serve_feeds(slice);
     handled_.store(totals().handled + slice.letters, std::memory_order_relaxed);
@@ -294,12 +308,14 @@ void Inbox::serve_blocks(Slice& slice) {
                 --calls_to_time_singly_;
             batch = is_quick && calls_to_time_singly_ == 0 ? std::min(2 * batch, timed_batch_max) : 1;
         }
+        slice.hold(nullptr); // the block's tokens and payloads may call the application
         recycle_front();
     }
 }
 
-inline void Inbox::serve(Letter& letter, const Slice& slice) {
+inline void Inbox::serve(Letter& letter, Slice& slice) {
     Mailbox* const mailbox = letter.mailbox;
+    slice.hold_for(mailbox);
     current_.store(mailbox, std::memory_order_release);
     if (!mailbox || mailbox->is_slow_ || !mailbox->call_directly(letter, slice.caller)) [[unlikely]]
         divert(letter);
@@ -326,6 +342,7 @@ void Inbox::serve_ready(Slice& slice) {
         ready_.pop_front();
         current_.store(mailbox, std::memory_order_release);
         turn_end = slice.now + recipient_share;
+        slice.hold_for(mailbox);
         if (mailbox->take_turn(slice.caller, may_go_on))
             ready_.push_back(mailbox);
         else
@@ -354,6 +371,7 @@ void Inbox::serve_feeds(Slice& slice) {
         current_feed_.store(feed.get(), std::memory_order_release);
         const Instant turn_end = slice.now + recipient_share;
         bool has_more = true;
+        slice.hold(feed->call_gate());
         for (std::size_t calls = 0; has_more && calls < timed_batch_max && slice.now < turn_end; ++calls) {
             has_more = feed->serve(slice.caller);
             ++slice.letters;
@@ -361,6 +379,7 @@ void Inbox::serve_feeds(Slice& slice) {
             feed->is_quick_ = slice.lap() < quick_call * std::exchange(untimed, 0);
             batch = feed->is_quick_ ? std::min(2 * batch, timed_batch_max) : 1;
         }
+        slice.hold(nullptr); // the feed may be the last owner of its gate
         current_feed_.store(nullptr, std::memory_order_release);
         if (has_more) feeds_.push_back(std::move(feed));
     }

@@ -60,6 +60,8 @@ private:
     friend class Inbox;
     /// Handles one message, and says whether more are ready.
     virtual bool serve(const Caller& caller) noexcept = 0;
+    /// The gate that serve() passes, if any. The Inbox holds one passage for a whole turn.
+    virtual CallGate* call_gate() const noexcept { return nullptr; }
 
     const std::string name_;
     const std::shared_ptr<Inbox> inbox_;
@@ -122,7 +124,7 @@ private:
     void run(net::Runtime& runtime);
     void take_input();
     void serve_blocks(Slice& slice);
-    void serve(Letter& letter, const Slice& slice);
+    void serve(Letter& letter, Slice& slice);
     void divert(Letter& letter);
     void serve_ready(Slice& slice);
     void serve_feeds(Slice& slice);

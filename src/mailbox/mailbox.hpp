@@ -2,6 +2,7 @@
 #pragma once
 /// Mailbox: the bounded queue of one recipient, on a loop or on an executor (internals/workers.md).
 #include "base/backlog.hpp"
+#include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
 #include "letters.hpp"
 #include <atomic>
@@ -116,6 +117,10 @@ protected:
     virtual BacklogMonitor* backlog_monitor(const Origin& /*origin*/) const noexcept { return nullptr; }
     /// Memory that handle() is going to read.
     void set_hot(const void* memory) noexcept { hot_ = memory; }
+    /// For a recipient whose calls pass call_gate(). Its Inbox then holds one passage around consecutive calls
+    /// of all recipients with that gate.
+    void share_passages() noexcept { shares_passages_ = true; }
+    virtual CallGate* call_gate() const noexcept { return nullptr; }
 
 private:
     friend class ExecutorRunner;
@@ -200,6 +205,7 @@ private:
     std::uint32_t slice_ = 0;   ///< the slice of its Inbox for which spent_ counts
     std::int32_t spent_ns_ = 0; ///< of calls that were timed
     bool is_slow_ = false;      ///< it has used up its share, so its letters go through the own queue
+    bool shares_passages_ = false;
     std::atomic<std::uint8_t> attention_{0};
 
     // What senders use for each letter.

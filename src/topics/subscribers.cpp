@@ -38,11 +38,8 @@ struct Subscribers::Subscriber final : Registration::Entry {
     void wait() noexcept override {
         mailbox.end_and_wait();
         if (!handler) return;
-        if (consumer) {
-            const std::scoped_lock between_calls{consumer->call_mutex};
-        } else if (const auto table = owner.lock()) {
-            const std::scoped_lock between_calls{table->call_mutex_};
-        }
+        if (consumer) return consumer->calls.drain();
+        if (const auto table = owner.lock()) table->calls_.drain();
     }
 
     const std::weak_ptr<Subscribers> owner;
@@ -145,7 +142,7 @@ void Subscribers::deliver(ReceivedTell tell, std::string_view plain_path) {
     const Delivery message = services_.delivery(tell, plain_path);
     for (const auto& subscriber : audience->with_mailbox)
         if (!subscriber->has_ended.load(std::memory_order_acquire)) subscriber->mailbox.put(message);
-    if (!audience->on_loop.empty()) call_handlers(audience->on_loop, call_mutex_, message);
+    if (!audience->on_loop.empty()) call_handlers(audience->on_loop, calls_, message);
 }
 
 void Subscribers::on_consumed(std::uint64_t consumer, const Delivery& message) {
@@ -153,12 +150,11 @@ void Subscribers::on_consumed(std::uint64_t consumer, const Delivery& message) {
     if (!audience || !audience->consumers.contains(consumer))
         return services_.count("sharding.topics.dropped.unsubscribed");
     const Audience::OfConsumer& group = audience->consumers.at(consumer);
-    call_handlers(group.subscribers, group.consumer->call_mutex, message);
+    call_handlers(group.subscribers, group.consumer->calls, message);
 }
 
-void Subscribers::call_handlers(const Some& subscribers, std::recursive_mutex& call_mutex,
-                                const Delivery& message) const {
-    const std::scoped_lock calling{call_mutex};
+void Subscribers::call_handlers(const Some& subscribers, CallGate& calls, const Delivery& message) const {
+    const GatePassage passage{calls}; // never closed
     for (const auto& subscriber : subscribers) {
         if (has_stopped_ || subscriber->has_ended.load(std::memory_order_acquire)) continue;
         try {

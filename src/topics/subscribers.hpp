@@ -2,6 +2,7 @@
 #pragma once
 /// The subscribers of one node, by topic. A *consumer* is a mailbox that several subscribers share: that of
 /// Topics::start, or a Topics::SharedMailbox. It queues a message once for all of them.
+#include "base/call_gate.hpp"
 #include "holds.hpp"
 #include "subscription_queue.hpp"
 #include <atomic>
@@ -14,7 +15,7 @@ struct Consumer : std::enable_shared_from_this<Consumer> {
     std::uint64_t id = 0;
     SinkMailbox mailbox;
     std::shared_ptr<Holds::Gate> gate;
-    std::recursive_mutex call_mutex; ///< held while its handlers run
+    CallGate calls; ///< its handlers run inside, and Registration::wait drains it
 };
 
 /// Adding and ending a subscriber take constant time. Thread-safe. No subscriber runs or is destroyed under
@@ -73,13 +74,12 @@ private:
     std::shared_ptr<const Audience> audience_of(std::string_view topic);
     /// The handler of a consumer's mailbox, on its thread.
     void on_consumed(std::uint64_t consumer, const Delivery& message);
-    void call_handlers(const Some& subscribers, std::recursive_mutex& call_mutex,
-                       const Delivery& message) const;
+    void call_handlers(const Some& subscribers, CallGate& calls, const Delivery& message) const;
 
     const NodeServices services_;
     const std::shared_ptr<Holds> holds_;
     const OnChange on_change_;
-    std::recursive_mutex call_mutex_; ///< held while handlers run on the Runtime's thread
+    CallGate calls_; ///< as Consumer::calls, for the handlers on the Runtime's thread
     std::atomic<bool> has_stopped_{false};
     std::atomic<std::uint64_t> last_consumer_{0};
     std::mutex mutex_;

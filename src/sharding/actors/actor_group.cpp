@@ -80,8 +80,8 @@ public:
         control_.end();
         if (context_.sender) context_.sender->stop();
         for (Part& part : parts_) {
-            const std::scoped_lock lock{part.loop->mutex()};
             part.host.reset();
+            part.loop->note_entities_destroyed();
         }
         if (context_.storage) context_.storage->stop();
         if (context_.generation) context_.generation->stop();
@@ -178,13 +178,12 @@ private:
             .on_workers = true};
     }
 
-    /// Calls `use(host)` under the loop's mutex. Throws after stop().
+    /// Calls `use(host)` inside the loop's gate. Throws after stop().
     template <class Use>
     auto with_host(std::size_t shard, Use use) {
         Part& part = part_of(shard);
-        const std::scoped_lock lock{part.loop->mutex()};
-        if (part.loop->is_stopped())
-            throw ErrorException{{Errc::closed, context_.options.name, "it has stopped"}};
+        const GatePassage passage{part.loop->calls()};
+        if (!passage) throw ErrorException{{Errc::closed, context_.options.name, "it has stopped"}};
         return use(*part.host);
     }
 

@@ -127,9 +127,9 @@ HostQueue::Next HostQueue::run_action() {
         if (action.is_posted) --posted_;
         if (action.is_posted && posted_ == actions_.size()) next = Next::Mail;
     }
-    const std::scoped_lock lock{call_mutex_};
+    const GatePassage passage{gate_};
     try {
-        if (!context_->is_stopped) action.run();
+        if (passage && !context_->is_stopped) action.run();
     } catch (...) {
         note_thrown(what_of(std::current_exception()));
     }
@@ -171,8 +171,9 @@ void HostQueue::run_due_actions(const mail::Caller& caller) {
 
 void HostQueue::prefetch(std::span<const ReceivedTell> tells) {
     const HostContext& group = *context_;
-    const std::scoped_lock lock{call_mutex_};
+    const GatePassage passage{gate_};
     until_prefetch_ = unprefetched_messages;
+    if (!passage) return;
     if (!group.entities_of || group.is_stopped || group.host.entities() < prefetched_entities_min) return;
     std::array<std::pair<const EntityTable*, std::uint32_t>, prefetched_max> found;
     std::size_t count = 0;
@@ -195,8 +196,8 @@ bool HostQueue::may_deliver() {
 
 void HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
     const HostContext& group = *context_;
-    const std::scoped_lock lock{call_mutex_};
-    if (group.is_stopped || !group.host.receive) [[unlikely]]
+    const GatePassage passage{gate_};
+    if (!passage || group.is_stopped || !group.host.receive) [[unlikely]]
         return fail(tell, "sharding.messages.dropped.not_running",
                     "shard " + std::to_string(envelope.shard) + " does not run here, or takes no messages");
     tell.payload = envelope.payload;
@@ -285,8 +286,7 @@ void HostQueue::begin(ShardStart start) {
     const Signal signal = start_call(shard);
     if (context_->host.async_begin) {
         auto finish = [queue = shared_from_this(), shard, signal](const std::exception_ptr& thrown) {
-            const std::scoped_lock lock{queue->call_mutex_};
-            if (!thrown) queue->begun_.insert(shard);
+            if (!thrown) queue->gate_.pass([&] { queue->begun_.insert(shard); });
             queue->finish_call(shard, thrown, {});
         };
         return boost::asio::co_spawn(executor(), await_begin(context_->host, std::move(start)),
@@ -335,11 +335,10 @@ void HostQueue::on_async_end(Shard shard, const Signal& signal, const std::excep
     lock.unlock();
     // One that has completed just before its cancellation has the state.
     if (!is_cancelled || !thrown) return finish_call(shard, thrown, std::move(state));
-    const std::scoped_lock call_lock{call_mutex_};
-    end_at_timeout(shard, signal);
+    gate_.pass([&] { end_at_timeout(shard, signal); });
 }
 
-/// call_mutex_ is held.
+/// Inside gate_.
 void HostQueue::end_at_timeout(Shard shard, const Signal& signal) {
     {
         const std::scoped_lock lock{mutex_};
@@ -401,7 +400,7 @@ std::vector<Shard> HostQueue::age_calls(Duration elapsed) {
 }
 
 void HostQueue::stop() {
-    const std::scoped_lock call_lock{call_mutex_};
+    gate_.close();
     std::unique_lock lock{mutex_};
     const auto actions = std::exchange(actions_, {});
     const auto strand = std::exchange(strand_, {});

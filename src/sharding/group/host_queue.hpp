@@ -2,6 +2,7 @@
 #pragma once
 /// HostQueue: calls the application's ShardHost, one call at a time, on one loop or strand.
 #include "../protocol/holdings.hpp"
+#include "base/call_gate.hpp"
 #include "envelope.hpp"
 #include "mailbox/mailbox.hpp"
 #include "run_table.hpp"
@@ -75,6 +76,7 @@ public:
     void stop();
 
     HostContext& context() const noexcept { return *context_; }
+    CallGate& gate() noexcept { return gate_; }
     bool is_on_node_loop() const noexcept { return loop_ == 0U; }
     bool is_on_strand() const noexcept { return !loop_; }
     /// Not on a strand.
@@ -162,15 +164,14 @@ private:
     std::atomic<bool> has_mail_{false};
     std::atomic<bool> has_calls_{false}; ///< their coroutines resume only between two jobs
 
-    /// Held during every call of the application. Recursive, because a call may destroy the group. Only
-    /// stop() contends for it.
-    alignas(64) std::recursive_mutex call_mutex_;
+    /// Every call of the application is inside it, and stop() closes it. A call may destroy the group.
+    alignas(64) CallGate gate_;
     // The queue's thread.
     std::size_t until_prefetch_ = 1;
     Instant arrived_at_{};
     bool holds_tells_ = false;
 
-    std::set<Shard> begun_; ///< under call_mutex_; the application is owed their end
+    std::set<Shard> begun_; ///< inside gate_, or after it has closed; the application is owed their end
 
     std::mutex mutex_; ///< of everything below; only the runner's locks are taken under it
     boost::asio::any_io_executor strand_;

@@ -16,6 +16,7 @@ private:
     bool serve(const mail::Caller& caller) noexcept override {
         return router_->serve(shard_, queue_, caller);
     }
+    CallGate* call_gate() const noexcept override { return &queue_.gate(); }
 
     const std::shared_ptr<Router> router_;
     HostQueue& queue_;

@@ -18,7 +18,9 @@ constexpr int untimed_calls_max = 31;
 } // namespace
 
 ShardMailbox::ShardMailbox(std::shared_ptr<HostQueue> queue, mail::Place place)
-    : Mailbox(queue->context().path, std::move(place), shard_limits), queue_(std::move(queue)) {}
+    : Mailbox(queue->context().path, std::move(place), shard_limits), queue_(std::move(queue)) {
+    share_passages();
+}
 
 void ShardMailbox::receive(const ReceivedTell& tell, const Envelope& envelope) {
     HostContext& group = queue_->context();

@@ -32,6 +32,7 @@ private:
                 const mail::Caller& caller) noexcept override;
     void drop(const ReceivedTell& tell, const mail::Origin& origin, mail::Drop reason) override;
     void on_lane_paused(const mail::Origin&) override {}
+    CallGate* call_gate() const noexcept override { return &queue_->gate(); }
 
     /// False if the message has to wait.
     bool deliver(const ReceivedTell& tell, const Envelope& envelope);

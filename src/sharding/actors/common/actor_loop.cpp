@@ -9,6 +9,7 @@ namespace {
 constexpr std::size_t slice_steps_max = 1024;
 constexpr std::chrono::microseconds slice_time_max{500};
 constexpr std::chrono::milliseconds lease_poll_interval{20};
+constexpr std::chrono::milliseconds discard_poll_interval{1};
 
 } // namespace
 
@@ -24,10 +25,7 @@ ActorLoop::ActorLoop(net::Runtime& runtime, std::function<bool()> has_lease)
       has_lease_(std::move(has_lease)) {}
 
 void ActorLoop::call(UniqueFunction<void()> action) {
-    post([loop = shared_from_this(), action = std::move(action)]() mutable {
-        const std::scoped_lock lock{loop->mutex_};
-        if (!loop->is_stopped()) action();
-    });
+    post([loop = shared_from_this(), action = std::move(action)]() mutable { loop->calls_.pass(action); });
 }
 
 NodeServices::Asker ActorLoop::asker(UniqueFunction<void(result<Answer>)> done) {
@@ -38,8 +36,7 @@ NodeServices::Asker ActorLoop::asker(UniqueFunction<void(result<Answer>)> done) 
 }
 
 void ActorLoop::stop() noexcept {
-    is_stopped_ = true;
-    const std::scoped_lock lock{mutex_};
+    calls_.close();
     post([loop = shared_from_this()] {
         if (!loop->timer_life_.expired()) loop->timer_.cancel(loop->runtime_);
     });
@@ -52,6 +49,14 @@ void ActorLoop::set(Alarm& alarm, Instant due) {
     if (due < timer_due_ && !is_stopped()) schedule(due);
 }
 
+void ActorLoop::discard(UniqueFunction<void()> resumption) {
+    if (!has_entities_.load(std::memory_order_acquire)) return;
+    runtime_.schedule(now() + discard_poll_interval,
+                      [loop = shared_from_this(), kept = std::move(resumption)]() mutable {
+                          loop->discard(std::move(kept));
+                      });
+}
+
 void ActorLoop::schedule(Instant due) {
     timer_due_ = due;
     const auto life = std::make_shared<bool>();
@@ -60,7 +65,8 @@ void ActorLoop::schedule(Instant due) {
 }
 
 void ActorLoop::ring_due() {
-    const std::scoped_lock lock{mutex_};
+    const GatePassage passage{calls_};
+    if (!passage) return;
     timer_due_ = Instant::min(); // no set() schedules meanwhile
     const Instant start = now();
     for (Slice slice{*this}; !is_stopped() && !alarms_.empty() && alarms_.begin()->due_ <= start;) {

@@ -8,7 +8,6 @@
 #include <functional>
 #include <memory>
 #include <muster/node/services.hpp>
-#include <mutex>
 
 namespace muster::sharding {
 
@@ -34,7 +33,8 @@ private:
 };
 
 /// Everything of these shards runs on the loop's thread, and not after stop(). Calls that do not come from
-/// the shard group hold mutex(), so that stop() can wait for them.
+/// the shard group are inside calls(), so that stop() can wait for them. The stopping thread then destroys the
+/// loop's entities, and calls note_entities_destroyed().
 class ActorLoop : public std::enable_shared_from_this<ActorLoop> {
 public:
     /// Bounds the time for which a series of short steps keeps the loop.
@@ -57,14 +57,15 @@ public:
     void post(Function function) const {
         gate_->pass([&](net::Runtime&) { boost::asio::post(executor_, std::move(function)); });
     }
-    /// Runs `action` under mutex(), unless the loop has stopped by then.
+    /// Runs `action` inside calls(), unless the loop has stopped by then.
     void call(UniqueFunction<void()> action);
     /// For an ask or a tell of the library's own; `done` goes through call().
     NodeServices::Asker asker(UniqueFunction<void(result<Answer>)> done);
     /// Waits for a call on another thread.
     void stop() noexcept;
-    bool is_stopped() const noexcept { return is_stopped_.load(std::memory_order_relaxed); }
-    std::recursive_mutex& mutex() noexcept { return mutex_; }
+    void note_entities_destroyed() noexcept { has_entities_.store(false, std::memory_order_release); }
+    bool is_stopped() const noexcept { return calls_.is_closed(); }
+    CallGate& calls() noexcept { return calls_; }
     const boost::asio::any_io_executor& executor() const noexcept { return executor_; }
     boost::asio::execution_context& context() const noexcept { return context_; }
 
@@ -74,6 +75,9 @@ public:
     bool has_lease() const { return has_lease_(); }
     /// Alarms ring in the order of their times, and wait while the node has no lease.
     void set(Alarm& alarm, Instant due);
+    /// Destroys a resumption that calls() has refused, and with it the coroutine. Its destructors may use an
+    /// entity, so that is put off while the stopping thread destroys the entities.
+    void discard(UniqueFunction<void()> resumption);
 
 private:
     void ring_due();
@@ -84,8 +88,8 @@ private:
     const boost::asio::any_io_executor executor_;
     boost::asio::execution_context& context_;
     const std::function<bool()> has_lease_;
-    std::recursive_mutex mutex_;
-    std::atomic<bool> is_stopped_{false};
+    CallGate calls_;
+    std::atomic<bool> has_entities_{true};
     boost::intrusive::multiset<Alarm, boost::intrusive::constant_time_size<false>> alarms_;
     net::TimerSlot timer_;
     std::weak_ptr<void> timer_life_; ///< ends with the timer's action, so also with the Runtime

@@ -51,8 +51,9 @@ public:
             return function();
         }
         turn_->loop_->post([turn = turn_, function = std::move(function)]() mutable {
-            const std::scoped_lock lock{turn->loop_->mutex()};
-            on_ready(turn, std::move(function));
+            const GatePassage passage{turn->loop_->calls()};
+            if (passage) return on_ready(turn, std::move(function));
+            turn->loop_->discard([turn, kept = std::move(function)] {});
         });
     }
     Turn* turn() const noexcept { return turn_.get(); }
@@ -249,9 +250,9 @@ Turn* Turns::current_on(const boost::asio::any_io_executor& executor) noexcept {
 }
 
 bool Turns::try_resume(Turn& turn, const std::function<void()>& step) {
-    std::shared_ptr<Turn> kept; // with its loop, until that is unlocked
-    const std::unique_lock lock{turn.loop_->mutex(), std::try_to_lock};
-    if (!lock || turn.loop_->is_stopped() || !turn.self_) return false;
+    std::shared_ptr<Turn> kept; // with its loop, until the passage has ended
+    const GatePassage passage{turn.loop_->calls()};
+    if (!passage || !turn.self_) return false;
     Turns& turns = *turn.turns_;
     if (!turns.held_.empty() || !turns.loop_->has_lease() || is_in_doubt(turn)) return false;
     kept = turn.self_;

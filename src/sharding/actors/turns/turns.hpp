@@ -66,7 +66,7 @@ private:
     bool has_ended_ = false;
 };
 
-/// Every resumption goes through the loop's mutex, and waits while the node has no lease.
+/// Every resumption goes through the loop's gate, and waits while the node has no lease.
 class Turns {
 public:
     Turns(const ActorContext& context, std::shared_ptr<ActorLoop> loop, LoopMemory& memory, TurnMeter& meter);
