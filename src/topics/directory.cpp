@@ -2,6 +2,7 @@
 #include "directory.hpp"
 
 #include <algorithm>
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::topics {
@@ -161,6 +162,7 @@ void Directory::on_failed(const UniqueAddress& node, std::uint64_t id, Instant n
 std::vector<Directory::Send> Directory::take_sends(Instant now) {
     std::vector<Send> sends;
     for (auto& [node, peer] : peers_) {
+        ensure_invariants(peer);
         if (peer.is_absent && peer.answered >= recheck_id_) continue;
         if (peer.in_flight != 0 || (peer.retry_at && now < *peer.retry_at)) continue;
         peer.retry_at.reset();
@@ -188,6 +190,15 @@ std::optional<Instant> Directory::next_retry() const {
         if (awaited.probe_at && (!next || *awaited.probe_at < *next)) next = awaited.probe_at;
     }
     return next;
+}
+
+void Directory::ensure_invariants(const Peer& peer) const {
+    MUSTER_ENSURE(peer.topics.size() <= topics_max_ && peer.unacknowledged.size() <= changes_per_update_max,
+                  "a peer's subscriptions and its update keep their limits");
+    MUSTER_ENSURE(!peer.is_absent || (peer.topics.empty() && peer.unsent_subscribed.empty() &&
+                                      peer.unsent_unsubscribed.empty() && peer.unacknowledged.empty()),
+                  "nothing is kept for a peer without a directory");
+    MUSTER_ENSURE(peer.in_flight == 0 || !peer.retry_at, "an update is repeated only after it has failed");
 }
 
 void Directory::meet(const UniqueAddress& node, Peer& peer, Instance instance) {

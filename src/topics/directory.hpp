@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Which members subscribe to which topics. No I/O and no clock.
+///
+/// An *instance* is one life of a node's Topics, and a *peer* is another member. An *update* carries *changes*:
+/// subscriptions that have begun or ended. A peer is *absent* while it runs no Topics: nothing is stored for
+/// it, and nothing waits to be sent to it. Not thread-safe: Topics calls it under its mutex, from any thread.
 #include "update.hpp"
 #include <chrono>
 #include <map>
@@ -110,6 +114,7 @@ private:
         std::chrono::milliseconds backoff = backoff_min;
     };
 
+    void ensure_invariants(const Peer& peer) const;
     /// Starts over if `instance` is newer than the known one.
     void meet(const UniqueAddress& node, Peer& peer, Instance instance);
     /// Forgets everything but the instance.

@@ -2,6 +2,7 @@
 #include "holds.hpp"
 
 #include "mailbox/letters.hpp"
+#include <muster/ensure.hpp>
 #include <muster/sharding/topics.hpp>
 #include <utility>
 
@@ -17,6 +18,7 @@ void Holds::Gate::add_topic(TopicKey topic) {
 void Holds::Gate::remove_topic(TopicKey topic) {
     const std::scoped_lock lock{holds_->mutex_};
     const auto found = topics_.find(topic);
+    MUSTER_ENSURE(found != topics_.end(), "a topic is removed as often as it was added");
     if (--found->second != 0) return;
     topics_.erase(found);
     if (holders_ != 0) holds_->receipt_.reset();
@@ -36,6 +38,7 @@ std::shared_ptr<void> Holds::Gate::hold() {
 
 void Holds::Gate::release() {
     std::unique_lock lock{holds_->mutex_};
+    MUSTER_ENSURE(holders_ > 0, "each hold is released once");
     if (--holders_ != 0) return;
     holds_->held_.erase(held_since_);
     holds_->receipt_.reset();

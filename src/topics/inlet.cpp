@@ -2,6 +2,7 @@
 #include "inlet.hpp"
 
 #include "mailbox/mailbox.hpp"
+#include "net/loop_check.hpp"
 #include <muster/net/runtime.hpp>
 
 namespace muster::topics {
@@ -111,7 +112,10 @@ void Inlet::on_addressed(const Delivery& message) {
         return deferred_->put_from_loop(message.raw(), messenger_.origin_of(message.raw()));
     const auto now = [this] {
         Instant time{};
-        services_.with_runtime([&](net::Runtime& runtime) { time = runtime.monotonic_now(); });
+        services_.with_runtime([&](net::Runtime& runtime) {
+            MUSTER_ENSURE(runtime.in_runtime_thread(), "the node's loop hands messages to the subscribers");
+            time = runtime.monotonic_now();
+        });
         return time;
     };
     const Instant start = now();
@@ -120,6 +124,7 @@ void Inlet::on_addressed(const Delivery& message) {
 }
 
 void Inlet::on_flow(const Delivery& message) {
+    MUSTER_ENSURE(is_on_loop_or_ended(services_), "a mark is handled on the loop that has its messages");
     if (message.from() && message.manifest() == resume_manifest) return listener_.on_resume(*message.from());
     if (!message.from() || message.manifest() != mark_manifest || !message.is_question()) {
         services_.count("sharding.topics.dropped.malformed");

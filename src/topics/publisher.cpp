@@ -2,7 +2,9 @@
 #include "publisher.hpp"
 
 #include "mailbox/backlog_monitor.hpp"
+#include "net/loop_check.hpp"
 #include "paths.hpp"
+#include "wire/shared_payloads.hpp"
 #include "wire/tell_bytes.hpp"
 #include <algorithm>
 #include <boost/container/small_vector.hpp>
@@ -295,10 +297,12 @@ void Publisher::schedule_mark(const UniqueAddress& node, Peer& peer) {
 }
 
 void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
+    MUSTER_ENSURE(is_on_loop_or_ended(services_), "marks are sent from the node's loop");
     const std::scoped_lock lock{mutex_};
     const auto found = peers_.find(node);
     if (found == peers_.end() || found->second.step != step) return;
     Peer& peer = found->second;
+    MUSTER_ENSURE(peer.timer_delay.has_value(), "a step sends one mark");
     peer.timer_delay.reset();
     peer.window.on_mark_sent();
     peer.burst.on_mark_sent();
@@ -314,6 +318,7 @@ void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
 }
 
 void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer) {
+    MUSTER_ENSURE(is_on_loop_or_ended(services_), "receipts are handled on the node's loop");
     std::optional<HeldTopics> receipt;
     if (answer)
         receipt = HeldTopics::decode(answer->payload.text());
@@ -325,6 +330,7 @@ void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const 
     const auto found = peers_.find(node);
     if (found == peers_.end() || found->second.step != step) return;
     Peer& peer = found->second;
+    MUSTER_ENSURE(!peer.timer_delay, "no timer is set while a mark is in flight");
     if (!answer && (answer.error() == Errc::timed_out || answer.error() == Errc::unreachable))
         peer.is_silent = true;
     if (!receipt) return on_mark_failed(node, peer);

@@ -3,6 +3,7 @@
 
 #include "base/what_of.hpp"
 #include "paths.hpp"
+#include <muster/ensure.hpp>
 #include <muster/sharding/topics.hpp>
 
 namespace muster::topics {
@@ -96,6 +97,7 @@ void Subscribers::remove(const Subscriber& subscriber) {
     const std::scoped_lock lock{mutex_};
     if (has_stopped_) return;
     const auto found = topics_.find(subscriber.topic);
+    MUSTER_ENSURE(found != topics_.end() && !found->second.list.empty(), "a subscriber is removed once");
     found->second.list.erase(subscriber.place);
     found->second.audience.reset();
     if (subscriber.consumer) subscriber.consumer->gate->remove_topic(key_of(subscriber.topic));

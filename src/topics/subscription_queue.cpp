@@ -2,6 +2,7 @@
 #include "subscription_queue.hpp"
 
 #include "mailbox/backlog_monitor.hpp"
+#include <muster/ensure.hpp>
 
 namespace muster::topics {
 
@@ -21,6 +22,7 @@ void SubscriptionQueue::put(std::span<const std::byte> payload) {
     overflow_ += dropped;
     const bool needs_probe = dropped != 0 && !std::exchange(has_probe_, true);
     messages_.push_back(std::move(message));
+    MUSTER_ENSURE(messages_.size() <= messages_max_, "the oldest messages have made room");
     wake(lock);
     if (dropped != 0) services_.count("sharding.topics.dropped.unread", dropped);
     if (!needs_probe) return;
@@ -63,6 +65,7 @@ void SubscriptionQueue::wait(Timeout timeout, Reader reader) {
 
 result<Slice> SubscriptionQueue::take() {
     const std::scoped_lock lock{mutex_};
+    MUSTER_ENSURE(!waiting_.reader || (messages_.empty() && !is_closed_), "a message or the end wakes the reader");
     if (missed_ != 0)
         return Error{Errc::limit_reached, subject_,
                      "its queue was full and dropped " + std::to_string(std::exchange(missed_, 0)) +
@@ -75,6 +78,7 @@ result<Slice> SubscriptionQueue::take() {
 Slice SubscriptionQueue::pop() {
     Slice oldest = std::move(messages_.front());
     messages_.pop_front();
+    MUSTER_ENSURE(oldest.size() <= bytes_, "each waiting message is counted");
     bytes_ -= oldest.size();
     return oldest;
 }

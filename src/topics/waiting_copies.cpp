@@ -2,6 +2,7 @@
 #include "waiting_copies.hpp"
 
 #include "wire/tell_bytes.hpp"
+#include <muster/ensure.hpp>
 #include <queue>
 #include <utility>
 
@@ -44,6 +45,7 @@ void WaitingCopies::push(Copy copy) {
 
 Copy WaitingCopies::pop(TopicKey topic) {
     const auto found = queues_.find(topic);
+    MUSTER_ENSURE(found != queues_.end() && !found->second.empty(), "the topic has a waiting copy");
     Copy copy = std::move(found->second.front().copy);
     found->second.pop_front();
     if (found->second.empty()) queues_.erase(found);

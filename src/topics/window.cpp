@@ -3,6 +3,7 @@
 
 #include "base/shares.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::topics {
@@ -114,7 +115,12 @@ std::optional<std::chrono::milliseconds> Window::mark_delay() const noexcept {
 }
 
 void Window::on_mark_sent() {
-    for (auto& [topic, own] : topics_) own.marked += std::exchange(own.unmarked, 0);
+    std::size_t of_topics = 0;
+    for (auto& [topic, own] : topics_) {
+        of_topics += own.unmarked;
+        own.marked += std::exchange(own.unmarked, 0);
+    }
+    MUSTER_ENSURE(of_topics == unmarked_, "each unmarked byte belongs to one topic");
     unconfirmed_ += std::exchange(unmarked_, 0);
     is_marking_ = true;
     is_resumed_ = false;

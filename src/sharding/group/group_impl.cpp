@@ -2,6 +2,7 @@
 #include "group_impl.hpp"
 
 #include "base/failover_role.hpp"
+#include "net/loop_check.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
 #include <iterator>
@@ -75,6 +76,7 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
         const auto group = weak.lock();
         if (!group) return;
         group->node_.post(group->input([shard, returned = std::move(returned)](Impl& self) mutable {
+            MUSTER_ENSURE(self.calls_ > 0, "each begin and each end returns once");
             --self.calls_;
             self.core_->on_returned(shard, std::move(returned), self.now());
         }));
@@ -137,6 +139,7 @@ void ShardGroup::Impl::stop() {
 }
 
 void ShardGroup::Impl::release_loop_state() {
+    ensure_on_loop();
     if (core_) core_->quit();
     takeover_.end();
     set_timer(Instant::max());
@@ -152,6 +155,10 @@ Instant ShardGroup::Impl::now() const {
     return time;
 }
 
+void ShardGroup::Impl::ensure_on_loop() const {
+    MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop runs a shard group's protocol");
+}
+
 void ShardGroup::Impl::wake() {
     if (is_woken_.exchange(true)) return;
     node_.post([weak = weak_from_this()] {
@@ -161,6 +168,7 @@ void ShardGroup::Impl::wake() {
 }
 
 void ShardGroup::Impl::tend() {
+    ensure_on_loop();
     is_woken_ = false;
     update_members();
     const Instant time = now();
@@ -239,6 +247,7 @@ void ShardGroup::Impl::update_members() {
 }
 
 void ShardGroup::Impl::on_prepared(const sharding::HostTraits& traits) {
+    ensure_on_loop();
     traits_ = traits;
     database_ = traits.database;
     set_obstacle(std::nullopt);
@@ -247,6 +256,7 @@ void ShardGroup::Impl::on_prepared(const sharding::HostTraits& traits) {
 }
 
 void ShardGroup::Impl::set_withdrawn(bool is_withdrawn) {
+    ensure_on_loop();
     is_withdrawn_ = is_withdrawn;
     if (core_) core_->set_withdrawn(is_withdrawn || (traits_ && misfit()));
     wake();
@@ -266,6 +276,7 @@ std::optional<Error> ShardGroup::Impl::misfit() const {
 }
 
 void ShardGroup::Impl::demand_shards() {
+    ensure_on_loop();
     if (core_) core_->demand_shards();
     wake();
 }
@@ -281,6 +292,7 @@ std::optional<Error> ShardGroup::Impl::obstacle() const {
 }
 
 void ShardGroup::Impl::on_control(const Delivery& delivery) {
+    ensure_on_loop();
     if (is_stopped_ || !delivery.from()) return delivery.fail("the group is stopping");
     wake();
     if (delivery.manifest() == sharding::segment_manifest) {

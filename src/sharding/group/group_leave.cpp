@@ -53,6 +53,7 @@ void ShardGroup::Impl::remove_shutdown_tasks() {
 }
 
 void ShardGroup::Impl::on_shutdown(ShutdownPhase phase, UniqueFunction<void()> done) {
+    ensure_on_loop();
     // Only a hand-over is worth the long timeout of cluster-exiting, not an executor that is stuck.
     if (is_finished_ || (phase == ShutdownPhase::ClusterExiting && core_ && core_->is_halted()))
         return done();

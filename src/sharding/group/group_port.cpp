@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// What a shard group does for its protocol.
 #include "group_impl.hpp"
+#include <muster/ensure.hpp>
 #include <muster/net/runtime.hpp>
 
 namespace muster {
@@ -153,6 +154,8 @@ void ShardGroup::Impl::call_end(Shard shard) {
 
 void ShardGroup::Impl::set_running(Shard shard, std::optional<FencingToken> token) {
     running_ += (token ? 1 : 0) - (hosting_->table().has(shard) ? 1 : 0);
+    MUSTER_ENSURE(running_ >= 0 && static_cast<std::size_t>(running_) <= options_.count,
+                  "each running shard is counted once");
     hosting_->set_running(shard, token);
     if (token) router_->resume(shard);
     if (token && extras_.on_running) extras_.on_running(shard);

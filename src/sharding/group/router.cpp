@@ -53,7 +53,7 @@ Router::Router(const ClusterDaemonHandle& node, const ShardGroupOptions& options
           std::min(limits::bytes_per_receipt_max, limits::unconfirmed_bytes_max / 4 / options.count)),
       first_sequence_(instance << sequence_bits), asks_follow_keys_(asks_follow_keys),
       owner_(std::move(owner)), wake_(std::move(wake)),
-      stripes_(std::min(std::bit_ceil(options.count), stripes_max)), gatherings_(node_.workers().size()),
+      stripes_(std::min(std::bit_ceil(options.count), stripes_max)), used_by_worker_(node_.workers().size()),
       paths_(options.count) {}
 
 Error Router::error_of(std::size_t shard, Errc code, std::string advice) const {
@@ -145,7 +145,7 @@ Router::Placed Router::place_in_reserve(Shard shard, Path& path, const Outgoing&
     if (traffic.tells_by_key.of(key) != 0) return refusal;
     note_pause(shard, path);
     const bool is_routed = path.owner && !path.owner->is_held && traffic.buffer.empty();
-    const bool is_buffered = !is_routed || traffic.is_paused || !send_gathered(path);
+    const bool is_buffered = !is_routed || traffic.is_paused || !send_deferred(path);
     // The lane has a reserve of its own, which has just refused this ask.
     if (!is_buffered && refusal.is_lane_full && !path.owner->is_congested) return refusal;
 
@@ -324,7 +324,7 @@ std::size_t Router::drop_buffered() {
         const std::scoped_lock lock{mutex_of(shard)};
         Path& path = paths_[shard];
         Traffic& traffic = *path.traffic;
-        send_gathered(path);
+        send_deferred(path);
         buffered += static_cast<std::size_t>(std::ranges::distance(traffic.buffer));
         if (path.local) take_back(path);
         abandon(traffic);

@@ -2,6 +2,16 @@
 #pragma once
 /// Router: sends messages to the owners of their shards. It keeps them until they are confirmed, sends them
 /// again after a move, and buffers those of paused shards.
+///
+/// A shard's messages form one line, in the order in which this node has accepted them:
+///  - The *window* holds those that have a number and are not yet *confirmed* by a receipt or a reply. Its
+///    newest ones may be *deferred*: a worker has not yet passed them to the transport. The window of a shard
+///    on this node is that shard's queue, and defers nothing.
+///  - The *buffer* holds accepted messages without a number, while the shard has no running owner or no room.
+///  - *Waiting tells* are not accepted yet: their callers wait for room.
+///
+/// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of a
+/// quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.
 #include "base/ask_reserve.hpp"
 #include "base/backlog.hpp"
 #include "base/brief_mutex.hpp"
@@ -94,8 +104,9 @@ private:
         const Shard shard_;
     };
     /// The remote shards to which one worker has sent since it last returned to its loop.
-    struct alignas(64) Gathering {
-        std::vector<bool> has_shard;
+    struct alignas(64) UsedShards {
+        enum class Use : std::uint8_t { None, Sent, Deferred };
+        std::vector<Use> by_shard;
         std::vector<Shard> shards;
     };
     struct Outgoing {
@@ -144,7 +155,7 @@ private:
         bool is_busy = false;             ///< it is in busy_
         bool is_scheduled = false;        ///< `feed` is going to be served
         std::shared_ptr<mail::Feed> feed; ///< only while it is busy, since that owns the group
-        std::size_t gathered_bytes = 0;   ///< the end of `sent`, which the transport has yet to get
+        std::size_t deferred_bytes = 0;   ///< the end of `sent`, which the transport has yet to get
         std::size_t accepted_bytes = 0;   ///< the transport has taken a message this large for the owner
         Buffer buffer;
         Instant closes_at = Instant::max(); ///< of a buffer that waits for room
@@ -232,12 +243,12 @@ private:
     TellResult send(Shard shard, Path& path, const Outgoing& out);
     /// Numbers the ask that is going to be the next message of the window. 0 if it has failed.
     std::uint64_t open_ask(Path& path, const Outgoing& out);
-    /// Sends or gathers the newest message of the window, whose record has `bytes`.
+    /// Sends or defers the newest message of the window, whose record has `bytes`.
     TellResult transmit(Shard shard, Path& path, const Tell& routed, std::size_t bytes);
-    /// Whether the calling worker has sent to the shard before, and will send what is gathered for it.
-    bool gathers(Shard shard, std::size_t loop);
-    /// False if the transport's queue is full. `newer_bytes` of the window follow the gathered ones.
-    bool send_gathered(Path& path, std::size_t newer_bytes = 0);
+    /// Whether the calling worker has sent to the shard before, and so will send what is deferred for it.
+    bool may_defer(Shard shard, std::size_t loop);
+    /// False if the transport's queue is full. `newer_bytes` of the window follow the deferred ones.
+    bool send_deferred(Path& path, std::size_t newer_bytes = 0);
     Placed buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now);
     void note_buffered(Buffer::Added added);
     void note_busy(Shard shard, Traffic& traffic);
@@ -269,7 +280,7 @@ private:
     std::atomic<std::size_t> unconfirmed_bytes_{0}; ///< updated with each receipt and request for one
 
     alignas(64) std::vector<Stripe> stripes_; ///< a power of two
-    std::vector<Gathering> gatherings_;       ///< by worker
+    std::vector<UsedShards> used_by_worker_;       ///< by worker
     std::vector<Path> paths_;                 ///< each under mutex_of() its shard
 
     mutable std::mutex mutex_; ///< of the next four; taken after a shard's

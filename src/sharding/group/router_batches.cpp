@@ -2,58 +2,68 @@
 /// The Router's way to the transport. A worker sends its first message to a shard at once. Further ones stay
 /// in the window until its running handlers have returned, and then take the lane's lock together. Whoever
 /// sends to the shard meanwhile sends them first, so the node's order holds.
+///
+/// A worker's Teller cannot batch these. It keeps tells where no other thread can send them, but an owner must
+/// get a shard's messages in the order of their numbers, whichever threads have sent them. Deferring has no
+/// queue of its own, and copies nothing.
 #include "router.hpp"
 #include <boost/container/static_vector.hpp>
+#include <muster/ensure.hpp>
+#include <utility>
 
 namespace muster::sharding {
 namespace {
 
-constexpr std::size_t gathered_bytes_max = 4096;
+constexpr std::size_t deferred_bytes_max = 4096;
 constexpr std::size_t tells_per_batch = 32;
 
 } // namespace
 
 TellResult Router::transmit(Shard shard, Path& path, const Tell& routed, std::size_t bytes) {
     Traffic& traffic = *path.traffic;
-    const std::size_t loop = gatherings_.empty() ? 0 : node_.current_loop();
+    const std::size_t loop = used_by_worker_.empty() ? 0 : node_.current_loop();
     // A caller that waits elsewhere may block this worker, as with a future.
     const bool may_wait =
         loop != 0 && (routed.ask.value == 0 || NodeServices::loop_of_ask(routed.ask.value) == loop);
-    if (may_wait && gathers(shard, loop) && bytes <= traffic.accepted_bytes &&
-        traffic.gathered_bytes + bytes <= gathered_bytes_max && has_valid_texts(routed)) {
-        traffic.gathered_bytes += bytes;
+    if (may_wait && may_defer(shard, loop) && bytes <= traffic.accepted_bytes &&
+        traffic.deferred_bytes + bytes <= deferred_bytes_max && has_valid_texts(routed)) {
+        traffic.deferred_bytes += bytes;
         return TellResult::Queued;
     }
-    if (traffic.gathered_bytes != 0 && !send_gathered(path, bytes)) return TellResult::Full;
+    if (traffic.deferred_bytes != 0 && !send_deferred(path, bytes)) return TellResult::Full;
     const TellResult told = path.owner->route.tell(routed);
     traffic.accepted_bytes = told == TellResult::Queued ? std::max(traffic.accepted_bytes, bytes) : 0;
     return told;
 }
 
-bool Router::gathers(Shard shard, std::size_t loop) {
-    Gathering& own = gatherings_[loop - 1];
+bool Router::may_defer(Shard shard, std::size_t loop) {
+    using enum UsedShards::Use;
+    UsedShards& own = used_by_worker_[loop - 1];
     if (own.shards.empty()) {
-        own.has_shard.resize(paths_.size());
-        messenger_.post(loop, [this, &own, group = owner_.lock()] {
+        own.by_shard.resize(paths_.size());
+        messenger_.post(loop, [this, &own, loop, group = owner_.lock()] {
+            MUSTER_ENSURE(node_.current_loop() == loop, "only a worker itself uses its list of shards");
             for (const Shard used : own.shards) {
-                own.has_shard[used] = false;
+                if (std::exchange(own.by_shard[used], None) != Deferred) continue;
                 const std::scoped_lock lock{mutex_of(used)};
-                if (!send_gathered(paths_[used])) flush_soon(used);
+                if (!send_deferred(paths_[used])) flush_soon(used);
             }
             own.shards.clear();
         });
     }
-    if (own.has_shard[shard]) return true;
-    own.shards.push_back(shard);
-    own.has_shard[shard] = true;
-    return false;
+    const bool is_first = own.by_shard[shard] == None;
+    if (is_first) own.shards.push_back(shard);
+    own.by_shard[shard] = is_first ? Sent : Deferred;
+    return !is_first;
 }
 
-bool Router::send_gathered(Path& path, std::size_t newer_bytes) {
+bool Router::send_deferred(Path& path, std::size_t newer_bytes) {
     Traffic& traffic = *path.traffic;
-    while (path.owner && traffic.gathered_bytes != 0) {
+    while (path.owner && traffic.deferred_bytes != 0) {
+        MUSTER_ENSURE(!path.local && traffic.deferred_bytes + newer_bytes <= traffic.sent.bytes(),
+                      "deferred messages are the end of a remote shard's window");
         auto unsent =
-            traffic.sent.records().last(traffic.gathered_bytes + newer_bytes).first(traffic.gathered_bytes);
+            traffic.sent.records().last(traffic.deferred_bytes + newer_bytes).first(traffic.deferred_bytes);
         boost::container::static_vector<Tell, tells_per_batch> batch;
         for (auto records = unsent; !records.empty() && batch.size() < tells_per_batch;) {
             Tell& tell = batch.emplace_back(Unconfirmed::pop(records));
@@ -67,7 +77,7 @@ bool Router::send_gathered(Path& path, std::size_t newer_bytes) {
             node_.fail_ask(batch[done++].ask.value, path.owner->target, refusal);
         }
         if (done != 0)
-            traffic.gathered_bytes -=
+            traffic.deferred_bytes -=
                 static_cast<std::size_t>(std::to_address(batch[done - 1].payload.end()) - unsent.data());
         if (refusal == TellResult::Full) return false;
     }

@@ -3,6 +3,7 @@
 /// message out just before it handles it. So whatever is left after a move goes to the next owner.
 #include "router.hpp"
 #include <fmt/format.h>
+#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 
@@ -51,6 +52,7 @@ bool Router::serve(Shard shard, HostQueue& queue, const mail::Caller& caller) {
     // The checks are under the lock, so that no resume() gets lost.
     std::unique_lock lock{mutex_of(shard)};
     Traffic& traffic = *paths_[shard].traffic;
+    MUSTER_ENSURE(traffic.is_scheduled, "a local window has one turn at a time");
     if (!paths_[shard].local || traffic.sent.size() == 0 || !group.table.has(shard) || !queue.may_deliver())
         return traffic.is_scheduled = false;
     if (queue.holds_tells()) [[unlikely]] {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /// The Router's part on the Runtime's thread: routes, receipts, probes and the flushing of buffers.
 #include "router.hpp"
+
+#include "net/loop_check.hpp"
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -24,10 +26,12 @@ constexpr unsigned scans_per_probe_max = 16;
 } // namespace
 
 void Router::add_host(const UniqueAddress& node) {
+    MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop changes routes");
     peers_[id_of(node)].target = ActorAddress::of(node.address(), path_).value();
 }
 
 void Router::remove_host(NodeId node) {
+    MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop changes routes");
     const auto found = peers_.find(node);
     if (found == peers_.end()) return;
     HostRoute* const peer = &found->second;
@@ -44,6 +48,7 @@ void Router::remove_host(NodeId node) {
 }
 
 void Router::hold(const std::set<NodeId>& hosts) {
+    MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop changes routes");
     for (auto& [node, peer] : peers_) {
         const bool is_held = hosts.contains(node);
         if (peer.is_held.exchange(is_held) == is_held) continue;
@@ -55,6 +60,7 @@ void Router::hold(const std::set<NodeId>& hosts) {
 }
 
 Router::HostRoute* Router::resolve(NodeId node) {
+    MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop changes routes");
     const auto found = peers_.find(node);
     if (found == peers_.end()) return nullptr;
     HostRoute& peer = found->second;
@@ -86,6 +92,8 @@ void Router::set_route(Shard shard, HostRoute* owner, const Redirection& to, Hos
         if (!path.local) forget(*traffic, std::min(to.handled, traffic->sent.last()));
         if (traffic->sent.size() > 0) node_.count("sharding.messages.resent", traffic->sent.size());
         take_back(path);
+        MUSTER_ENSURE(traffic->sent.size() == 0 && traffic->deferred_bytes == 0 && traffic->charged_bytes == 0,
+                      "a new route begins with an empty window");
         traffic->is_paused = false;
         traffic->accepted_bytes = 0;
     }
@@ -111,7 +119,7 @@ void Router::forget(Traffic& traffic, std::uint64_t sequence) {
     if (sequence <= traffic.sent.confirmed()) return;
     traffic.sent.confirm(sequence);
     traffic.quiet_scans = 0;
-    traffic.gathered_bytes = std::min(traffic.gathered_bytes, traffic.sent.bytes());
+    traffic.deferred_bytes = std::min(traffic.deferred_bytes, traffic.sent.bytes());
     if (traffic.sent.size() == 0) traffic.unasked_messages = traffic.unasked_bytes = 0;
     traffic.sent.trim(2 * receipt_bytes_);
     // All shards share the sum, so it is not changed for each local message.
@@ -120,7 +128,9 @@ void Router::forget(Traffic& traffic, std::uint64_t sequence) {
 }
 
 void Router::forget_replied(Traffic& traffic) {
-    if (traffic.last_replied) forget(traffic, traffic.last_replied->load(std::memory_order_relaxed));
+    if (!traffic.last_replied) return;
+    // A faulty peer may have replied to an ask that was taken back unsent.
+    forget(traffic, std::min(traffic.last_replied->load(std::memory_order_relaxed), traffic.sent.last()));
 }
 
 /// The asks among them end with the removal of their host, or with their timeout.
@@ -167,7 +177,7 @@ Router::Flushed Router::flush(Shard shard, Instant now, std::size_t& budget) {
     const Sending sending{*this, shard};
     Path& path = paths_[shard];
     Traffic& traffic = *path.traffic;
-    if (!send_gathered(path)) return Flushed::UntilLane;
+    if (!send_deferred(path)) return Flushed::UntilLane;
     note_pause(shard, path);
     for (auto& queue = traffic.buffer; !queue.empty(); queue.take(queue.begin())) {
         const Waiting& next = queue.front();
@@ -240,7 +250,7 @@ void Router::expire(Instant now) {
 /// The reply is a receipt, or a route if the shard has moved. So it also covers messages lost with a session.
 void Router::probe(Shard shard, Path& path) {
     Traffic& traffic = *path.traffic;
-    if (!path.owner || traffic.sent.size() == 0 || !send_gathered(path)) return;
+    if (!path.owner || traffic.sent.size() == 0 || !send_deferred(path)) return;
     std::array<std::byte, Envelope::overhead_bytes> bytes{};
     // It overtakes local messages, so its mark must not cover them.
     const Envelope envelope{.sequence = path.local ? traffic.sent.confirmed() : traffic.sent.last(),
@@ -258,6 +268,7 @@ void Router::scan() {
         const std::scoped_lock lock{mutex_of(shard)};
         Path& path = paths_[shard];
         Traffic& traffic = *path.traffic;
+        MUSTER_ENSURE(traffic.is_busy, "only a scan ends the time in which a shard is busy");
         const std::size_t unconfirmed = traffic.sent.size();
         forget_replied(traffic);
         if (traffic.sent.size() < unconfirmed && !traffic.buffer.empty()) flushing_.insert(shard);
@@ -276,6 +287,7 @@ void Router::scan() {
 }
 
 Instant Router::tend(Instant now) {
+    MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop flushes buffers");
     expire(now);
     flush_all(now);
     const bool admits_more = admit_all(now);

@@ -3,6 +3,7 @@
 
 #include "base/prefetch.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 
@@ -44,11 +45,13 @@ void Unconfirmed::make_room(std::size_t needed) {
 }
 
 void Unconfirmed::take_back() noexcept {
+    MUSTER_ENSURE(size_ > 0 && begin_ <= last_begin_ && last_begin_ < end_, "take_back() follows an add()");
     end_ = last_begin_;
     --size_;
 }
 
 void Unconfirmed::confirm(std::uint64_t sequence) noexcept {
+    MUSTER_ENSURE(sequence <= last(), "only a message that has a number is confirmed");
     if (sequence == last()) {
         confirmed_ = sequence;
         begin_ = end_ = size_ = 0;
@@ -58,6 +61,7 @@ void Unconfirmed::confirm(std::uint64_t sequence) noexcept {
         prefetch_line(block_.data() +
                       std::min(end_, begin_ + 8 * oldest().size())); // records are often alike
     }
+    MUSTER_ENSURE(begin_ <= end_ && (size_ == 0) == (begin_ == end_), "the block holds size() records");
 }
 
 Tell Unconfirmed::pop(Records& records) noexcept {

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Unconfirmed: the messages that one node has sent to one shard, until the owner has handled them.
+///
+/// This is the Router's *window*. Each message is a *record*, and their numbers run without a gap from
+/// confirmed() + 1 to last().
 #include "envelope.hpp"
 #include <muster/wire/tell.hpp>
 
