@@ -26,7 +26,7 @@ boost::asio::execution_context& context_of(const boost::asio::any_io_executor& e
 class LoopMessaging::Answers final : public mail::Mailbox {
 public:
     explicit Answers(const std::shared_ptr<LoopMessaging>& loop)
-        : Mailbox("the completion of an ask", loop->inbox(), answer_limits), loop_(loop) {}
+        : Mailbox("the completion of an ask", loop->inbox(), answer_limits), index_(loop->index()) {}
 
 private:
     bool handle(const ReceivedTell& tell, const mail::Origin& origin, const mail::Caller&) noexcept override {
@@ -34,7 +34,7 @@ private:
         // Applications keep answers, and a small one must not keep a whole receive buffer.
         ReceivedTell answer = tell;
         if (tell.payload.size() < wire::referred_payload_bytes_min) answer.payload_owner = nullptr;
-        if (const auto loop = loop_.lock(); loop && number) loop->answer(*number, answer, *origin.port);
+        if (number) origin.port->loops[index_]->answer(*number, answer, *origin.port);
         return true;
     }
     void drop(const ReceivedTell&, const mail::Origin& origin, mail::Drop) override {
@@ -42,7 +42,7 @@ private:
     }
     void on_lane_paused(const mail::Origin&) override {}
 
-    const std::weak_ptr<LoopMessaging> loop_;
+    const std::size_t index_; ///< of its loop, which the port of each letter keeps
 };
 
 std::shared_ptr<LoopMessaging> LoopMessaging::make(net::Runtime& runtime, std::shared_ptr<RuntimeGate> node,

@@ -91,10 +91,14 @@ void Router::ask(std::size_t shard, std::string_view key, const Tell& question,
                  std::chrono::milliseconds timeout, const Asker& asker, Urgency urgency) {
     if (auto ok = check(shard, key); !ok) return asker->complete(std::move(ok).error());
     const auto limit = std::clamp<std::chrono::milliseconds>(timeout, {}, setting_duration_max);
-    Instant now{};
-    node_.with_runtime([&now](net::Runtime& runtime) { now = runtime.monotonic_now(); });
-    const TellResult told = submit(static_cast<Shard>(shard),
-                                   {key, question, asker, now, now + limit, urgency == Urgency::Urgent});
+    TellResult told = TellResult::NoRoute;
+    // One passage through the node's gate for the whole ask. Passed by reference, it needs no allocation.
+    const auto ask_now = [&](net::Runtime& runtime) {
+        const Instant now = runtime.monotonic_now();
+        told = submit(static_cast<Shard>(shard),
+                      {key, question, asker, now, now + limit, urgency == Urgency::Urgent});
+    };
+    node_.with_runtime([&ask_now](net::Runtime& runtime) { ask_now(runtime); });
     if (told != TellResult::Queued) asker->complete(refusal_of(shard, told));
 }
 

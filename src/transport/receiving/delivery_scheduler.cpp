@@ -13,10 +13,10 @@ DeliveryScheduler::DeliveryScheduler(Context& context)
     : context_(context), next_iteration_(context.runtime, [this] { run(); }),
       memory_poll_(context.runtime, [this] { retry(); }) {}
 
-void DeliveryScheduler::add(const std::shared_ptr<InboundSession>& session, wire::Lane lane) {
-    if (session->scheduled(lane)) return;
-    ready_.push_back({session, lane});
-    session->scheduled(lane) = true;
+void DeliveryScheduler::add(InboundSession& session, wire::Lane lane) {
+    if (session.scheduled(lane)) return;
+    ready_.push_back({session.weak_from_this(), lane});
+    session.scheduled(lane) = true;
 }
 
 void DeliveryScheduler::run() {

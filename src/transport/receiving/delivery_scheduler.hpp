@@ -12,7 +12,7 @@ public:
     explicit DeliveryScheduler(Context& context);
 
     /// The lane has received a segment.
-    void add(const std::shared_ptr<InboundSession>& session, wire::Lane lane);
+    void add(InboundSession& session, wire::Lane lane);
     /// Runs handlers now, unless they have used up the time of this loop iteration.
     void run();
     /// Tries the paused lanes again.

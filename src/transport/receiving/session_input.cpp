@@ -3,17 +3,16 @@
 
 namespace muster::transport {
 
-std::shared_ptr<InboundSession> SessionInput::attached() const noexcept {
-    std::shared_ptr<InboundSession> session = session_.lock();
-    return session && session->carrier() == &carrier_ ? std::move(session) : nullptr;
+InboundSession* SessionInput::attached() const noexcept {
+    return !session_.expired() && session_address_->carrier() == &carrier_ ? session_address_ : nullptr;
 }
 
 void SessionInput::detach() noexcept {
-    if (const auto session = attached()) session->set_carrier(nullptr);
+    if (auto* const session = attached()) session->set_carrier(nullptr);
 }
 
 void SessionInput::peer_stops() {
-    if (const auto session = attached(); session && session->receiver().backlog() == 0) session->close();
+    if (auto* const session = attached(); session && session->receiver().backlog() == 0) session_.lock()->close();
 }
 
 void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) {
@@ -27,6 +26,7 @@ void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) 
         reply_ = found.session->receiver().accept(resume, context_.options.tell_bytes_max);
         found.session->set_carrier(&carrier_);
         session_ = found.session;
+        session_address_ = found.session.get();
         was_attached_ = true;
     }
     carrier_.write_soon();
@@ -45,17 +45,17 @@ void SessionInput::begin(const TellOrigin& origin, const wire::Segment& segment)
     if (!was_attached_)
         return refuse(origin,
                       {wire::GoodbyeReason::Protocol, "the peer sent a segment before opening a session"});
-    const auto session = attached();
+    auto* const session = attached();
     if (session && !session->receiver().undelivered(segment.lane).admits(segment))
-        return session->fail({wire::GoodbyeReason::Protocol, "a segment exceeds its lane's credit"});
+        return session_.lock()->fail({wire::GoodbyeReason::Protocol, "a segment exceeds its lane's credit"});
     if (expected_ == 0) push({});
 }
 
 void SessionInput::push(Slice bytes) {
     expected_ -= bytes.size();
-    const auto session = attached();
+    auto* const session = attached();
     if (!session) return context_.counters.bytes_discarded.add(bytes.size());
-    if (!bytes.empty()) sessions_.scheduler().add(session, segment_.lane);
+    if (!bytes.empty()) sessions_.scheduler().add(*session, segment_.lane);
     UndeliveredBytes& undelivered = session->receiver().undelivered(segment_.lane);
     undelivered.push(std::move(bytes));
     if (expected_ == 0) undelivered.complete(segment_);
@@ -65,12 +65,12 @@ void SessionInput::push(Slice bytes) {
 void SessionInput::flush() {
     if (!std::exchange(has_pushed_, false)) return;
     sessions_.scheduler().run();
-    if (const auto session = attached()) session->schedule_acks();
+    if (auto* const session = attached()) session->schedule_acks();
 }
 
 void SessionInput::collect(SendBatch& batch) {
     if (reply_) batch.add_frame(*std::exchange(reply_, std::nullopt));
-    if (const auto session = attached()) session->collect_acks(batch);
+    if (auto* const session = attached()) session->collect_acks(batch);
 }
 
 } // namespace muster::transport

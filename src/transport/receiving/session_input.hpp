@@ -28,14 +28,15 @@ public:
     void peer_stops();
 
 private:
-    /// Null if the session has ended or moved to another connection.
-    std::shared_ptr<InboundSession> attached() const noexcept;
+    /// Null if the session has ended or moved to another connection. Whoever may end it locks session_ first.
+    InboundSession* attached() const noexcept;
     void refuse(const TellOrigin& origin, const StreamFault& why);
 
     Context& context_;
     InboundSessions& sessions_;
     SessionCarrier& carrier_;
     std::weak_ptr<InboundSession> session_;
+    InboundSession* session_address_ = nullptr; ///< spares each segment the atomic instructions of a lock()
     std::optional<wire::Resumed> reply_;
     wire::Segment segment_;
     std::size_t expected_ = 0;

@@ -205,6 +205,7 @@ void Outbox::push(const Frame& frame) {
 }
 
 Outbox::Batch Outbox::take(std::vector<Slice>& out, std::size_t bytes_max) {
+    if (is_idle_.load(std::memory_order_relaxed)) return {};
     const std::scoped_lock lock{mutex_};
     seal_tail();
     out.reserve(out.size() + std::min<std::size_t>(pieces_.size() - first_piece_,
@@ -244,6 +245,7 @@ bool Outbox::sent(std::size_t bytes) {
 /// Waiting tells come in when a quarter of the room is free: whoever waits then wakes once for many frames.
 /// The asks in the reserve do not count, or a steady flow of them could starve a waiting tell.
 void Outbox::admit_waiting() {
+    end_idleness(); // also without waiting tells, so that the next sleep() reuses the chunk
     if (first_waiting_ == waiting_.size()) return;
     Shares& held = shares();
     const auto queued = [&] { return queued_bytes() - std::min(queued_bytes(), held.asks.bytes()); };
@@ -268,9 +270,10 @@ std::vector<Outbox::Done> Outbox::take_granted() {
 }
 
 bool Outbox::sleep() {
+    if (is_idle_.load(std::memory_order_relaxed)) return true;
     const std::scoped_lock lock{mutex_};
     if (first_piece_ < pieces_.size() || tail_begin_ != tail_end_ || !granted_.empty()) return false;
-    if (tail_ && tail_->references() == 1) {
+    if (tail_end_ != 0 && tail_->references() == 1) {
         // Everything was sent: the next burst begins where the caches still are. (The pair makes what other
         // threads did with the chunk happen before: references() is a relaxed read.)
         tail_->retain();
@@ -278,6 +281,7 @@ bool Outbox::sleep() {
         tail_begin_ = tail_end_ = 0;
     }
     asleep_ = true;
+    is_idle_.store(true, std::memory_order_relaxed);
     return true;
 }
 
@@ -292,6 +296,7 @@ void Outbox::trim() {
 void Outbox::wake() {
     const std::scoped_lock lock{mutex_};
     asleep_ = false;
+    end_idleness();
 }
 
 void Outbox::resume() {

@@ -207,6 +207,7 @@ private:
     }
     /// In one piece.
     std::byte* room_for(std::size_t size) {
+        end_idleness();
         if (!tail_ || tail_->size() - tail_end_ < size) [[unlikely]]
             new_tail();
         prefetch_for_appending(tail_->data() + tail_end_);
@@ -242,7 +243,11 @@ private:
     Shares& shares();
     void fail_waiting(std::vector<Done>& failed);
     Put refusal(std::size_t size) const noexcept;
-    Put accepted() noexcept { return std::exchange(asleep_, false) ? Put::Wake : Put::Queued; }
+    Put accepted() noexcept {
+        end_idleness();
+        return std::exchange(asleep_, false) ? Put::Wake : Put::Queued;
+    }
+    void end_idleness() noexcept { is_idle_.store(false, std::memory_order_relaxed); }
     void new_tail();
     void begin_tail(Buffer& chunk) noexcept;
     void seal_tail();
@@ -264,6 +269,9 @@ private:
     std::uint64_t taken_bytes_ = 0;  // of those, no longer in pieces_
     bool asleep_ = true;
     bool closed_ = false;
+    /// Nothing has changed since sleep() returned true, so the writer's next sleep() or take() needs no lock. A
+    /// put() that it misses that way finds the writer asleep, and wakes it. Written under mutex_.
+    std::atomic<bool> is_idle_{false};
 
     std::atomic<bool> interning_{false}; // written under mutex_
     std::uint32_t misses_ = 0;           // tells with a text for which no number was free

@@ -4,6 +4,7 @@
 #include "sharding/actors/common/encoded.hpp"
 #include "sharding/actors/turns/call.hpp"
 #include "sharding/group/message_subject.hpp"
+#include "sharding/group/named_ask.hpp"
 #include <boost/core/demangle.hpp>
 
 namespace muster {
@@ -160,11 +161,13 @@ result<void> ActorSender::tell(std::string_view key, const detail::ActorMessage&
 void ActorSender::ask(const detail::ActorRequest& request, NodeServices::Asker asker) const {
     if (paused_->refuses(request.key, request.interleaves)) [[unlikely]]
         return fail_ask(asker, refuse_busy(request.key));
-    ShardGroup::StartAsk{{}, group_}.start(shard_of_key(request.key, group_->options().count), request.key,
-                                           {.manifest = request.manifest,
-                                            .payload = payload_of(request.payload),
-                                            .trace_context = payload_of(request.trace_context)},
-                                           request.timeout, std::move(asker));
+    const std::size_t shard = shard_of_key(request.key, group_->options().count);
+    group_->router().ask(shard, request.key,
+                         {.manifest = request.manifest,
+                          .payload = payload_of(request.payload),
+                          .trace_context = payload_of(request.trace_context)},
+                         request.timeout,
+                         std::make_shared<NamedAsk>(group_, shard, request.key, std::move(asker)));
 }
 
 void ActorSender::fail_ask(const NodeServices::Asker& asker, Error why) const {
