@@ -4,11 +4,11 @@
 ///
 /// A thread holds a *passage* while it uses what the gate guards. The owner *closes* the gate before it ends:
 /// later passages are refused, and it waits for those that other threads hold. An owner that ends only one of
-/// several guarded things marks that one as ended, and then *drains* the gate, which waits in the same way and
-/// leaves it open. Passages never wait, and do not exclude each other.
+/// several guarded things marks that one as ended, and then *drains* the gate, which waits in the same way
+/// and leaves it open. Passages never wait, and do not exclude each other.
 ///
-/// A thread's outermost passage through a gate costs two atomic instructions, and a *nested* one none. So hold
-/// one around a slice of work, unless that runs application code for which the owner must not wait.
+/// A thread's outermost passage through a gate costs two atomic instructions, and a *nested* one none. So
+/// hold one around a slice of work, unless that runs application code for which the owner must not wait.
 #include <array>
 #include <atomic>
 #include <cstddef>
@@ -19,27 +19,30 @@ namespace muster {
 template <std::size_t Stripes>
 class StripedGate;
 
-/// Lives on the stack. A thread's passages end in the reverse order of their beginning, so none is held across
-/// the suspension of a coroutine. The gate outlives it.
+/// Lives on the stack. A thread's passages end in the reverse order of their beginning, so none is held
+/// across the suspension of a coroutine. The gate outlives it.
 class GatePassage {
 public:
     template <std::size_t Stripes>
-    explicit GatePassage(StripedGate<Stripes>& gate) noexcept : gate_(&gate), outer_(innermost) {
-        if (counted_at(&gate) != nullptr) {
+    explicit GatePassage(StripedGate<Stripes>& gate) noexcept
+        : gate_(&gate), word_(counted_at(&gate)), is_nested_(word_ != nullptr), outer_(innermost) {
+        innermost = this;
+        if (is_nested_) {
             is_open_ = !gate.is_closed();
             return;
         }
         // Any stripe would do. A hash of a thread-local address gives most threads a cache line of their own.
-        const std::uint64_t hash = (reinterpret_cast<std::uintptr_t>(&innermost) >> 12U) * 0x9e37'79b9'7f4a'7c15U;
+        const std::uint64_t hash =
+            (reinterpret_cast<std::uintptr_t>(&innermost) >> 12U) * 0x9e37'79b9'7f4a'7c15U;
         word_ = &gate.stripes_[(hash >> 40U) % Stripes].word;
         is_open_ = (word_->fetch_add(1, std::memory_order_acquire) & closed) == 0;
-        innermost = this;
     }
     ~GatePassage() {
-        if (word_ == nullptr) return;
         innermost = outer_;
+        if (is_nested_) return;
         std::uint32_t before = word_->load(std::memory_order_relaxed);
-        while (!word_->compare_exchange_weak(before, (before & count_mask) == 1 ? before & closed : before - 1,
+        while (!word_->compare_exchange_weak(before,
+                                             (before & count_mask) == 1 ? before & closed : before - 1,
                                              std::memory_order_release, std::memory_order_relaxed)) {
         }
         if ((before & awaited) != 0) [[unlikely]]
@@ -64,18 +67,19 @@ private:
     static constexpr std::uint32_t count_mask = awaited - 1;
 
     /// Where this thread's passage through `gate` is counted. Null if it holds none.
-    static const Word* counted_at(const void* gate) noexcept {
+    static Word* counted_at(const void* gate) noexcept {
         for (const GatePassage* held = innermost; held != nullptr; held = held->outer_)
             if (held->gate_ == gate) return held->word_;
         return nullptr;
     }
 
-    /// The end of the chain of this thread's counted passages.
+    /// The end of the chain of this thread's passages.
     static inline thread_local const GatePassage* innermost = nullptr;
 
     const void* const gate_;
+    Word* word_; ///< counts it, or the outermost one around it
+    const bool is_nested_;
     const GatePassage* const outer_;
-    Word* word_ = nullptr; ///< null if it is nested
     bool is_open_ = false;
 };
 
@@ -103,7 +107,8 @@ public:
     // Both may be repeated. They may be called inside a passage, but not by two such threads at once.
     /// Refuses further passages, and waits for those of other threads.
     void close() noexcept { mark_and_wait(GatePassage::closed | GatePassage::awaited); }
-    /// Waits for the passages that other threads hold now. Later ones see what this thread has written before.
+    /// Waits for the passages that other threads hold now. Later ones see what this thread has written
+    /// before.
     void drain() noexcept { mark_and_wait(GatePassage::awaited); }
 
 private:
@@ -118,7 +123,8 @@ private:
         for (const Stripe& stripe : stripes_) {
             const std::uint32_t own_count = &stripe.word == own ? 1 : 0;
             for (std::uint32_t now = stripe.word;
-                 (now & GatePassage::awaited) != 0 && (now & GatePassage::count_mask) != own_count; now = stripe.word)
+                 (now & GatePassage::awaited) != 0 && (now & GatePassage::count_mask) != own_count;
+                 now = stripe.word)
                 stripe.word.wait(now);
         }
     }

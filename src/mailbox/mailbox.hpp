@@ -117,8 +117,8 @@ protected:
     virtual BacklogMonitor* backlog_monitor(const Origin& /*origin*/) const noexcept { return nullptr; }
     /// Memory that handle() is going to read.
     void set_hot(const void* memory) noexcept { hot_ = memory; }
-    /// For a recipient whose calls pass call_gate(). Its Inbox then holds one passage around consecutive calls
-    /// of all recipients with that gate.
+    /// For a recipient whose calls pass call_gate(). Its Inbox then holds one passage around consecutive
+    /// calls of all recipients with that gate.
     void share_passages() noexcept { shares_passages_ = true; }
     virtual CallGate* call_gate() const noexcept { return nullptr; }
 

@@ -8,8 +8,8 @@
 
 namespace muster {
 
-/// A CallGate that leads to a Runtime, for many threads side by side: one that copies a large tell holds up no
-/// other. It is closed in a forked child that lacks the Runtime's threads.
+/// A CallGate that leads to a Runtime, for many threads side by side: one that copies a large tell holds up
+/// no other. It is closed in a forked child that lacks the Runtime's threads.
 class RuntimeGate {
 public:
     explicit RuntimeGate(net::Runtime& runtime) noexcept : runtime_(runtime) {}

@@ -2,9 +2,10 @@
 #pragma once
 /// Which members subscribe to which topics. No I/O and no clock.
 ///
-/// An *instance* is one life of a node's Topics, and a *peer* is another member. An *update* carries *changes*:
-/// subscriptions that have begun or ended. A peer is *absent* while it runs no Topics: nothing is stored for
-/// it, and nothing waits to be sent to it. Not thread-safe: Topics calls it under its mutex, from any thread.
+/// An *instance* is one life of a node's Topics, and a *peer* is another member. An *update* carries
+/// *changes*: subscriptions that have begun or ended. A peer is *absent* while it runs no Topics: nothing is
+/// stored for it, and nothing waits to be sent to it. Not thread-safe: Topics calls it under its mutex, from
+/// any thread.
 #include "update.hpp"
 #include <chrono>
 #include <map>

@@ -27,6 +27,11 @@ constexpr std::size_t probed_topics_max = 1024;
 
 using SomeNodes = boost::container::small_vector<const UniqueAddress*, 16>;
 
+/// As wire::give_payload_an_owner. The queue of a single node makes the one copy itself.
+Slice share_payload_among(const SomeNodes& nodes, Tell& message) {
+    return nodes.size() > 1 ? wire::give_payload_an_owner(message) : Slice{};
+}
+
 bool is_member_or_self(const MembershipState& state, const UniqueAddress& node) {
     return node == state.self || state.latest().has_member(node);
 }
@@ -137,7 +142,9 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
             note_full(node, topic, true);
     }
     lock.unlock();
-    TopicTell tell{topic, message};
+    Tell shared = message;
+    const Slice payload = share_payload_among(with_room, shared);
+    TopicTell tell{topic, shared};
     for (const UniqueAddress* const node : with_room) {
         const Tell& addressed = tell.to(node->uid());
         if (services_.tell_in_order(node->address(), addressed) == TellResult::Queued) told.push_back(node);
@@ -190,7 +197,9 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
         if (room != Window::Room::Held) peer.waits_for_window = true;
     }
     lock.unlock();
-    for (const UniqueAddress* const node : with_room) send(outcomes_, topic, message, *node, publication);
+    Tell shared = message;
+    const Slice payload = share_payload_among(with_room, shared);
+    for (const UniqueAddress* const node : with_room) send(outcomes_, topic, shared, *node, publication);
 }
 
 void Publisher::replay(const UniqueAddress& node, std::vector<KeptMessage> messages) {

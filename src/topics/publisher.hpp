@@ -2,9 +2,10 @@
 #pragma once
 /// The sending side of topics: a Window for each subscribing node, and the publications that wait for it.
 ///
-/// A publication has one *copy* for each subscribing node, its *peer*. A sent copy is *charged* to that peer's
-/// window. A *mark* is an ask that follows the copies, and its reply, the *receipt*, frees their room. A
-/// *replay* is what was published before the peer's subscriptions were known, and goes ahead of later copies.
+/// A publication has one *copy* for each subscribing node, its *peer*. A sent copy is *charged* to that
+/// peer's window. A *mark* is an ask that follows the copies, and its reply, the *receipt*, frees their room.
+/// A *replay* is what was published before the peer's subscriptions were known, and goes ahead of later
+/// copies.
 ///
 /// A peer has at most one current *step*: a timer for its next mark, or that mark in flight. Any thread
 /// publishes, and the steps run on the node's loop.

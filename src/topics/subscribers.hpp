@@ -2,8 +2,8 @@
 #pragma once
 /// The subscribers of one node, by topic. A *consumer* is a mailbox that several subscribers share: that of
 /// Topics::start, or a Topics::SharedMailbox. It queues a message once for all of them.
-/// An *audience* is an immutable list of a topic's subscribers, so that a delivery holds no lock. A topic is in
-/// the table exactly while it has a subscriber.
+/// An *audience* is an immutable list of a topic's subscribers, so that a delivery holds no lock. A topic is
+/// in the table exactly while it has a subscriber.
 #include "base/call_gate.hpp"
 #include "holds.hpp"
 #include "subscription_queue.hpp"

@@ -65,7 +65,8 @@ void SubscriptionQueue::wait(Timeout timeout, Reader reader) {
 
 result<Slice> SubscriptionQueue::take() {
     const std::scoped_lock lock{mutex_};
-    MUSTER_ENSURE(!waiting_.reader || (messages_.empty() && !is_closed_), "a message or the end wakes the reader");
+    MUSTER_ENSURE(!waiting_.reader || (messages_.empty() && !is_closed_),
+                  "a message or the end wakes the reader");
     if (missed_ != 0)
         return Error{Errc::limit_reached, subject_,
                      "its queue was full and dropped " + std::to_string(std::exchange(missed_, 0)) +

@@ -2,9 +2,9 @@
 #pragma once
 /// The queue of a TopicSubscription.
 ///
-/// The node's loop puts messages, and one *reader* on any thread waits for them and takes them. A reader waits
-/// only while the queue is empty and open. *Missed* messages were dropped for lack of room, and the next
-/// take() reports them.
+/// The node's loop puts messages, and one *reader* on any thread waits for them and takes them. A reader
+/// waits only while the queue is empty and open. *Missed* messages were dropped for lack of room, and the
+/// next take() reports them.
 #include "base/backlog.hpp"
 #include <deque>
 #include <muster/node/services.hpp>

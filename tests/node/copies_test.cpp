@@ -7,6 +7,7 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <muster/sharding/topics.hpp>
 
 namespace muster::test {
 namespace {
@@ -384,6 +385,27 @@ TEST_F(ZeroCopy, TellMembersCopiesABorrowedPayloadOnce) {
         std::ranges::fill(borrowed, '!');
         ASSERT_TRUE(world.run_until([&] { return arrived.size() == 3; }));
         EXPECT_TRUE(arrived == std::vector<std::string>(3, contents.back()));
+        ASSERT_EQ(memory[0].marked.size(), 2U);
+        EXPECT_EQ(memory[0].marked[0], memory[0].marked[1]);
+    }
+}
+
+TEST_F(ZeroCopy, APublicationCopiesABorrowedPayloadOnce) {
+    start_readers();
+    std::vector<Topics> topics;
+    for (std::size_t i = 0; i < 3; ++i) topics.push_back(Topics::start(world[i].daemon()).value());
+    const auto read = [this](const Delivery& tell) { arrived.emplace_back(tell.text()); };
+    for (std::size_t i = 1; i < 3; ++i) readers.push_back(topics[i].subscribe("news", read).value());
+    world.network.run_for(5s);
+    ASSERT_EQ(topics[0].subscribing_nodes("news"), 2U);
+    for (const std::size_t bytes : sizes) {
+        memory[0].marked.clear();
+        arrived.clear();
+        std::string borrowed = content(bytes);
+        EXPECT_EQ(topics[0].publish("news", text(borrowed)).value().queued, 2U);
+        std::ranges::fill(borrowed, '!');
+        ASSERT_TRUE(world.run_until([&] { return arrived.size() == 2; }));
+        EXPECT_TRUE(arrived == std::vector<std::string>(2, contents.back()));
         ASSERT_EQ(memory[0].marked.size(), 2U);
         EXPECT_EQ(memory[0].marked[0], memory[0].marked[1]);
     }

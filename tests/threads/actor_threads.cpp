@@ -4,6 +4,7 @@
 #include "running_node.hpp"
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_awaitable.hpp>
 #include <gtest/gtest.h>
 #include <muster/sharding/actors.hpp>
 #include <muster/sharding/memory_entity_store.hpp>
@@ -110,6 +111,60 @@ TEST_F(ActorThreads, TheDestructorStopsTurnsThatRunOnOtherThreads) {
     goes_on = false;
     sender.join();
     EXPECT_EQ(first.running.runtime->metrics().value("sharding.entities.held"), 0);
+}
+
+struct KeepYielding {
+    static constexpr auto manifest = "keep yielding";
+    void serialize(auto& /*archive*/, unsigned /*version*/) {}
+};
+struct Yielder : Actor<Yielder, KeepYielding, AddCoins> {
+    static inline std::function<void()> on_idle_destroyed;
+    static inline std::atomic<int> live_frames{0};
+    struct Frame {
+        Frame() noexcept { ++live_frames; }
+        ~Frame() { --live_frames; }
+        Frame(const Frame&) = delete;
+        Frame& operator=(const Frame&) = delete;
+    };
+
+    Yielder() = default;
+    ~Yielder() {
+        if (is_idle) on_idle_destroyed();
+    }
+    Yielder(const Yielder&) = delete;
+    Yielder& operator=(const Yielder&) = delete;
+
+    boost::asio::awaitable<void> on(KeepYielding /*message*/) {
+        const Frame frame;
+        const auto own = co_await boost::asio::this_coro::executor;
+        for (;;) co_await boost::asio::post(own, boost::asio::use_awaitable);
+    }
+    long on(const AddCoins& /*message*/) {
+        is_idle = true;
+        return 0;
+    }
+    bool is_idle = false;
+};
+
+TEST(ActorDestructor, DoesNotHoldUpTheWorkerNorOverlapWithTheEndOfASuspendedTurn) {
+    constexpr std::chrono::minutes patience{1};
+    test::RunningNode running{nullptr, 1};
+    const ActorOptions options{.name = "yielders", .count = 1, .turn_timeout = patience};
+    std::optional yielders{Actors<Yielder>::start(running.node->daemon(), options).value()};
+    yielders->tell("busy", KeepYielding{}).value();
+    yielders->async_ask("idle", AddCoins{}, patience, boost::asio::use_future).get().value();
+    while (Yielder::live_frames == 0) std::this_thread::yield();
+
+    int frames_meanwhile = -1;
+    Yielder::on_idle_destroyed = [&] {
+        // A dropped resumption destroys its coroutine in a further task.
+        for (int task = 0; task < 4; ++task)
+            boost::asio::post(running.node->workers()[0]->executor(), boost::asio::use_future).get();
+        frames_meanwhile = Yielder::live_frames;
+    };
+    yielders.reset();
+    EXPECT_EQ(frames_meanwhile, 1);
+    while (Yielder::live_frames != 0) std::this_thread::yield();
 }
 
 } // namespace

@@ -100,6 +100,20 @@ TEST_F(OutboxTest, WakesTheWriterOncePerSleep) {
     EXPECT_EQ(put(outbox, "c"), Outbox::Put::Wake);
 }
 
+TEST_F(OutboxTest, AnIdleWriterFindsWhatItsOwnConfirmationHasAdmitted) {
+    Outbox outbox{chunks, {.bytes_max = 100, .waiting_max = 1, .waiting_bytes_max = 1000}};
+    put(outbox, std::string(90, 'a'));
+    Outbox::Done done = [](TellResult) {};
+    outbox.put_when_room(Slice::copy_of(std::string(20, 'b')), done);
+    take(outbox);
+    ASSERT_TRUE(outbox.sleep());
+    EXPECT_TRUE(outbox.sleep());
+    EXPECT_EQ(take(outbox), "");
+    ASSERT_TRUE(outbox.sent(90));
+    EXPECT_FALSE(outbox.sleep());
+    EXPECT_EQ(take(outbox), std::string(20, 'b'));
+}
+
 TEST_F(OutboxTest, IsFullAtItsLimitUntilWhatWasTakenIsSent) {
     Outbox outbox{chunks, {.bytes_max = 100, .waiting_max = 1, .waiting_bytes_max = 1000}};
     EXPECT_EQ(put(outbox, std::string(60, 'a')), Outbox::Put::Wake);

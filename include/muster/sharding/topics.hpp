@@ -65,7 +65,8 @@ public:
 
     /// Calls `handler` with the messages of `topic` while the Registration lives. Other nodes learn of the
     /// subscription a round trip later: see async_subscribed(). An exception is counted and logged, and does
-    /// not affect other subscribers. TypedNode::handler_for makes a typed handler.
+    /// not affect other subscribers. A message of publish_value() is decoded with its Serializer, and one of
+    /// Typed::publish with the Codec, as by TypedNode::handler_for.
     ///
     /// Errors: invalid_argument or too_large for an empty handler or a name that is not 1 to name_bytes_max
     /// bytes of UTF-8 without control characters, limit_reached beyond subscribed_max.

@@ -4,10 +4,10 @@
 /// and the Hosting.
 ///
 /// An *input* is a control message, a membership event, a timer or the return of a *call*: the application's
-/// begin or end of a shard. Each input is followed by a *tend*, which does what is due and sets the one timer.
-/// The group is *finished* when the node's shutdown has ended its part in the protocol, and *stopped* when its
-/// handle is destroyed, which may be on any thread. A stopped group takes no input. Only the node's loop
-/// touches GroupCore.
+/// begin or end of a shard. Each input is followed by a *tend*, which does what is due and sets the one
+/// timer. The group is *finished* when the node's shutdown has ended its part in the protocol, and *stopped*
+/// when its handle is destroyed, which may be on any thread. A stopped group takes no input. Only the node's
+/// loop touches GroupCore.
 #include "../protocol/group_core.hpp"
 #include "base/fork.hpp"
 #include "hosting.hpp"

@@ -6,6 +6,7 @@
 #include "sharding/entities/entity_table.hpp"
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
+#include <muster/ensure.hpp>
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
@@ -125,6 +126,7 @@ HostQueue::Next HostQueue::run_action() {
         actions_.pop_front();
         has_actions_ = !actions_.empty();
         if (action.is_posted) --posted_;
+        MUSTER_ENSURE(posted_ <= actions_.size(), "the application's actions are among those that wait");
         if (action.is_posted && posted_ == actions_.size()) next = Next::Mail;
     }
     const GatePassage passage{gate_};
@@ -281,6 +283,7 @@ void HostQueue::finish_call(Shard shard, const std::exception_ptr& thrown, std::
 }
 
 void HostQueue::begin(ShardStart start) {
+    MUSTER_ENSURE(gate_.is_held_by_this_thread(), "stop() can wait for each call of the application");
     const auto shard = static_cast<Shard>(start.shard);
     if (!context_->has_lease()) return context_->listener.on_returned(shard, {Returned::Kind::NotCalled});
     const Signal signal = start_call(shard);
@@ -306,6 +309,7 @@ void HostQueue::begin(ShardStart start) {
 }
 
 void HostQueue::end(Shard shard) {
+    MUSTER_ENSURE(gate_.is_held_by_this_thread(), "stop() can wait for each call of the application");
     const Signal signal = start_call(shard, context_->host.async_end && context_->host.end_at_timeout);
     begun_.erase(shard);
     if (context_->host.async_end) {
@@ -338,8 +342,8 @@ void HostQueue::on_async_end(Shard shard, const Signal& signal, const std::excep
     gate_.pass([&] { end_at_timeout(shard, signal); });
 }
 
-/// Inside gate_.
 void HostQueue::end_at_timeout(Shard shard, const Signal& signal) {
+    MUSTER_ENSURE(gate_.is_held_by_this_thread(), "stop() can wait for each call of the application");
     {
         const std::scoped_lock lock{mutex_};
         const auto call = calls_.find(shard);

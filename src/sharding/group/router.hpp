@@ -10,8 +10,8 @@
 ///  - The *buffer* holds accepted messages without a number, while the shard has no running owner or no room.
 ///  - *Waiting tells* are not accepted yet: their callers wait for room.
 ///
-/// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of a
-/// quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.
+/// A shard is *busy* from its first message until a *scan* finds its line empty. A *probe* asks the owner of
+/// a quiet window for a receipt. Each line is under its shard's mutex. Only the node's loop changes routes.
 #include "base/ask_reserve.hpp"
 #include "base/backlog.hpp"
 #include "base/brief_mutex.hpp"
@@ -280,7 +280,7 @@ private:
     std::atomic<std::size_t> unconfirmed_bytes_{0}; ///< updated with each receipt and request for one
 
     alignas(64) std::vector<Stripe> stripes_; ///< a power of two
-    std::vector<UsedShards> used_by_worker_;       ///< by worker
+    std::vector<UsedShards> used_by_worker_;  ///< by worker
     std::vector<Path> paths_;                 ///< each under mutex_of() its shard
 
     mutable std::mutex mutex_; ///< of the next four; taken after a shard's

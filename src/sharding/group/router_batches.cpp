@@ -3,9 +3,9 @@
 /// in the window until its running handlers have returned, and then take the lane's lock together. Whoever
 /// sends to the shard meanwhile sends them first, so the node's order holds.
 ///
-/// A worker's Teller cannot batch these. It keeps tells where no other thread can send them, but an owner must
-/// get a shard's messages in the order of their numbers, whichever threads have sent them. Deferring has no
-/// queue of its own, and copies nothing.
+/// A worker's Teller cannot batch these. It keeps tells where no other thread can send them, but an owner
+/// must get a shard's messages in the order of their numbers, whichever threads have sent them. Deferring has
+/// no queue of its own, and copies nothing.
 #include "router.hpp"
 #include <boost/container/static_vector.hpp>
 #include <muster/ensure.hpp>

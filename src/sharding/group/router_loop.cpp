@@ -92,7 +92,8 @@ void Router::set_route(Shard shard, HostRoute* owner, const Redirection& to, Hos
         if (!path.local) forget(*traffic, std::min(to.handled, traffic->sent.last()));
         if (traffic->sent.size() > 0) node_.count("sharding.messages.resent", traffic->sent.size());
         take_back(path);
-        MUSTER_ENSURE(traffic->sent.size() == 0 && traffic->deferred_bytes == 0 && traffic->charged_bytes == 0,
+        MUSTER_ENSURE(traffic->sent.size() == 0 && traffic->deferred_bytes == 0 &&
+                          traffic->charged_bytes == 0,
                       "a new route begins with an empty window");
         traffic->is_paused = false;
         traffic->accepted_bytes = 0;

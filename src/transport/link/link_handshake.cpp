@@ -181,7 +181,7 @@ void Link::open(Instant now, LinkActions& out) {
     out.emplace_back(
         action::Log{LogLevel::Debug,
                     "transport.link.established",
-                    {{"node", about_.peer.to_string()}, {"direction", std::string{direction()}}}});
+                    {{"incarnation", about_.peer.to_string()}, {"direction", std::string{direction()}}}});
     if (dials()) {
         out.emplace_back(action::Shaken{Outcome::Open, about_.peer});
         return; // what is due is said when it is flushed

@@ -13,9 +13,10 @@ DeliveryScheduler::DeliveryScheduler(Context& context)
     : context_(context), next_iteration_(context.runtime, [this] { run(); }),
       memory_poll_(context.runtime, [this] { retry(); }) {}
 
-void DeliveryScheduler::add(InboundSession& session, wire::Lane lane) {
+void DeliveryScheduler::add(InboundSession& session, const std::weak_ptr<InboundSession>& reference,
+                            wire::Lane lane) {
     if (session.scheduled(lane)) return;
-    ready_.push_back({session.weak_from_this(), lane});
+    ready_.push_back({reference, lane});
     session.scheduled(lane) = true;
 }
 

@@ -12,7 +12,8 @@ public:
     explicit DeliveryScheduler(Context& context);
 
     /// The lane has received a segment.
-    void add(InboundSession& session, wire::Lane lane);
+    /// `reference` refers to `session`, and is kept.
+    void add(InboundSession& session, const std::weak_ptr<InboundSession>& reference, wire::Lane lane);
     /// Runs handlers now, unless they have used up the time of this loop iteration.
     void run();
     /// Tries the paused lanes again.

@@ -12,7 +12,8 @@ void SessionInput::detach() noexcept {
 }
 
 void SessionInput::peer_stops() {
-    if (auto* const session = attached(); session && session->receiver().backlog() == 0) session_.lock()->close();
+    if (auto* const session = attached(); session && session->receiver().backlog() == 0)
+        session_.lock()->close();
 }
 
 void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) {
@@ -35,7 +36,7 @@ void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) 
 void SessionInput::refuse(const TellOrigin& origin, const StreamFault& why) {
     context_.counters.sessions_refused.add();
     context_.log().warning("transport.session.refused", {origin.peer.address().to_string(), origin.remote},
-                           {{"node", origin.peer.to_string()}, {"detail", why.detail}});
+                           {{"incarnation", origin.peer.to_string()}, {"detail", why.detail}});
     carrier_.close(why.reason, why.detail);
 }
 
@@ -55,7 +56,7 @@ void SessionInput::push(Slice bytes) {
     expected_ -= bytes.size();
     auto* const session = attached();
     if (!session) return context_.counters.bytes_discarded.add(bytes.size());
-    if (!bytes.empty()) sessions_.scheduler().add(*session, segment_.lane);
+    if (!bytes.empty()) sessions_.scheduler().add(*session, session_, segment_.lane);
     UndeliveredBytes& undelivered = session->receiver().undelivered(segment_.lane);
     undelivered.push(std::move(bytes));
     if (expected_ == 0) undelivered.complete(segment_);

@@ -12,11 +12,13 @@ namespace muster::transport {
 class LaneQueue;
 class TellQueues;
 
-/// The batcher before an Outbox. It gathers what it can, and hands it over before whatever has to go by itself.
+/// The batcher before an Outbox. It gathers what it can, and hands it over before whatever has to go by
+/// itself.
 ///
 /// A batch has one of two forms, by the kind of its targets. Paths given as text are usually few: Gathering
 /// remembers their numbers, and encodes the frames outside the Outbox's lock. ActorAddresses may be millions,
-/// and only the Outbox knows their numbers: AddressedTells keeps the tells, which are encoded under that lock.
+/// and only the Outbox knows their numbers: AddressedTells keeps the tells, which are encoded under that
+/// lock.
 class AssociationTeller final : public Teller {
 public:
     explicit AssociationTeller(std::shared_ptr<TellQueues> queues);

@@ -269,8 +269,8 @@ private:
     std::uint64_t taken_bytes_ = 0;  // of those, no longer in pieces_
     bool asleep_ = true;
     bool closed_ = false;
-    /// Nothing has changed since sleep() returned true, so the writer's next sleep() or take() needs no lock. A
-    /// put() that it misses that way finds the writer asleep, and wakes it. Written under mutex_.
+    /// Nothing has changed since sleep() returned true, so the writer's next sleep() or take() needs no lock.
+    /// A put() that it misses that way finds the writer asleep, and wakes it. Written under mutex_.
     std::atomic<bool> is_idle_{false};
 
     std::atomic<bool> interning_{false}; // written under mutex_

@@ -33,8 +33,8 @@ private:
 };
 
 /// Everything of these shards runs on the loop's thread, and not after stop(). Calls that do not come from
-/// the shard group are inside calls(), so that stop() can wait for them. The stopping thread then destroys the
-/// loop's entities, and calls note_entities_destroyed().
+/// the shard group are inside calls(), so that stop() can wait for them. The stopping thread then destroys
+/// the loop's entities, and calls note_entities_destroyed().
 class ActorLoop : public std::enable_shared_from_this<ActorLoop> {
 public:
     /// Bounds the time for which a series of short steps keeps the loop.

@@ -22,6 +22,8 @@ public:
     bool knows(std::string_view name) const;
     /// Null also for one that has expired.
     const KeptReply* find(std::string_view name, WallTime now) const;
+    /// Whether find() has anything to check for its expiry.
+    bool contains(std::string_view name) const { return find(name, WallTime{INT64_MIN}) != nullptr; }
     void forget_lookup() noexcept { looked_up_.clear(); }
     /// No reply was added while the lookup ran.
     void take_lookup(const std::vector<std::string>& names, std::vector<StoredReminder> rows);

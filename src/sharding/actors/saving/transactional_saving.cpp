@@ -255,7 +255,9 @@ bool TransactionalSaving::answers_repetition(const Incoming& ask, std::string_vi
     std::string name = reply_name(idempotency_key);
     MUSTER_ENSURE(replies_ && replies_->knows(name),
                   "an ask with an idempotency key waits for its kept reply");
-    const KeptReply* const kept = replies_->find(name, row().time_bounds().earliest);
+    // time_bounds() takes a lock that all loops share, and only a retry needs it.
+    const KeptReply* const kept =
+        replies_->contains(name) ? replies_->find(name, row().time_bounds().earliest) : nullptr;
     if (!kept) {
         reply_name_ = std::move(name);
         return false;

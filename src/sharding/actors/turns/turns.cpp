@@ -53,7 +53,7 @@ public:
         turn_->loop_->post([turn = turn_, function = std::move(function)]() mutable {
             const GatePassage passage{turn->loop_->calls()};
             if (passage) return on_ready(turn, std::move(function));
-            turn->loop_->discard([turn, kept = std::move(function)] {});
+            turn->loop_->discard([turn, kept = std::move(function)] { static_cast<void>(kept); });
         });
     }
     Turn* turn() const noexcept { return turn_.get(); }

@@ -19,6 +19,8 @@ TEST(KeptReplies, TheOldestBeyondTheRecentCountStaysKnownUntilItIsArchived) {
     const std::string oldest = reply_to(0).name;
     ASSERT_THAT(replies.add(reply_to(9999)), testing::ElementsAre(oldest));
     EXPECT_NE(replies.find(oldest, noon), nullptr);
+    EXPECT_TRUE(replies.contains(oldest));
+    EXPECT_FALSE(replies.contains(reply_name("new")));
     EXPECT_TRUE(replies.knows(reply_name("new")));
 
     replies.note_archived({oldest}, true);

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "base/call_gate.hpp"
+
+#include <future>
+#include <gtest/gtest.h>
+#include <thread>
+#include <vector>
+
+namespace muster {
+namespace {
+
+template <class Gate>
+class CallGates : public testing::Test {
+protected:
+    Gate gate;
+};
+using CallGateKinds = testing::Types<CallGate, StripedGate<64>>;
+TYPED_TEST_SUITE(CallGates, CallGateKinds);
+
+TYPED_TEST(CallGates, MayBeClosedInsideAPassageAndThenRefuseNestedOnes) {
+    TypeParam& own = this->gate;
+    TypeParam other;
+    const bool has_passed = own.pass([&] {
+        const GatePassage between{other};
+        EXPECT_TRUE(own.pass([&] { own.drain(); }));
+        EXPECT_TRUE(own.pass([&] { own.close(); }));
+        EXPECT_FALSE(own.pass([] { ADD_FAILURE(); }));
+        EXPECT_TRUE(own.is_held_by_this_thread());
+        EXPECT_TRUE(other.pass([] {}));
+    });
+    EXPECT_TRUE(has_passed);
+    EXPECT_FALSE(own.is_held_by_this_thread());
+    EXPECT_FALSE(own.pass([] { ADD_FAILURE(); }));
+    own.close();
+    EXPECT_TRUE(own.is_closed());
+}
+
+TYPED_TEST(CallGates, CloseWaitsForTheOutermostPassageOfAnotherThread) {
+    for (const bool closes_inside : {false, true}) {
+        TypeParam closing;
+        std::promise<void> has_entered;
+        bool has_left = false;
+        const std::jthread user{[&] {
+            const GatePassage outer{closing};
+            closing.pass([] {});
+            has_entered.set_value();
+            while (closing.pass([] {})) std::this_thread::yield();
+            has_left = true;
+        }};
+        has_entered.get_future().wait();
+        const auto close = [&] {
+            closing.close();
+            EXPECT_TRUE(has_left);
+        };
+        if (closes_inside)
+            closing.pass(close);
+        else
+            close();
+    }
+}
+
+TYPED_TEST(CallGates, DrainWaitsForRunningCallsWhileNewOnesKeepComing) {
+    constexpr std::size_t rounds = 200;
+    std::atomic<std::size_t> current{0};
+    std::vector<std::atomic<int>> users_of(rounds + 1);
+    const std::jthread user{[&](const std::stop_token& stop) {
+        while (!stop.stop_requested()) {
+            const GatePassage passage{this->gate};
+            std::atomic<int>& users = users_of[current];
+            ++users;
+            std::this_thread::yield();
+            --users;
+        }
+    }};
+    for (std::size_t round = 0; round < rounds; ++round) {
+        while (users_of[round] == 0) std::this_thread::yield();
+        current = round + 1;
+        this->gate.drain();
+        ASSERT_EQ(users_of[round], 0);
+    }
+    EXPECT_FALSE(this->gate.is_closed());
+}
+
+} // namespace
+} // namespace muster
