@@ -20,7 +20,7 @@ template <std::size_t Stripes>
 class StripedGate;
 
 /// Lives on the stack. A thread's passages end in the reverse order of their beginning, so none is held
-/// across the suspension of a coroutine. The gate outlives it.
+/// across the suspension of a coroutine. Its holder keeps the gate alive: close() does not.
 class GatePassage {
 public:
     template <std::size_t Stripes>
@@ -107,8 +107,8 @@ public:
     // Both may be repeated. They may be called inside a passage, but not by two such threads at once.
     /// Refuses further passages, and waits for those of other threads.
     void close() noexcept { mark_and_wait(GatePassage::closed | GatePassage::awaited); }
-    /// Waits for the passages that other threads hold now. Later ones see what this thread has written
-    /// before.
+    /// Waits for the passages that other threads hold now, with all that are nested in those. Later ones see
+    /// what this thread has written before.
     void drain() noexcept { mark_and_wait(GatePassage::awaited); }
 
 private:

@@ -121,10 +121,14 @@ struct Yielder : Actor<Yielder, KeepYielding, AddCoins> {
     static inline std::function<void()> on_idle_destroyed;
     static inline std::atomic<int> live_frames{0};
     struct Frame {
-        Frame() noexcept { ++live_frames; }
-        ~Frame() { --live_frames; }
+        explicit Frame(Yielder& of) noexcept : entity(of) { ++live_frames; }
+        ~Frame() {
+            EXPECT_FALSE(entity.is_idle); // it is still alive
+            --live_frames;
+        }
         Frame(const Frame&) = delete;
         Frame& operator=(const Frame&) = delete;
+        Yielder& entity;
     };
 
     Yielder() = default;
@@ -135,7 +139,7 @@ struct Yielder : Actor<Yielder, KeepYielding, AddCoins> {
     Yielder& operator=(const Yielder&) = delete;
 
     boost::asio::awaitable<void> on(KeepYielding /*message*/) {
-        const Frame frame;
+        const Frame frame{*this};
         const auto own = co_await boost::asio::this_coro::executor;
         for (;;) co_await boost::asio::post(own, boost::asio::use_awaitable);
     }

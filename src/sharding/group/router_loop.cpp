@@ -26,7 +26,6 @@ constexpr unsigned scans_per_probe_max = 16;
 } // namespace
 
 void Router::add_host(const UniqueAddress& node) {
-    MUSTER_ENSURE(is_on_loop_or_ended(node_), "only the node's loop changes routes");
     peers_[id_of(node)].target = ActorAddress::of(node.address(), path_).value();
 }
 

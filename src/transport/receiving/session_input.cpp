@@ -71,7 +71,7 @@ void SessionInput::flush() {
 
 void SessionInput::collect(SendBatch& batch) {
     if (reply_) batch.add_frame(*std::exchange(reply_, std::nullopt));
-    if (auto* const session = attached()) session->collect_acks(batch);
+    if (const auto session = attached()) session->collect_acks(batch);
 }
 
 } // namespace muster::transport

@@ -75,8 +75,9 @@ public:
     bool has_lease() const { return has_lease_(); }
     /// Alarms ring in the order of their times, and wait while the node has no lease.
     void set(Alarm& alarm, Instant due);
-    /// Destroys a resumption that calls() has refused, and with it the coroutine. Its destructors may use an
-    /// entity, so that is put off while the stopping thread destroys the entities.
+    /// Destroys a resumption that calls() has refused, and with it the coroutine. Its turn keeps the entity
+    /// alive, but its destructors must not run while the stopping thread destroys the others, so it is put
+    /// off.
     void discard(UniqueFunction<void()> resumption);
 
 private:
