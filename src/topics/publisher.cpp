@@ -2,7 +2,9 @@
 #include "publisher.hpp"
 
 #include "mailbox/backlog_monitor.hpp"
+#include "net/loop_check.hpp"
 #include "paths.hpp"
+#include "wire/shared_payloads.hpp"
 #include "wire/tell_bytes.hpp"
 #include <algorithm>
 #include <boost/container/small_vector.hpp>
@@ -24,6 +26,11 @@ constexpr std::chrono::seconds cancelled_sweep_interval{1};
 constexpr std::size_t probed_topics_max = 1024;
 
 using SomeNodes = boost::container::small_vector<const UniqueAddress*, 16>;
+
+/// As wire::give_payload_an_owner. The queue of a single node makes the one copy itself.
+Slice share_payload_among(const SomeNodes& nodes, Tell& message) {
+    return nodes.size() > 1 ? wire::give_payload_an_owner(message) : Slice{};
+}
 
 bool is_member_or_self(const MembershipState& state, const UniqueAddress& node) {
     return node == state.self || state.latest().has_member(node);
@@ -135,7 +142,9 @@ Topics::Published Publisher::publish(std::string_view topic, const Tell& message
             note_full(node, topic, true);
     }
     lock.unlock();
-    TopicTell tell{topic, message};
+    Tell shared = message;
+    const Slice payload = share_payload_among(with_room, shared);
+    TopicTell tell{topic, shared};
     for (const UniqueAddress* const node : with_room) {
         const Tell& addressed = tell.to(node->uid());
         if (services_.tell_in_order(node->address(), addressed) == TellResult::Queued) told.push_back(node);
@@ -188,7 +197,9 @@ void Publisher::publish_when_room(std::string_view topic, const Tell& message,
         if (room != Window::Room::Held) peer.waits_for_window = true;
     }
     lock.unlock();
-    for (const UniqueAddress* const node : with_room) send(outcomes_, topic, message, *node, publication);
+    Tell shared = message;
+    const Slice payload = share_payload_among(with_room, shared);
+    for (const UniqueAddress* const node : with_room) send(outcomes_, topic, shared, *node, publication);
 }
 
 void Publisher::replay(const UniqueAddress& node, std::vector<KeptMessage> messages) {
@@ -295,10 +306,12 @@ void Publisher::schedule_mark(const UniqueAddress& node, Peer& peer) {
 }
 
 void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
+    MUSTER_ENSURE(is_on_loop_or_ended(services_), "marks are sent from the node's loop");
     const std::scoped_lock lock{mutex_};
     const auto found = peers_.find(node);
     if (found == peers_.end() || found->second.step != step) return;
     Peer& peer = found->second;
+    MUSTER_ENSURE(peer.timer_delay.has_value(), "a step sends one mark");
     peer.timer_delay.reset();
     peer.window.on_mark_sent();
     peer.burst.on_mark_sent();
@@ -314,6 +327,7 @@ void Publisher::send_mark(const UniqueAddress& node, std::uint64_t step) {
 }
 
 void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const result<Answer>& answer) {
+    MUSTER_ENSURE(is_on_loop_or_ended(services_), "receipts are handled on the node's loop");
     std::optional<HeldTopics> receipt;
     if (answer)
         receipt = HeldTopics::decode(answer->payload.text());
@@ -325,6 +339,7 @@ void Publisher::on_receipt(const UniqueAddress& node, std::uint64_t step, const 
     const auto found = peers_.find(node);
     if (found == peers_.end() || found->second.step != step) return;
     Peer& peer = found->second;
+    MUSTER_ENSURE(!peer.timer_delay, "no timer is set while a mark is in flight");
     if (!answer && (answer.error() == Errc::timed_out || answer.error() == Errc::unreachable))
         peer.is_silent = true;
     if (!receipt) return on_mark_failed(node, peer);

@@ -6,6 +6,7 @@
 #include "sharding/entities/entity_table.hpp"
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
+#include <muster/ensure.hpp>
 #include <muster/net/runtime.hpp>
 
 namespace muster::sharding {
@@ -125,11 +126,12 @@ HostQueue::Next HostQueue::run_action() {
         actions_.pop_front();
         has_actions_ = !actions_.empty();
         if (action.is_posted) --posted_;
+        MUSTER_ENSURE(posted_ <= actions_.size(), "the application's actions are among those that wait");
         if (action.is_posted && posted_ == actions_.size()) next = Next::Mail;
     }
-    const std::scoped_lock lock{call_mutex_};
+    const GatePassage passage{gate_};
     try {
-        if (!context_->is_stopped) action.run();
+        if (passage && !context_->is_stopped) action.run();
     } catch (...) {
         note_thrown(what_of(std::current_exception()));
     }
@@ -171,8 +173,9 @@ void HostQueue::run_due_actions(const mail::Caller& caller) {
 
 void HostQueue::prefetch(std::span<const ReceivedTell> tells) {
     const HostContext& group = *context_;
-    const std::scoped_lock lock{call_mutex_};
+    const GatePassage passage{gate_};
     until_prefetch_ = unprefetched_messages;
+    if (!passage) return;
     if (!group.entities_of || group.is_stopped || group.host.entities() < prefetched_entities_min) return;
     std::array<std::pair<const EntityTable*, std::uint32_t>, prefetched_max> found;
     std::size_t count = 0;
@@ -195,8 +198,8 @@ bool HostQueue::may_deliver() {
 
 void HostQueue::deliver(ReceivedTell tell, const Envelope& envelope) {
     const HostContext& group = *context_;
-    const std::scoped_lock lock{call_mutex_};
-    if (group.is_stopped || !group.host.receive) [[unlikely]]
+    const GatePassage passage{gate_};
+    if (!passage || group.is_stopped || !group.host.receive) [[unlikely]]
         return fail(tell, "sharding.messages.dropped.not_running",
                     "shard " + std::to_string(envelope.shard) + " does not run here, or takes no messages");
     tell.payload = envelope.payload;
@@ -280,13 +283,13 @@ void HostQueue::finish_call(Shard shard, const std::exception_ptr& thrown, std::
 }
 
 void HostQueue::begin(ShardStart start) {
+    MUSTER_ENSURE(gate_.is_held_by_this_thread(), "stop() can wait for each call of the application");
     const auto shard = static_cast<Shard>(start.shard);
     if (!context_->has_lease()) return context_->listener.on_returned(shard, {Returned::Kind::NotCalled});
     const Signal signal = start_call(shard);
     if (context_->host.async_begin) {
         auto finish = [queue = shared_from_this(), shard, signal](const std::exception_ptr& thrown) {
-            const std::scoped_lock lock{queue->call_mutex_};
-            if (!thrown) queue->begun_.insert(shard);
+            if (!thrown) queue->gate_.pass([&] { queue->begun_.insert(shard); });
             queue->finish_call(shard, thrown, {});
         };
         return boost::asio::co_spawn(executor(), await_begin(context_->host, std::move(start)),
@@ -306,6 +309,7 @@ void HostQueue::begin(ShardStart start) {
 }
 
 void HostQueue::end(Shard shard) {
+    MUSTER_ENSURE(gate_.is_held_by_this_thread(), "stop() can wait for each call of the application");
     const Signal signal = start_call(shard, context_->host.async_end && context_->host.end_at_timeout);
     begun_.erase(shard);
     if (context_->host.async_end) {
@@ -335,12 +339,11 @@ void HostQueue::on_async_end(Shard shard, const Signal& signal, const std::excep
     lock.unlock();
     // One that has completed just before its cancellation has the state.
     if (!is_cancelled || !thrown) return finish_call(shard, thrown, std::move(state));
-    const std::scoped_lock call_lock{call_mutex_};
-    end_at_timeout(shard, signal);
+    gate_.pass([&] { end_at_timeout(shard, signal); });
 }
 
-/// call_mutex_ is held.
 void HostQueue::end_at_timeout(Shard shard, const Signal& signal) {
+    MUSTER_ENSURE(gate_.is_held_by_this_thread(), "stop() can wait for each call of the application");
     {
         const std::scoped_lock lock{mutex_};
         const auto call = calls_.find(shard);
@@ -401,7 +404,7 @@ std::vector<Shard> HostQueue::age_calls(Duration elapsed) {
 }
 
 void HostQueue::stop() {
-    const std::scoped_lock call_lock{call_mutex_};
+    gate_.close();
     std::unique_lock lock{mutex_};
     const auto actions = std::exchange(actions_, {});
     const auto strand = std::exchange(strand_, {});
