@@ -16,6 +16,7 @@ sim_world_test_sources = files(
   'metadata_scenario_test.cpp',
   'found_test.cpp',
   'hiccups_test.cpp',
+  'io_loop_stalls_test.cpp',
   'leak_test.cpp',
   'leavers_test.cpp',
   'links_test.cpp',

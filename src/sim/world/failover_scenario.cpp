@@ -2,6 +2,7 @@
 #include "failover_scenario.hpp"
 
 #include "promises.hpp"
+#include "random_scenario.hpp"
 #include "shards/drawing.hpp"
 #include <muster/sim/random.hpp>
 
@@ -47,7 +48,7 @@ void make_early_verdicts(Scenario& s) {
         case 1: draw_shards(s); break;
         case 2: draw_shard_moves(s); break;
         case 3: draw_actors(s); break;
-        default: s = Scenario::draw(s.seed);
+        default: s = draw_without_io_loops(s.seed);
         }
     } while (!try_failover_after(s, random));
     s.name = given.name;

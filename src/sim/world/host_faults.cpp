@@ -13,6 +13,15 @@ void HostFaults::begin(const Fault& fault) {
     for (const std::size_t node : fault.nodes) moving_[node] = &fault;
 }
 
+void HostFaults::pause(const Fault& fault) {
+    for (const std::size_t node : fault.nodes) {
+        if (fault.io_loop)
+            world_.stall_io_loop(node, *fault.io_loop, fault.length);
+        else
+            world_.pause(node, fault.length);
+    }
+}
+
 void HostFaults::freeze(const Fault& fault) {
     const Duration step(fault.amount);
     Duration begin{};

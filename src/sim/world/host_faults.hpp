@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Faults of whole machines: freezes, blackouts and stale DNS entries.
+/// Faults of whole machines: pauses, freezes, blackouts and stale DNS entries.
 #include <map>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/scenario.hpp>
@@ -13,6 +13,8 @@ public:
 
     /// Begins a Freeze or a StaleDns. `fault` must outlive the run.
     void begin(const Fault& fault);
+    /// Pauses the nodes of a Pause, or the I/O loop that it names.
+    void pause(const Fault& fault);
     /// Cuts every link of these nodes.
     void isolate(const std::vector<std::size_t>& nodes);
     /// Call it before each start of a process.

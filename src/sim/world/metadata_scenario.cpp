@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metadata_scenario.hpp"
 
+#include "random_scenario.hpp"
 #include <algorithm>
 #include <muster/sim/random.hpp>
 #include <utility>
@@ -24,9 +25,9 @@ void draw_metadata_updates(Scenario& s) {
     Random random(s.seed ^ metadata_scenario_salt);
     // Beyond ten nodes the tree has more than one level, and few generated scenarios are that large.
     const std::size_t nodes_min = s.nodes >= 20 && random.chance(1, 2) ? 11 : 0;
-    Scenario drawn = Scenario::draw(random.below(UINT32_MAX));
+    Scenario drawn = draw_without_io_loops(random.below(UINT32_MAX));
     while (!takes_metadata_updates(drawn) || drawn.nodes > s.nodes || drawn.nodes < nodes_min)
-        drawn = Scenario::draw(random.below(UINT32_MAX));
+        drawn = draw_without_io_loops(random.below(UINT32_MAX));
     drawn.name = s.name;
     drawn.seed = s.seed;
     s = std::move(drawn);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "non_voting_scenario.hpp"
 
+#include "random_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <muster/sim/random.hpp>
@@ -110,8 +111,9 @@ void make_gateways(Scenario& s) { GatewayDrawing(s).draw_own_world(); }
 
 void make_gateways_beside_faults(Scenario& s) {
     Random seeds(s.seed ^ (non_voting_salt + 2));
-    Scenario drawn = Scenario::draw(seeds.below(UINT32_MAX));
-    while (!takes_gateways(drawn) || drawn.nodes > s.nodes) drawn = Scenario::draw(seeds.below(UINT32_MAX));
+    Scenario drawn = draw_without_io_loops(seeds.below(UINT32_MAX));
+    while (!takes_gateways(drawn) || drawn.nodes > s.nodes)
+        drawn = draw_without_io_loops(seeds.below(UINT32_MAX));
     drawn.name = s.name;
     drawn.seed = s.seed;
     s = std::move(drawn);

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios from a seed alone.
+#include "random_scenario.hpp"
+
 #include "discovery_scenario.hpp"
 #include "failover_scenario.hpp"
 #include "hiccup_scenario.hpp"
+#include "io_loop_scenario.hpp"
 #include "load_scenario.hpp"
 #include "non_voting_scenario.hpp"
 #include "split_brain_scenario.hpp"
@@ -767,10 +770,16 @@ private:
 
 } // namespace
 
-Scenario Scenario::draw(std::uint64_t seed) {
+Scenario draw_without_io_loops(std::uint64_t seed) {
     Scenario scenario = with_drawn_failover_after(with_drawn_non_voting(with_drawn_workers(with_drawn_hiccup(
         with_drawn_discovery(with_drawn_split_brain(with_drawn_load(Drawing(seed).draw())))))));
     draw_default_guard(scenario);
+    return scenario;
+}
+
+Scenario Scenario::draw(std::uint64_t seed) {
+    Scenario scenario = draw_without_io_loops(seed);
+    draw_io_loops(scenario, IoLoopDraw::WithFurtherStall);
     return scenario;
 }
 

@@ -93,7 +93,7 @@ std::string describe(const World::Node& node) {
     const auto snapshot = node.snapshot();
     const Gossip& g = snapshot.state->latest();
     text += fmt::format(" uid {}{}{}{}, version {}\n ", snapshot.self().uid().value,
-                        node.runtime->paused() ? ", paused" : "", snapshot.joined ? "" : ", not joined",
+                        node.is_frozen() ? ", paused" : "", snapshot.joined ? "" : ", not joined",
                         snapshot.shutdown_reason ? ", shutting down" : "",
                         g.version_id().to_string().substr(0, 8));
     for (const Member& m : g.members())
@@ -231,6 +231,7 @@ private:
         }
         cluster.failure_detector = FailureDetectorSettings::preset(s_.detection).value();
         config.daemon.workers = s_.workers;
+        config.transport.io_loops = s_.io_loops;
         if (s_.balanced_shards && random_.chance(1, 3))
             cluster.app_version = AppVersion::parse("2.0.0").value();
         cluster.bootstrap_expect = s_.bootstrap_expect;
@@ -436,9 +437,7 @@ private:
                     if (has_joined(by)) (*world_)[by].daemon().leave((*world_)[n].address);
             }
             break;
-        case Kind::Pause:
-            for (const std::size_t n : m.nodes) world_->pause(n, m.length);
-            break;
+        case Kind::Pause: hosts_->pause(m); break;
         case Kind::Stutter:
             for (const std::size_t n : m.nodes) stutter(n, Duration(m.amount), world_->now() + m.length);
             break;
@@ -995,7 +994,7 @@ private:
         const auto running = world_->running();
         const bool founded = std::ranges::any_of(running, [&](std::size_t n) { return has_joined(n); });
         for (const std::size_t n : running) {
-            if (has_joined(n) || (*world_)[n].runtime->paused()) {
+            if (has_joined(n) || (*world_)[n].is_frozen()) {
                 outside_since_.erase(n);
                 continue;
             }

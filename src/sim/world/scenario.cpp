@@ -4,6 +4,7 @@
 #include "failover_scenario.hpp"
 #include "fleet_scenario.hpp"
 #include "hiccup_scenario.hpp"
+#include "io_loop_scenario.hpp"
 #include "load_scenario.hpp"
 #include "metadata_scenario.hpp"
 #include "non_voting_scenario.hpp"
@@ -476,6 +477,7 @@ result<void> Scenario::validate() const {
         if (m.kind == Kind::ClockDrift && std::abs(m.amount) > 100'000'000)
             return wrong(subject, "use 100000000 ppb at most");
     }
+    if (auto ok = validate_io_loops(*this); !ok) return ok;
     if (auto ok = validate_fleet(*this); !ok) return ok;
     if (auto ok = validate_topic_traffic(*this); !ok) return ok;
     if (auto ok = validate_metadata_updates(*this); !ok) return ok;

@@ -36,6 +36,7 @@ json::object to_object(const Fault& m) {
     if (m.after_hand_over) o["after_hand_over_us"] = *m.after_hand_over / std::chrono::microseconds(1);
     if (!m.step.empty()) o["step"] = m.step;
     if (m.hits_actor) o["hits_actor"] = true;
+    if (m.io_loop) o["io_loop"] = *m.io_loop;
     if (m.in_phase) o["in_phase"] = to_string(*m.in_phase);
     return o;
 }
@@ -66,6 +67,7 @@ json::object to_object(const Scenario& s) {
     if (s.association_bytes_max != 0) o["association_bytes_max"] = s.association_bytes_max;
     if (s.socket_buffer_bytes != 0) o["socket_buffer_bytes"] = s.socket_buffer_bytes;
     if (s.workers != 0) o["workers"] = s.workers;
+    if (s.io_loops != 0) o["io_loops"] = s.io_loops;
     if (s.shards != 0) o["shards"] = s.shards;
     if (s.shard_proxies != 0) o["shard_proxies"] = s.shard_proxies;
     if (s.sticky_shards) o["sticky_shards"] = true;
@@ -141,6 +143,11 @@ public:
         const auto number = v->to_number<Integer>(failed);
         if (failed) bad(path(name), "use a whole number in its range");
         target = number;
+    }
+    void optional_integer(std::string_view name, std::optional<std::size_t>& target) {
+        std::size_t number = 0;
+        integer(name, number);
+        if (object_->contains(name)) target = number;
     }
     void duration(std::string_view name, Duration& target) {
         std::int64_t ms = to_ms(target);
@@ -225,6 +232,7 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.microseconds("after_hand_over_us", m.after_hand_over);
     fields.text("step", m.step);
     fields.boolean("hits_actor", m.hits_actor);
+    fields.optional_integer("io_loop", m.io_loop);
     std::string phase;
     fields.text("in_phase", phase);
     fields.done();
@@ -328,6 +336,7 @@ Scenario scenario_from(const json::value& value) {
     fields.integer("association_bytes_max", s.association_bytes_max);
     fields.integer("socket_buffer_bytes", s.socket_buffer_bytes);
     fields.integer("workers", s.workers);
+    fields.integer("io_loops", s.io_loops);
     fields.integer("shards", s.shards);
     fields.integer("shard_proxies", s.shard_proxies);
     fields.boolean("sticky_shards", s.sticky_shards);

@@ -4,6 +4,7 @@
 #include "failover_scenario.hpp"
 #include "fleet_scenario.hpp"
 #include "hiccup_scenario.hpp"
+#include "io_loop_scenario.hpp"
 #include "load_scenario.hpp"
 #include "metadata_scenario.hpp"
 #include "non_voting_scenario.hpp"
@@ -29,6 +30,7 @@ using std::chrono::seconds;
 struct Named {
     std::string_view name;
     void (*make)(Scenario& s);
+    IoLoopDraw io_loops = IoLoopDraw::Never;
 };
 
 std::vector<std::size_t> range(std::size_t first, std::size_t end) {
@@ -124,7 +126,7 @@ constexpr std::array named_scenarios = {
               add(s, seconds(30), Kind::Crash, last(s, minority(s)), milliseconds(200));
               add(s, seconds(60), Kind::Crash, {0}, milliseconds(200));
           }},
-    Named{"shards", draw_shards},
+    Named{"shards", draw_shards, IoLoopDraw::WithFurtherStall},
     Named{"busy-handlers", make_busy_handlers},
     Named{"saturated-links", make_saturated_links},
     Named{"reset-under-load", make_reset_under_load},
@@ -135,25 +137,27 @@ constexpr std::array named_scenarios = {
     Named{"supervised-restart", make_supervised_restart},
     Named{"bad-discovery", make_bad_discovery},
     Named{"stale-dns", make_stale_dns},
-    Named{"survival", draw_survival},
-    Named{"flapping-minority", draw_flapping_minority},
+    Named{"survival", draw_survival, IoLoopDraw::WithoutFurtherStall},
+    Named{"flapping-minority", draw_flapping_minority, IoLoopDraw::WithoutFurtherStall},
     Named{"broken-link", make_broken_link},
     Named{"paused-leave", make_paused_leave},
-    Named{"shard-moves", draw_shard_moves},
+    Named{"shard-moves", draw_shard_moves, IoLoopDraw::WithFurtherStall},
     Named{"stalled-worker", make_stalled_worker},
-    Named{"early-verdicts", make_early_verdicts},
-    Named{"gateways", make_gateways},
-    Named{"gateways-beside-faults", make_gateways_beside_faults},
+    Named{"early-verdicts", make_early_verdicts, IoLoopDraw::WithFurtherStall},
+    Named{"gateways", make_gateways, IoLoopDraw::WithoutFurtherStall},
+    Named{"gateways-beside-faults", make_gateways_beside_faults, IoLoopDraw::WithFurtherStall},
     Named{"shards-on-workers",
           [](Scenario& s) {
               draw_shards(s);
               add_workers(s);
-          }},
-    Named{"metadata", draw_metadata_updates},
-    Named{"topics", draw_topic_traffic},
-    Named{"actors", draw_actors},
-    Named{"fleet", draw_fleet},
-    Named{"rolling-failover", draw_rolling_failover},
+          },
+          IoLoopDraw::WithFurtherStall},
+    Named{"metadata", draw_metadata_updates, IoLoopDraw::WithFurtherStall},
+    Named{"topics", draw_topic_traffic, IoLoopDraw::WithoutFurtherStall},
+    Named{"actors", draw_actors, IoLoopDraw::WithFurtherStall},
+    Named{"fleet", draw_fleet, IoLoopDraw::WithoutFurtherStall},
+    Named{"rolling-failover", draw_rolling_failover, IoLoopDraw::WithFurtherStall},
+    Named{"stalled-io-loop", make_stalled_io_loop},
 };
 
 // --- faults in words
@@ -196,7 +200,8 @@ std::string describe(const Fault& m) {
         return fmt::format("leave: {}{}{}", who,
                            m.others.empty() ? "" : "; asked at " + name_one(m.others, 0),
                            name_return(m, "rejoin"));
-    case Kind::Pause: return fmt::format("pause: {}", who);
+    case Kind::Pause:
+        return m.io_loop ? fmt::format("stalled I/O loop: {}; loop {}", who, *m.io_loop) : "pause: " + who;
     case Kind::Stutter:
         return fmt::format("stutter: {}; alternately paused and running for {}", who, short_time(amount));
     case Kind::ClockDrift: return fmt::format("clock drift: {}; {}", who, clock_rate(m.amount));
@@ -290,6 +295,7 @@ result<Scenario> Scenario::named(std::string_view name, std::size_t nodes, std::
     s.nodes = nodes;
     found->make(s);
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
+    draw_io_loops(s, found->io_loops);
     return s;
 }
 

@@ -124,6 +124,10 @@ private:
         with([](Scenario& s) { s.tells_per_second = 0; });
         if (std::ranges::count(best_.faults, Fault::Kind::WorkerStall, &Fault::kind) == 0)
             with([](Scenario& s) { s.workers = 0; });
+        with([](Scenario& s) {
+            s.io_loops = 0;
+            for (Fault& fault : s.faults) fault.io_loop.reset();
+        });
         with([](Scenario& s) { s.large_tells = false; });
         with([](Scenario& s) { s.certificates = false; });
         with([](Scenario& s) { s.tls = false; });

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "net/io_loops.hpp"
 #include "text.hpp"
 #include <algorithm>
 #include <fmt/format.h>
@@ -135,6 +136,7 @@ World::Node& World::start(std::size_t index) {
     network_.set_up(node.host, true);
     ++node.lives;
     node.paused_until = Instant::min();
+    node.has_stalled_io_loop = false;
     node.end = End::None;
     node.reason.reset();
     node.events.clear();
@@ -234,16 +236,27 @@ void World::pause(std::size_t index, Duration how_long) {
     if (!node.running()) return;
     note_fault({index}, "pause", how_long);
     disturbed(node.host);
-    stop_for(node, how_long);
+    stop_for(node, *node.runtime, how_long);
 }
 
-void World::stop_for(Node& node, Duration how_long) {
-    if (!node.runtime->paused()) node.paused_since = now();
-    node.runtime->pause();
+void World::stall_io_loop(std::size_t index, std::size_t loop, Duration how_long) {
+    Node& node = *nodes_.at(index);
+    if (!node.running()) return;
+    note_fault({index}, fmt::format("I/O loop {} stalls", loop), how_long);
+    disturbed(node.host);
+    stop_for(node, dynamic_cast<Runtime&>(*net::io_loop_of(*node.runtime, loop).value()), how_long);
+    node.has_stalled_io_loop = true;
+}
+
+/// `part` is the node's Runtime or one of its I/O loops.
+void World::stop_for(Node& node, Runtime& part, Duration how_long) {
+    if (!node.is_frozen()) node.paused_since = now();
+    part.pause();
     node.paused_until = std::max(node.paused_until, now() + how_long);
     after(how_long, [this, &node, life = node.lives] {
         if (!node.running() || node.lives != life || now() < node.paused_until) return;
         if (options_.check) checker_->stood_still(node.index, now() - node.paused_since);
+        node.has_stalled_io_loop = false;
         node.runtime->resume();
     });
 }
@@ -258,7 +271,7 @@ void World::set_message_cost(std::size_t index, Duration cost) {
 void World::pay_for_messages(Node& node) {
     const std::int64_t sent = messages_of(node);
     const std::int64_t more = sent - std::exchange(node.messages_paid, sent);
-    if (more > 0) stop_for(node, more * node.message_cost); // a new process counts from zero
+    if (more > 0) stop_for(node, *node.runtime, more * node.message_cost); // a new process counts from zero
 }
 
 void World::set_clock(std::size_t index, Clock clock) {

@@ -37,6 +37,14 @@ void print(const std::string& line) {
     std::fflush(stdout); // people watch
 }
 
+/// A stall keeps a loop that exists. Without loops it becomes a pause of the whole node.
+sim::Scenario with_io_loops(sim::Scenario scenario, std::size_t count) {
+    scenario.io_loops = count;
+    for (sim::Fault& fault : scenario.faults)
+        if (fault.io_loop) fault.io_loop = count == 0 ? std::nullopt : std::optional{*fault.io_loop % count};
+    return scenario;
+}
+
 class App {
 public:
     explicit App(SimOptions options) : options_(std::move(options)) {}
@@ -111,7 +119,9 @@ private:
 
     void begin_one() {
         const Child::Options child{.seconds_max = options_.seconds_per_run, .timeline = options_.timeline};
-        running_.emplace_back(scenario_of(next_seed_), child);
+        sim::Scenario scenario = scenario_of(next_seed_);
+        if (options_.io_loops) scenario = with_io_loops(std::move(scenario), *options_.io_loops);
+        running_.emplace_back(std::move(scenario), child);
         is_last_ = next_seed_ == seeds_.last;
         ++next_seed_;
     }
@@ -154,9 +164,11 @@ private:
     // --- a failure
 
     std::string replay_command(const sim::Scenario& scenario) const {
-        if (options_.scenario.empty()) return fmt::format("muster-sim --seed {}", scenario.seed);
-        const auto nodes = options_.nodes ? fmt::format(" --nodes {}", *options_.nodes) : std::string();
-        return fmt::format("muster-sim --scenario {}{} --seed {}", options_.scenario, nodes, scenario.seed);
+        std::string command = "muster-sim";
+        if (!options_.scenario.empty()) command += " --scenario " + options_.scenario;
+        if (options_.nodes) command += fmt::format(" --nodes {}", *options_.nodes);
+        if (options_.io_loops) command += fmt::format(" --io-loops {}", *options_.io_loops);
+        return fmt::format("{} --seed {}", command, scenario.seed);
     }
 
     void explain(const sim::Scenario& scenario, const sim::Outcome& outcome) {

@@ -63,6 +63,10 @@ std::variant<SimOptions, EarlyExit> parse_options(int argc, const char* const* a
     auto* size = app.add_option("--nodes", nodes, "number of nodes in a named scenario (default 7)")
                      ->check(CLI::Range(3, 1000))
                      ->needs(scenario);
+    app.add_option("--io-loops", options.io_loops,
+                   "give every node this many I/O loops, whatever the scenario says")
+        ->check(CLI::Range(0, 16))
+        ->type_name("N");
     app.add_option("--jobs", options.jobs, "number of parallel runs, each in its own process")
         ->check(CLI::Range(1, 1024))
         ->capture_default_str();

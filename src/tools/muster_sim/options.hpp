@@ -23,11 +23,12 @@ struct Seeds {
 };
 
 struct SimOptions {
-    std::optional<Seeds> seeds;       ///< absent: that of the scenario's file, else 1
-    std::optional<double> minutes;    ///< of real time
-    std::optional<std::size_t> nodes; ///< of a named scenario
-    std::string scenario;             ///< a name or a file; empty: drawn from the seeds
-    std::size_t jobs = 1;             ///< processes at once
+    std::optional<Seeds> seeds;          ///< absent: that of the scenario's file, else 1
+    std::optional<double> minutes;       ///< of real time
+    std::optional<std::size_t> nodes;    ///< of a named scenario
+    std::optional<std::size_t> io_loops; ///< replaces that of every scenario
+    std::string scenario;                ///< a name or a file; empty: drawn from the seeds
+    std::size_t jobs = 1;                ///< processes at once
     bool json = false;
     bool scene = false; ///< print every node's view when an invariant broke
     bool list = false;

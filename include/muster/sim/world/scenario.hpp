@@ -91,6 +91,9 @@ struct Fault {
     /// also "loan", "relay", "return" and "census".
     std::string step{};
     bool hits_actor = false; ///< the node that takes `step` replaces `nodes`, which must be one node
+    /// With Pause: only this I/O loop of the nodes stalls, and their other threads go on. The scenario
+    /// promises the same as for a whole pause. It must be below Scenario::io_loops.
+    std::optional<std::size_t> io_loop{};
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;
@@ -215,6 +218,7 @@ struct Scenario {
     std::optional<MetadataUpdates> metadata_updates{};
     /// If set, the healthy subscribers must get every publication (muster-sim.md, Topics).
     std::optional<TopicTraffic> topics{};
+    std::size_t io_loops = 0; ///< TcpTransportOptions::io_loops of every node; at most 16
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;

@@ -113,7 +113,7 @@ void Checker::second() {
     for (std::size_t node = 0; node < s.viewers.size(); ++node) {
         Viewer& v = s.viewers[node];
         if (!v.running) continue;
-        if (s.world[node].runtime->paused()) {
+        if (s.world[node].is_frozen()) {
             s.network_touched = s.world.now();
             continue;
         }

@@ -20,7 +20,7 @@ void Checker::protect(const std::vector<std::size_t>& nodes) {
 void Checker::split(std::vector<std::size_t> left, Duration limit) {
     State& s = *state_;
     const auto stands_still = [&s](std::size_t node) {
-        return s.world[node].runtime->paused();
+        return s.world[node].is_frozen();
     }; // and decides nothing
     if (!s.world.disagreement().empty() || std::ranges::any_of(s.world.running(), stands_still)) return;
     s.split = Split{std::move(left), s.world.now() + limit};
