@@ -12,20 +12,26 @@ sys.path.insert(0, str(HERE.parents[1] / 'src' / 'tools'))
 mp = importlib.import_module('muster_process')
 
 
-def parse_arguments(description, versions, **switches):
-    """Returns the prefix, the output directory (created), the releases, and whether each switch is given."""
+def parse_arguments(description, versions, counts=None, **switches):
+    """Returns the prefix, the output directory (created), the releases, each count, and whether each switch is given.
+
+    `counts` and `switches` map the names of further options to their help.
+    """
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument('--prefix', type=pathlib.Path, required=True)
     parser.add_argument('--out', type=pathlib.Path, required=True)
     parser.add_argument('--release', action='append', choices=list(versions),
                         help='test only this release')
+    counts = counts or {}
+    for name, text in counts.items():
+        parser.add_argument(f'--{name}', dest=name, type=int, default=0, metavar='N', help=text)
     for name, text in switches.items():
         parser.add_argument(f'--{name}', action='store_true', help=text)
     arguments = parser.parse_args()
     arguments.out.mkdir(parents=True, exist_ok=True)
     return (arguments.prefix.resolve(), arguments.out.resolve(),
             arguments.release or list(versions),
-            *(getattr(arguments, name) for name in switches))
+            *(getattr(arguments, name) for name in (*counts, *switches)))
 
 
 def using(prefix):

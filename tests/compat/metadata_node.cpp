@@ -4,6 +4,7 @@
 /// input it makes a last update with the number "last", and leaves.
 ///
 ///     metadata_node NAME PORT SEED_PORT
+#include "io_loops.hpp"
 #include <atomic>
 #include <boost/asio/use_future.hpp>
 #include <iostream>
@@ -20,6 +21,7 @@ int main(int argc, char** argv) {
     config.daemon.cluster.seed_nodes = {muster::Address::remote(
         "akka.tcp", "upgrade", "127.0.0.1", static_cast<std::uint16_t>(std::stoi(argv[3])))};
     config.daemon.sbr.emplace();
+    set_io_loops_from_environment(config.transport);
     config.daemon.metadata = {{"name", name}, {"number", "0"}};
     const auto runtime = muster::make_runtime().value();
     auto node = muster::ClusterRemoteAdapter::start(*runtime, config).value();

@@ -19,15 +19,17 @@ from shards_upgrade import ShardsCluster, upgrade_shards
 
 
 class Cluster:
-    def __init__(self, out, flags):
+    def __init__(self, out, flags, flags_by_prefix):
         self.out = out
+        self.flags_by_prefix = flags_by_prefix
         self.addresses = [f'127.0.0.1:{p}' for p in sorted(mp.free_ports(3))]
         self.flags = flags + [f'--seed={a}' for a in self.addresses]
         self.nodes = {}
 
     def start(self, address, prefix):
         command = [*using(prefix), prefix / 'bin' / 'muster-node',
-                   '--listen', address, '--management-listen', 'off']
+                   '--listen', address, '--management-listen', 'off',
+                   *self.flags_by_prefix.get(prefix, ())]
         self.nodes[address] = mp.Node(command + self.flags, address,
                                       self.out / 'nodes.log')
 
@@ -79,47 +81,49 @@ def upgrade(report, name, cluster, old, new):
     mp.stop_all()
 
 
-def build_node(name, out, old, new):
+def build_node(name, out, old, new, io_loops):
     """Returns the command of the program for each release."""
     commands = {}
-    for release, prefix in (('old', old), ('new', new)):
+    for release, prefix, loops in (('old', old, 0), ('new', new, io_loops)):
         program = out / release / name
         program.parent.mkdir(exist_ok=True)
         subprocess.check_call([*using(prefix), 'make', '-B', '-C', HERE,
                                f'OUT={program.parent}', program])
-        commands[release] = [*using(prefix), str(program)]
+        commands[release] = [*using(prefix), f'IO_LOOPS={loops}', str(program)]
     return commands
 
 
-def shards(out, old, new):
-    commands = build_node('shards_node', out, old, new)
+def shards(out, old, new, io_loops):
+    commands = build_node('shards_node', out, old, new, io_loops)
     upgrade_shards(ShardsCluster(out / 'shards.log', mp.free_ports(3), commands))
 
 
-def metadata(out, old, new):
-    commands = build_node('metadata_node', out, old, new)
+def metadata(out, old, new, io_loops):
+    commands = build_node('metadata_node', out, old, new, io_loops)
     upgrade_metadata(MetadataCluster(out / 'metadata.log', mp.free_ports(NODES), commands))
 
 
-def upgrade_from(version, report, new, out):
+def upgrade_from(version, report, new, out, io_loops):
     old = releases.installation(version, out.parent / 'build-releases', with_node=True)
     secrets = shutil.copy(HERE / 'fafd130' / 'secrets.txt', out)
     os.chmod(secrets, 0o600)
+    flags_by_prefix = {new: ['--io-loops', str(io_loops)]} if io_loops else {}
     for name, flags in (('defaults', []),
                         ('TCP', ['--same-host', 'off']),
                         ('TLS', ['--tls-secret', secrets])):
-        upgrade(report, f'{version}, {name}', Cluster(out, flags), old, new)
-    report.case(f'{version}, Shards: upgrade and roll back', shards, out, old, new)
-    report.case(f'{version}, metadata: upgrade and roll back', metadata, out, old, new)
+        upgrade(report, f'{version}, {name}', Cluster(out, flags, flags_by_prefix), old, new)
+    report.case(f'{version}, Shards: upgrade and roll back', shards, out, old, new, io_loops)
+    report.case(f'{version}, metadata: upgrade and roll back', metadata, out, old, new, io_loops)
 
 
 def main():
-    new, out, versions = parse_arguments(__doc__, [releases.PREVIOUS])
+    new, out, versions, io_loops = parse_arguments(
+        __doc__, [releases.PREVIOUS], {'io-loops': 'give N I/O loops to each node of this build'})
     mp.clean_up_on_exit()
     report = Report()
     for version in versions:
         report.case(f'{version} is installed', upgrade_from, version, report,
-                    new, out)
+                    new, out, io_loops)
     return report.finish()
 
 

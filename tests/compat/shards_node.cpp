@@ -4,6 +4,7 @@
 /// input.
 ///
 ///     shards_node NAME PORT SEED_PORT
+#include "io_loops.hpp"
 #include <array>
 #include <boost/asio/use_future.hpp>
 #include <iostream>
@@ -19,6 +20,7 @@ int main(int argc, char** argv) {
     config.daemon.cluster.seed_nodes = {muster::Address::remote(
         "akka.tcp", "upgrade", "127.0.0.1", static_cast<std::uint16_t>(std::stoi(argv[3])))};
     config.daemon.sbr.emplace();
+    set_io_loops_from_environment(config.transport);
     const auto runtime = muster::make_runtime().value();
     auto node = muster::ClusterRemoteAdapter::start(*runtime, config).value();
 

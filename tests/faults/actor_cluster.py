@@ -144,6 +144,7 @@ class ActorCluster:
         c, address, number = self.c, self.c.addresses[host], len(self.c.nodes)
         command = [*own_environment(), *(c.network.prefix(host) if c.network else ()),
                    self.program, *self.flags, "--listen", address,
+                   *(c.io_loop_flags() if self.program == c.options.actor_load else ()),
                    "--process", str(number), "--type", entity_type or self.entity_type, *["--client"] * is_client,
                    *(word for node in c.live() for word in ("--seed", node.address))]
         node = ActorNode(command, f"node{number}", c.log_dir / f"node{number}.log", host, address)

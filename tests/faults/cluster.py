@@ -13,6 +13,7 @@ from load_node import LoadNode, Stream, require
 from network import Network
 
 UNCONFIRMED = "transport.tells.dropped.unconfirmed"
+IO_LOOP_DROPS = "transport.io_loops.commands.dropped"  # only a node with I/O loops has it
 
 
 class Cluster:
@@ -34,6 +35,10 @@ class Cluster:
     def pick(self, short, long):
         return long if self.options.long else short
 
+    def io_loop_flags(self):
+        """For a program of this build. Those of a release would refuse them."""
+        return ["--io-loops", str(self.options.io_loops)] if self.options.io_loops else []
+
     def live(self):
         return [node for node in self.nodes if not node.ended]
 
@@ -53,12 +58,16 @@ class Cluster:
         settings = {"backend": self.options.backend, "listen": address, "same_host": self.same_host, "pki": self.pki,
                     "seeds": seeds or [node.address for node in self.live()] or [address], "workers": self.workers,
                     **self.settings, **overrides}
+        has_io_loops = self.options.io_loops and program in (None, self.options.load)
+        if has_io_loops:
+            settings["io_loops"] = self.options.io_loops
         prefix = self.network.prefix(host) if self.network else ()
         name = f"node{len(self.nodes)}"
         node = LoadNode([*prefix, program or self.options.load, json.dumps(settings)], name,
                         self.log_dir / f"{name}.log", host, address)
         self.nodes.append(node)
         node.status()  # it listens
+        assert not has_io_loops or IO_LOOP_DROPS in node.query("metrics"), f"{name} has no I/O loops"
         node.idle_memory_mib = node.peak_memory_mib()
         return node
 

@@ -57,7 +57,8 @@ class Deployment:
         self.names = [f"muster-{i}.test" if dns else Network.address(i) for i in self.all]
         self.nodes = {}  # the latest process of each node
         self.flags = ["--backend", c.options.backend, "--stable-after", f"{stable_after}s", "--same-host", "off",
-                      "--management-listen", "off", "--status-interval", "0", "--log-level", "info", *flags]
+                      "--management-listen", "off", "--status-interval", "0", "--log-level", "info", *flags,
+                      *c.io_loop_flags()]
         for name in self.names[:seeds]:
             self.flags += ["--seed", f"{name}:{PORT}"]
         if c.tls:

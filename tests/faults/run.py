@@ -46,6 +46,8 @@ def parse_options():
     parser.add_argument("--tls", action="store_true", help="run every selected scenario with TLS only")
     parser.add_argument("--workers", type=int, metavar="N",
                         help="only the scenarios that support workers, with N of them in each node")
+    parser.add_argument("--io-loops", type=int, default=0, metavar="N",
+                        help="give N I/O loops to each node, except those of a release")
     parser.add_argument("--only", default="", metavar="TEXT[,TEXT..]", help="only cases whose name contains a TEXT")
     parser.add_argument("--part", choices=("cluster", "actors", "upgrade"), help="only this part of the suite")
     parser.add_argument("--build-release", action="store_true", help="build what the part 'upgrade' needs, and exit")
@@ -56,6 +58,8 @@ def parse_options():
         parser.error("--repeat must be at least 1")
     if options.workers is not None and not 1 <= options.workers <= 256:
         parser.error("--workers must be 1 to 256")
+    if not 0 <= options.io_loops <= 64:
+        parser.error("--io-loops must be 0 to 64")
     cases, texts = all_cases(options), options.only.split(",")
     for text in texts:
         if not any(text in name for name in cases):
@@ -87,7 +91,8 @@ def all_cases(options):
             tls = options.tls or variant == "tls"
             workers = options.workers or (WORKERS if variant == "workers" else 0)
             label = ("tls-workers" if tls else "workers") if workers else ("tls" if tls else "plain")
-            cases[f"faults/{options.backend}/{label}/{scenario.name}"] = scenario, tls, workers
+            backend = f"{options.backend}-io-loops" if options.io_loops else options.backend
+            cases[f"faults/{backend}/{label}/{scenario.name}"] = scenario, tls, workers
     return cases
 
 

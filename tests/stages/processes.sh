@@ -29,7 +29,14 @@ stage_processes() {
 }
 
 fault_suite=(tests/faults/run.py --build "$root/build-test")
-if [ "$tier" = full ]; then fault_suite+=(--long); fi
+# The scenarios that run again with I/O loops.
+faults_with_io_loops=(--io-loops 3 --only 'resets_,rotating_certificates,workers/entities_lose_nothing_in_a_rolling_restart')
+upgrades_with_io_loops=(--io-loops 3 --only with_entities)
+if [ "$tier" = full ]; then
+    fault_suite+=(--long)
+    faults_with_io_loops=(--io-loops 3)
+    upgrades_with_io_loops=(--io-loops 3)
+fi
 
 stage_faults() {
     local backend
@@ -37,8 +44,10 @@ stage_faults() {
     # These flood the cores and forbid false alarms, so they run alone.
     for backend in epoll uring; do
         counted "faults-$backend" "${fault_suite[@]}" --part cluster --backend "$backend"
+        counted "faults-io-loops-$backend" "${fault_suite[@]}" --part cluster --backend "$backend" "${faults_with_io_loops[@]}"
     done
     on_both_backends actor-faults 1 "${fault_suite[@]}" --part actors
+    [ "$tier" != full ] || on_both_backends actor-faults-io-loops 1 "${fault_suite[@]}" --part actors --io-loops 3
     counted bench-hosts "$checks/bench_hosts_test.py" "$root/build-test"
 }
 
@@ -49,6 +58,8 @@ stage_upgrade() {
     if [ "$tier" = full ]; then backends+=(uring); fi
     for backend in "${backends[@]}"; do
         CXX=$clangxx counted "upgrade-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend"
+        CXX=$clangxx counted "upgrade-io-loops-$backend" "${fault_suite[@]}" --part upgrade --backend "$backend" \
+            "${upgrades_with_io_loops[@]}"
     done
 }
 
@@ -56,5 +67,7 @@ stage_mixed-cluster() {
     need ci-programs || return
     local -x CXX=$clangxx
     counted mixed-cluster tests/compat/mixed_cluster.py --prefix "$root/build-test/prefix" --out "$root/build-mixed-cluster"
+    counted mixed-cluster-io-loops tests/compat/mixed_cluster.py --prefix "$root/build-test/prefix" --out "$root/build-mixed-cluster" \
+        --io-loops 3
     counted outside-window tests/compat/outside_window.py --prefix "$root/build-test/prefix" --out "$root/build-outside-window"
 }

@@ -10,7 +10,7 @@ from catalog import scenario
 def game_command(c):
     c.cleanup.callback(mp.stop_all)
     return [*own_environment(), c.options.build / "src" / "examples" / "game" / "game", "--backend", c.options.backend,
-            "--workers", str(c.workers)]
+            "--workers", str(c.workers), *c.io_loop_flags()]
 
 
 @scenario("plain", tls=False, workers=True)
