@@ -72,8 +72,12 @@ stage_threads() {
     fi
     echo "  with ${tsan_cxx##* }${tsan_wrapper:+, run by $tsan_wrapper}"
     need tsan || return
-    # shellcheck disable=SC2086 # a wrapper with its option
-    counted tsan/threads env TSAN_OPTIONS="${TSAN_OPTIONS:-} suppressions=$root/tests/threads/tsan.supp" $tsan_wrapper build-tsan/tests/threads/muster-threads-tests
+    # shellcheck disable=SC2206 # a wrapper with its option
+    local program=(env TSAN_OPTIONS="${TSAN_OPTIONS:-} suppressions=$root/tests/threads/tsan.supp" $tsan_wrapper
+        build-tsan/tests/threads/muster-threads-tests)
+    counted tsan/threads "${program[@]}"
+    with_io_loops "$logs/had-io-loops-tsan" counted tsan/io-loops "${program[@]}"
+    counted tsan/io-loops-guarantees "$checks/io_loops_run.py" threads "$logs/had-io-loops-tsan"
 }
 
 # Each target starts from the golden frames, with a fixed random seed.

@@ -25,6 +25,26 @@ stage_long-tests() {
     check "a seed draws the same scenario with g++" "$logs/drawings" make -C tests/sim/drawings CXX="$gxx" OUT="$root/build-drawings"
 }
 
+# Every transport of the command's test programs gets three I/O loops. RECORD gets the names of the tests that had them.
+with_io_loops() { # RECORD COMMAND..
+    local -x MUSTER_TEST_IO_LOOPS=3 MUSTER_TEST_IO_LOOPS_RECORD=$1 GTEST_FILTER
+    GTEST_FILTER=$("$checks/io_loops_run.py" filter)
+    : >"$1"
+    "${@:2}"
+}
+
+stage_io-loops() {
+    local scenario programs='transport|node|typed|ownership|sharding|shard-moves|actors|durable|durable-queue|rollouts'
+    programs+='|sim-actors|sim-world-.|threads'
+    need ci-programs || return
+    with_io_loops "$logs/had-io-loops" suites io-loops build-test --only "$programs"
+    counted io-loops/guarantees "$checks/io_loops_run.py" cited "$logs/had-io-loops"
+    for scenario in shards-on-workers shard-moves actors topics; do
+        counted "io-loops/$scenario-seeds" build-test/src/tools/muster-sim --scenario "$scenario" --io-loops 3 --seeds 29..38 \
+            --shrink 0 --out "$logs"
+    done
+}
+
 stage_browser() {
     need ci-programs || return
     suites browser build-test --only timeline-browser
