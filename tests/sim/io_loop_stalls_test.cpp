@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /// A node with a stalled I/O loop looks frozen to the others, and not half connected. The settings are the
 /// defaults.
+#include "net/io_loops.hpp"
 #include "recorded_seeds.hpp"
 #include "sim/world/random_scenario.hpp"
 #include <algorithm>
@@ -81,7 +82,10 @@ TEST(StalledIoLoop, ThatEndsBeforeStableAfterCostsNobodyAndAccusesNobody) {
             const DaemonSnapshot snapshot = cluster.world[node].snapshot();
             return !snapshot.state->latest().reachability().all_unreachable_from(snapshot.self()).empty();
         };
-        EXPECT_FALSE(cluster.world.run_until(accuses, 15s));
+        EXPECT_FALSE(cluster.world.run_until(accuses, 9s));
+        const DaemonSnapshot other = cluster.world[(node + 1) % node_count].snapshot();
+        EXPECT_EQ(other.state->latest().reachability().all_unreachable_or_terminated().size(), 1U);
+        EXPECT_FALSE(cluster.world.run_until(accuses, 6s));
         cluster.world.run_for(30s);
         cluster.expect_only_the_spared_remain();
     });
@@ -112,6 +116,52 @@ TEST(StalledIoLoop, ThatLastsBesideACrashCostsOnlyThoseTwoNodes) {
         cluster.expect_only_the_spared_remain();
         cluster.expect_the_removed_stop();
     });
+}
+
+/// The node's workers go on, so only the ownership lease stops its entities. The run checks their histories.
+TEST(StalledIoLoop, ThatLastsLetsNoShardRunTwice) {
+    for (std::size_t loop = 0; loop < loop_count; ++loop) {
+        const std::size_t node = 2 * loop;
+        Scenario scenario;
+        scenario.nodes = node_count;
+        scenario.io_loops = loop_count;
+        scenario.workers = 2;
+        scenario.shards = 10;
+        scenario.stable_after = SbrSettings{}.stable_after;
+        scenario.unstable_guard = true;
+        scenario.fault_time = 90s;
+        scenario.quiet = 5s;
+        scenario.faults = {{.at = 20s,
+                            .kind = Fault::Kind::Pause,
+                            .nodes = {node},
+                            .others = {},
+                            .length = 70s,
+                            .io_loop = loop}};
+
+        const Outcome outcome = run(scenario);
+        EXPECT_TRUE(outcome.ok()) << outcome.detail << '\n' << scenario.to_json();
+        EXPECT_EQ(outcome.restarts, 1U) << node;
+    }
+}
+
+TEST(SimIoLoops, StallsAndPausesOfOneNodeEndEachAtItsOwnTime) {
+    FiveNodes cluster;
+    World& world = cluster.world;
+    const auto is_paused = [&world](std::size_t loop) {
+        return dynamic_cast<Runtime&>(*net::io_loop_of(*world[0].runtime, loop).value()).paused();
+    };
+    EXPECT_THROW(world.stall_io_loop(0, loop_count, 1s), std::out_of_range);
+    world.stall_io_loop(0, 0, 3s);
+    world.stall_io_loop(0, 1, 500ms);
+    world.pause(0, 1s);
+
+    world.run_for(700ms);
+    EXPECT_TRUE(is_paused(1));
+    world.run_for(1s);
+    EXPECT_FALSE(world[0].runtime->paused() || is_paused(1));
+    EXPECT_TRUE(world[0].is_frozen() && is_paused(0));
+    world.run_for(2s);
+    EXPECT_FALSE(world[0].is_frozen() || is_paused(0));
 }
 
 TEST(BlockedNodeLoop, BesideRunningIoLoopsIsRemovedLikeAFrozenNode) {
@@ -174,7 +224,9 @@ TEST(SimIoLoops, AreDrawnByAQuarterOfTheSeedsAndChangeNoOtherDraw) {
 }
 
 TEST(SimIoLoops, AreDrawnByTheNamedRandomScenarios) {
-    for (const char* name : {"shards", "shard-moves", "shards-on-workers", "actors", "topics", "survival"}) {
+    for (const char* name :
+         {"shards", "shard-moves", "shards-on-workers", "actors", "topics", "survival", "flapping-minority",
+          "early-verdicts", "gateways", "gateways-beside-faults", "metadata", "rolling-failover", "fleet"}) {
         int with_loops = 0;
         for (std::uint64_t seed = 1; seed <= 100; ++seed) {
             const Scenario scenario = Scenario::named(name, 7, seed).value();

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Sessions, watches, moves and topics on real threads, while connections break. Each node has two workers
-/// and three peers, so in the run with three I/O loops (test-suite.md, I/O loops) every loop has traffic.
+/// and three peers, as many as it gets I/O loops in the second run (test-suite.md, I/O loops).
 #include "echo_node.hpp"
 #include "resetting_relay.hpp"
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <deque>
@@ -72,6 +73,13 @@ protected:
             ASSERT_TRUE(eventually([&] { return node(i).snapshot().members().size() == node_count; }));
     }
 
+    void TearDown() override {
+        const auto has_lost_link = [](const RelayedNode& each) {
+            return each.runtime->metrics().value("transport.links.broken") > 0;
+        };
+        EXPECT_TRUE(HasFailure() || eventually([&] { return std::ranges::any_of(nodes, has_lost_link); }));
+    }
+
     Node& node(std::size_t index) { return *nodes.at(index).node; }
 
     /// Node 0 receives on a worker, on another worker, and on its own loop.
@@ -108,6 +116,7 @@ protected:
 
     std::array<Sequence, node_count> sequences; ///< by sender
     std::atomic<int> notices{0};
+    std::atomic<int> created_from_state{0};
     std::deque<RelayedNode> nodes; ///< they stop before the members above are destroyed
     std::vector<Registration> registrations;
 };
@@ -123,7 +132,6 @@ TEST_P(RelayedNodes, TellsOfAnySizeArriveOnceAndInOrder) {
 
     for (std::size_t sender = 1; sender < node_count; ++sender)
         EXPECT_TRUE(eventually([&] { return sequences[sender].count == count; })) << sender;
-    EXPECT_GT(nodes[0].runtime->metrics().value("transport.links.broken"), 0);
     for (const RelayedNode& each : nodes)
         EXPECT_EQ(each.runtime->metrics().value("transport.tells.dropped.unconfirmed"), 0);
 }
@@ -194,7 +202,8 @@ TEST_P(RelayedNodes, EntitiesGetEachMessageOnceAndInOrderWhileTheirShardsMove) {
     constexpr int keys = 8;
     constexpr int rounds = 60;
     const ShardGroupOptions options{.name = "counters", .count = 12};
-    const auto create = [](const EntityStart& start) {
+    const auto create = [this](const EntityStart& start) {
+        if (!start.state.empty()) ++created_from_state;
         return std::make_unique<CountingEntity>(start.state.empty() ? 0
                                                                     : std::stoi(std::string{start.state}));
     };
@@ -203,7 +212,9 @@ TEST_P(RelayedNodes, EntitiesGetEachMessageOnceAndInOrderWhileTheirShardsMove) {
     entities.reserve(node_count);
     for (std::size_t i = 0; i < node_count; ++i)
         entities.push_back(Entities::start(node(i), options, host).value());
-    ASSERT_TRUE(eventually([&] { return !entities[0].group().status().running.empty(); }));
+    for (const Entities& each : entities)
+        ASSERT_TRUE(
+            eventually([&] { return each.group().status().running.size() == options.count / node_count; }));
 
     // Node 0 is the oldest, so the coordinator moves too.
     std::future<result<void>> left;
@@ -219,6 +230,7 @@ TEST_P(RelayedNodes, EntitiesGetEachMessageOnceAndInOrderWhileTheirShardsMove) {
         }
     });
     EXPECT_TRUE(left.get());
+    EXPECT_GT(created_from_state, 0);
 
     for (std::size_t sender = 1; sender < node_count; ++sender)
         for (int i = 0; i < keys; ++i) {

@@ -102,12 +102,14 @@ public:
         SubscriptionHandle subscription;
         std::shared_ptr<void>
             application; ///< what WorldOptions::application made; null: no process, or none was asked for
-        std::uint64_t turns = 0;          ///< of this machine's processes
-        bool has_stalled_io_loop = false; ///< stall_io_loop() is in force
+        std::uint64_t turns = 0;             ///< of this machine's processes
+        Instant resumes_at = Instant::min(); ///< the end of the latest pause of all its threads
+        /// By I/O loop of this process: the end of its stall, while it has one.
+        std::vector<std::optional<Instant>> stalled_until{};
 
         bool running() const noexcept { return node.has_value(); }
         /// Whether the process takes no part in the cluster's protocol: it is paused, or an I/O loop stalls.
-        bool is_frozen() const noexcept { return running() && (runtime->paused() || has_stalled_io_loop); }
+        bool is_frozen() const noexcept;
         ClusterDaemonHandle& daemon() { return node->daemon(); }
         DaemonSnapshot snapshot() const { return node->snapshot(); }
         /// What each_runs<Program>() has made. There has to be a process.
@@ -139,9 +141,8 @@ public:
     void leave(std::size_t node);
     /// Of pauses that overlap the last one to end counts.
     void pause(std::size_t node, Duration how_long);
-    /// One I/O loop of the node stalls, and its other threads go on. `loop` must be below the node's
-    /// TcpTransportOptions::io_loops. The checker counts it as a pause, and stalls and pauses that overlap
-    /// end together.
+    /// One I/O loop of the node stalls, and its other threads go on. The checker counts it as a pause. Throws
+    /// std::out_of_range unless `loop` is below the node's TcpTransportOptions::io_loops.
     void stall_io_loop(std::size_t node, std::size_t loop, Duration how_long);
     /// From now on each message that the node sends keeps its thread busy for that long.
     void set_message_cost(std::size_t node, Duration cost);
@@ -207,7 +208,9 @@ private:
     void end(Node& node, End how);
     void turned(const Runtime& process);
     void disturbed(HostId host);
-    void stop_for(Node& node, Runtime& part, Duration how_long);
+    void stop_for(Node& node, Duration how_long);
+    void freeze_for(Node& node, Duration how_long);
+    void resume_what_is_due(Node& node);
     void pay_for_messages(Node& node);
     std::vector<HostId> hosts_of(const std::vector<std::size_t>& nodes) const;
     std::vector<HostId> hosts_but(const std::vector<std::size_t>& nodes) const;

@@ -7,6 +7,7 @@
 #include <muster/ensure.hpp>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/checker.hpp>
+#include <stdexcept>
 
 namespace muster::sim {
 
@@ -58,7 +59,16 @@ std::int64_t messages_of(const World::Node& node) {
     return node.runtime->metrics().value("transport.messages.sent");
 }
 
+Runtime& io_loop_of_node(const World::Node& node, std::size_t loop) {
+    return dynamic_cast<Runtime&>(*net::io_loop_of(*node.runtime, loop).value());
+}
+
 } // namespace
+
+bool World::Node::is_frozen() const noexcept {
+    const auto stalls = [](const std::optional<Instant>& until) { return until.has_value(); };
+    return running() && (runtime->paused() || std::ranges::any_of(stalled_until, stalls));
+}
 
 RemoteAdapterConfig WorldOptions::default_config() {
     RemoteAdapterConfig config;
@@ -136,7 +146,7 @@ World::Node& World::start(std::size_t index) {
     network_.set_up(node.host, true);
     ++node.lives;
     node.paused_until = Instant::min();
-    node.has_stalled_io_loop = false;
+    node.resumes_at = Instant::min();
     node.end = End::None;
     node.reason.reset();
     node.events.clear();
@@ -150,7 +160,9 @@ World::Node& World::start(std::size_t index) {
     runtime.log.burst = UINT32_MAX; // what the checker reads must not be limited; log_lines_max is
     node.runtime = network_.make_runtime(node.host, std::move(runtime));
     node.runtime->set_clock(node.clock);
-    auto started = ClusterRemoteAdapter::start(*node.runtime, config_of(node), sink);
+    RemoteAdapterConfig config = config_of(node);
+    node.stalled_until.assign(config.transport.io_loops, std::nullopt);
+    auto started = ClusterRemoteAdapter::start(*node.runtime, std::move(config), sink);
     MUSTER_ENSURE(started.has_value(), started.has_error() ? started.error().message() : std::string());
     node.node.emplace(std::move(*started));
     if (node.received) node.daemon().dispatcher().on_dead_letter(record_to(node.received));
@@ -236,29 +248,51 @@ void World::pause(std::size_t index, Duration how_long) {
     if (!node.running()) return;
     note_fault({index}, "pause", how_long);
     disturbed(node.host);
-    stop_for(node, *node.runtime, how_long);
+    stop_for(node, how_long);
 }
 
 void World::stall_io_loop(std::size_t index, std::size_t loop, Duration how_long) {
     Node& node = *nodes_.at(index);
     if (!node.running()) return;
+    if (loop >= node.stalled_until.size())
+        throw std::out_of_range{fmt::format("I/O loop {} cannot stall, because node {} has io_loops = {}",
+                                            loop, index, node.stalled_until.size())};
     note_fault({index}, fmt::format("I/O loop {} stalls", loop), how_long);
     disturbed(node.host);
-    stop_for(node, dynamic_cast<Runtime&>(*net::io_loop_of(*node.runtime, loop).value()), how_long);
-    node.has_stalled_io_loop = true;
+
+    freeze_for(node, how_long);
+    node.stalled_until[loop] = std::max(node.stalled_until[loop].value_or(now()), now() + how_long);
+    io_loop_of_node(node, loop).pause();
 }
 
-/// `part` is the node's Runtime or one of its I/O loops.
-void World::stop_for(Node& node, Runtime& part, Duration how_long) {
+void World::stop_for(Node& node, Duration how_long) {
+    freeze_for(node, how_long);
+    node.resumes_at = std::max(node.resumes_at, now() + how_long);
+    node.runtime->pause();
+}
+
+/// To the checker, pauses and stalls that overlap are one pause.
+void World::freeze_for(Node& node, Duration how_long) {
     if (!node.is_frozen()) node.paused_since = now();
-    part.pause();
     node.paused_until = std::max(node.paused_until, now() + how_long);
     after(how_long, [this, &node, life = node.lives] {
-        if (!node.running() || node.lives != life || now() < node.paused_until) return;
-        if (options_.check) checker_->stood_still(node.index, now() - node.paused_since);
-        node.has_stalled_io_loop = false;
-        node.runtime->resume();
+        if (node.running() && node.lives == life) resume_what_is_due(node);
     });
+}
+
+void World::resume_what_is_due(Node& node) {
+    if (now() < node.resumes_at) return;
+    if (options_.check && now() >= node.paused_until)
+        checker_->stood_still(node.index, now() - node.paused_since);
+
+    node.runtime->resume(); // all its loops
+    for (std::size_t loop = 0; loop < node.stalled_until.size(); ++loop) {
+        std::optional<Instant>& until = node.stalled_until[loop];
+        if (until && now() < *until)
+            io_loop_of_node(node, loop).pause();
+        else
+            until.reset();
+    }
 }
 
 void World::set_message_cost(std::size_t index, Duration cost) {
@@ -271,7 +305,7 @@ void World::set_message_cost(std::size_t index, Duration cost) {
 void World::pay_for_messages(Node& node) {
     const std::int64_t sent = messages_of(node);
     const std::int64_t more = sent - std::exchange(node.messages_paid, sent);
-    if (more > 0) stop_for(node, *node.runtime, more * node.message_cost); // a new process counts from zero
+    if (more > 0) stop_for(node, more * node.message_cost); // a new process counts from zero
 }
 
 void World::set_clock(std::size_t index, Clock clock) {
