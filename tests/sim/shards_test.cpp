@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /// Scenarios with shards. The stage `seeds` of tests/run draws more of them.
+#include "sim/world/shards/drawing.hpp"
 #include <algorithm>
 #include <gtest/gtest.h>
 #include <muster/sim/world/scenario.hpp>
@@ -100,7 +101,10 @@ TEST(SimShards, RollingFailoverDrawsEveryFailureRightAfterAJoinAndALeave) {
 
 TEST(SimShards, ALeaverWhoseHeirsAllFailIsTheLastHost) {
     for (const std::uint64_t seed : {3234U, 4896U}) {
-        const Outcome outcome = run(Scenario::named("shard-moves", 7, seed).value());
+        Scenario scenario{.seed = seed, .nodes = 7};
+        draw_shard_moves(scenario); // as it was found, without the I/O loops that its seed draws
+        std::ranges::stable_sort(scenario.faults, {}, &Fault::at);
+        const Outcome outcome = run(scenario);
         EXPECT_TRUE(outcome.ok()) << seed << ": " << outcome.detail;
     }
 }
