@@ -4,7 +4,10 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <filesystem>
+#include <fmt/ranges.h>
 #include <fstream>
+#include <map>
 #include <optional>
 #include <sys/prctl.h>
 #include <thread>
@@ -55,7 +58,9 @@ struct Reading {
     Reading(std::string_view program, const Meter& meter)
         : handled(meter.handled()), samples(meter.samples), seconds(seconds_now()),
           sender_cpu(meter.sender_pid == 0 ? 0 : cpu_seconds_of(program, meter.sender_pid)),
-          receiver_cpu(cpu_seconds_of(program, meter.receiver_pid)), loop_cpu(loop_cpu_seconds(meter)) {}
+          receiver_cpu(cpu_seconds_of(program, meter.receiver_pid)),
+          loop_cpu(thread_cpu_seconds(meter, std::to_string(meter.loop_thread))),
+          io_loops_cpu(io_loops_cpu_seconds(meter)) {}
 
     /// User and system time of all threads.
     static double cpu_seconds_of(std::string_view program, pid_t process) {
@@ -66,19 +71,35 @@ struct Reading {
         return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec) * 1e-9;
     }
 
-    /// Absent if there is no loop, or the kernel has no schedstat.
-    static std::optional<double> loop_cpu_seconds(const Meter& meter) {
-        std::ifstream file{
-            fmt::format("/proc/{}/task/{}/schedstat", meter.receiver_pid.load(), meter.loop_thread.load())};
+    static std::filesystem::path threads_of(const Meter& meter) {
+        return fmt::format("/proc/{}/task", meter.receiver_pid.load());
+    }
+
+    /// Absent if the receiver has no thread with this id, or the kernel has no schedstat.
+    static std::optional<double> thread_cpu_seconds(const Meter& meter, const std::string& id) {
+        std::ifstream file{threads_of(meter) / id / "schedstat"};
         double nanoseconds = 0;
         if (!(file >> nanoseconds)) return std::nullopt;
         return nanoseconds * 1e-9;
+    }
+
+    /// Of the receiver's I/O loops beside its own loop, by the name of the thread.
+    static std::map<std::string, double> io_loops_cpu_seconds(const Meter& meter) {
+        std::map<std::string, double> found;
+        for (const auto& thread : std::filesystem::directory_iterator{threads_of(meter)}) {
+            std::string name;
+            std::ifstream{thread.path() / "comm"} >> name;
+            if (!name.starts_with("muster-io")) continue;
+            if (const auto cpu = thread_cpu_seconds(meter, thread.path().filename())) found[name] = *cpu;
+        }
+        return found;
     }
 
     std::uint64_t handled;
     std::size_t samples;
     double seconds, sender_cpu, receiver_cpu;
     std::optional<double> loop_cpu;
+    std::map<std::string, double> io_loops_cpu;
 };
 
 inline void print_window(const Meter& meter, const Reading& from, const Reading& to) {
@@ -90,6 +111,11 @@ inline void print_window(const Meter& meter, const Reading& from, const Reading&
                count, count / (to.seconds - from.seconds), sender_ns + receiver_ns, sender_ns, receiver_ns);
     if (from.loop_cpu && to.loop_cpu)
         fmt::print(R"(,"loop_cpu_ns":{:.1f})", (*to.loop_cpu - *from.loop_cpu) * 1e9 / count);
+    std::vector<double> io_loops_ns;
+    for (const auto& [name, before] : from.io_loops_cpu)
+        if (const auto after = to.io_loops_cpu.find(name); after != to.io_loops_cpu.end())
+            io_loops_ns.push_back((after->second - before) * 1e9 / count);
+    if (!io_loops_ns.empty()) fmt::print(R"(,"io_loops_cpu_ns":[{:.1f}])", fmt::join(io_loops_ns, ","));
     if (to.samples != from.samples) {
         std::vector<double> sorted(meter.latencies.begin() + from.samples,
                                    meter.latencies.begin() + to.samples);

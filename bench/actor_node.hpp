@@ -2,6 +2,7 @@
 #pragma once
 /// What the programs that send actor traffic through muster share: their options, nodes and send loop.
 #include <muster/muster.hpp>
+#include <muster/tls/credentials.hpp>
 
 #include "actor_meter.hpp"
 
@@ -20,8 +21,18 @@ inline void spin_for(double seconds) {
     }
 }
 
+/// How the nodes connect: by TCP, or with samehost=1 by a Unix socket. tls=1 encrypts.
+struct Wiring {
+    static Wiring of(const Options& options) {
+        return {options.number("tls", 0) != 0, options.number("samehost", 0) != 0};
+    }
+    bool has_tls = false;
+    bool has_unix_sockets = false;
+};
+
 struct NodeSetup {
-    NodeSetup(std::string_view name, const Options& options) : program(name), workload(name, options) {
+    NodeSetup(std::string_view name, const Options& options)
+        : program(name), workload(name, options), wiring(Wiring::of(options)) {
         const auto named = parse_backend(options.text("backend", "auto"));
         if (!named) fail(program, "backend: use auto, uring or epoll");
         backend = *named;
@@ -31,7 +42,8 @@ struct NodeSetup {
         in_flight_max = number("in_flight", 0, 0, 100'000'000);
         if (workload.asks != 0 && (work_seconds > 0 || in_flight_max != 0))
             fail(program, "work_ns and in_flight apply to tells only; remove them or asks");
-        if (workload.threads != 1 && in_flight_max != 0) fail(program, "in_flight needs threads=1");
+        if (in_flight_max != 0 && in_flight_max < workload.threads)
+            fail(program, "in_flight: use at least one for each thread");
         // Paths get their numbers as the receiver's text credit grows, which takes several tells per actor.
         const std::size_t until_numbered = std::min<std::size_t>(8 * workload.actors, 1'000'000);
         if (work_seconds == 0) workload.warmup_messages = std::max(workload.warmup_messages, until_numbered);
@@ -44,10 +56,15 @@ struct NodeSetup {
     }
 
     /// A node that joins `seed`, or, without one, waits for join().
-    static RemoteAdapterConfig config(const std::optional<Address>& seed = {}) {
+    static RemoteAdapterConfig config(const std::optional<Address>& seed = {}, Wiring wires = {}) {
         RemoteAdapterConfig config;
         config.transport.cluster_name = "bank";
-        config.transport.same_host = SameHost::Off;
+        if (!wires.has_unix_sockets) config.transport.same_host = SameHost::Off;
+        if (wires.has_tls) {
+            config.transport.tls.mode = Tls::Require;
+            config.transport.tls.credentials =
+                tls::Credentials::of_secrets("bench " + std::string(64, '7')).value();
+        }
         if (seed) config.daemon.cluster.seed_nodes = {*seed};
         return config;
     }
@@ -66,24 +83,28 @@ struct NodeSetup {
 
     std::string_view program;
     Workload workload;
+    Wiring wiring;
     Backend backend{};
     std::size_t workers;       ///< of the receiver; 0: its loop runs the handlers
     double work_seconds;       ///< of each handler call
     std::size_t in_flight_max; ///< tells that were sent and not yet handled; 0: only backpressure limits them
 };
 
-/// Keeps a sender within NodeSetup::in_flight_max. It reads the receiver's tallies only at the limit.
+/// Keeps the sending threads within NodeSetup::in_flight_max, by giving each an equal part of the tells.
+/// It reads the receiver's tallies only at the limit.
 class SendWindow {
 public:
     SendWindow(const NodeSetup& setup, const Meter& meter)
-        : meter_(meter), size_(setup.in_flight_max), end_(size_ == 0 ? UINT64_MAX : size_) {}
+        : meter_(meter), size_(setup.in_flight_max), threads_(setup.workload.threads),
+          end_(size_ == 0 ? UINT64_MAX : 0) {}
 
-    bool is_open() { return sent_ < end_ || sent_ < (end_ = meter_.handled() + size_); }
+    bool is_open() { return sent_ < end_ || sent_ < (end_ = (meter_.handled() + size_) / threads_); }
     void note_sent() { ++sent_; }
 
 private:
     const Meter& meter_;
     const std::uint64_t size_;
+    const std::uint64_t threads_;
     std::uint64_t end_;
     std::uint64_t sent_ = 0;
 };

@@ -34,6 +34,7 @@ struct Workload {
         actors = number("actors", 1, 1, 1'000'000);
         zipf = number("zipf", 0, 0, 1) != 0;
         mixed = number("mixed", 0, 0, 1) != 0;
+        payload = number("payload", payload_default, sizeof(double), 100'000'000);
         threads = number("threads", 1, 1, 64);
         asks = number("asks", 0, 0, 60'000);
         rate = number("rate", 0, 0, 1'000'000'000);
@@ -41,11 +42,15 @@ struct Workload {
         warmup_ms = number("warmup_ms", 100, 0, 30'000);
         window_ms = number("window_ms", 500, 1, 30'000);
         if (asks != 0 && rate != 0) fail(program, "rate applies to tells only; remove it or asks");
+        if (mixed && payload != payload_default) fail(program, "use either mixed or payload");
     }
+
+    static constexpr std::size_t payload_default = 64;
 
     std::size_t actors;    ///< recipients, and as many senders
     bool zipf;             ///< the k-th most popular actor is chosen about 1/k as often as the first
-    bool mixed;            ///< 99 % of payloads have 16 to 255 bytes and 1 % up to 8 015; otherwise all 64
+    bool mixed;            ///< 99 % of payloads have 16 to 255 bytes and 1 % up to 8 015
+    std::size_t payload;   ///< the bytes of each, unless they are mixed
     std::size_t threads;   ///< that send tells
     std::size_t asks;      ///< in flight; 0 sends tells instead
     std::size_t rate;      ///< tells a second; 0 sends as fast as possible and measures no latency
@@ -79,14 +84,15 @@ struct Message {
 /// An endless sequence of messages. It addresses every actor once, and then random ones.
 class Traffic {
 public:
-    static constexpr std::size_t payload_bytes_max = 8'016;
+    static constexpr std::size_t mixed_bytes_max = 8'016;
 
     Traffic(const Workload& workload, std::uint64_t seed)
-        : workload_(workload), state_(seed), memory_(payload_bytes_max) {}
+        : workload_(workload), state_(seed), memory_(std::max(mixed_bytes_max, workload.payload)) {}
 
     /// The payload is valid until the next call. Inlined, because its time counts as the library's.
     [[gnu::always_inline]] Message next() {
-        const std::size_t bytes = workload_.mixed ? 16 + below(below(100) == 0 ? 8'000 : 240) : 64;
+        const std::size_t bytes =
+            workload_.mixed ? 16 + below(below(100) == 0 ? 8'000 : 240) : workload_.payload;
         const std::span payload{memory_.data(), bytes};
         if (addressed_ == workload_.actors) return {actor(), actor(), payload};
         const std::size_t index = addressed_++;

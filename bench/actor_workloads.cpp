@@ -6,8 +6,8 @@
 // api=actor: node.tell(ActorAddress) into handlers. api=typed: the same through a TypedNode.
 // api=route: a TellRoute into a sink. trace=1 adds a trace context. workers=N gives each handler a mailbox on
 // one of N workers, and executor=1 on an io_context with one thread. nodes=N spreads the actors over N
-// members on the receiver's loop. payload=N sends tells of N bytes.
-// Workload and NodeSetup have the other options.
+// members on the receiver's loop. batch=N sends N tells with each call of a route.
+// Workload, Wiring and NodeSetup have the other options.
 #include "actor_node.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -34,25 +34,26 @@ struct Setup : bench::NodeSetup {
         : NodeSetup(name, options), api(options.text("api", "actor")),
           traced(options.number("trace", 0) != 0), on_executor(options.number("executor", 0) != 0),
           nodes(bench::BoundedNumber{name, options}("nodes", 1, 1, Meter::nodes_max)),
-          payload(bench::BoundedNumber{name, options}("payload", 0, 0, 4 << 20)) {
+          batch(bench::BoundedNumber{name, options}("batch", 1, 1, 1024)) {
         if (api != "actor" && api != "typed" && api != "route")
             bench::fail(program, "api: use actor, typed or route");
         if (api != "actor" && (workload.asks != 0 || workload.rate != 0))
             bench::fail(program, "asks and rate need api=actor");
         if (api != "actor" && (workers != 0 || on_executor || work_seconds > 0 || nodes != 1))
             bench::fail(program, "workers, executor, work_ns and nodes need api=actor");
-        if (api == "typed" && (traced || workload.mixed))
-            bench::fail(program, "trace and mixed need api=actor or api=route");
-        if (payload != 0 && (api != "actor" || workload.mixed || workload.asks != 0 || workload.rate != 0))
-            bench::fail(program, "payload needs api=actor, without mixed, asks and rate");
+        if (api == "typed" &&
+            (traced || workload.mixed || workload.payload != bench::Workload::payload_default))
+            bench::fail(program, "trace, mixed and payload need api=actor or api=route");
+        if (batch != 1 && (api != "route" || workload.actors != 1 || workload.mixed || in_flight_max != 0))
+            bench::fail(program, "batch needs api=route and one actor, without mixed and in_flight");
         if (workers != 0 && on_executor) bench::fail(program, "use either workers or executor");
         if (workload.actors < nodes) bench::fail(program, "use at least as many actors as nodes");
     }
     std::string api;
     bool traced;
     bool on_executor;
-    std::size_t nodes;   ///< actor i is on node i % nodes
-    std::size_t payload; ///< bytes of each tell; 0: as the Workload says
+    std::size_t nodes; ///< actor i is on node i % nodes
+    std::size_t batch; ///< tells of one call
 };
 
 /// About 64 bytes when encoded.
@@ -93,7 +94,8 @@ public:
         : setup_(setup), meter_(meter), runtime_(setup.checked(make_runtime(setup.backend))) {
         const auto sink = setup.api == "route" ? std::make_shared<CountingSink>(meter.tallies[0]) : nullptr;
         for (std::size_t i = 0; i < setup.nodes; ++i) {
-            auto config = i == 0 ? Setup::config() : Setup::config(nodes_.front().address());
+            auto config = Setup::config({}, setup.wiring);
+            if (i != 0) config.daemon.cluster.seed_nodes = {nodes_.front().address()};
             config.daemon.workers = setup.workers;
             nodes_.push_back(setup.checked(ClusterRemoteAdapter::start(*runtime_, std::move(config), sink)));
             meter.ports[i] = *nodes_.back().address().port;
@@ -163,7 +165,7 @@ public:
     Sender(const Setup& setup, Meter& meter)
         : setup_(setup), meter_(meter), peer_(bench::loopback_node(meter.port)),
           runtime_(setup.checked(make_runtime(setup.backend))),
-          node_(setup.checked(ClusterRemoteAdapter::start(*runtime_, Setup::config(peer_)))),
+          node_(setup.checked(ClusterRemoteAdapter::start(*runtime_, Setup::config(peer_, setup.wiring)))),
           asks_(setup.workload, 0) {
         if (setup.traced) model_.trace_context = payload_of(traceparent);
         if (setup.api == "route") return;
@@ -214,6 +216,7 @@ private:
             const TellRoute route = node_.route(peer_);
             NumberedPath account{account_prefix};
             NumberedPath client{node_.address().to_string() + std::string{client_prefix}};
+            if (setup_.batch != 1) tell_batches_forever(route, account.of(0), client.of(0));
             bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
                 tell.target_path = account.of(message.recipient);
                 tell.sender_path = client.of(message.sender);
@@ -229,17 +232,27 @@ private:
                     typed.tell(accounts_[message.recipient], transfer, clients_[message.sender]));
             });
         }
-        if (setup_.payload != 0) {
-            const std::vector<std::byte> payload(setup_.payload, std::byte{1});
-            tell.payload = payload;
-            bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
-                return node_.tell(accounts_[message.recipient], tell);
-            });
-        }
         bench::tell_forever(setup_, meter_, seed, [&](const Message& message) {
             tell.sender_path = clients_[message.sender].text();
             tell.payload = message.payload;
             return node_.tell(accounts_[message.recipient], tell);
+        });
+    }
+
+    [[noreturn]] void tell_batches_forever(const TellRoute& route, std::string_view to,
+                                           std::string_view from) {
+        const std::vector<std::byte> payload(setup_.workload.payload);
+        Tell tell = model_;
+        tell.target_path = to;
+        tell.sender_path = from;
+        tell.payload = payload;
+        const std::vector<Tell> batch(setup_.batch, tell);
+        std::span<const Tell> rest;
+        bench::tell_forever(setup_, meter_, 0, [&](const Message&) {
+            if (rest.empty()) rest = batch;
+            const TellBatchResult told = route.tell_batch(rest);
+            rest = rest.subspan(told.queued);
+            return rest.empty() ? TellResult::Queued : told.last;
         });
     }
 

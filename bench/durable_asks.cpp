@@ -3,6 +3,8 @@
 // JSON line with each case's rate in each round.
 //
 //     durable_asks keys=10000 rounds=3 warmup_ms=100 window_ms=300
+//
+// all=0 leaves out the cases with save() and those with idempotency keys.
 #include <fmt/ranges.h>
 #include <muster/store/open.hpp>
 
@@ -201,8 +203,6 @@ int main(int argc, char** argv) {
     };
     for (Number round = 0; round < rounds; ++round) {
         run("durable-hot", hot_clients, deposits(accounts, 1));
-        run("save-hot", hot_clients, deposits(savers, 1));
-        run("save", spread_clients, deposits(savers, keys));
         run("durable", spread_clients, deposits(accounts, keys));
         rates["plain"].push_back(plain.updates(plain_connections));
         rates["plain-hot"].push_back(plain.hot_updates());
@@ -210,6 +210,9 @@ int main(int argc, char** argv) {
         rates["plain-payment"].push_back(plain.payments());
         run("single", 1, deposits(accounts, keys));
         rates["plain-single"].push_back(plain.updates(1));
+        if (number("all", 1, 0, 1) == 0) continue;
+        run("save-hot", hot_clients, deposits(savers, 1));
+        run("save", spread_clients, deposits(savers, keys));
         // Replies expire during the measurement only once they have been made for long enough.
         for (const auto end = std::chrono::steady_clock::now() + 2 * replies_kept_for;
              std::chrono::steady_clock::now() < end;)

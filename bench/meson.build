@@ -4,9 +4,6 @@ benchmark_dep = dependency('benchmark', version: '>= 1.7')
 benches = {
   'cluster_values': [muster_cluster, fmt],
   'failure_detector': [muster_cluster],
-  'interned_texts': [muster_transport, fmt],
-  'loop_turn': [muster_uring, threads],
-  'outbox_append': [muster_transport, threads],
   'sim_speed': [muster_sim_world, threads],
   'wire_codec': [muster_wire],
 }
@@ -15,9 +12,7 @@ foreach name, dependencies : benches
     cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [dependencies, benchmark_dep])
 endforeach
 
-# Several processes and a rate: not google-benchmark. bench/run reads the line of JSON that it prints, as the peers do.
-executable('tell_throughput', files('tell_throughput.cpp', 'allocations.cpp'),
-  cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_transport, muster_uring, fmt, threads])
+# Several processes and a rate: not google-benchmark. bench/run reads the line of JSON that each prints, as the peers do.
 # Actor traffic between two processes. It sees only the installed headers, as a user's program does.
 executable('actor_workloads', files('actor_workloads.cpp'), dependencies: [muster_dep, fmt])
 # The same traffic between the workers of one node.
@@ -26,12 +21,10 @@ executable('local_tells', files('local_tells.cpp'), dependencies: [muster_dep, f
 executable('entity_tells', files('entity_tells.cpp'), dependencies: [muster_dep, fmt])
 executable('entity_costs', files('entity_costs.cpp', 'allocations.cpp'), dependencies: [muster_dep, fmt])
 executable('entity_moves', files('entity_moves.cpp'), dependencies: [muster_dep, fmt])
-# Actors that tell and ask each other.
+# Actors that tell and ask each other. It is the one program that times a round trip.
 executable('patterns', files('patterns.cpp'), dependencies: [muster_dep, fmt])
-# Two nodes with a worker each: counts under callgrind, the latency of an ask, and idle CPU.
+# Two nodes with a worker each: counts under callgrind, and idle CPU.
 executable('node_pair', files('node_pair.cpp'), dependencies: [muster_dep, fmt])
-# The CPU time of an awaited send, beside that of a tell.
-executable('waiting_sends', files('waiting_sends.cpp'), dependencies: [muster_dep, fmt])
 # One key that gets more asks than it can answer.
 executable('overload', files('overload.cpp'), dependencies: [muster_dep, fmt])
 # Durable updates on the PostgreSQL that bench/run starts: one line of JSON.
@@ -40,12 +33,6 @@ executable('durable_asks', files('durable_asks.cpp'), dependencies: [muster_stor
 # Three processes and the delay of a heartbeat: prints a line like the one above.
 executable('flood_delay', files('flood_delay.cpp'),
   cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_node, muster_uring, fmt, threads])
-# A question and its answer, beside a tell and a tell back.
-executable('questions', files('questions.cpp'),
-  cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_node, muster_uring, fmt, threads])
-# A cluster of any size over TCP, with members that die: one line of JSON.
-executable('agreement', files('agreement.cpp'), muster_tls_authority_sources,
-  cpp_args: ['-DBOOST_ASIO_NO_DEPRECATED'], dependencies: [muster_node, muster_uring, boost_json, openssl, fmt, threads])
 # Gossip through one core, without sockets: one line of JSON.
 executable('gossip_throughput', files('gossip_throughput.cpp'), dependencies: [muster_wire, boost_json, fmt])
 # Large clusters in virtual time, without sockets: one line of JSON. It fails when the nodes do not come to agree.

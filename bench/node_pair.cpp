@@ -5,7 +5,6 @@
 //
 // mode=tells    a thread of the sender floods 1 000 recipients with `count` tells
 // mode=asks     the sender's worker asks one recipient `count` times, one ask at a time
-// mode=latency  the same asks, each timed, for window_ms; busy=1 adds a process that never sleeps
 // mode=idle     the CPU of both processes during window_ms without messages
 //
 // to=handler or to=actor: the recipients are handlers with mailboxes on the receiver's worker, or Actors.
@@ -54,8 +53,7 @@ struct Meeting {
 
 struct Setup {
     explicit Setup(const Options& given) : options(given) {
-        if (!is_counted && mode != "latency" && mode != "idle")
-            fail(program, "mode: use tells, asks, latency or idle");
+        if (!is_counted && mode != "idle") fail(program, "mode: use tells, asks or idle");
         if (!to_actors && options.text("to", "handler") != "handler")
             fail(program, "to: use handler or actor");
     }
@@ -63,21 +61,12 @@ struct Setup {
     const Options& options;
     const BoundedNumber number{program, options};
     const std::string mode = options.text("mode", "");
-    const bool is_counted = mode == "tells" || mode == "asks", is_timed = mode == "latency";
+    const bool is_counted = mode == "tells" || mode == "asks";
     const bool to_actors = options.text("to", "handler") == "actor";
     const Number count = number("count", 1000, 1, 100'000'000),
                  warmup = number("warmup", 1000, 1, 100'000'000);
     Meeting& meeting = shared_by_all<Meeting>(program);
 };
-
-/// In seconds. The sender's worker adds to it during a step, and its main thread reads it between steps.
-std::vector<double> round_trips;
-
-void note_reply(const Setup& setup, double& asked_at) {
-    if (!setup.is_timed) return;
-    const double now = seconds_now();
-    round_trips.push_back(now - std::exchange(asked_at, now));
-}
 
 struct Transfer {
     static constexpr auto manifest = "transfer";
@@ -102,13 +91,11 @@ struct Talker : muster::Actor<Talker, Transfer, Echo, Serve> {
     void on(const Transfer&) const { setup.meeting.handled.finish_one(); }
     Number on(Echo echo) const { return echo.value; }
     boost::asio::awaitable<void> on(Serve serve) {
-        double asked_at = seconds_now();
         for (Number value = 0; value < serve.asks; ++value) {
             const NumberKey to{serve.partner};
             const Echo echo{value};
             const auto reply = co_await actors().ask(to, echo, patience);
             if (!reply) fail(program, reply.error().message());
-            note_reply(setup, asked_at);
         }
         setup.meeting.handled.finish_one();
     }
@@ -203,10 +190,7 @@ public:
 
     [[noreturn]] void run() {
         if (setup_.is_counted) count();
-        if (setup_.is_timed)
-            print_latency();
-        else
-            print_idle_cpu();
+        print_idle_cpu();
         std::fflush(nullptr);
         meeting_.has_result = true;
         for (;;) pause();
@@ -225,17 +209,6 @@ private:
         meeting_.release_receiver();
         fmt::print("{{\"n\":{}}}\n", setup_.count);
         finish();
-    }
-
-    void print_latency() {
-        rate_of(setup_.options, [this](Number asks) {
-            round_trips.clear();
-            round_trips.reserve(asks);
-            ask_in_turn(asks);
-        });
-        std::sort(round_trips.begin(), round_trips.end());
-        fmt::print("{{\"n\":{},\"p50_us\":{:.1f},\"p99_us\":{:.1f}}}\n", round_trips.size(),
-                   percentile(round_trips, 0.5) * 1e6, percentile(round_trips, 0.99) * 1e6);
     }
 
     void print_idle_cpu() {
@@ -270,19 +243,18 @@ private:
     void ask_in_turn(Number asks) {
         meeting_.handled.run(1, [this, asks](Number) {
             if (!talkers_)
-                running_.node.workers().front()->post([this, asks] { ask_handler(asks, seconds_now()); });
+                running_.node.workers().front()->post([this, asks] { ask_handler(asks); });
             else if (!talkers_->tell(NumberKey{client_key_}, Serve{asks, remote_keys_.front()}))
                 fail(program, "the asking Actor refused its first message");
         });
     }
 
-    void ask_handler(Number left, double asked_at) {
+    void ask_handler(Number left) {
         if (left == 0) return meeting_.handled.finish_one();
         running_.node.async_ask(accounts_.front(), tell_, patience,
-                                [this, left, asked_at](const muster::result<muster::Answer>& reply) mutable {
+                                [this, left](const muster::result<muster::Answer>& reply) {
                                     if (!reply) fail(program, reply.error().message());
-                                    note_reply(setup_, asked_at);
-                                    ask_handler(left - 1, asked_at);
+                                    ask_handler(left - 1);
                                 });
     }
 
@@ -312,7 +284,6 @@ int main(int argc, char** argv) {
     start([&] { run_receiver(setup); });
     processes.wait_for([&] { return setup.meeting.port != 0; });
     start([&] { Sender{setup}.run(); });
-    if (setup.is_timed && setup.number("busy", 0, 0, 1) != 0) start([] { spin_for(HUGE_VAL); });
     if (setup.is_counted)
         processes.join();
     else

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// The patterns in which numbered actors talk to each other, for any library (performance.md, Patterns).
+/// The patterns in which numbered actors talk to each other, for any library (bench/README.md, Patterns).
 ///
 ///     pattern=pairs   flight=N           client i < N asks actor N + i
 ///     pattern=bank    flight=N           client i < N asks one of the next N, which asks one of the last N
@@ -8,7 +8,7 @@
 ///     pattern=mesh    flight=N actors=M  N tokens go to random actors
 ///     pattern=skynet  actors=M           a tree with M leaves, a power of 10, adds up their numbers and ends
 ///
-/// For all: nodes=1 or 2, workers=1, warmup_ms=100, window_ms=300.
+/// For all: nodes=1 or 2, workers=1, warmup_ms=100, window_ms=300. busy=1 adds a process that never sleeps.
 #include <sys/prctl.h>
 
 #include "steps.hpp"
@@ -46,8 +46,24 @@ struct Pattern {
                 prctl(PR_SET_PDEATHSIG, SIGKILL);
                 node(index);
             });
+        if (options.number("busy", 0) != 0)
+            processes.fork_one([] {
+                prctl(PR_SET_PDEATHSIG, SIGKILL);
+                while (seconds_now() > 0) {
+                }
+            });
         processes.wait_for([this] { return rate > 0; });
-        fmt::print("{{\"ops_per_s\":{:.1f}}}\n", rate.load());
+        fmt::print(R"({{"ops_per_s":{:.1f})", rate.load());
+        if (round_trip.p50 > 0)
+            fmt::print(R"(,"p50_us":{:.2f},"p99_us":{:.2f})", round_trip.p50 * 1e6, round_trip.p99 * 1e6);
+        fmt::print("}}\n");
+    }
+
+    /// A library that times its asks reports those of each step, in seconds. The last step is printed.
+    void report_round_trips(std::vector<double> seconds) const {
+        std::ranges::sort(seconds);
+        round_trip.p50 = percentile(seconds, 0.5);
+        round_trip.p99 = percentile(seconds, 0.99);
     }
 
     /// `library` starts the parts of a step: pass(actor, hops, seed), where the seed of a ring is 0,
@@ -75,19 +91,23 @@ struct Pattern {
                });
     }
 
-    std::uint64_t number(const char* key, long most) const {
+    std::uint64_t number(const char* key, long most, long least = 1) const {
         const long value = options.number(key, 1);
-        if (value < 1 || value > most) fail(program, fmt::format("{}: use 1 to {}", key, most));
+        if (value < least || value > most) fail(program, fmt::format("{}: use {} to {}", key, least, most));
         return static_cast<std::uint64_t>(value);
     }
 
     const Options& options;
     const std::string name = options.text("pattern", "");
     const bool is_bank = name == "bank";
-    const std::uint64_t nodes = number("nodes", 2), workers = number("workers", 64);
+    const std::uint64_t nodes = number("nodes", 2), workers = number("workers", 64, 0);
     const std::uint64_t flight = number("flight", 100'000);
     std::uint64_t actors = number("actors", 1'000'000);
 
+    struct Percentiles {
+        std::atomic<double> p50, p99;
+    };
+    Percentiles& round_trip = shared_by_all<Percentiles>(program);
     Countdown& countdown = shared_by_all<Countdown>(program);
     std::atomic<double>& rate = shared_by_all<std::atomic<double>>(program);
 };

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The patterns of pattern.hpp between Actors, whose keys are their numbers. Prints one JSON line.
-// It also takes the options of backend.hpp.
+// It also takes the options of backend.hpp and of Wiring. With workers=0 the Actors run on the node's loop.
+//
+//     patterns pattern=pairs flight=1 nodes=2 tls=1              a round trip
+//     patterns pattern=pairs flight=1 nodes=2 timed=1 payload=56 its percentiles, with 56 bytes each way
 #include <charconv>
 
 #include "backend.hpp"
@@ -57,7 +60,19 @@ struct Relay {
     void serialize(auto& archive, unsigned) { archive& to& value; }
 };
 
-struct Talker : muster::Actor<Talker, Token, Serve, Echo, Relay> {
+struct TimeAsks {
+    static constexpr auto manifest = "time-asks";
+    Number asks = 0, partner = 0;
+    void serialize(auto& archive, unsigned) { archive& asks& partner; }
+};
+struct Ping {
+    static constexpr auto manifest = "ping";
+    using Reply = std::string;
+    std::string bytes;
+    void serialize(auto& archive, unsigned) { archive& bytes; }
+};
+
+struct Talker : muster::Actor<Talker, Token, Serve, Echo, Relay, TimeAsks, Ping> {
     explicit Talker(const Pattern* given) : pattern(*given) {}
 
     void on(Token token) {
@@ -88,6 +103,20 @@ struct Talker : muster::Actor<Talker, Token, Serve, Echo, Relay> {
                 Pattern::expect(*checked(reply), value);
             }
         }
+        pattern.countdown.finish_one();
+    }
+    std::string on(Ping ping) const { return std::move(ping.bytes); }
+    awaitable<void> on(TimeAsks order) {
+        const NumberKey to{order.partner};
+        const Ping ping{std::string(pattern.number("payload", 1 << 20), 'x')};
+        std::vector<double> seconds(order.asks);
+        for (double& took : seconds) {
+            const double start = seconds_now();
+            const auto reply = co_await actors().ask(to, ping, patience);
+            took = seconds_now() - start;
+            Pattern::expect(checked(reply)->size(), ping.bytes.size());
+        }
+        pattern.report_round_trips(std::move(seconds));
         pattern.countdown.finish_one();
     }
 
@@ -134,8 +163,9 @@ struct Library {
     void serve(Number client, Number asks) const {
         Number partner = pattern.flight + client;
         // Chance must not decide whether a single pair crosses between the nodes, or the workers.
-        if (pattern.flight == 1 && pattern.nodes * pattern.workers > 1)
+        if (pattern.flight == 1 && (pattern.nodes == 2 || pattern.workers > 1))
             while (place_of(partner) == place_of(client)) ++partner;
+        if (is_timed) return tell(talkers, client, TimeAsks{asks, partner});
         tell(talkers, client, Serve{asks, partner});
     }
     Number place_of(Number actor) const {
@@ -146,6 +176,7 @@ struct Library {
     const Pattern& pattern;
     muster::Actors<Talker> talkers;
     muster::Actors<Branch> branches;
+    const bool is_timed = pattern.options.number("timed", 0) != 0;
 };
 
 /// In shared memory.
@@ -156,7 +187,8 @@ struct Meeting {
 
 [[noreturn]] void run_node(const Pattern& pattern, Meeting& meeting, Number index) {
     while (index == 1 && meeting.port == 0) usleep(1000);
-    RunningNode running{pattern.workers, meeting.port, make_runtime(Pattern::program, pattern.options)};
+    RunningNode running{pattern.workers, meeting.port, make_runtime(Pattern::program, pattern.options),
+                        Wiring::of(pattern.options)};
     meeting.port = *running.node.address().port;
     const auto options = [](const char* name) {
         return muster::ActorOptions{.name = name,
@@ -182,6 +214,8 @@ struct Meeting {
 int main(int argc, char** argv) {
     const Options options{Pattern::program, argc, argv};
     const Pattern pattern{options};
+    if (options.number("timed", 0) != 0 && (pattern.name != "pairs" || pattern.flight != 1))
+        fail(Pattern::program, "timed needs pattern=pairs and flight=1");
     Meeting& meeting = shared_by_all<Meeting>(Pattern::program);
     pattern.run([&](Number index) { run_node(pattern, meeting, index); });
 }

@@ -44,7 +44,8 @@ int prefer_cubic(int fd) {
     std::vector<Handle> accounts(workload.actors);
     for (std::uint32_t i = 0; i < workload.actors; ++i) accounts[i] = {0, i};
     const std::vector<Handle> clients = accounts;
-    std::vector<std::byte> buffer(send_bytes + sizeof(FrameHead) + Traffic::payload_bytes_max);
+    std::vector<std::byte> buffer(send_bytes + sizeof(FrameHead) +
+                                  std::max(Traffic::mixed_bytes_max, workload.payload));
     std::byte* const begin = buffer.data();
     for (Traffic traffic{workload, 0};;) {
         std::size_t used = 0;
@@ -136,6 +137,8 @@ int main(int argc, char** argv) {
     const Workload workload{program, options};
     if (workload.threads != 1 || workload.asks != 0 || workload.rate != 0)
         fail(program, "threads, asks and rate are not supported");
+    if (sizeof(FrameHead) + workload.payload > receive_bytes)
+        fail(program, "payload: a frame must fit into 256 KiB");
     const BlockingListener listener{program, false};
     measure(
         program, workload,
