@@ -6,6 +6,8 @@
 
 Other blocks stay as they are. Each ends with the version that it was measured on, except the table of the main README,
 in which a result replaces only its own rows (suite/headline.py).
+A figure on which the two halves of the rounds disagree is marked as unsteady (suite/spread.py), and counted here.
+Results that no page shows are skipped, and so are the figures of a --baseline.
 Nothing is written if a result is incomplete or comes from a --quick run.
 The clusters may have marks in place of figures, if at least one cluster of muster had CPU to spare and lost no node."""
 
@@ -18,53 +20,74 @@ from typing import Any, Callable
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
 
-from suite import actor_report, actors, builds, caf, entities, markdown, published, store, workers  # noqa: E402
-from suite import clusters, durable, headline, instructions, overload, patterns, round_trips  # noqa: E402
+from suite import actor_report, actors, bars, builds, clusters, durable, entities, headline, instructions  # noqa: E402
+from suite import io_loops, markdown, patterns, round_trips, spread  # noqa: E402
 from suite.clusters import charts as cluster_charts, report  # noqa: E402
+
+Result = dict[str, Any]
 
 README = "README.md"
 PERFORMANCE = "src/doc/performance.md"
+CHARTS = "src/doc/charts"
 SIZING = "src/doc/operations/sizing.md"
 COMPONENTS = "bench/README.md"
+CLUSTERS = "bench/clusters.md"
 # For each benchmark: the page, the name of the block there, and the function that renders it.
-BLOCKS: dict[str, list[tuple[str, str, Callable[[dict[str, Any]], str]]]] = {
-    actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
-    workers.NAME: [(COMPONENTS, "workers", workers.details)],
-    entities.NAME: [(PERFORMANCE, "entities", entities.details)],
-    patterns.NAME: [(PERFORMANCE, "patterns", patterns.details)],
+BLOCKS: dict[str, list[tuple[str, str, Callable[[Result], str]]]] = {
     round_trips.NAME: [(PERFORMANCE, "round-trips", round_trips.details)],
-    instructions.NAME: [(PERFORMANCE, "instructions", instructions.details)],
+    patterns.NAME: [(PERFORMANCE, "patterns", patterns.details)],
     durable.NAME: [(PERFORMANCE, "durable", durable.details)],
-    overload.NAME: [(PERFORMANCE, "overload", overload.details)],
-    clusters.NAME: [(PERFORMANCE, "clusters", report.circumstances), (PERFORMANCE, "start", report.start),
+    io_loops.NAME: [(PERFORMANCE, "io-loops", io_loops.details)],
+    actors.NAME: [(PERFORMANCE, "actors", actor_report.rates), (COMPONENTS, "actors", actor_report.costs)],
+    entities.NAME: [(PERFORMANCE, "entities", entities.details)],
+    instructions.NAME: [(COMPONENTS, "instructions", instructions.details)],
+    clusters.NAME: [(CLUSTERS, "clusters", report.circumstances), (PERFORMANCE, "start", report.start),
                     (PERFORMANCE, "idle", report.idle), (PERFORMANCE, "detection", report.detection),
                     (PERFORMANCE, "changes", report.gossip), (SIZING, "largest", report.largest)],
-    store.NAME: [(PERFORMANCE, "store", store.details)],
-    caf.NAME: [(PERFORMANCE, "caf", caf.details)],
-    **{name: [(COMPONENTS, name, published.ratio_table)] for name in published.RATIOS},
-    **{name: [(COMPONENTS, name, one.render)] for name, one in published.TABLES.items()},
 }
-# The charts that performance.md shows, relative to it. bench/run has written each beside its JSON.
-CHARTS = {overload.NAME: [overload.CHART],
-          clusters.NAME: [f"charts/{clusters.NAME}{suffix}.svg" for suffix in cluster_charts.CHARTS]}
+# The block of each of these begins with a chart.
+PANELS: dict[str, Callable[[Result], list[bars.Panel]]] = {
+    round_trips.NAME: round_trips.panels, patterns.NAME: patterns.panels, durable.NAME: durable.panels,
+    io_loops.NAME: io_loops.panels}
 
 
-def render(result: dict[str, Any], root: Path, pages: dict[Path, str]) -> None:
-    """Adds the pages that show `result` to `pages`, or updates them there."""
-    if result["question"] not in BLOCKS:
-        raise ValueError(f"no page shows {result['question']}; there are blocks for {', '.join(BLOCKS)}")
+def render(result: Result, root: Path, pages: dict[Path, str]) -> int:
+    """Adds the pages and charts that show `result` to `pages`, or updates them there. Counts its unsteady figures."""
+    question = result["question"]
     if result.get("method", {}).get("quick"):
         raise ValueError("a --quick run measures nothing")
-    if "workloads" in result and actors.failures(result):
-        raise ValueError(f"a program failed: {actors.failures(result)[0]}")
-    if result["question"] == caf.NAME and not result["comparisons"]:
-        raise ValueError("CAF was not installed")
-    for page, name, content_of in BLOCKS[result["question"]]:
-        text = pages.get(root / page) or (root / page).read_text(encoding="utf-8")
-        pages[root / page] = markdown.replace_block(text, name, f"{content_of(result)}\n\n{builds.provenance(result)}")
-    if rows := headline.ROWS.get(result["question"]):
-        text = pages.get(root / README) or (root / README).read_text(encoding="utf-8")
-        pages[root / README] = markdown.replace_rows(text, headline.BLOCK, rows.subjects, rows.of(result))
+    if failures := actors.failures(result) if question == actors.NAME else result.get("failed"):
+        raise ValueError(f"a program failed: {failures[0]}")
+
+    def read(page: str) -> str:
+        return pages.get(root / page) or (root / page).read_text(encoding="utf-8")
+
+    chart = ""
+    if question in PANELS:
+        pages[root / CHARTS / f"{question}.svg"] = bars.svg(result["title"], PANELS[question](result))
+        chart = f"![{result['title']}](charts/{question}.svg)\n\n"
+    unsteady = 0
+    for page, name, content_of in BLOCKS[question]:
+        content = content_of(result)
+        unsteady += content.count(spread.UNSTEADY)
+        pages[root / page] = markdown.replace_block(read(page), name,
+                                                    f"{chart}{content}\n\n{builds.provenance(result)}")
+    if rows := headline.ROWS.get(question):
+        pages[root / README] = markdown.replace_rows(read(README), headline.BLOCK, rows.subjects, rows.of(result))
+    return unsteady
+
+
+def publish(path: Path, root: Path, pages: dict[Path, str]) -> None:
+    result = {**json.loads(path.read_text(encoding="utf-8")), "baseline": None}
+    if result["question"] not in BLOCKS:
+        print(f"skipped {path}: no page shows {result['question']}")
+        return
+    if unsteady := render(result, root, pages):
+        print(f"{path}: figures marked as {spread.UNSTEADY}: {unsteady}; run it again on a quiet machine")
+    # bench/run has drawn these beside the JSON.
+    for suffix in cluster_charts.CHARTS if result["question"] == clusters.NAME else ():
+        drawn = path.with_name(f"{path.stem}{suffix}.svg")
+        pages[root / CHARTS / f"{clusters.NAME}{suffix}.svg"] = drawn.read_text(encoding="utf-8")
 
 
 def main() -> int:
@@ -75,11 +98,7 @@ def main() -> int:
     pages: dict[Path, str] = {}
     for path in options.results:
         try:
-            result = json.loads(path.read_text(encoding="utf-8"))
-            render(result, options.root, pages)
-            for chart in map(Path, CHARTS.get(result["question"], [])):
-                drawn = path.with_stem(chart.stem.replace(result["question"], path.stem, 1)).with_suffix(".svg")
-                pages[(options.root / PERFORMANCE).parent / chart] = drawn.read_text(encoding="utf-8")
+            publish(path, options.root, pages)
         except KeyError as key:
             sys.exit(f"publish: {path}: not a result of bench/run: {key} is missing")
         except (OSError, ValueError) as error:

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Turns actors.json into Markdown, for the terminal and the documentation."""
 
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
+from . import spread
 from .actors import ACTOR_PEERS, BASELINE, MAILBOXES, MUSTER, ZEROMQ, failures
 from .markdown import figure, table
 
@@ -13,30 +14,32 @@ OWN = [*BACK_ENDS, MAILBOXES.name]
 PEERS = [library.name for library in ACTOR_PEERS]
 FORMATS: dict[str, Callable[[float], str]] = {
     "msgs_per_s": lambda value: f"{figure(value / 1e6)} M/s",
-    "share": lambda value: figure(value, 2),
     **dict.fromkeys(("cpu_ns_per_msg", "receiver_cpu_ns", "loop_cpu_ns"), lambda value: f"{figure(value)} ns"),
-    "p50_us": lambda value: f"{figure(value / 1e3, 2)} ms",
-    "p99_us": lambda value: f"{figure(value / 1e3, 2)} ms",
     "receive_ms_max": lambda value: f"{figure(value, 2)} ms",
 }
+_UNITS = {"msgs_per_s": (1e-6, " M/s"), "cpu_ns_per_msg": (1, " ns"), "loop_cpu_ns": (1, " ns"),
+          "p50_us": (1e-3, " ms"), "p99_us": (1e-3, " ms")}
 
 
 def _cell(workload: Result, library: str, key: str) -> str:
     if library in workload["failed"]:
         return "failed"
     figures = workload["libraries"].get(library, {})
-    return FORMATS[key](figures[key]) if key in figures else ""
+    if key not in figures:
+        return ""
+    scale, unit = _UNITS[key]
+    return spread.cell([run[key] * scale for run in figures["runs"]], unit)
 
 
 def _has(workload: Result, key: str) -> bool:
     return any(key in figures for name, figures in workload["libraries"].items() if name in (*OWN, *PEERS))
 
 
-def _table(workloads: Result, columns: list[tuple[str, str, str]]) -> str:
-    """A column is (heading, library, key)."""
-    return table(["Workload", *(heading for heading, _, _ in columns)],
-                 ([f"`{name}`", *(_cell(workload, library, key) for _, library, key in columns)]
-                  for name, workload in workloads.items()))
+def _table(workloads: Result, libraries: Sequence[str], key: str) -> str:
+    """Leaves out the libraries without any figure."""
+    columns = {library: [_cell(workload, library, key) for workload in workloads.values()] for library in libraries}
+    shown = {library: cells for library, cells in columns.items() if any(cells)}
+    return table(["Workload", *shown], zip((f"`{name}`" for name in workloads), *shown.values()))
 
 
 def method_sentence(result: Result) -> str:
@@ -66,21 +69,21 @@ def _saturated(result: Result) -> Result:
 
 
 def details(result: Result) -> str:
-    return f"{rates(result)}\n\n{costs(result)}"
+    return "\n\n".join([rates(result), *_slowest_registration(result["workloads"]), costs(result)])
 
 
 def costs(result: Result) -> str:
-    shares = [*((f"Of ideal, {name}", name, "share") for name in OWN),
-              *((f"I/O loop, {name}", name, "loop_cpu_ns") for name in OWN)]
-    times = [(f"CPU, {name}", name, "cpu_ns_per_msg") for name in (*OWN, *PEERS, BASELINE.name)]
-    return "\n\n".join([method_sentence(result), *(_table(_saturated(result), columns) for columns in (shares, times))])
+    workloads = _saturated(result)
+    return "\n\n".join([
+        f"{method_sentence(result)} CPU time of both processes per message:",
+        _table(workloads, (*OWN, *PEERS, BASELINE.name), "cpu_ns_per_msg"),
+        "Of that, the receiver's loop:", _table(workloads, OWN, "loop_cpu_ns")])
 
 
 def rates(result: Result) -> str:
     paced = {name: workload for name, workload in result["workloads"].items() if _has(workload, "p99_us")}
-    columns = [(name, name, "msgs_per_s") for name in (*OWN, *PEERS, ZEROMQ.name, BASELINE.name)]
     return "\n\n".join([
-        method_sentence(result), _table(_saturated(result), columns),
-        *map(_latency, paced.values()), *_slowest_registration(result["workloads"]),
+        method_sentence(result), _table(_saturated(result), (*OWN, *PEERS, ZEROMQ.name, BASELINE.name), "msgs_per_s"),
+        *map(_latency, paced.values()),
         *(f"Not run: {name} is not installed." for name in result["not_installed"]),
         *(f"Failed: {line}" for line in failures(result))])

@@ -82,6 +82,9 @@ WORKLOADS = (
     Workload("latency-1k", 1000, half_load_of="actor-1k"),
 )
 TARGETS = (*(library.file for library in LIBRARIES), *(workload.file for workload in WORKLOADS if workload.file))
+# The published form has no peers, because `patterns` compares with them.
+PUBLISHED = ("actor-1k", "actor-100k", "peers-ask-1k")
+PUBLISHED_TARGETS = (BASELINE.file, MAILBOXES.file)
 
 
 @dataclass(frozen=True)
@@ -89,6 +92,7 @@ class Method:
     rounds: int
     window_ms: int
     quick: bool = False  # few actors, so the figures mean nothing
+    published: bool = False  # only the cases that the documentation shows
 
     @property
     def warmup_ms(self) -> int:
@@ -97,6 +101,15 @@ class Method:
     @property
     def window_words(self) -> list[str]:
         return [f"warmup_ms={self.warmup_ms}", f"window_ms={self.window_ms}"]
+
+    @property
+    def seconds_max(self) -> float:
+        """After which a run counts as hung."""
+        return 45 + 4 * self.window_ms / 1000
+
+    @property
+    def described(self) -> dict[str, Any]:
+        return {**vars(self), "warmup_ms": self.warmup_ms}
 
 
 def selected(names: Sequence[str]) -> list[Workload]:
@@ -121,8 +134,9 @@ class Benchmark:
             say(workload.name)
             self._results[workload.name] = self._measure(workload)
         return {"question": NAME, "title": TITLE, "machine": hardware,
-                "method": {**vars(self._method), "warmup_ms": self._method.warmup_ms},
-                "not_installed": [library.name for library in LIBRARIES if not self._is_built(library)],
+                "method": self._method.described,
+                "not_installed": [library.name for library in LIBRARIES
+                                  if not self._is_built(library) and not self._method.published],
                 "pilots": self._pilots, "workloads": self._results}
 
     def _is_built(self, library: Library) -> bool:
@@ -140,8 +154,8 @@ class Benchmark:
             return {"msgs_per_s": 0}
 
         own = (*MUSTER, MAILBOXES) if set(ACTOR_PEERS) & set(workload.peers) else MUSTER
-        sides = [rounds.Side(library.name, functools.partial(attempt, library))
-                 for library in (*own, *filter(self._is_built, workload.peers))]
+        peers = () if self._method.published else tuple(filter(self._is_built, workload.peers))
+        sides = [rounds.Side(library.name, functools.partial(attempt, library)) for library in (*own, *peers)]
         baseline = rounds.Side(BASELINE.name, lambda: self._run(BASELINE, workload))
         measured, repeated = rounds.measure(baseline, sides, operator.itemgetter("msgs_per_s"), self._method.rounds)
         return {"libraries": {side.name: _summary(side) for side in measured if side.name not in failed},

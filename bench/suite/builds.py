@@ -51,9 +51,5 @@ def provenance(result: dict[str, Any]) -> str:
     level = f"-O{build['optimization']}"
     if "library_optimization" in build:
         level = f"the library at -O{build['library_optimization']} and the programs at {level}"
-    beside = ""
-    if baseline := result.get("baseline"):
-        commit = "" if baseline["commit"] == "unknown" else f" (commit {baseline['commit']})"
-        beside = f", beside {baseline['version']}{commit}"
-    return (f"Measured on {build['version']} (commit {build['commit']}){beside}: {build['compiler']}, "
+    return (f"Measured on {build['version']} (commit {build['commit']}): {build['compiler']}, "
             f"{level}, {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}.")

@@ -103,24 +103,6 @@ def draw_scaling(answer: dict, path: Path) -> None:
     finish(figure, axes, f"{answer['title']}\nlines: median of the trials; shaded: minimum to p99", path)
 
 
-def draw_bars(answer: dict, path: Path) -> None:
-    """A group of bars for each line, with a bar for each node count."""
-    names = list(by_line(answer))
-    height = 0.8 / len(answer["points"])
-    figure, axes = pyplot.subplots(figsize=(8, 4.8))
-    for i, point in enumerate(answer["points"]):
-        lines = point["lines"]
-        spread = [[line["p50"] - line["min"] for line in lines], [line["p99"] - line["p50"] for line in lines]]
-        bars = axes.barh([names.index(line["name"]) - 0.4 + (i + 0.5) * height for line in lines], [line["p50"] for line in lines], height,
-                         xerr=spread, color=COLOURS[i % len(COLOURS)], label=f"{point['nodes']} nodes")
-        axes.bar_label(bars, [short(line["p50"]) for line in lines], padding=3, fontsize=8)
-    axes.set_yticks(range(len(names)), names, fontsize=8)
-    axes.invert_yaxis()
-    axes.set_xlim(0, max(1, axes.get_xlim()[1]))
-    axes.set_xlabel(answer["unit"])
-    finish(figure, axes, f"{answer['title']}\nbars: median of the trials; lines: minimum to p99", path)
-
-
 def draw_overload(answer: dict, path: Path) -> None:
     """Answered over offered asks, both relative to the capacity."""
     points, capacity = answer["points"], answer["capacity"]

@@ -1,52 +1,57 @@
 # SPDX-License-Identifier: Apache-2.0
 """The benchmark `durable`: asks that change stored entities, on a private PostgreSQL."""
 
-from dataclasses import replace
 from pathlib import Path
-from typing import Callable
+from typing import Callable, NamedTuple
 
-from . import store
+from . import bars, spread, store
 from .actors import Method
+from .markdown import table
+from .store import Result
 
 NAME = "durable"
-TITLE = "Durable asks on PostgreSQL"
+TITLE = "Durable operations a second, on PostgreSQL"
 
 _PROGRAM = "bench/durable_asks"
 TARGETS = (_PROGRAM,)
-# A client's ask waits for a whole batch, and a window must hold many of those.
-_WINDOW_FACTOR = 4
+_OWN, _PLAIN = "muster", "plain SQL"
 
-CASES = {
-    "save": "`co_await save()`, all keys",
-    "save-hot": "`co_await save()`, one key",
-    "durable": "`DurableActor`, all keys",
-    "durable-hot": "`DurableActor`, one key",
-    "payment": "`DurableActor`, payments between all keys",
-    "idempotent": "`DurableActor`, idempotent asks with their expiry",
-    "single": "`DurableActor`, a single client",
-    "plain": "plain SQL, all keys",
-    "plain-hot": "plain SQL, one key",
-    "plain-payment": "plain SQL, payments in one statement",
-    "plain-idempotent": "plain SQL, idempotent updates with their expiry",
-    "plain-single": "plain SQL, a single client",
-}
-RATIOS = (
-    ("Rate of updates: `DurableActor` to plain SQL", "durable", "plain"),
-    ("Rate of payments: `DurableActor` to plain SQL", "payment", "plain-payment"),
-    ("Rate of idempotent asks: `DurableActor` to plain SQL", "idempotent", "plain-idempotent"),
-    ("Rate of one key: `DurableActor` to plain SQL", "durable-hot", "plain-hot"),
-    ("Rate of a single client: `DurableActor` to plain SQL", "single", "plain-single"),
-    ("Rate of one key: `DurableActor` to `co_await save()`", "durable-hot", "save-hot"),
-    ("Time: a payment to an update of a `DurableActor`", "durable", "payment"),
-    ("Time: an idempotent ask to an update of a `DurableActor`", "durable", "idempotent"),
+
+class Case(NamedTuple):
+    label: str
+    own: str  # this and the next are keys of the program's line
+    plain: str
+
+
+CASES = (
+    Case("updates of random keys", "durable", "plain"),
+    Case("payments between random keys", "payment", "plain-payment"),
+    Case("updates of one key", "durable-hot", "plain-hot"),
+    Case("updates by a single client", "single", "plain-single"),
+    Case("idempotent updates, with their expiry", "idempotent", "plain-idempotent"),
+    Case("`co_await save()`, random keys", "save", "plain"),
+    Case("`co_await save()`, one key", "save-hot", "plain-hot"),
 )
 
 
-def measure(build: Path, method: Method, say: Callable[[str], None]) -> store.Result:
+def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
     """Returns the content of durable.json. Raises rounds.Failed."""
-    longer = replace(method, window_ms=_WINDOW_FACTOR * method.window_ms)
-    return {**store.measure(build, longer, say, _PROGRAM, CASES), "question": NAME, "title": TITLE}
+    words = [f"warmup_ms={method.warmup_ms}", f"all={not method.published:d}"]
+    measured = store.measure(build, method, say, _PROGRAM, 2 * len(CASES), words)
+    return {**measured, "question": NAME, "title": TITLE}
 
 
-def details(result: store.Result) -> str:
-    return store.details(result, CASES, RATIOS)
+def _measured(result: Result) -> list[tuple[str, list[float], list[float]]]:
+    rates = result["rates"]
+    return [(case.label, rates[case.own], rates[case.plain]) for case in CASES if case.own in rates]
+
+
+def panels(result: Result) -> list[bars.Panel]:
+    return [bars.Panel(f"{label.replace('`', '')} (more is better)", "/s", {_OWN: own, _PLAIN: plain}, [_OWN])
+            for label, own, plain in _measured(result)]
+
+
+def details(result: Result) -> str:
+    rows = ([label, spread.cell(own, "/s"), spread.cell(plain, "/s"), spread.cell(spread.ratios(own, plain), digits=2)]
+            for label, own, plain in _measured(result))
+    return f"{store.method_sentence(result)}\n\n{table(['Case', _OWN, _PLAIN, 'Ratio within a round'], rows)}"

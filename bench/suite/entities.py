@@ -1,24 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """The benchmark `entities`: what a tell, a rolling restart, a failover and many shards cost."""
 
-import statistics
+import functools
 from pathlib import Path
-from typing import Any, Callable
+from typing import Callable
 
-from .actors import Method, Run
-from .markdown import figure, table
+from . import series, spread
+from .actors import Method
+from .markdown import table
 from .programs import RUN_SECONDS_MAX, machine, told_by
+from .series import Result
 
 NAME = "entities"
 TITLE = "Sharded entities: tells, a rolling restart, failover, and the number of shards"
 TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves", "bench/entity_costs")
+PUBLISHED_TARGETS = TARGETS[2:]
 # These cases only wait for a timeout, so one trial is enough.
 ONCE = "patient"
+_PUBLISHED = ("idle", "rolling", "killed", "early-crash-3", "early-freeze-3", f"{ONCE}-freeze-3")
+_SIDE = "muster"
 SIGNALS = {"crash": "SIGKILL", "freeze": "SIGSTOP"}
 HOSTS = (3, 10, 50)
 CALM_SECONDS = 7  # longer than any wait that a join can cause
-
-Result = dict[str, Any]
 
 
 def _commands(method: Method) -> dict[str, list[str]]:
@@ -50,33 +53,29 @@ def _commands(method: Method) -> dict[str, list[str]]:
 
 
 def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
-    """Returns the content of entities.json. Each round runs every case, except ONCE. Raises rounds.Failed."""
+    """Returns the content of entities.json."""
     hardware = machine()
-    commands = _commands(method)
-    runs: dict[str, list[Run]] = {name: [] for name in commands}
-    for number in range(method.rounds):
-        for name, (program, *words) in commands.items():
-            if number == 0 or not name.startswith(ONCE):
-                runs[name].append(told_by([str(build / program), *words], RUN_SECONDS_MAX))
-        say(f"round {number + 1} of {method.rounds}")
-    return {"question": NAME, "title": TITLE, "machine": hardware, "method": vars(method), "runs": runs}
+    cells = {name: {_SIDE: functools.partial(told_by, [str(build / program), *words], RUN_SECONDS_MAX)}
+             for name, (program, *words) in _commands(method).items() if name in _PUBLISHED or not method.published}
+    once = [name for name in cells if name.startswith(ONCE)]
+    return {"question": NAME, "title": TITLE, "machine": hardware, "method": vars(method),
+            **series.measure(cells, method.rounds, say, once)}
 
 
 def details(result: Result) -> str:
     runs = result["runs"]
 
     def values(case: str, key: str) -> list[float]:
-        return [run[key] for run in runs[case]]
+        return series.values(result, case, _SIDE, key)
 
     def ratios(case: str, base: str, key: str) -> list[float]:
-        return [value / other for value, other in zip(values(case, key), values(base, key))]
+        return spread.ratios(values(case, key), values(base, key))
 
     def row(what: str, figures: list[float], unit: str = "") -> list[str]:
-        shown = statistics.median(figures), max(figures)
-        return [what, *(f"{figure(value)} {unit}".strip() for value in shown)]
+        return [what, spread.cell(figures, f" {unit}".rstrip())]
 
-    stable_after = runs[f"{ONCE}-freeze-3"][0]["stable_after_s"]
-    settings = {"early": "`failover-after` 1.5 s", ONCE: f"only `stable-after` {stable_after:.0f} s (one trial)"}
+    stable_after = max(values(f"{ONCE}-freeze-3", "stable_after_s"), default=0)
+    settings = {"early": "`failover-after` 1.5 s", ONCE: f"only `stable-after` {stable_after:.0f} s"}
     rows = [
         row("CPU per tell, a million entities", values("entity-1m", "cpu_ns_per_msg"), "ns"),
         row("The same, relative to `actor-100k`", ratios("entity-1m", "actor-100k", "cpu_ns_per_msg")),
@@ -106,4 +105,5 @@ def details(result: Result) -> str:
         row("CPU to start, spread and move 10 000 shards", values("shards-10k", "cpu_ms"), "ms"),
         row("The same, relative to 1 000 shards", ratios("shards-10k", "shards-1k", "cpu_ms")),
     ]
-    return f"{result['method']['rounds']} rounds.\n\n" + table(["Figure", "Median", "Worst"], rows)
+    measured = table(["Case", "Figure"], (cells for cells in rows if cells[1]))
+    return "\n\n".join([f"Medians of {result['method']['rounds']} rounds.", measured, *series.notes(result)])

@@ -25,13 +25,29 @@ def run_alone(modules: Path, tuning: Sequence[str], words: Sequence[str], module
                     *tuning, "-run", module, "sender", *words], RUN_SECONDS_MAX)
 
 
-def run(modules: Path, tuning: Sequence[str], words: Sequence[str], module: str = "erlang_actors") -> dict[str, float]:
+def _tls_flags(folder: Path) -> list[str]:
+    """TLS 1.3 with muster's cipher. The handshake is not measured, so the certificate is signed by itself."""
+    key, certificate, settings = (folder / name for name in ("key.pem", "certificate.pem", "tls.conf"))
+    made = subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                           "-subj", "/CN=bench", "-keyout", str(key), "-out", str(certificate)],
+                          capture_output=True, text=True)
+    if made.returncode != 0:
+        raise Failed(f"openssl made no certificate: {made.stderr.strip()[-300:]}")
+    common = """{versions, ['tlsv1.3']}, {ciphers, "TLS_AES_128_GCM_SHA256"}, {verify, verify_none}"""
+    settings.write_text(f'[{{server, [{common}, {{certfile, "{certificate}"}}, {{keyfile, "{key}"}}]}}, '
+                        f"{{client, [{common}]}}].\n", encoding="utf-8")
+    return ["-proto_dist", "inet_tls", "-ssl_dist_optfile", str(settings)]
+
+
+def run(modules: Path, tuning: Sequence[str], words: Sequence[str], module: str = "erlang_actors",
+        has_tls: bool = False) -> dict[str, float]:
     """Returns the sender's result. `modules` is the directory of the compiled modules, and `tuning` has erl flags."""
     def command(role: str, *flags: str) -> list[str]:
-        return ["erl", "-noshell", "-pa", str(modules.resolve()), *FLAGS, *tuning, "-name", f"{role}@127.0.0.1",
-                *flags, "-run", module, role, *words]
+        return ["erl", "-noshell", "-pa", str(modules.resolve()), *FLAGS, *tuning, *tls, "-name",
+                f"{role}@127.0.0.1", *flags, "-run", module, role, *words]
 
     with tempfile.TemporaryDirectory() as home:
+        tls = _tls_flags(Path(home)) if has_tls else []
         cookie = Path(home, ".erlang.cookie")
         cookie.write_text(secrets.token_hex(16), encoding="ascii")
         cookie.chmod(0o400)

@@ -4,8 +4,7 @@
 import statistics
 from typing import Any, Callable, NamedTuple
 
-from . import clusters, durable, patterns, round_trips
-from .actor_report import FORMATS
+from . import clusters, durable, patterns, round_trips, spread
 from .clusters import freezes, report, updates
 from .clusters.outcomes import Outcome, was_saturated
 from .clusters.systems import DEFAULTS, DETECTION, MEMBERLIST, MUSTER, THROUGHPUT
@@ -18,7 +17,7 @@ Row = list[str]  # the measure, its conditions, muster's figure, the peer, and i
 
 _TUNINGS = {DEFAULTS: "default settings", DETECTION: "both tuned for detection, at equal packets",
             THROUGHPUT: "both tuned for throughput"}
-_PAIR = "2 processes with 1 worker each, TCP without TLS"
+_PAIR = "2 processes with 1 worker each"
 
 
 def _cluster_row(result: Result, measure: str, tuning: str, measurement: str, key: str) -> Row:
@@ -59,26 +58,24 @@ def _of_clusters(result: Result) -> list[Row]:
 
 
 def _of_patterns(result: Result) -> list[Row]:
-    (row,) = (row for row in result["rows"] if (row["pattern"], row["nodes"], row["workers"]) == ("mesh", 2, 1))
-    if missing := [peer for peer in patterns.PEERS if peer not in row["rates"]]:
-        raise ValueError(f"the headline needs {' and '.join(missing)}; run src/tools/setup peers")
-    rates = {library: statistics.median(rounds) for library, rounds in row["rates"].items()}
-    peer = max(patterns.PEERS, key=rates.__getitem__)
-    text = FORMATS["msgs_per_s"]
-    return [["Tells between random actors", _PAIR, text(rates["muster"]), peer, text(rates[peer])]]
+    rates = patterns.rates(result, patterns.HEADLINE.label)
+    if missing := [peer for peer in patterns.PEERS if not rates[peer]]:
+        raise ValueError(f"the headline needs {' and '.join(missing)}; run src/tools/setup peers bench")
+    peer = max(patterns.PEERS, key=lambda peer: statistics.median(rates[peer]))
+    return [["Tells between random actors", f"{_PAIR}, without TLS", spread.cell(rates["muster"], "/s"), peer,
+             spread.cell(rates[peer], "/s")]]
 
 
 def _of_round_trips(result: Result) -> list[Row]:
-    sides = result["cases"]["pingpong"]
-    if "Erlang" not in sides:
+    own, erlang = (spread.cell(round_trips.figures(result, "tls", side), " µs") for side in ("muster", "Erlang"))
+    if not erlang:
         raise ValueError("the headline needs Erlang; run src/tools/setup peers")
-    own, erlang = (f"{figure(1e6 / statistics.median(sides[side]))} µs" for side in ("own uring", "Erlang"))
-    return [["A round trip between two actors", _PAIR, own, "Erlang", erlang]]
+    return [["A round trip between two actors", f"{_PAIR}, TLS 1.3 for both systems", own, "Erlang", erlang]]
 
 
 def _of_durable(result: Result) -> list[Row]:
     def row(measure: str, own: str, plain: str, peer: str) -> Row:
-        own_rate, plain_rate = (f"{figure(statistics.median(result['rates'][case]))}/s" for case in (own, plain))
+        own_rate, plain_rate = (spread.cell(result["rates"][case], "/s") for case in (own, plain))
         return [measure, "1 node, 1 000 clients, a local PostgreSQL", own_rate, peer, plain_rate]
 
     return [row("Updates of durable entities", "durable", "plain", "plain SQL, 8 connections"),

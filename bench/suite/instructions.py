@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Callable, Optional
 
-from . import baselines, callgrind
+from . import baselines, callgrind, spread
 from .actors import Method
 from .baselines import OWN, Baseline
 from .markdown import figure, table
@@ -85,19 +85,23 @@ def _count(build: Path, case: Case, shorter: int, profiles: Path) -> Counts:
 
 def measure(build: Path, method: Method, say: Callable[[str], None], baseline: Optional[Baseline],
             profiles: Path) -> Result:
-    """Returns the content of instructions.json. Each case runs once for each library. Raises rounds.Failed."""
+    """Returns the content of instructions.json. Raises rounds.Failed.
+
+    Each case runs once for each library. The published form runs it twice, and keeps the totals of both runs."""
     if not shutil.which("valgrind"):
         raise Failed("valgrind is not installed; run src/tools/setup bench")
     hardware = machine()
     counts: dict[str, dict[str, Counts]] = {name: {} for name in CASES}
-    for name, case in CASES.items():
+    totals: dict[str, list[float]] = {name: [] for name in CASES}
+    for name, case in [*CASES.items()] * (2 if method.published else 1):
         for library, folder in baselines.folders(build, baseline).items():
             say(f"{name}, {library}")
             counts[name][library] = _count(folder, case, _QUICK_SHORTER if method.quick else 1,
                                            profiles / library / name)
+        totals[name].append(sum(thread["instructions"] for thread in counts[name][OWN].values()))
     say(f"the files for callgrind_annotate are in {profiles}")
     return {"question": NAME, "title": TITLE, "machine": hardware, "method": {"quick": method.quick},
-            "baseline": baseline.described if baseline else None, "counts": counts}
+            "baseline": baseline.described if baseline else None, "counts": counts, "totals": totals}
 
 
 def details(result: Result) -> str:
@@ -113,7 +117,7 @@ def details(result: Result) -> str:
     labels = {**THREADS, _OTHER: "other threads"}
     rows = []
     for name, case in result["counts"].items():
-        rows.append([CASES[name].label, "**all**", *cells(case, list(labels))])
+        rows.append([CASES[name].label, "**all**", spread.cell(result["totals"][name]), *cells(case, list(labels))[1:]])
         least = _SHOWN_SHARE_MIN * total(case[OWN], list(labels), "instructions")
         rows += [["", label, *cells(case, [thread])] for thread, label in labels.items()
                  if any(total(counts, [thread], "instructions") >= least for counts in case.values())]

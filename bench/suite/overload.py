@@ -15,7 +15,6 @@ Result = dict[str, Any]
 
 _PROGRAM = "bench/overload"
 TARGETS = (_PROGRAM,)
-CHART = "charts/overload.svg"  # relative to performance.md
 
 CAPACITY = 1000  # turns per second
 LOADS = (0.5, 0.9, 1.25, 2, 5, 10)
@@ -46,6 +45,5 @@ def details(result: Result) -> str:
     return "\n\n".join([
         f"One run of {method['window_ms']} ms each, after {method['warmup_ms']} ms of warm-up. "
         f"A turn takes {figure(method['turn_us'])} µs, and the timeout is {method['timeout_ms']} ms.",
-        f"![{TITLE}]({CHART})",
         table(["Offered", "Answered", "Refused", "Timed out", "Answered without `asks_expire`"],
               ([f"{figure(rate)}/s" for rate in row] for row in rows))])

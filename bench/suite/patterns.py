@@ -1,21 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """The benchmark `patterns`: actors that tell and ask each other, in muster, Erlang and CAF."""
 
-import statistics
+import functools
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Callable
+from typing import Callable, Iterable, NamedTuple
 
-from . import erlang
-from .actor_report import FORMATS, method_sentence
+from . import bars, erlang, series, spread
+from .actor_report import method_sentence
 from .actors import Method
-from .markdown import figure, table
+from .markdown import table
 from .programs import RUN_SECONDS_MAX, machine, told_by
+from .series import Result, Run
 
 NAME = "patterns"
-TITLE = "Actors that tell and ask each other"
-
-Result = dict[str, Any]
+TITLE = "Operations a second of actors that tell and ask each other"
 
 PROGRAMS = {"muster": "bench/patterns", "Erlang": "bench/peers/erlang_patterns.beam",
             "CAF": "bench/peers/peer_caf_patterns"}
@@ -38,8 +37,8 @@ class Pattern:
         return [f"pattern={self.kind}", f"flight={min(self.flight, 10) if quick else self.flight}", f"actors={actors}"]
 
 
+PINGPONG = Pattern("pairs")  # round_trips.py measures it
 PATTERNS = {
-    "pingpong": Pattern("pairs"),
     "1 000 pairs": Pattern("pairs", 1000),
     "bank": Pattern("bank", 1000),
     "ring, 1 token": Pattern("ring", 1, 1000),
@@ -49,62 +48,59 @@ PATTERNS = {
 }
 
 
-def tunings_of(peer: str, nodes: int) -> list[str]:
-    return ["", TUNINGS[peer]] if nodes == 2 else [""]
+class Case(NamedTuple):
+    pattern: str
+    nodes: int
+    workers: int
+
+    @property
+    def label(self) -> str:
+        nodes = "two nodes" if self.nodes == 2 else "one node"
+        return f"{self.pattern}: {nodes}, {'two workers' if self.workers == 2 else 'one worker'}"
 
 
-def rate_of(build: Path, library: str, tuning: str, words: list[str], nodes: int, workers: int) -> float:
-    """One run. `words` name the same nodes and workers."""
-    path = build / PROGRAMS[library]
-    if library != "Erlang":
-        return float(told_by([str(path), *tuning.split(), *words], RUN_SECONDS_MAX)["ops_per_s"])
-    arguments = (path.parent, ["+S", str(workers), *tuning.split()], words, path.stem)
-    return (erlang.run(*arguments) if nodes == 2 else erlang.run_alone(*arguments))["ops_per_s"]
+HEADLINE = Case("mesh", 2, 1)
+_PUBLISHED = (HEADLINE, Case("1 000 pairs", 2, 1), Case("mesh", 1, 2), Case("bank", 1, 2))
+_ALL = tuple(Case(pattern, nodes, workers) for nodes, workers in SETUPS for pattern in PATTERNS)
 
 
-def _compare(build: Path, method: Method, pattern: Pattern, nodes: int, workers: int) -> Result:
-    words = [*pattern.words(nodes, method.quick), f"nodes={nodes}", f"workers={workers}", *method.window_words]
+def peer_sides(build: Path, peers: Iterable[str], words: list[str], nodes: int,
+               workers: int) -> dict[str, Callable[[], Run]]:
+    """Of the peers that are installed. `words` name the same nodes and workers. Only Erlang takes tls=1."""
+    def run(peer: str, tuning: str) -> Run:
+        path = build / PROGRAMS[peer]
+        if peer != "Erlang":
+            return told_by([str(path), *tuning.split(), *words], RUN_SECONDS_MAX)
+        arguments = (path.parent, ["+S", str(workers), *tuning.split()], words, path.stem)
+        return erlang.run(*arguments, has_tls="tls=1" in words) if nodes == 2 else erlang.run_alone(*arguments)
 
-    def run(library: str, tuning: str) -> float:
-        return rate_of(build, library, tuning, words, nodes, workers)
-
-    rates = {"muster": [run("muster", "")]}
-    tunings = {"muster": ""}
-    for peer in (peer for peer in PEERS if (build / PROGRAMS[peer]).is_file()):
-        rate, tunings[peer] = max((run(peer, one), one) for one in tunings_of(peer, nodes))
-        rates[peer] = [rate]
-    order = list(rates)
-    for _ in range(1, method.rounds):
-        order.reverse()
-        for library in order:
-            rates[library].append(run(library, tunings[library]))
-    return {"nodes": nodes, "workers": workers, "rates": rates, "tunings": tunings}
+    return {peer: series.Fastest(functools.partial(run, peer), ["", TUNINGS[peer]] if nodes == 2 else [""])
+            for peer in peers if (build / PROGRAMS[peer]).is_file()}
 
 
 def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
-    """Returns the content of patterns.json. Raises rounds.Failed."""
+    """Returns the content of patterns.json."""
+    def sides(case: Case) -> dict[str, Callable[[], Run]]:
+        words = [*PATTERNS[case.pattern].words(case.nodes, method.quick), f"nodes={case.nodes}",
+                 f"workers={case.workers}", *method.window_words]
+        own = functools.partial(told_by, [str(build / PROGRAMS["muster"]), *words], method.seconds_max)
+        return {"muster": own, **peer_sides(build, PEERS, words, case.nodes, case.workers)}
+
     hardware = machine()
-    rows = []
-    for nodes, workers in SETUPS:
-        for name, pattern in PATTERNS.items():
-            say(f"{name}, nodes={nodes} workers={workers}")
-            rows.append({"pattern": name, **_compare(build, method, pattern, nodes, workers)})
-    return {"question": NAME, "title": TITLE, "machine": hardware,
-            "method": {**vars(method), "warmup_ms": method.warmup_ms}, "rows": rows}
+    cells = {case.label: sides(case) for case in (_PUBLISHED if method.published else _ALL)}
+    return {"question": NAME, "title": TITLE, "machine": hardware, "method": method.described,
+            **series.measure(cells, method.rounds, say)}
 
 
-def _rate(row: Result, library: str) -> str:
-    return FORMATS["msgs_per_s"](statistics.median(row["rates"][library])) if library in row["rates"] else ""
+def rates(result: Result, label: str) -> dict[str, list[float]]:
+    return {library: series.values(result, label, library, "ops_per_s") for library in PROGRAMS}
 
 
-def _ratios(row: Result) -> list[str]:
-    rates = row["rates"]
-    return [figure(statistics.median(own / other for own, other in zip(rates["muster"], rates[peer])), 2)
-            if peer in rates else "" for peer in PEERS]
+def panels(result: Result) -> list[bars.Panel]:
+    return [bars.Panel(f"{label} (more is better)", "/s", rates(result, label), ["muster"]) for label in result["runs"]]
 
 
 def details(result: Result) -> str:
-    rows = ([row["pattern"], str(row["nodes"]), str(row["workers"]), *(_rate(row, one) for one in PROGRAMS),
-             *_ratios(row)] for row in result["rows"])
-    head = ["Pattern", "Nodes", "Workers", *PROGRAMS, *(f"Ratio to {peer}" for peer in PEERS)]
-    return f"{method_sentence(result)}\n\n{table(head, rows)}"
+    rows = ([label, *(spread.cell(values, "/s") for values in rates(result, label).values())]
+            for label in result["runs"])
+    return "\n\n".join([method_sentence(result), table(["Pattern", *PROGRAMS], rows), *series.notes(result)])

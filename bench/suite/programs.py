@@ -14,6 +14,8 @@ RUN_SECONDS_MAX = 150
 # A paced run takes about so long.
 PACED_SECONDS = 1.0
 PACED_MESSAGES_MAX = 2_000_000
+# Of a program that runs for a time.
+WINDOW_MS = 500
 
 
 def told_by(command: list, seconds_max: float) -> dict:
@@ -29,7 +31,7 @@ def told_by(command: list, seconds_max: float) -> dict:
 
 
 class Runner:
-    """Runs sides of questions. `shorter` divides the messages of every run."""
+    """Runs sides of questions. `shorter` divides the messages or the time of every run."""
 
     def __init__(self, build: Path, shorter: int = 1):
         self.build = build
@@ -59,7 +61,11 @@ class Runner:
 
     def _run(self, program: Program, words: tuple, messages: int) -> dict:
         # Of two words with one name the first one counts: the program's own.
-        command = [str(self.path_of(program)), *program.words, *words, f"n={messages}"]
+        command = [str(self.path_of(program)), *program.words, *words]
+        if program.is_timed:
+            window_ms = WINDOW_MS // self.shorter
+            return told_by([*command, f"warmup_ms={window_ms // 3}", f"window_ms={window_ms}"], RUN_SECONDS_MAX)
+        command.append(f"n={messages}")
         result = told_by(command, RUN_SECONDS_MAX)
         if result["n"] <= 0:
             raise Failed(f"{' '.join(command)}: it moved no message")

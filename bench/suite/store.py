@@ -4,7 +4,7 @@
 import statistics
 import sys
 from pathlib import Path
-from typing import Any, Callable, Mapping, Sequence
+from typing import Any, Callable, Sequence
 
 from .actors import Method
 from .markdown import figure, table
@@ -33,28 +33,33 @@ RATIOS = (
 
 
 def measure(build: Path, method: Method, say: Callable[[str], None], program: str = _PROGRAM,
-            cases: Mapping[str, str] = CASES) -> Result:
+            cases: int = len(CASES), more: Sequence[str] = ()) -> Result:
     """Returns the content of store.json. Each round runs every case once, on one server. Raises rounds.Failed."""
     say("the database is in the temporary directory; TMPDIR chooses another disk")
     hardware = machine()
     words = [f"keys={1000 if method.quick else 10_000}", f"rounds={method.rounds}", f"window_ms={method.window_ms}"]
     # A case can take longer than its window, and may wait for seconds before and after it.
-    seconds = RUN_SECONDS_MAX + method.rounds * len(cases) * (1 + 2 * method.window_ms / 1000)
-    rates = told_by([sys.executable, "-B", str(_WITH_SERVER), str(build / program), *words], seconds)
+    seconds = RUN_SECONDS_MAX + method.rounds * cases * (1 + 2 * method.window_ms / 1000)
+    rates = told_by([sys.executable, "-B", str(_WITH_SERVER), str(build / program), *words, *more], seconds)
     return {"question": NAME, "title": TITLE, "machine": hardware, "method": vars(method), "rates": rates}
 
 
-def details(result: Result, cases: Mapping[str, str] = CASES,
-            compared: Sequence[tuple[str, str, str]] = RATIOS) -> str:
-    rates, method = result["rates"], result["method"]
+def method_sentence(result: Result) -> str:
+    method = result["method"]
+    return (f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, "
+            f"with {figure(result['rates']['keys'])} keys.")
+
+
+def details(result: Result) -> str:
+    rates = result["rates"]
 
     def spread(above: str, below: str) -> list[str]:
         ratios = [one / other for one, other in zip(rates[above], rates[below])]
         return [figure(ratio) for ratio in (statistics.median(ratios), min(ratios), max(ratios))]
 
     return "\n\n".join([
-        f"Medians of {method['rounds']} rounds of {method['window_ms']} ms, with {figure(rates['keys'])} keys.",
+        method_sentence(result),
         table(["Case", "Updates"],
-              ([label, f"{figure(statistics.median(rates[name]))}/s"] for name, label in cases.items())),
+              ([label, f"{figure(statistics.median(rates[name]))}/s"] for name, label in CASES.items())),
         table(["Ratio within a round", "Median", "Lowest", "Highest"],
-              ([label, *spread(above, below)] for label, above, below in compared))])
+              ([label, *spread(above, below)] for label, above, below in RATIOS))])

@@ -8,14 +8,17 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from xml.etree import ElementTree
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
-from suite import actors, callgrind, markdown, patterns, published, round_trips, workers  # noqa: E402
+from suite import actor_report, actors, callgrind, io_loops, markdown, patterns, published  # noqa: E402
+from suite import round_trips, series, spread, workers  # noqa: E402
+from suite.rounds import Failed  # noqa: E402
 
-PAGES = ('README.md', 'src/doc/performance.md', 'bench/README.md')
+PAGES = ('README.md', 'src/doc/performance.md', 'bench/README.md', 'bench/clusters.md')
 # Prints a program's line, with the rate in $rate.
 REPORT = ('printf \'{"msgs_per_s":%s,"cpu_ns_per_msg":250,"receiver_cpu_ns":%s,"loop_cpu_ns":40,"words":"%s"}\' '
           '"$rate" "${cpu:-100}" "$*"')
@@ -28,6 +31,7 @@ class Suite(unittest.TestCase):
         for page in PAGES:
             (self.root / page).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / page, self.root / page)
+        (self.root / 'src/doc/charts').mkdir()
         self.json = self.root / 'actors.json'
         self.reports(actors.BASELINE.file, 20e6)
         self.program(actors.MUSTER[0].file, 'case "$*" in *workers=*) rate=3e6;; *) rate=6e6;; esac\n' + REPORT)
@@ -57,7 +61,7 @@ class Suite(unittest.TestCase):
         result, _ = self.measure('--workload=actor-1k', '--workload=actor-100k', *arguments)
         for name, rate in (('actor-1k', 1.2e6), ('actor-100k', 1e5)):
             libraries = result['workloads'][name]['libraries']
-            libraries['Erlang'] = {**libraries['CAF'], 'msgs_per_s': rate}
+            libraries['Erlang'] = {**libraries['CAF'], 'runs': [{'msgs_per_s': rate, 'cpu_ns_per_msg': 1}]}
         self.json.write_text(json.dumps(result))
         return result
 
@@ -119,15 +123,22 @@ class Suite(unittest.TestCase):
 
     def test_entities_run_their_own_program_beside_the_same_baseline(self):
         self.reports('bench/entity_tells', 4e6)
-        _, output = self.measure('--workload=entity-100k')
-        self.assertIn('| `entity-100k` | 0.20 | 0.20 | | 40.0 ns | 40.0 ns | |', output)
+        libraries = self.measure('--workload=entity-100k')[0]['workloads']['entity-100k']['libraries']
+        self.assertEqual([libraries[name]['share'] for name in ('io_uring', 'epoll')], [0.2, 0.2])
 
     def test_the_pages_show_rates_and_costs_beside_the_actor_peers(self):
-        self.with_erlang()
+        self.with_erlang('--rounds=2')
         self.assertEqual(self.publish().returncode, 0)
         page = self.pages(self.root)[1]
-        self.assertIn('| `actor-1k` | 6.00 M/s | 6.00 M/s | 3.00 M/s | 0.300 M/s | 1.20 M/s | | 20.0 M/s |', page)
-        self.assertIn('| `actor-1k` | 0.30 | 0.30 | 0.15 | 40.0 ns | 40.0 ns | 40.0 ns |', page)
+        self.assertIn('| Workload | io_uring | epoll | mailboxes | CAF | Erlang | ideal |', page)
+        self.assertIn('| 3.00 M/s (3.00 to 3.00) | 0.300 M/s (0.300 to 0.300) | 1.20 M/s (one trial) |', page)
+        self.assertIn('| `actor-1k` | 40.0 ns (40.0 to 40.0) |', page)
+
+    def test_the_published_form_has_fewer_workloads_and_no_peers(self):
+        result, output = self.measure('--published', '--rounds=2')
+        self.assertEqual(tuple(result['workloads']), actors.PUBLISHED)
+        self.assertIn('Medians of 2 rounds of 1000 ms', output)
+        self.assertNotIn('CAF', output.partition('\n\n')[2])
 
     def test_each_network_of_caf_runs_with_its_own_fastest_tuning(self):
         self.program(actors.CAF.file, 'case "$*" in network=caf*sharing*) rate=2e5;; network=caf*) rate=1e5;; '
@@ -145,12 +156,11 @@ class Suite(unittest.TestCase):
         return self.measure(*arguments, only='workers')
 
     def test_workers_are_compared_with_the_loop_and_with_each_other(self):
-        self.measure_workers()
-        self.assertEqual(self.publish().returncode, 0)
+        _, output = self.measure_workers()
         for row in ('| mailboxes, 8 workers | 8.00 M/s | 130 ns | 40.0 ns |',
                     'on a worker to handlers on the loop | 0.750 |', '2 workers to 1, 1 µs handlers | 1.67 |',
                     "| Receiver's CPU per tell: 8 workers to 1 | 1.30 |"):
-            self.assertIn(row, self.pages(self.root)[1])
+            self.assertIn(row, output)
 
     def test_a_ratio_of_workers_pairs_the_runs_of_one_round(self):
         result, _ = self.measure_workers('--rounds=3')
@@ -163,9 +173,7 @@ class Suite(unittest.TestCase):
         result = self.with_erlang('--rounds=3')
         for run, ms in zip(result['workloads']['actor-100k']['libraries']['epoll']['runs'], (0.1, 47, 0.2)):
             run['receive_ms_max'] = ms
-        self.json.write_text(json.dumps(result))
-        self.publish()
-        self.assertIn('took 47 ms, in `actor-100k`', self.pages(self.root)[1])
+        self.assertIn('took 47 ms, in `actor-100k`', actor_report.details(result))
 
     def test_a_missing_actor_peer_is_published_as_not_run(self):
         self.measure('--workload=actor-1k', '--workload=actor-100k')
@@ -180,40 +188,86 @@ class Suite(unittest.TestCase):
 
     def test_patterns_show_a_peer_at_its_fastest_and_change_only_their_rows_of_the_readme(self):
         result = self.measure_patterns()
-        for row in result['rows']:
-            row['rates']['Erlang'] = [5e5, 5e5]
+        for sides in result['runs'].values():
+            sides['Erlang'] = [{'ops_per_s': 5e5}, {'ops_per_s': 5.2e5}]
         self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
         readme, page = self.pages(self.root)
-        self.assertIn('| bank | 2 | 1 | 0.600 M/s | 0.500 M/s | 0.200 M/s | 1.2 | 3.0 |', page)
+        self.assertIn('| bank: two nodes, one worker | 600 000/s (600 000 to 600 000) | 510 000/s (500 000 to 520 000) '
+                      '| 200 000/s (200 000 to 200 000) |', page)
         changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
-        self.assertEqual(changed, ['| Tells between random actors | 2 processes with 1 worker each, TCP without TLS '
-                                   '| 0.600 M/s | Erlang | 0.500 M/s |'])
+        self.assertEqual(changed, ['| Tells between random actors | 2 processes with 1 worker each, without TLS '
+                                   '| 600 000/s (600 000 to 600 000) | Erlang | 510 000/s (500 000 to 520 000) |'])
 
     def test_patterns_without_a_peer_are_not_published(self):
         self.measure_patterns()
         self.assert_refused('the headline needs Erlang')
 
-    def test_round_trips_pair_the_runs_of_one_round_with_the_baseline_and_with_epoll(self):
+    def measure_round_trips(self, *arguments):
         for file in round_trips.BASELINE_TARGETS:
-            self.program(file, 'case "$*" in *epoll*) r=500;; *) r=1000;; esac; '
-                               'printf \'{"ops_per_s":%s,"msgs_per_s":%s,"p99_us":80,"cpu_ms_per_s":2}\' $r $r')
-        result, output = self.measure('--rounds=3', only='round-trips')
-        self.assertIn('| tells of 1 MiB to a worker | io_uring | 1 050 MB/s | |\n', output)
-        self.assertIn('| pingpong: io_uring to epoll | 2.00 | 2.00 | 2.00 |\n', output)
-        result['baseline'] = {'version': '0.5.0', 'commit': 'abc1234'}
-        for sides in result['cases'].values():
-            sides.update({side.replace('own', 'baseline'): [250, 500, 2000] for side in sides})
-        self.json.write_text(json.dumps(result))
+            self.program(file, 'case "$*" in *epoll*) r=500;; *tls=1*) r=800;; *) r=1000;; esac; '
+                               'printf \'{"ops_per_s":%s,"p99_us":80,"cpu_ms_per_s":2}\' $r')
+        return self.measure('--rounds=4', *arguments, only='round-trips')[0]
+
+    def test_the_readme_has_the_round_trip_with_tls_on_both_sides(self):
+        result = self.measure_round_trips('--published')
         self.assert_refused('the headline needs Erlang')
-        result['cases']['pingpong']['Erlang'] = [800, 800, 800]
+        result['runs']['tls']['Erlang'] = [{'ops_per_s': rate} for rate in (400, 400, 500, 500)]
+        self.json.write_text(json.dumps(result))
+        self.assertIn('figures marked as unsteady: 1;', self.publish().stdout)
+        readme, page = self.pages(self.root)
+        self.assertIn('TLS 1.3 for both systems | 1 250 µs (1 250 to 1 250) | Erlang '
+                      '| 2 250 µs (2 000 to 2 500, unsteady) |', readme)
+        self.assertIn('| two nodes, without TLS | 1 000 µs (1 000 to 1 000) | 2 000 µs (2 000 to 2 000) | | |', page)
+        self.assertIn('](charts/round-trips.svg)', page)
+        chart = ElementTree.parse(self.root / 'src/doc/charts/round-trips.svg')
+        self.assertIn('2 250 µs (unsteady)', chart.getroot().itertext())
+
+    def test_a_baseline_is_compared_within_each_round_and_is_not_published(self):
+        result = self.measure_round_trips()
+        result['baseline'] = {'version': '0.5.0', 'commit': 'abc1234'}
+        result['runs']['tls']['Erlang'] = result['runs']['tls']['muster']
+        result['runs']['tls']['muster, baseline'] = [{'ops_per_s': rate} for rate in (400, 800, 800, 400)]
+        self.assertIn('| 0.750 (0.500 to 1.00) |', round_trips.details(result))
         self.json.write_text(json.dumps(result))
         self.assertEqual(self.publish().returncode, 0)
-        readme, page = self.pages(self.root)
-        self.assertIn('| A round trip between two actors | 2 processes with 1 worker each, TCP without TLS '
-                      '| 1 000 µs | Erlang | 1 250 µs |', readme)
-        self.assertIn('| pingpong | io_uring | 1 000/s | 500/s | 800/s | 2.00 | 0.500 | 4.00 |', page)
-        self.assertIn('beside 0.5.0 (commit abc1234)', self.pages(self.root)[1])
+        self.assertNotIn('0.5.0', self.pages(self.root)[1])
+
+    def measure_io_loops(self, loops_ns, *arguments, status=0):
+        self.program(io_loops.TARGETS[0],
+                     f'case $1 in io_loops=0) t=8000;; *) t=\'400,"io_loops_cpu_ns":{loops_ns}\';; esac; '
+                     'printf \'{"msgs_per_s":9,"loop_cpu_ns":%s,"words":"%s"}\' "$t" "$*"')
+        return self.measure(*arguments, status=status, only='io-loops')[0]
+
+    def test_io_loops_compare_the_busiest_thread_and_all_threads_with_the_one_loop(self):
+        result = self.measure_io_loops([2000, 2400, 4800], '--io-loops', '3')
+        self.assertIn('io_loops=3 asks=512 tls=1 api=plain actors=1000 peers=32',
+                      result['runs']['asks-tls']['3'][0]['words'])
+        self.assertEqual(self.publish().returncode, 0)
+        self.assertIn('| tells of 4 KiB | 3 | 4.80 µs | 0.60 | 9.60 µs | 1.2 | 9.00/s |',
+                      self.pages(self.root)[1].replace(' (one trial)', ''))
+
+    def test_io_loops_whose_threads_are_not_found_have_no_figure(self):
+        result = self.measure_io_loops([2000], status=1)
+        self.assertEqual(list(result['runs']['asks']), ['0'])
+        self.assert_refused('no CPU time of 5 network threads')
+
+    def test_a_question_without_an_answer_does_not_end_the_others(self):
+        self.program(io_loops.TARGETS[0], 'echo no JSON')
+        self.program('bench/overload', 'echo no JSON')
+        self.reports(actors.BASELINE.file, 1)
+        done = self.tool('run', '--only=overload', '--only=io-loops', '--only=actors', '--workload=actor-1',
+                         '--rounds=1', '--build', self.root, '--out', self.root)
+        self.assertEqual(done.returncode, 1)
+        self.assertEqual(sorted(path.name for path in self.root.glob('*.json')), ['actors.json', 'io-loops.json'])
+
+    def test_the_released_names_are_still_questions(self):
+        names = {line.split()[0] for line in self.tool('run', '--list').stdout.splitlines()}
+        released = ('actors workers entities patterns store durable overload caf instructions round-trips clusters '
+                    'tells tells-same-host tells-tls ping-pong ping-pong-tls ping-pong-spinning ping-pong-same-host '
+                    'ping-pong-same-host-spinning threads senders peers recipients latency gossip gossip-bytes joins '
+                    'agreement crashes silence failover false-alarms steady joins-tls large-clusters')
+        self.assertEqual(set(released.split()) - names, set())
 
     def test_a_baseline_that_cannot_be_used_is_refused_before_any_run(self):
         for only, baseline, cause in (('actors', 'HEAD', 'applies only to'), ('round-trips', self.root, 'is missing'),
@@ -226,20 +280,27 @@ class Suite(unittest.TestCase):
         self.with_erlang('--quick')
         self.assert_refused('--quick')
 
-    def write_gossip(self, *medians):
-        lines = [{'name': name, 'p50': median} for name, median in zip(published.TABLES['gossip-bytes'].rows, medians)]
-        build = {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'}
-        machine = {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}
-        self.json.write_text(json.dumps({'question': 'gossip-bytes', 'points': [{'nodes': 10, 'lines': lines}],
-                                         'build': build, 'machine': machine}))
+    def write_durable(self):
+        cases = ('durable', 'plain', 'payment', 'plain-payment')
+        self.json.write_text(json.dumps({
+            'question': 'durable', 'title': 'T', 'method': {'rounds': 2, 'window_ms': 1000},
+            'rates': {'keys': 10, **{case: [rate, rate] for case, rate in zip(cases, (400, 100, 200, 300))}},
+            'build': {'version': '7.1.0', 'commit': 'abc1234', 'compiler': 'c++ 12', 'optimization': '3'},
+            'machine': {'cores': 2, 'cpu': 'a CPU', 'kernel': '6.1'}}))
 
     def test_a_block_names_its_version_and_the_other_blocks_keep_theirs(self):
-        self.write_gossip(1, 2, 3)
+        self.write_durable()
         self.assertEqual(self.publish().returncode, 0)
         before, after = (self.pages(root)[1].split('<!-- bench: ') for root in (ROOT, self.root))
         changed = [new for old, new in zip(before, after) if old != new]
-        self.assertEqual([block.split()[0] for block in changed], ['gossip-bytes'])
+        self.assertEqual([block.split()[0] for block in changed], ['durable'])
         self.assertIn('Measured on 7.1.0 (commit abc1234): c++ 12, -O3, 2 cores (a CPU), Linux 6.1.', changed[0])
+
+    def test_the_readme_has_the_payment_beside_the_update(self):
+        self.write_durable()
+        self.assertEqual(self.publish().returncode, 0)
+        self.assertRegex(self.pages(self.root)[0], r'\| Updates of durable .* 400/s .* 100/s .*\n'
+                                                   r'\| Payments between .* 200/s .* 300/s ')
 
     def test_the_page_has_a_block_for_each_published_benchmark(self):
         for name in published.NAMES:
@@ -248,21 +309,58 @@ class Suite(unittest.TestCase):
     def test_messages_leaves_out_the_membership_benchmarks(self):
         done = self.tool('run', '--messages', '--only=joins', '--build', self.root)
         self.assertEqual(done.returncode, 2)
-        self.assertIn('there are actors, workers, entities, caf, instructions, round-trips, tells, ping-pong, '
-                      'tells-tls\n', done.stderr)
+        self.assertIn('no question joins; there are actors,', done.stderr)
 
-    def test_a_table_by_node_count_has_units_and_empty_cells(self):
-        self.write_gossip(12.34, 2345.6, 1)
-        self.assertEqual(self.publish().returncode, 0)
-        self.assertIn('| idle round | 12.3 B | | | |\n| delta | 2 350 B | | | |\n', self.pages(self.root)[1])
-
-    def test_a_table_that_lacks_a_row_is_not_published(self):
-        self.write_gossip(12.34)
-        self.assert_refused("gossip-bytes lacks 'deltas'")
+    def test_a_result_that_no_page_shows_is_skipped(self):
+        self.measure_workers()
+        self.assertIn('no page shows workers', self.publish().stdout)
+        self.assertEqual(self.pages(self.root), self.pages(ROOT))
 
     def test_another_json_file_is_not_published(self):
         self.json.write_text('{}')
         self.assert_refused('not a result of bench/run')
+
+
+class Spread(unittest.TestCase):
+    def test_a_figure_is_unsteady_if_the_halves_of_its_rounds_differ_by_over_15_percent(self):
+        self.assertEqual(spread.cell([100, 100, 100, 85, 85, 85], ' ms'), '92.5 ms (85.0 to 100)')
+        self.assertEqual(spread.cell([100, 100, 100, 84, 84, 84], ' ms'), '92.0 ms (84.0 to 100, unsteady)')
+
+    def test_one_disturbed_round_widens_the_spread_and_no_more(self):
+        self.assertEqual(spread.cell([100, 10, 100, 100, 100, 100]), '100 (10.0 to 100)')
+
+    def test_zeros_agree_and_one_round_is_called_a_trial(self):
+        self.assertEqual([spread.cell(values) for values in ([0, 0], [7], [])], ['0 (0 to 0)', '7.00 (one trial)', ''])
+
+
+class Series(unittest.TestCase):
+    def measure(self, failing_calls, once=()):
+        """Side b of case x fails in these of its calls."""
+        order = []
+
+        def side(name):
+            def run():
+                order.append(name)
+                if name == 'b' and order.count('b') in failing_calls:
+                    raise Failed('broken')
+                return {'n': len(order)}
+            return run
+        cells = {'x': {'a': side('a'), 'b': side('b')}, 'y': {'a': side('c')}}
+        return series.measure(cells, 3, lambda _: None, once), ''.join(order)
+
+    def test_each_round_runs_every_case_and_every_second_one_the_sides_backwards(self):
+        self.assertEqual(self.measure(())[1], 'abcbacabc')
+        self.assertEqual(self.measure((), once=['y'])[1], 'abcbaab')
+
+    def test_the_first_failed_run_of_a_cell_is_repeated_and_reported(self):
+        result, _ = self.measure((2,))
+        self.assertEqual(len(series.values(result, 'x', 'b', 'n')), 3)
+        self.assertEqual(series.notes(result), ['Runs that failed and were repeated: 1.'])
+
+    def test_a_cell_that_fails_twice_has_no_figure_and_the_others_go_on(self):
+        result, order = self.measure((1, 3))
+        self.assertEqual((order, result['failed']), ('abbcbacac', ['x, b: broken']))
+        self.assertEqual(series.values(result, 'x', 'b', 'n'), [])
 
 
 class Callgrind(unittest.TestCase):

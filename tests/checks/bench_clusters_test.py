@@ -20,7 +20,7 @@ sys.path.insert(0, str(ROOT / 'bench'))
 sys.dont_write_bytecode = True
 
 from suite import builds, headline, markdown  # noqa: E402
-from suite.clusters import delays, detection, driver, launcher, outcomes, report, start, updates  # noqa: E402
+from suite.clusters import delays, detection, driver, launcher, outcomes, parts, report, start, updates  # noqa: E402
 from suite.clusters import charts, churn, cluster, freezes, measurements, plans, rates, results, systems  # noqa: E402
 from suite.clusters.clocks import DRIFT_MAX, HostClock  # noqa: E402
 from suite.clusters.costs import Cost  # noqa: E402
@@ -312,6 +312,17 @@ class Driver(unittest.TestCase):
         runs = self.run_all(measure=lambda _, one: sizes.add(one.size), resume=[])
         self.assertEqual((sizes, len(runs), self.marks()), ({100, 300}, 21, {}))
 
+    def test_a_part_runs_only_its_measurements_and_only_for_muster(self):
+        def measured(name, **more):
+            titles, plan = set(), dataclasses.replace(parts.plan_of(parts.PARTS[name], plans.SHORT), **more)
+            runs = self.run_all(measure=lambda title, _: titles.add(title), plan=plan)
+            return titles, [(run['system'], run['nodes'], run['settings']['flags']) for run in runs]
+
+        self.assertEqual(measured('joins', muster_flags=('--x',)),
+                         (set(), [('muster', 10, ('--x',)), ('muster', 100, ('--x',))]))
+        self.assertEqual(measured('agreement', simulated_counts=())[0], {plans.UPDATES, plans.BATCHES, plans.CHURN})
+        self.assertEqual(measured('crashes')[0], {plans.SUSPICION, plans.SUSPICION_LOADED, plans.REMOVAL, plans.PAUSES})
+
     def test_an_error_in_the_benchmark_costs_one_measurement(self):
         def divide(title, one):
             if (title, one.size, one.system) == (plans.REMOVAL, 100, systems.Muster()):
@@ -496,11 +507,6 @@ class Tables(unittest.TestCase):
             ['10 nodes, both tuned for detection, at equal packets; CPUs full for muster', '1.50 s', 'memberlist',
              '0.400 s']])
 
-    def test_the_readme_has_the_payment_beside_the_update(self):
-        found = {'durable': [100, 300, 900], 'plain': [10, 20, 90], 'payment': [5], 'plain-payment': [7]}
-        self.assertEqual([(row[2], row[4]) for row in headline.ROWS['durable'].of({'rates': found})],
-                         [('300/s', '20.0/s'), ('5.00/s', '7.00/s')])
-
     def test_a_result_replaces_its_rows_of_the_readme_however_many_there_were(self):
         page = '<!-- bench: x -->\n| A |\n| B 1 |\n| C |\n| D |\n<!-- bench: end -->\n| B |'
         self.assertEqual(markdown.replace_rows(page, 'x', ('B', 'C'), [['B 2'], ['B 3'], ['C 1']]),
@@ -512,9 +518,9 @@ class Tables(unittest.TestCase):
     def test_one_json_file_fills_all_pages_and_brings_its_charts(self):
         root = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, root)
-        for folder in ('charts', 'operations'):
-            (root / 'src/doc' / folder).mkdir(parents=True)
-        pages = ('README.md', 'src/doc/performance.md', 'src/doc/operations/sizing.md')
+        for folder in ('src/doc/charts', 'src/doc/operations', 'bench'):
+            (root / folder).mkdir(parents=True)
+        pages = ('README.md', 'src/doc/performance.md', 'src/doc/operations/sizing.md', 'bench/clusters.md')
         for page in pages:
             shutil.copy(ROOT / page, root / page)
         (root / 'clusters.json').write_text(json.dumps(result() | {'runs': [run_of(idle=IDLE)]}))
@@ -524,7 +530,8 @@ class Tables(unittest.TestCase):
         subprocess.run([sys.executable, '-S', ROOT / 'bench/publish.py', '--root', root, root / 'clusters.json'],
                        check=True, stdout=subprocess.DEVNULL)
         self.assertIn('| default settings | not measured |', (root / pages[0]).read_text())  # it has no memberlist
-        self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 5)
+        self.assertEqual((root / pages[1]).read_text().count('Measured on 7.1.0'), 4)
+        self.assertIn('Measured on 7.1.0', (root / pages[3]).read_text())
         for name in drawn:
             self.assertEqual((root / 'src/doc/charts' / name).read_text(), f'<svg id="{name}"/>')
 

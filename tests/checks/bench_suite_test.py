@@ -96,6 +96,12 @@ class Running(unittest.TestCase):
             told = Runner(pathlib.Path(directory)).run(program, Point('p', ('payload=64',), 4000, rate_share=0.5))
             self.assertEqual(told['words'], 'own=1 mode=paced payload=64 rate=4000 n=4000')
 
+    def test_a_timed_program_gets_a_window_in_place_of_a_number_of_messages(self):
+        with tempfile.TemporaryDirectory() as directory:
+            self.program(directory, 'printf \'{"words":"%s"}\' "$*"')
+            told = Runner(pathlib.Path(directory), 5).run(Program('it', 'program', is_timed=True), Point('p', ('payload=64',), 4000))
+            self.assertEqual(told['words'], 'payload=64 warmup_ms=33 window_ms=100')
+
     def test_a_program_that_fails_or_moves_nothing_has_no_figure(self):
         for text in ('echo broken >&2; exit 3', 'exit 0', 'echo \'{"n":0}\''):
             with tempfile.TemporaryDirectory() as directory:
@@ -112,12 +118,11 @@ class Scaling(unittest.TestCase):
         self.assertEqual(scaling.values_of(scaling.Line('first', 'kill_ms', 0), runs), [1.0, 2.0, 9.0])
         self.assertEqual(scaling.values_of(scaling.Line('join', 'join_ms'), [{'join_ms': 4.0}, {'join_ms': 2.0}]), [2.0, 4.0])
 
-    def test_a_line_has_the_users_node_counts_or_its_own_or_the_questions(self):
-        plain, own, slow = scaling.Line('plain', 'ms'), scaling.Line('own', 'ms', counts=(7, 9)), scaling.Line('slow', 'ms', quick=False)
-        question = scaling.Scaling('q', 'Q', 'ms', (), (3, 5), (plain, own, slow))
-        self.assertEqual(scaling.asked(question, [plain, own], False), [(3, plain), (5, plain), (7, own), (9, own)])
-        self.assertEqual(scaling.asked(question, [own, slow], False, (4,)), [(4, own), (4, slow)])
-        self.assertEqual(scaling.asked(question, question.lines, True), [(3, plain), (7, own)])
+    def test_the_node_counts_are_the_users_or_the_questions(self):
+        question = scaling.Scaling('q', 'Q', 'ms', (), (3, 5), ())
+        self.assertEqual(scaling.asked(question, False), (3, 5))
+        self.assertEqual(scaling.asked(question, False, (9, 4)), (4, 9))
+        self.assertEqual(scaling.asked(question, True), (3,))
 
     def test_the_99th_of_100_is_not_the_slowest_of_more_than_a_hundred(self):
         self.assertEqual(scaling.summary([float(i) for i in range(1, 201)])['p99'], 198.0)

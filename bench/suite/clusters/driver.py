@@ -40,6 +40,12 @@ def _seconds_min(size: int) -> float:
     return 10 + size / 20
 
 
+def _is_scheduled(plan: Plan, setup: Setup, size: int) -> bool:
+    if plan.setups:
+        return setup in plan.setups
+    return setup.tuning == WITH_TYPES or bool(measurements.planned(plan, setup.tuning, size))
+
+
 def _mark_of_error(error: Exception) -> Outcome:
     """An error in the benchmark itself says nothing about the system, and must not end the other measurements."""
     traceback.print_exc()
@@ -131,8 +137,7 @@ class _Driver:
         self._save: Callable[[], None] = lambda: None
         self._runs = {(Setup(run["library"], run["tuning"]), run["nodes"]): run for run in kept}
         self._schedule = [(setup, size) for size in plan.counts for setup in systems.SETUPS
-                          if (setup, size) not in self._runs
-                          and (setup.tuning == WITH_TYPES or measurements.planned(plan, setup.tuning, size))]
+                          if (setup, size) not in self._runs and _is_scheduled(plan, setup, size)]
         self._finished = 0  # of the schedule
         for setup, size in self._schedule:
             self._record(setup, size, {})
@@ -200,7 +205,8 @@ class _Driver:
         if obstacle := self._obstacle(setup, size):
             return obstacle
         if setup.library == MUSTER:
-            return systems.muster(setup.tuning, size)
+            own = systems.muster(setup.tuning, size)
+            return dataclasses.replace(own, flags=own.flags + self._plan.muster_flags)
         if setup.tuning != DETECTION:
             return systems.memberlist(setup.tuning, size)
         if idle := self._latest_idle(Setup(MUSTER, DETECTION), size):
@@ -254,15 +260,15 @@ class _Driver:
 
 
 def measure(build: Path, plan: Plan, hosts: list[Host], say: Callable[[str], None], path: Path,
-            resume: Optional[Sequence[str]] = None) -> Result:
+            resume: Optional[Sequence[str]] = None, question: str = NAME, title: str = TITLE) -> Result:
     """Returns the result, which `path` has after each measurement too. Raises rounds.Failed.
 
     With `resume`, the cases in `path` are kept, except those that it names, or else the aborted ones."""
     build = build.resolve()
     began = time.monotonic()
     method = {"form": plan.name, "quick": plan.name == QUICK.name, "counts": plan.counts, "seconds": 0}
-    result: Result = {"question": NAME, "title": TITLE, "machine": machine(), "build": builds.describe_build(build),
-                      "method": method, "runs": [], "simulated": []}
+    result: Result = {"question": question, "title": title, "machine": machine(),
+                      "build": builds.describe_build(build), "method": method, "runs": [], "simulated": []}
     if resume is not None:
         result = results.without(path, plan.name, resume)
         plan = dataclasses.replace(plan, counts=tuple(result["method"].get("counts", plan.counts)))

@@ -5,7 +5,7 @@ import math
 from dataclasses import dataclass, replace
 from typing import Optional
 
-from .systems import DEFAULTS, DETECTION, THROUGHPUT
+from .systems import DEFAULTS, DETECTION, THROUGHPUT, Setup
 
 # The titles of the measurements.
 UPDATES = "metadata updates"
@@ -44,6 +44,8 @@ class Plan:
     slow: frozenset[tuple[str, str]] = frozenset()  # those that run only at the main count
     omitted_above_main: frozenset[tuple[str, str]] = frozenset()  # those that do not run at larger counts
     main_count_max: Optional[int] = None  # without it, no count is the main one
+    setups: tuple[Setup, ...] = ()  # if there are any, only these run, also if they have only a start
+    muster_flags: tuple[str, ...] = ()  # beside those of the tuning
 
     @property
     def main_count(self) -> Optional[int]:
