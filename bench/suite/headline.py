@@ -42,6 +42,10 @@ def _cluster_row(result: Result, measure: str, tuning: str, measurement: str, ke
     nodes = max(pairs, key=lambda nodes: (is_rate or not saturated[nodes], nodes))
     own, peer = pairs[nodes]
     conditions = f"{nodes} nodes, {_TUNINGS[tuning]}"
+    if trials := [count for outcome in (own, peer) for name in ("samples", "trials")
+                  if not is_rate and (count := outcome["figures"].get(name))]:
+        counts = " and ".join(map(str, dict.fromkeys(trials)))
+        conditions += f", {counts} trial{'' if counts == '1' else 's'}"
     if saturated[nodes]:
         conditions += f"; CPUs full for {' and '.join(saturated[nodes])}"
     return [measure, conditions, text(own), MEMBERLIST, text(peer)]

@@ -44,21 +44,23 @@ def _run(build: Path, words: Sequence[str], count: int, seconds_max: float) -> R
     if "loop_cpu_ns" not in run or len(run.get("io_loops_cpu_ns", [])) != count:
         raise Failed(f"found no CPU time of {count + 1} network threads in /proc; the kernel needs schedstat")
     threads = [run["loop_cpu_ns"], *run.get("io_loops_cpu_ns", [])]
-    return {**run, "busiest_us": max(threads) / 1000, "all_us": sum(threads) / 1000}
+    return {**run, "busiest_us": max(threads) / 1000, "all_us": sum(threads) / 1000,
+            "process_us": run["receiver_cpu_ns"] / 1000}
 
 
 def measure(build: Path, method: Method, say: Callable[[str], None], counts: Sequence[int] = COUNTS) -> Result:
     """Returns the content of io-loops.json."""
-    # The host has half of the CPUs, and leaves half of those to its loops. Each sending thread has a loop beside it.
-    threads = min(_PEERS, max(1, len(os.sched_getaffinity(0)) // 4))
-    # Polling would count as work.
-    common = ["api=plain", "actors=1000", f"peers={_PEERS}", f"workers={threads}", f"threads={threads}", "split=1",
+    cpus = len(os.sched_getaffinity(0))
+    # The host has half of the CPUs, and leaves half of those to its loops. Polling would count as work.
+    common = ["api=plain", "actors=1000", f"peers={_PEERS}", f"workers={min(_PEERS, max(1, cpus // 4))}", "split=1",
               "spin=0", *method.window_words]
 
     def words(case: Case) -> list[str]:
+        # The peers have the other half. For tells, each of their loops has a sending thread beside it.
+        threads = min(_PEERS, max(1, cpus // (2 if case.has_asks else 4)))
         load = ([f"asks={_ASKS_PER_PEER * _PEERS}"] if case.has_asks
                 else ["payload=4096", f"in_flight={_TELLS_PER_THREAD * threads}"])
-        return [*load, f"tls={case.has_tls:d}", *common]
+        return [*load, f"tls={case.has_tls:d}", *common, f"threads={threads}"]
 
     hardware = machine()
     cells = {name: {str(count): functools.partial(_run, build, words(case), count, method.seconds_max)
@@ -77,18 +79,23 @@ def panels(result: Result) -> list[bars.Panel]:
                        [_loops(side) for side in sides if side != "0"]) for name, sides in result["runs"].items()]
 
 
+_COLUMNS = {"busiest_us": ("Busiest network thread", " µs"), "all_us": ("All network threads", " µs"),
+            "process_us": ("Whole process", " µs"), "msgs_per_s": ("Rate on this machine", "/s")}
+
+
 def details(result: Result) -> str:
-    def row(name: str, side: str) -> list[str]:
-        def relative(key: str) -> str:
-            ratios = spread.ratios(series.values(result, name, side, key), series.values(result, name, "0", "all_us"))
-            return "" if side == "0" else spread.cell(ratios, digits=2)
+    def figures(name: str, side: str) -> list[str]:
+        return [spread.cell(series.values(result, name, side, key), unit) for key, (_, unit) in _COLUMNS.items()]
 
-        busiest, together, rate = (series.values(result, name, side, key)
-                                   for key in ("busiest_us", "all_us", "msgs_per_s"))
-        return [CASES[name].label, side, spread.cell(busiest, " µs"), relative("busiest_us"),
-                spread.cell(together, " µs"), relative("all_us"), spread.cell(rate, "/s")]
+    def relative(name: str, side: str) -> list[str]:
+        return [spread.cell(spread.ratios(*(series.values(result, name, one, key) for one in (side, "0"))), digits=2)
+                for key in _COLUMNS]
 
-    head = ["Traffic", "I/O loops", "Busiest thread", "Relative to the default", "All together",
-            "Relative to the default", "Rate on this machine"]
-    rows = (row(name, side) for name, sides in result["runs"].items() for side in sides)
-    return "\n\n".join([method_sentence(result), table(head, rows), *series.notes(result)])
+    head = ["Traffic", "I/O loops", *(heading for heading, _ in _COLUMNS.values())]
+    measured = [(name, side) for name, sides in result["runs"].items() for side in sides]
+    return "\n\n".join([
+        method_sentence(result),
+        table(head, ([CASES[name].label, side, *figures(name, side)] for name, side in measured)),
+        "Relative to the default of 0 in the same round:",
+        table(head, ([CASES[name].label, side, *relative(name, side)] for name, side in measured if side != "0")),
+        *series.notes(result)])

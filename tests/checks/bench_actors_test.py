@@ -236,7 +236,7 @@ class Suite(unittest.TestCase):
     def measure_io_loops(self, loops_ns, *arguments, status=0):
         self.program(io_loops.TARGETS[0],
                      f'case $1 in io_loops=0) t=8000;; *) t=\'400,"io_loops_cpu_ns":{loops_ns}\';; esac; '
-                     'printf \'{"msgs_per_s":9,"loop_cpu_ns":%s,"words":"%s"}\' "$t" "$*"')
+                     'printf \'{"msgs_per_s":9,"receiver_cpu_ns":2e4,"loop_cpu_ns":%s,"words":"%s"}\' "$t" "$*"')
         return self.measure(*arguments, status=status, only='io-loops')[0]
 
     def test_io_loops_compare_the_busiest_thread_and_all_threads_with_the_one_loop(self):
@@ -244,8 +244,9 @@ class Suite(unittest.TestCase):
         self.assertIn('io_loops=3 asks=512 tls=1 api=plain actors=1000 peers=32',
                       result['runs']['asks-tls']['3'][0]['words'])
         self.assertEqual(self.publish().returncode, 0)
-        self.assertIn('| tells of 4 KiB | 3 | 4.80 µs | 0.60 | 9.60 µs | 1.2 | 9.00/s |',
-                      self.pages(self.root)[1].replace(' (one trial)', ''))
+        page = self.pages(self.root)[1].replace(' (one trial)', '')
+        self.assertIn('| tells of 4 KiB | 3 | 4.80 µs | 9.60 µs | 20.0 µs | 9.00/s |', page)
+        self.assertIn('| tells of 4 KiB | 3 | 0.60 | 1.2 | 1.0 | 1.0 |', page)
 
     def test_io_loops_whose_threads_are_not_found_have_no_figure(self):
         result = self.measure_io_loops([2000], status=1)
