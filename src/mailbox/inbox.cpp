@@ -4,6 +4,7 @@
 #include "base/prefetch.hpp"
 #include "net/stream_hint.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 #include <utility>
 
 namespace muster::detail::mail {
@@ -231,6 +232,8 @@ std::string Inbox::current_name() {
 // --- the loop of the mailboxes
 
 void Inbox::run(net::Runtime& runtime) {
+    MUSTER_ENSURE(runtime.in_runtime_thread() && running_inbox != this,
+                  "an Inbox runs one slice at a time, on its own loop");
     Slice slice{*this, runtime};
     ++slices_;
     take_input();
@@ -244,6 +247,9 @@ void Inbox::run(net::Runtime& runtime) {
     delete_retired();
 
     std::unique_lock lock{mutex_};
+    MUSTER_ENSURE(is_scheduled_ && !is_closed_, "a slice is the one job of an open Inbox");
+    MUSTER_ENSURE(!taken_.empty() || !published_.empty() || (waiting_bytes_ == 0 && !is_crowded()),
+                  "an Inbox without blocks counts no bytes, and is not crowded");
     is_scheduled_ = false;
     if (!taken_.empty() || !ready_.empty() || !published_.empty() || !woken_.empty() || !retired_.empty() ||
         !feeds_.empty() || !woken_feeds_.empty())
@@ -378,6 +384,7 @@ void Inbox::recycle_front() {
     if (free_.size() < free_blocks_max && done.front().capacity() == Block::full_size)
         free_.splice(free_.begin(), done);
     if (taken_.empty()) taken_.swap(published_);
+    MUSTER_ENSURE(waiting_bytes_ >= bytes, "a block was counted when it was published");
     waiting_bytes_ -= bytes;
     if (waiting_bytes_ > crowded_bytes / 2) return;
     if (is_crowded()) is_crowded_ = false;

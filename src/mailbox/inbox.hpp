@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Inbox and LetterBatch: letters cross to a loop in blocks, and its mailboxes take turns there.
+///
+/// A sender *publishes* a block when it flushes its batch. Blocks are served in the order of their
+/// publication, so a letter follows all that any thread had published before it was added. The loop works in
+/// *slices* of bounded time, each of which is one *job*, and at most one job is posted or running. An Inbox
+/// is *crowded* while too many bytes are published and not yet served. A mailbox without an owner is
+/// *retired*: the loop deletes it once it has no load, which includes the letters in batches that are not
+/// published yet.
 #include "mailbox.hpp"
 #include "net/runtime_gate.hpp"
 #include <atomic>
@@ -26,6 +33,7 @@ public:
     /// Without a mailbox, the token waits for all mailboxes of the Inbox that are not paused.
     void add(Mailbox* mailbox, Token token) { block_for(sizeof(Letter)).add(mailbox, std::move(token)); }
     bool is_empty() const noexcept { return open_.empty(); }
+    bool leads_to(const Inbox& inbox) const noexcept { return &inbox_ == &inbox; }
     void flush() noexcept;
 
 private:

@@ -5,6 +5,7 @@
 #include "executor_runner.hpp"
 #include "inbox.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 #include <thread>
 #include <utility>
 
@@ -71,13 +72,19 @@ inline bool Mailbox::has_room_for(Load cost) noexcept {
     return !is_full(queued() - left + cost);
 }
 
+[[gnu::always_inline]] inline bool Mailbox::admit_from_lane(const ReceivedTell& tell, const Origin& origin,
+                                                            Load cost) {
+    if (!has_room_for(cost) && !admit(tell, origin, cost)) [[unlikely]]
+        return false;
+    if (inbox_->is_crowded() && !rejects_ && inbox_->hold_lane(origin)) [[unlikely]]
+        on_lane_paused(origin);
+    return true;
+}
+
 void Mailbox::put_from_loop(const ReceivedTell& tell, const Origin& origin) {
     if (!inbox_) return put_in_own_queue(tell, origin);
     const Load cost = cost_of(tell);
-    if (!has_room_for(cost) && !admit(tell, origin, cost)) [[unlikely]]
-        return;
-    if (inbox_->is_crowded() && !rejects_ && inbox_->hold_lane(origin)) [[unlikely]]
-        on_lane_paused(origin);
+    if (!admit_from_lane(tell, origin, cost)) return;
     inbox_->from_loop().add(this, tell, origin);
     queued_by_loop_.store(queued_by_loop_.load(std::memory_order_relaxed) + cost, std::memory_order_relaxed);
 }
@@ -87,6 +94,15 @@ void Mailbox::put(const ReceivedTell& tell, const Origin& origin) {
     const Load cost = cost_of(tell);
     if (!has_room_for(cost) && !admit(tell, origin, cost)) return;
     LetterBatch batch{*inbox_};
+    batch.add(this, tell, origin);
+    queued_.fetch_add(cost, std::memory_order_relaxed);
+}
+
+void Mailbox::put(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch) {
+    if (!inbox_) return put_in_own_queue(tell, origin);
+    MUSTER_ENSURE(batch.leads_to(*inbox_), "a letter goes to the Inbox of its mailbox");
+    const Load cost = cost_of(tell);
+    if (!admit_from_lane(tell, origin, cost)) return;
     batch.add(this, tell, origin);
     queued_.fetch_add(cost, std::memory_order_relaxed);
 }
@@ -238,6 +254,7 @@ std::shared_ptr<void> Mailbox::pause(const Address& peer) {
 void Mailbox::resume(const Address& peer) {
     std::unique_lock lock{mutex_};
     const auto found = paused_.find(peer);
+    MUSTER_ENSURE(found != paused_.end(), "each pause ends once");
     if (--found->second.pauses != 0) return;
     resumed_.append(found->second.skipped);
     paused_.erase(found);
@@ -341,6 +358,7 @@ bool Mailbox::call(Letter& letter, const Caller& caller) noexcept {
 bool Mailbox::take_turn(const Caller& caller, const std::function<bool()>& may_go_on) {
     std::shared_ptr<void> left_by_close; // destroyed without the lock
     std::unique_lock lock{mutex_};
+    MUSTER_ENSURE(state_ == State::Ready, "only a ready mailbox gets a turn, and one at a time");
     for (bool goes_on = true; goes_on && !is_stalled_ && !closed_;) {
         Letter* const letter = next_letter();
         if (!letter) break;
@@ -374,7 +392,16 @@ bool Mailbox::take_turn(const Caller& caller, const std::function<bool()>& may_g
     update_attention();
     const bool is_ready = !is_stalled_ && !(queue_.is_empty() && resumed_.is_empty());
     state_ = is_ready ? State::Ready : State::Idle;
+    check_invariants();
     return is_ready;
+}
+
+void Mailbox::check_invariants() const noexcept {
+    // A load that has wrapped below zero shows as more tells than any limit and reserve allow.
+    MUSTER_ENSURE(tells_of(load()) < 7 * countable_tells_max / 4, "no more letters leave than were counted");
+    MUSTER_ENSURE(!closed_ || (queue_.is_empty() && resumed_.is_empty() && held_.empty() && !is_stalled_),
+                  "a closed mailbox keeps no letter and holds no lane");
+    MUSTER_ENSURE(!rejects_ || held_.empty(), "a mailbox that rejects holds no lane");
 }
 
 // --- stopping

@@ -1,6 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Mailbox: the bounded queue of one recipient, on a loop or on an executor (internals/workers.md).
+///
+/// A *letter* is a waiting tell or token. The *load* is the number and the bytes of the letters that senders
+/// have added and that were neither taken for a call nor dropped. A sender counts a letter before the
+/// recipient's thread can see it, so the load is never negative, and an Inbox keeps a mailbox while it has
+/// one. A *full* mailbox has reached a limit. It *holds* each lane that feeds it until half of the load is
+/// left. A *paused* peer's letters are skipped. A *stalled* mailbox waits for wake(), and a *closed* one
+/// drops all. A *turn* is a series of calls from the own queue. A mailbox is *ready* while it waits for a
+/// turn, in exactly one queue of its Inbox or runner, so at most one call runs at a time.
 #include "base/backlog.hpp"
 #include "base/prefetch.hpp"
 #include "letters.hpp"
@@ -71,6 +79,8 @@ public:
     void prefetch() const noexcept { prefetch_line(&queued_); }
     /// The same for any thread. On a loop it costs a lock.
     void put(const ReceivedTell& tell, const Origin& origin);
+    /// The same for an I/O loop and its LetterBatch to inbox(). A mailbox on an executor ignores `batch`.
+    void put(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch);
     /// For a worker and its LetterBatch to inbox(). False if the sender has to try again later.
     bool offer(const ReceivedTell& tell, const Origin& origin, LetterBatch& batch);
     /// After offer() has refused: queues the tell all the same. The caller limits how often.
@@ -164,6 +174,8 @@ private:
     }
     bool has_room_for(Load cost) noexcept;
     bool admit(const ReceivedTell& tell, const Origin& origin, Load cost);
+    /// For a tell from a lane to a mailbox on a loop. False if it was dropped.
+    bool admit_from_lane(const ReceivedTell& tell, const Origin& origin, Load cost);
     void put_in_own_queue(const ReceivedTell& tell, const Origin& origin);
 
     /// Without the lock. `dropped` is set if the tell that has found the mailbox full was dropped.
@@ -189,6 +201,8 @@ private:
     void release_lanes();
     Letter* next_letter();
     void update_attention() noexcept;
+    /// At the end of a turn.
+    void check_invariants() const noexcept;
     void schedule(std::unique_lock<std::mutex> lock);
 
     void resume(const Address& peer);

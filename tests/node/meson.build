@@ -9,7 +9,7 @@ node_tests = executable('muster-node-tests',
         'replies_test.cpp', 'service_paths_test.cpp', 'sessions_test.cpp', 'shards_test.cpp', 'two_clusters_test.cpp', 'versions_test.cpp',
         'discovery_test.cpp', 'broken_link_test.cpp', 'removed_sides_test.cpp',
         'atomr_receive_test.cpp', 'atomr_send_test.cpp', 'workers_test.cpp', 'futures_test.cpp', 'responder_test.cpp', 'sink_test.cpp',
-        'service_frames_test.cpp', 'tick_schedule_test.cpp',
+        'direct_delivery_test.cpp', 'service_frames_test.cpp', 'tick_schedule_test.cpp',
         'metadata_test.cpp', 'metadata/codec_test.cpp', 'metadata/model.cpp', 'metadata/protocol_test.cpp', 'copies_test.cpp'),
   objects: library_objects, cpp_args: test_args, override_options: test_units,
   dependencies: [muster_sharding, muster_runtime, muster_sim, boost_json, source_path, gtest, gmock, threads])

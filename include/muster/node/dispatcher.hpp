@@ -232,7 +232,8 @@ class Dispatcher final : public RemoteMessageSink {
 public:
     using Handler = SyncFunction<void(const Delivery&)>;
 
-    /// `rest` receives what no handler takes, in batches and in order, with the tags of interned texts.
+    /// `rest` receives what no handler takes, in batches and in order, with the tags of interned texts. If it
+    /// accepts_calls_on_io_loops(), the Dispatcher of a node calls it there.
     explicit Dispatcher(std::shared_ptr<RemoteMessageSink> rest = nullptr);
     ~Dispatcher() override;
 

@@ -8,6 +8,7 @@
 #include "node_access.hpp"
 #include "published_state.hpp"
 #include "replies.hpp"
+#include "transport/io_loop_user.hpp"
 #include "wire/ask_path.hpp"
 #include <array>
 #include <muster/metrics.hpp>
@@ -43,6 +44,8 @@ public:
     virtual ~NodeHandlers() = default;
     /// As Dispatcher::deliver_batch.
     virtual void dispatch(std::span<const ReceivedTell> tells) = 0;
+    /// As transport::IoLoopUser::make_receiver().
+    virtual std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) = 0;
     /// The mailbox on one of the node's loops that serves the path, if there is one.
     virtual Recipient recipient_of(std::string_view path) = 0;
     /// Null if neither a handler nor an actor of the sink serves the path. Passes on what the sink throws.
@@ -92,7 +95,7 @@ public:
     }
     /// Counts and logs. Any thread.
     void note_handler_failed(std::string_view target, const std::string& what) const;
-    /// For the Dispatcher, while it delivers. Valid until the next call.
+    /// For the Dispatcher, while it delivers on the node's loop. Valid until the next call.
     const mail::Origin& origin_of(const ReceivedTell& tell) {
         if (!last_origin_ || !last_origin_->is_of(tell)) [[unlikely]]
             find_origin(tell);
@@ -124,7 +127,7 @@ public:
     // Set before the node starts.
     std::shared_ptr<mail::BacklogMonitor> backlogs;
     std::weak_ptr<NodeHandlers> handlers;
-    // For the Dispatcher, while it delivers.
+    // For the Dispatcher, while it delivers on the node's loop.
     std::span<const ReceivedTell> batch;
     std::function<void(std::uint64_t number, const ReceivedTell&)> on_answer;
     std::function<bool(const ReceivedTell&)> on_watch_tell; ///< false if the tell is refused

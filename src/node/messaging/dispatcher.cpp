@@ -2,83 +2,20 @@
 #include <muster/node/dispatcher.hpp>
 
 #include "actor_watches.hpp"
-#include "base/prefetch.hpp"
-#include "delivery_port.hpp"
+#include "delivering.hpp"
+#include "direct_delivery.hpp"
 #include "forwarding.hpp"
-#include "handler_mailbox.hpp"
-#include "handler_table.hpp"
+#include "handler_lookup.hpp"
 #include "wire/ask_path.hpp"
 #include "wire/service_path.hpp"
 #include <algorithm>
 #include <array>
 #include <boost/unordered/unordered_flat_map.hpp>
-#include <cstring>
-#include <exception>
 #include <muster/version.hpp>
 #include <mutex>
 #include <utility>
 
 namespace muster {
-
-namespace {
-
-/// What went wrong in one batch: told to the transport at its end, which counts and logs it.
-class Failures {
-public:
-    /// The text of what is being thrown.
-    std::string note(std::string_view target) {
-        std::string what = "an exception that is not a std::exception";
-        try {
-            throw;
-        } catch (const TellsFailed& several) {
-            count_ += several.failed() - 1;
-            what = several.what();
-        } catch (const std::exception& e) {
-            what = e.what();
-        } catch (...) { // NOLINT(bugprone-empty-catch): `what` says it
-        }
-        if (++count_ == 1 || first_error_.empty()) {
-            first_target_ = target;
-            first_error_ = what;
-        }
-        return what;
-    }
-    void report() const {
-        if (count_ > 0) throw TellsFailed{count_, first_target_, first_error_};
-    }
-
-private:
-    std::size_t count_ = 0;
-    std::string first_target_;
-    std::string first_error_;
-};
-
-/// The node whose Dispatcher is delivering on this thread, for Delivery::of().
-thread_local Delivery::Port* delivering_port = nullptr;
-
-class DeliveringNode {
-public:
-    /// A Dispatcher without a node may be the sink of one that has a node.
-    explicit DeliveringNode(Delivery::Port* port) noexcept : before_(delivering_port) {
-        if (port) delivering_port = port;
-    }
-    DeliveringNode(const DeliveringNode&) = delete;
-    DeliveringNode& operator=(const DeliveringNode&) = delete;
-    ~DeliveringNode() { delivering_port = before_; }
-
-private:
-    Delivery::Port* before_;
-};
-
-/// A std::function begins with a pointer to its closure, or with the closure's first capture, which usually
-/// points to the actor. Prefetching any other value is harmless.
-void prefetch_closure(const Dispatcher::Handler& handler) noexcept {
-    const void* first = nullptr;
-    std::memcpy(static_cast<void*>(&first), static_cast<const void*>(&handler), sizeof first);
-    if (first) prefetch_line(first);
-}
-
-} // namespace
 
 struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl> {
     using Found = HandlerTable::Found;
@@ -92,17 +29,11 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         }
         void wait() noexcept override {
             if (mailbox) return mailbox->wait();
-            if (const auto impl = owner.lock()) const std::scoped_lock between_batches{impl->delivery_mutex};
+            if (const auto impl = owner.lock()) impl->table.wait_for_reading();
         }
         std::weak_ptr<Impl> owner;
         std::shared_ptr<HandlerMailbox> mailbox;
         std::uint32_t number = 0;
-    };
-    /// The handler of a path that has a mailbox.
-    struct Enqueue {
-        void operator()(const Delivery& next) const { mailbox->put_delivered(next.raw(), owner->port); }
-        std::shared_ptr<HandlerMailbox> mailbox;
-        const Impl* owner;
     };
     struct Placed {
         std::shared_ptr<HandlerMailbox> mailbox;
@@ -120,7 +51,8 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             return Error{Errc::invalid_argument, "handler of " + path, advice, {}};
         };
         if (!handler) return bad("pass a non-empty handler");
-        if (!may_have_handler(path)) return bad("use another path: this one is reserved for replies");
+        if (!HandlerLookup::may_have_handler(path))
+            return bad("use another path: this one is reserved for replies");
         if (match == Match::Prefix && !path.ends_with('/'))
             return bad(R"(end a prefix with '/', as in "/user/account/")");
         auto entry = std::make_shared<Entry>();
@@ -128,7 +60,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             auto opened = open_mailbox(path, std::move(handler), *mailbox);
             if (!opened) return std::move(opened).error();
             entry->mailbox = *std::move(opened);
-            handler = Enqueue{entry->mailbox, this};
+            handler = MailboxEnqueue{entry->mailbox, &port};
         }
         const std::scoped_lock lock{placed_mutex};
         auto number = table.add(path, match, std::move(handler));
@@ -157,7 +89,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     }
 
     Recipient recipient_of(std::string_view path) override {
-        if (is_reserved(path)) return {};
+        if (HandlerLookup::is_reserved(path)) return {};
         Found found;
         const HandlerTable::Query query{path, &found};
         const std::scoped_lock lock{placed_mutex};
@@ -169,17 +101,27 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     }
 
     void dispatch(std::span<const ReceivedTell> tells) override {
-        const std::scoped_lock lock{delivery_mutex};
-        const DeliveringNode delivering{port};
+        const HandlerTable::Reading reading{table};
+        const Delivering delivering{port};
         const mail::ExecutorRunner::Batch batch;
         if (port) port->batch = tells;
-        if (rest && table.size() == 0 && !has_reserved(tells)) return rest->deliver_batch(tells);
+        if (rest && table.size() == 0 && !lookup().has_reserved(tells)) {
+            wait_for_calls_on_io_loops();
+            return rest->deliver_batch(tells);
+        }
         deliver(tells);
     }
 
+    std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) override {
+        table.allow_glances();
+        is_rest_on_io_loops = rest && rest->accepts_calls_on_io_loops();
+        return make_direct_receiver(io_loop, port->shared_from_this(),
+                                    {&table, rest.get(), is_rest_on_io_loops ? &rest_calls : nullptr});
+    }
+
     std::shared_ptr<ActorLife> life_of(std::string_view target) override {
-        const std::string_view path = own_path(target);
-        if (is_reserved(path)) return nullptr;
+        const std::string_view path = lookup().own_path(target);
+        if (HandlerLookup::is_reserved(path)) return nullptr;
         if (auto life = table.life_of(path)) return life;
         return rest && ActorAddress::check_path(path) ? rest->life_of(path) : nullptr;
     }
@@ -190,116 +132,38 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         if (hook) (*hook)(lost);
     }
 
-    /// The paths of answers, forwards, watches, services and incarnations.
-    static bool is_reserved(std::string_view path) noexcept { return path.starts_with(wire::ask_path_front); }
-    static bool may_have_handler(std::string_view path) noexcept {
-        return !is_reserved(path) || is_service_path(path);
-    }
-    std::string_view own_path(std::string_view target) const noexcept {
-        return port ? port->own_path(target) : target;
-    }
-    bool has_reserved(std::span<const ReceivedTell> tells) const noexcept {
-        const char* before = nullptr; // many tells have one interned target
-        for (const ReceivedTell& tell : tells) {
-            if (tell.target_path.data() == before) continue;
-            before = tell.target_path.data();
-            if (is_reserved(port ? port->without_address(tell.target_path) : tell.target_path)) return true;
-        }
-        return false;
-    }
+    HandlerLookup lookup() const noexcept { return {table, port, !rest}; }
 
-    /// Fills the empty `found`. Each pass starts the cache misses of all tells before the next one waits for
-    /// them. The tags belong to `rest`, if there is one.
-    void look_up(std::span<const ReceivedTell> tells, std::span<Found> found) const {
-        if (table.size() == 0) return;
-        const bool has_tags = !rest;
-        for (std::size_t i = 0; has_tags && i < tells.size(); ++i)
-            if (tells[i].target_tag) found[i] = table.candidate(*tells[i].target_tag);
-        bool is_complete = true;
-        for (Found& one : found) {
-            if (one.slot && one.is_current()) [[likely]] {
-                prefetch_closure(one.slot->handler);
-            } else {
-                one = {};
-                is_complete = false;
-            }
-        }
-        if (!is_complete) look_up_paths(tells, found);
-        for (const Found& one : found) {
-            const auto* const queued = one.slot ? one.slot->handler.target<Enqueue>() : nullptr;
-            if (!queued) break;
-            queued->mailbox->prefetch();
-        }
-    }
-    void look_up_paths(std::span<const ReceivedTell> tells, std::span<Found> found) const {
-        std::array<HandlerTable::Query, HandlerTable::queries_max> queries;
-        std::size_t count = 0;
-        for (std::size_t i = 0; i < tells.size(); ++i) {
-            if (found[i].slot) continue;
-            const std::string_view path = own_path(tells[i].target_path);
-            if (may_have_handler(path)) queries[count++] = {path, &found[i]};
-        }
-        if (count == 0) return;
-        table.find(std::span{queries}.first(count));
-        for (std::size_t i = 0; i < tells.size(); ++i) {
-            if (found[i].slot && is_foreign_prefix(*found[i].slot, tells[i])) found[i] = {};
-            if (!found[i].slot) continue;
-            prefetch_closure(found[i].slot->handler);
-            if (!rest && tells[i].target_tag) *tells[i].target_tag = table.tag_of(found[i]);
-        }
-    }
-    /// An application's prefix, such as "/", does not cover the paths of services.
-    bool is_foreign_prefix(const HandlerTable::Slot& slot, const ReceivedTell& tell) const noexcept {
-        return slot.path.match() == Match::Prefix && is_service_path(own_path(tell.target_path)) &&
-               !is_service_path(slot.path.text());
-    }
-    /// Repeats a look-up that was made at `additions`, if handlers have changed so that it may be wrong.
-    void refresh(const ReceivedTell& tell, Found& found, std::uint64_t additions) const {
-        if (found.slot ? found.is_current() : table.additions() == additions) [[likely]]
+    /// Repeats a look-up that was made at `changes`, if handlers have changed so that it may be wrong.
+    void refresh(const ReceivedTell& tell, Found& found, std::uint64_t changes) const {
+        if (found.slot ? found.is_current() : table.changes() == changes) [[likely]]
             return;
         found = {};
-        look_up({&tell, 1}, {&found, 1});
+        lookup().find({&tell, 1}, {&found, 1});
     }
 
-    bool names_incarnation(const ReceivedTell& tell) const noexcept {
-        return port != nullptr && port->without_address(tell.target_path).starts_with(incarnation_path_front);
-    }
-    /// The sink gets the paths of this incarnation without its uid.
-    void hand_on(std::span<const ReceivedTell> tells, Failures& failures) const {
-        if (std::ranges::none_of(tells, [this](const ReceivedTell& tell) { return names_incarnation(tell); }))
-            return give_to_rest(tells, failures);
-        std::array<ReceivedTell, HandlerTable::queries_max> plain;
-        for (std::size_t first = 0; first < tells.size(); first += plain.size()) {
-            const std::size_t count = std::min(tells.size() - first, plain.size());
-            for (std::size_t i = 0; i < count; ++i) {
-                plain[i] = tells[first + i];
-                if (names_incarnation(plain[i])) plain[i].target_path = own_path(plain[i].target_path);
-            }
-            give_to_rest(std::span{plain}.first(count), failures);
-        }
-    }
-    void give_to_rest(std::span<const ReceivedTell> tells, Failures& failures) const {
+    void hand_on(std::span<const ReceivedTell> tells, BatchFailures& failures) {
         if (tells.empty()) return;
-        try {
-            rest->deliver_batch(tells);
-        } catch (...) {
-            failures.note(tells.front().target_path);
-        }
+        wait_for_calls_on_io_loops();
+        lookup().give_to_sink(*rest, tells, failures);
     }
-    void handle(const HandlerTable::Slot& slot, const ReceivedTell& tell, Failures& failures) const {
+    /// A detoured tell whose handler has ended meanwhile goes to `rest`, while its I/O loop may be calling
+    /// that for the same lane. The loop's later calls see the change, and are fenced.
+    void wait_for_calls_on_io_loops() {
+        if (!is_rest_on_io_loops) [[likely]]
+            return;
+        if (const std::uint64_t now = table.changes(); std::exchange(changes_at_wait, now) != now)
+            rest_calls.drain();
+    }
+    void handle(const HandlerTable::Slot& slot, const ReceivedTell& tell, BatchFailures& failures) const {
         const bool is_exact = slot.path.match() == Match::Exact;
-        const Delivery delivery{tell, is_exact ? slot.path.text() : own_path(tell.target_path), port};
+        const Delivery delivery{tell, is_exact ? slot.path.text() : lookup().own_path(tell.target_path),
+                                port};
         try {
             slot.handler(delivery);
         } catch (...) {
             delivery.fail(failures.note(delivery.path()));
         }
-    }
-    /// Whether the node itself is the recipient.
-    bool is_for_node(std::string_view path) const noexcept {
-        return port != nullptr && is_reserved(path) &&
-               (path == watch_path || path.starts_with(via_path_front) || wire::ask_number(path) ||
-                is_service_path(path) || path.starts_with(incarnation_path_front));
     }
     /// False if the node refuses the tell.
     bool give_to_node(std::string_view path, const ReceivedTell& tell) const {
@@ -310,7 +174,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         if (const auto via = parse_via_path(path)) return relay_to_origin(*via, tell, *port);
         return path == watch_path && port->on_watch_tell(tell);
     }
-    void bury(std::string_view path, const ReceivedTell& tell, Failures& failures) {
+    void bury(std::string_view path, const ReceivedTell& tell, BatchFailures& failures) {
         const Delivery delivery{tell, path, port};
         if (path == version_path && delivery.is_question())
             return static_cast<void>(delivery.reply(text(version())));
@@ -331,31 +195,31 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         }
     }
     void deliver(std::span<const ReceivedTell> tells) {
-        const HandlerTable::Reading reading{table};
-        Failures failures;
+        const HandlerLookup paths = lookup();
+        BatchFailures failures;
         std::size_t begin = 0; // of those that go on to `rest` together
         for (std::size_t first = 0; first < tells.size(); first += HandlerTable::queries_max) {
             const std::size_t count = std::min(tells.size() - first, HandlerTable::queries_max);
-            const std::uint64_t additions = table.additions();
+            const std::uint64_t changes = table.changes();
             std::array<Found, HandlerTable::queries_max> all;
-            look_up(tells.subspan(first, count), std::span{all}.first(count));
+            paths.find(tells.subspan(first, count), std::span{all}.first(count));
             for (std::size_t i = first; i < first + count; ++i) {
                 const ReceivedTell& tell = tells[i];
                 Found& found = all[i - first];
-                refresh(tell, found, additions);
+                refresh(tell, found, changes);
                 if (rest) {
-                    if (!found.slot && !is_for_node(own_path(tell.target_path))) continue;
+                    if (!found.slot && !paths.is_for_node(tell)) continue;
                     hand_on(tells.subspan(begin, i - begin), failures);
                     begin = i;
-                    if (found.slot) refresh(tell, found, additions); // `rest` may have ended the handler
-                    if (!found.slot && !is_for_node(own_path(tell.target_path))) continue;
+                    if (found.slot) refresh(tell, found, changes); // `rest` may have ended the handler
+                    if (!found.slot && !paths.is_for_node(tell)) continue;
                     ++begin;
                 }
                 if (found.slot) [[likely]] {
                     handle(*found.slot, tell, failures);
                     continue;
                 }
-                const std::string_view path = own_path(tell.target_path);
+                const std::string_view path = lookup().own_path(tell.target_path);
                 if (!port || !give_to_node(path, tell)) bury(path, tell, failures);
             }
         }
@@ -367,8 +231,12 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
     HandlerTable table;
     std::mutex hook_mutex;
     std::shared_ptr<const Handler> dead_letters;
-    Delivery::Port* port = nullptr;      ///< Runtime's thread
-    std::recursive_mutex delivery_mutex; ///< only Registration::end_and_wait() contends for it
+    SinkCalls rest_calls;
+    // The Runtime's thread.
+    Delivery::Port* port = nullptr;
+    bool is_rest_on_io_loops = false;
+    std::uint64_t changes_at_wait = 0; ///< of the table, when rest_calls was last drained
+
     mail::ExecutorRunners runners;
     std::mutex placed_mutex;               ///< of the next two; held while a handler is added
     std::shared_ptr<Delivery::Port> bound; ///< `port` for other threads
@@ -376,7 +244,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
 };
 
 Delivery Delivery::of(const ReceivedTell& tell) noexcept {
-    Port* const port = delivering_port;
+    Port* const port = Delivering::port();
     return {tell, port ? port->own_path(tell.target_path) : tell.target_path, port};
 }
 
@@ -419,7 +287,12 @@ void SinkMailbox::end_and_wait() const noexcept {
 void SinkMailbox::put(const Delivery& tell) const {
     if (!mailbox_) return;
     if (tell.call_) return mailbox_->put(tell.raw(), *tell.call_->origin);
-    if (tell.port_ == delivering_port) return mailbox_->put_delivered(tell.raw(), tell.port_);
+    if (tell.port_ == Delivering::port()) {
+        const Delivering::Lane* const lane = Delivering::lane();
+        if (!lane) return mailbox_->put_delivered(tell.raw(), tell.port_);
+        if (lane->origin->is_of(tell.raw()))
+            return mailbox_->put_from_io_loop(tell.raw(), *lane->origin, *lane->batches);
+    }
     mailbox_->put(tell.raw(),
                   *mail::origin_of(tell.raw(), tell.port_ ? tell.port_->shared_from_this() : nullptr));
 }

@@ -3,6 +3,7 @@
 /// HandlerMailbox: an application's handler behind a mailbox, on a loop or on an executor.
 #include "base/fork.hpp"
 #include "delivery_port.hpp"
+#include "mailbox/direct_recipient.hpp"
 #include "mailbox/executor_runner.hpp"
 #include <memory>
 #include <string>
@@ -33,6 +34,13 @@ public:
         if (port && (!inbox() || inbox()->is_fed_by(*port->node.gate))) [[likely]]
             return put_from_loop(tell, port->origin_of(tell));
         put(tell, *mail::origin_of(tell, port ? port->shared_from_this() : nullptr));
+    }
+    /// For a tell that an I/O loop of the node of `origin` is delivering on this thread.
+    void put_from_io_loop(const ReceivedTell& tell, const mail::Origin& origin,
+                          const mail::InboxBatches& batches) {
+        if (is_on_loop_of(origin.port.get())) [[likely]]
+            return put(tell, origin, batches.of(loop_));
+        put(tell, origin);
     }
     /// Drops all tells from now on. `life` is kept until a running call has returned, and what the handler
     /// has sent is on its way.

@@ -4,11 +4,17 @@
 #include "base/prefetch.hpp"
 #include "base/split_mix64.hpp"
 #include <algorithm>
+#include <chrono>
+#include <muster/ensure.hpp>
 #include <string>
+#include <thread>
 #include <utility>
 
 namespace muster {
 namespace {
+
+/// Waiting for a Reading is rare, so the reader does not pay for a notification.
+constexpr std::chrono::microseconds reading_poll_interval{50};
 
 std::uint64_t handler_key(std::string_view path, HandlerTable::Match match) noexcept {
     const std::uint64_t hash = std::hash<std::string_view>{}(path);
@@ -84,14 +90,15 @@ result<std::uint32_t> HandlerTable::add(std::string_view path, Match match, Disp
     // Only the tags of that prefix can belong to paths that the new handler takes over.
     if (covering != PathIndex::none) at(covering).stamp += slots_max;
     ++size_;
-    ++additions_;
+    ++changes_;
     return number;
 }
 
 std::shared_ptr<ActorLife> HandlerTable::remove(std::uint32_t number) noexcept {
     std::shared_ptr<ActorLife> life;
     {
-        const std::scoped_lock lock{mutex_};
+        std::unique_lock lock{mutex_};
+        MUSTER_ENSURE(number < slots_ && size_ != 0, "only a handler that was added is removed");
         Slot& slot = at(number);
         const std::string_view path = slot.path.text();
         index_.erase(handler_key(path, slot.path.match()), number);
@@ -102,11 +109,52 @@ std::shared_ptr<ActorLife> HandlerTable::remove(std::uint32_t number) noexcept {
         if (const auto watched = lives_.find(number); watched != lives_.end()) life = watched->second;
         slot.stamp += slots_max;
         --size_;
+        ++changes_;
+        if (allows_glances_) {
+            lock.unlock();
+            glances_.drain();
+            lock.lock();
+        }
         ended_.push_back(number);
         has_ended_ = true;
     }
     collect();
     return life;
+}
+
+void HandlerTable::allow_glances() {
+    const std::scoped_lock lock{mutex_};
+    allows_glances_ = true;
+}
+
+std::uintptr_t HandlerTable::begin_reading() noexcept {
+    const std::uintptr_t self = this_reader();
+    for (std::uintptr_t before = 0; !reader_.compare_exchange_strong(before, self | uses_slots); before = 0) {
+        if ((before & ~uses_slots) == self) return reader_.exchange(self | uses_slots);
+        std::this_thread::sleep_for(reading_poll_interval);
+    }
+    return 0;
+}
+
+void HandlerTable::end_reading(std::uintptr_t outer) noexcept {
+    if ((outer & uses_slots) != 0) return;
+    const std::uintptr_t self = this_reader();
+    const std::uintptr_t reader = reader_.exchange(self);
+    MUSTER_ENSURE(reader == (self | uses_slots), "a Reading ends on its own thread");
+    if (has_ended_) collect();
+    if (outer != 0) return;
+
+    readings_ended_.store(readings_ended_.load(std::memory_order_relaxed) + 1, std::memory_order_release);
+    reader_.store(0, std::memory_order_release);
+}
+
+void HandlerTable::wait_for_reading() const noexcept {
+    const std::uint64_t ended = readings_ended_.load(std::memory_order_acquire);
+    const auto is_of_other_thread = [](std::uintptr_t reader) {
+        return reader != 0 && (reader & ~uses_slots) != this_reader();
+    };
+    while (is_of_other_thread(reader_) && readings_ended_.load(std::memory_order_acquire) == ended)
+        std::this_thread::sleep_for(reading_poll_interval);
 }
 
 void HandlerTable::collect() noexcept {
@@ -115,7 +163,7 @@ void HandlerTable::collect() noexcept {
         std::shared_ptr<ActorLife> life;
         Dispatcher::Handler handler;
         const std::scoped_lock lock{mutex_};
-        if (ended_.empty() || readings_ != 0) return;
+        if (ended_.empty() || (reader_ & uses_slots) != 0) return;
         const std::uint32_t number = ended_.back();
         ended_.pop_back();
         has_ended_ = !ended_.empty();

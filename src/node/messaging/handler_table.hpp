@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// The handlers of a Dispatcher, found by path or by the tag of an interned text.
+///
+/// A *reading* is a thread's use of the slots to call handlers, once per batch. One thread reads at a time,
+/// and a handler that ends meanwhile is destroyed by that thread, at the end of its reading. A *glance* is an
+/// I/O loop's use of the slots, in which it calls no handler. Many run side by side, and remove() waits for
+/// them. So no handler is destroyed on an I/O loop, and none gets a letter from there after its removal.
+#include "base/call_gate.hpp"
 #include "base/prefetch.hpp"
 #include "path_index.hpp"
 #include <array>
@@ -21,8 +27,8 @@
 namespace muster {
 
 /// Thread-safe. Slots never move, and each has a stamp: its number and a generation. A tag is a copy of the
-/// stamp, so checking it takes one comparison and no lock. Slots may be used only during a Reading; a handler
-/// that ends meanwhile is destroyed after it.
+/// stamp, so checking it takes one comparison and no lock. Slots may be used only during a Reading or a
+/// Glance.
 class HandlerTable {
 public:
     enum class Match : std::uint8_t { Exact, Prefix };
@@ -70,17 +76,25 @@ public:
     };
     static constexpr std::size_t queries_max = 16;
 
+    /// It may be nested. It waits for the Reading of another thread, which only a Dispatcher without a node
+    /// sees.
     class Reading {
     public:
-        explicit Reading(HandlerTable& table) noexcept : table_(table) { ++table_.readings_; }
+        explicit Reading(HandlerTable& table) noexcept : table_(table), outer_(table.begin_reading()) {}
         Reading(const Reading&) = delete;
         Reading& operator=(const Reading&) = delete;
-        ~Reading() {
-            if (--table_.readings_ == 0 && table_.has_ended_) table_.collect();
-        }
+        ~Reading() { table_.end_reading(outer_); }
 
     private:
         HandlerTable& table_;
+        const std::uintptr_t outer_;
+    };
+    class Glance {
+    public:
+        explicit Glance(HandlerTable& table) noexcept : passage_(table.glances_) {}
+
+    private:
+        const GatePassage passage_;
     };
 
     HandlerTable();
@@ -96,8 +110,12 @@ public:
     /// and its last call has returned, on whichever thread that is.
     std::shared_ptr<ActorLife> life_of(std::string_view path);
     std::size_t size() const noexcept { return size_.load(std::memory_order_acquire); }
-    /// While this count stays the same, a path without a handler still has none.
-    std::uint64_t additions() const noexcept { return additions_.load(std::memory_order_acquire); }
+    /// Rises after each addition and removal. Look-ups between two equal readings of it agree.
+    std::uint64_t changes() const noexcept { return changes_.load(std::memory_order_acquire); }
+    /// Before the first Glance.
+    void allow_glances();
+    /// Returns once the Reading that another thread has now has ended.
+    void wait_for_reading() const noexcept;
 
     /// Looks up at most queries_max paths under one lock, and overlaps their cache misses.
     void find(std::span<const Query> queries) const;
@@ -127,6 +145,18 @@ private:
         const unsigned chunk = chunk_of(number);
         return chunks_[chunk][number + first_chunk_slots - (first_chunk_slots << chunk)];
     }
+    /// Set in reader_ while the reader may use a slot, and clear while it destroys the handlers that have
+    /// ended.
+    static constexpr std::uintptr_t uses_slots = 1;
+
+    /// An even number that no other running thread has.
+    static std::uintptr_t this_reader() noexcept {
+        static thread_local const int mark = 0;
+        return reinterpret_cast<std::uintptr_t>(&mark);
+    }
+    /// Returns what reader_ was on this thread before.
+    std::uintptr_t begin_reading() noexcept;
+    void end_reading(std::uintptr_t outer) noexcept;
     void collect() noexcept;
     // Under mutex_:
     void add_free_slot();
@@ -139,13 +169,16 @@ private:
     std::array<Slot*, number_bits - first_chunk_bits + 1> chunks_{}; ///< published by slots_
     std::atomic<std::uint32_t> slots_{0};                            ///< constructed so far
     std::atomic<std::size_t> size_{0};
-    std::atomic<std::uint64_t> additions_{0};
+    std::atomic<std::uint64_t> changes_{0};
     // Sequentially consistent, like the stamps: either a Reading sees the new stamp of an ended handler, or
     // remove() sees the Reading and leaves the destruction to it.
-    std::atomic<std::uint32_t> readings_{0};
+    alignas(64) std::atomic<std::uintptr_t> reader_{0}; ///< this_reader() and uses_slots; 0 without a Reading
     std::atomic<bool> has_ended_{false};
+    std::atomic<std::uint64_t> readings_ended_{0};
+    StripedGate<16> glances_;
 
     mutable std::mutex mutex_;
+    bool allows_glances_ = false;
     PathIndex index_;
     std::map<std::size_t, std::size_t, std::greater<>> prefix_sizes_; ///< how many prefixes have each size
     // Both have room for all slots, so that remove() allocates nothing.

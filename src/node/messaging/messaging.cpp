@@ -7,6 +7,7 @@
 #include "outlet.hpp"
 #include "wire/ask_path_text.hpp"
 #include <algorithm>
+#include <muster/ensure.hpp>
 
 namespace muster {
 namespace {
@@ -185,8 +186,9 @@ void Messaging::end_asks_to(const UniqueAddress& node, bool has_successor, Asks:
 
 // --- I/O loops
 
-std::unique_ptr<transport::LoopReceiver> Messaging::make_receiver(net::Runtime& /*io_loop*/) const {
-    return nullptr;
+std::unique_ptr<transport::LoopReceiver> Messaging::make_receiver(net::Runtime& io_loop) const {
+    MUSTER_ENSURE(is_bound_, "a transport starts after its node has bound the Dispatcher");
+    return port_->handlers.lock()->make_receiver(io_loop);
 }
 
 void Messaging::publish_from_loop() const noexcept {

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "handler_lookup.hpp"
+
+#include "actor_watches.hpp"
+#include "via_path.hpp"
+#include <algorithm>
+#include <array>
+
+namespace muster {
+
+bool HandlerLookup::is_for_node(const ReceivedTell& tell) const noexcept {
+    const std::string_view path = own_path(tell.target_path);
+    return port_ != nullptr && is_reserved(path) &&
+           (path == watch_path || path.starts_with(via_path_front) || wire::ask_number(path) ||
+            is_service_path(path) || path.starts_with(incarnation_path_front));
+}
+
+void HandlerLookup::find_by_paths(std::span<const ReceivedTell> tells, std::span<Found> found) const {
+    std::array<HandlerTable::Query, HandlerTable::queries_max> queries;
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < tells.size(); ++i) {
+        if (found[i].slot) continue;
+        const std::string_view path = own_path(tells[i].target_path);
+        if (may_have_handler(path)) queries[count++] = {path, &found[i]};
+    }
+    if (count == 0) return;
+
+    table_.find(std::span{queries}.first(count));
+    for (std::size_t i = 0; i < tells.size(); ++i) {
+        if (found[i].slot && is_foreign_prefix(*found[i].slot, tells[i])) found[i] = {};
+        if (!found[i].slot) continue;
+        prefetch_closure(found[i].slot->handler);
+        if (owns_tags_ && tells[i].target_tag) *tells[i].target_tag = table_.tag_of(found[i]);
+    }
+}
+
+/// An application's prefix, such as "/", does not cover the paths of services.
+bool HandlerLookup::is_foreign_prefix(const HandlerTable::Slot& slot,
+                                      const ReceivedTell& tell) const noexcept {
+    return slot.path.match() == HandlerTable::Match::Prefix && is_service_path(own_path(tell.target_path)) &&
+           !is_service_path(slot.path.text());
+}
+
+bool HandlerLookup::names_incarnation(const ReceivedTell& tell) const noexcept {
+    return port_ != nullptr && port_->without_address(tell.target_path).starts_with(incarnation_path_front);
+}
+
+void HandlerLookup::give_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
+                                 BatchFailures& failures) const {
+    const auto give = [&](std::span<const ReceivedTell> some) {
+        try {
+            sink.deliver_batch(some);
+        } catch (...) {
+            failures.note(some.front().target_path);
+        }
+    };
+    if (std::ranges::none_of(tells, [this](const ReceivedTell& tell) { return names_incarnation(tell); }))
+        return give(tells);
+
+    std::array<ReceivedTell, HandlerTable::queries_max> plain;
+    for (std::size_t first = 0; first < tells.size(); first += plain.size()) {
+        const std::size_t count = std::min(tells.size() - first, plain.size());
+        for (std::size_t i = 0; i < count; ++i) {
+            plain[i] = tells[first + i];
+            if (names_incarnation(plain[i])) plain[i].target_path = own_path(plain[i].target_path);
+        }
+        give(std::span{plain}.first(count));
+    }
+}
+
+} // namespace muster

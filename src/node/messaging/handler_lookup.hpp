@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// Finds the recipient of a tell: a handler, the node itself, or the application's sink.
+#include "base/prefetch.hpp"
+#include "delivering.hpp"
+#include "handler_mailbox.hpp"
+#include "handler_table.hpp"
+#include "wire/service_path.hpp"
+#include <cstring>
+
+namespace muster {
+
+/// The handler of a path that has a mailbox.
+struct MailboxEnqueue {
+    void operator()(const Delivery& next) const { mailbox->put_delivered(next.raw(), *port); }
+
+    std::shared_ptr<HandlerMailbox> mailbox;
+    Delivery::Port* const* port; ///< the Dispatcher's, which changes with its node
+};
+
+/// For any thread, during a Reading or a Glance of the table.
+class HandlerLookup {
+public:
+    using Found = HandlerTable::Found;
+
+    /// `port` is null without a node. The tags of interned texts belong to the sink, if there is one.
+    HandlerLookup(const HandlerTable& table, const Delivery::Port* port, bool owns_tags) noexcept
+        : table_(table), port_(port), owns_tags_(owns_tags) {}
+
+    /// The paths of replies, forwards, watches, services and incarnations.
+    static bool is_reserved(std::string_view path) noexcept { return path.starts_with(wire::ask_path_front); }
+    static bool may_have_handler(std::string_view path) noexcept {
+        return !is_reserved(path) || is_service_path(path);
+    }
+    std::string_view own_path(std::string_view target) const noexcept {
+        return port_ ? port_->own_path(target) : target;
+    }
+    bool has_reserved(std::span<const ReceivedTell> tells) const noexcept {
+        const char* before = nullptr; // many tells have one interned target
+        for (const ReceivedTell& tell : tells) {
+            if (tell.target_path.data() == before) continue;
+            before = tell.target_path.data();
+            if (is_reserved(port_ ? port_->without_address(tell.target_path) : tell.target_path)) return true;
+        }
+        return false;
+    }
+    /// Whether the node itself is the recipient of a tell without a handler.
+    bool is_for_node(const ReceivedTell& tell) const noexcept;
+
+    /// Fills the empty `found`, for at most HandlerTable::queries_max tells. Each pass starts the cache
+    /// misses of all tells before the next one waits for them.
+    void find(std::span<const ReceivedTell> tells, std::span<Found> found) const {
+        if (table_.size() == 0) return;
+        for (std::size_t i = 0; owns_tags_ && i < tells.size(); ++i)
+            if (tells[i].target_tag) found[i] = table_.candidate(*tells[i].target_tag);
+
+        bool is_complete = true;
+        for (Found& one : found) {
+            if (one.slot && one.is_current()) [[likely]] {
+                prefetch_closure(one.slot->handler);
+            } else {
+                one = {};
+                is_complete = false;
+            }
+        }
+        if (!is_complete) find_by_paths(tells, found);
+
+        for (const Found& one : found) {
+            const auto* const queued = one.slot ? one.slot->handler.target<MailboxEnqueue>() : nullptr;
+            if (!queued) break;
+            queued->mailbox->prefetch();
+        }
+    }
+
+    /// The sink gets the paths of this incarnation without its uid. It needs no Reading or Glance.
+    void give_to_sink(RemoteMessageSink& sink, std::span<const ReceivedTell> tells,
+                      BatchFailures& failures) const;
+
+private:
+    /// A std::function begins with a pointer to its closure, or with the closure's first capture, which
+    /// usually points to the actor. Prefetching any other value is harmless.
+    static void prefetch_closure(const Dispatcher::Handler& handler) noexcept {
+        const void* first = nullptr;
+        std::memcpy(static_cast<void*>(&first), static_cast<const void*>(&handler), sizeof first);
+        if (first) prefetch_line(first);
+    }
+    void find_by_paths(std::span<const ReceivedTell> tells, std::span<Found> found) const;
+    bool is_foreign_prefix(const HandlerTable::Slot& slot, const ReceivedTell& tell) const noexcept;
+    bool names_incarnation(const ReceivedTell& tell) const noexcept;
+
+    const HandlerTable& table_;
+    const Delivery::Port* const port_;
+    const bool owns_tags_;
+};
+
+} // namespace muster
