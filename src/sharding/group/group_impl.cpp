@@ -79,9 +79,10 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
             self.core_->on_returned(shard, std::move(returned), self.now());
         }));
     };
-    const auto on_handled = input([](Impl& self, NodeId sender, const sharding::Receipt& receipt) {
-        if (self.core_) self.core_->on_handled(sender, receipt);
-    });
+    const auto on_handled = [weak = weak_from_this()](NodeId sender, sharding::Receipts receipts) {
+        const auto self = weak.lock();
+        if (self && !self->is_stopped_) self->receipts_->send(sender, std::move(receipts));
+    };
     const auto on_stray = input([](Impl& self, NodeId sender, Shard shard, sharding::Stamp stamp) {
         if (self.core_) self.core_->on_stray(sender, shard, stamp);
     });
@@ -90,9 +91,11 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
     };
     router_.emplace(node, options_, message_path_, instance_, extras_.asks_follow_keys, wake_later,
                     weak_from_this());
+    receipts_.emplace(node_, control_path_, static_cast<std::uint32_t>(options_.count), *router_,
+                      receipt_listener());
     hosting_ = std::make_unique<sharding::Hosting>(
         node_, options_, message_path_, is_host() ? *std::move(host) : ShardHost{}, lease_,
-        sharding::HostListener{on_handled, on_stray, on_returned, wake_later, on_retry}, extras_.watches_keys,
+        sharding::HostListener{on_stray, on_handled, on_returned, wake_later, on_retry}, extras_.watches_keys,
         extras_.entities_of);
     is_woken_ = true; // no tend() before the group is sure to start
     if (auto ok = listen(node); !ok) return ok;
@@ -104,13 +107,30 @@ result<void> ShardGroup::Impl::start(ClusterDaemonHandle& node, std::optional<Sh
     return {};
 }
 
+sharding::ReceiptExchange::Listener ShardGroup::Impl::receipt_listener() {
+    const auto on_unsent = [this](NodeId sender, sharding::Receipts unsent) {
+        node_.post(input([sender, unsent = std::move(unsent)](Impl& self) {
+            if (!self.core_) return;
+            for (const sharding::Receipt& receipt : unsent.receipts) self.core_->on_handled(sender, receipt);
+        }));
+    };
+    const auto on_channel_due = [this](NodeId peer) {
+        node_.post(input([peer](Impl& self) { self.core_->on_channel_due(peer); }));
+    };
+    return {on_unsent, on_channel_due};
+}
+
 result<void> ShardGroup::Impl::listen(ClusterDaemonHandle& node) {
     // The handlers own the group until stop() ends them. That spares each message a weak_ptr::lock().
-    auto messages = node.receive(
-        message_path_, [self = shared_from_this()](const Delivery& d) { self->hosting_->receive(d); });
+    Dispatcher::Handler to_hosting = [self = shared_from_this()](const Delivery& d) {
+        self->hosting_->receive(d);
+    };
+    if (hosting_->takes_direct_messages())
+        to_hosting = mail::DirectHandler{std::move(to_hosting), hosting_.get()};
+    auto messages = node.receive(message_path_, std::move(to_hosting));
     if (!messages) return std::move(messages).error();
-    auto control =
-        node.receive(control_path_, [self = shared_from_this()](const Delivery& d) { self->on_control(d); });
+    const auto to_control = [self = shared_from_this()](const Delivery& d) { self->on_control(d); };
+    auto control = node.receive(control_path_, mail::DirectHandler{to_control, &*receipts_});
     if (!control) return std::move(control).error();
     registrations_.push_back(*std::move(control));
     registrations_.push_back(*std::move(messages));

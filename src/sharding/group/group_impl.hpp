@@ -6,6 +6,7 @@
 #include "base/fork.hpp"
 #include "hosting.hpp"
 #include "net/timer_slot.hpp"
+#include "receipt_exchange.hpp"
 #include "registry.hpp"
 #include "router.hpp"
 #include "sharding/activity/type_meter.hpp"
@@ -114,6 +115,7 @@ private:
 
     // group_impl.cpp: inputs and timers
     result<void> listen(ClusterDaemonHandle& node);
+    sharding::ReceiptExchange::Listener receipt_listener();
     void wake();
     void tend();
     void poll(Instant now);
@@ -138,8 +140,8 @@ private:
     unsigned patience() override { return node_.patience(); }
     bool send(const UniqueAddress& to, const std::string& segment) override;
     void greet(const UniqueAddress& to, const sharding::Profile& own) override;
-    void add_peer(const UniqueAddress& peer) override { router_->add_host(peer); }
-    void remove_peer(NodeId peer) override { router_->remove_host(peer); }
+    void add_peer(const UniqueAddress& peer) override;
+    void remove_peer(NodeId peer) override;
     void redirect(Shard shard, const sharding::Redirection& to) override;
     bool redirect_if_idle(Shard shard, NodeId host, sharding::Stamp stamp) override;
     bool has_waiting_messages() override { return router_->buffered_bytes() > 0; }
@@ -180,6 +182,7 @@ private:
     // Set by start().
     std::optional<OwnershipLease> lease_; ///< of a host
     std::optional<sharding::Router> router_;
+    std::optional<sharding::ReceiptExchange> receipts_;
     std::unique_ptr<sharding::Hosting> hosting_;
 
     // Only start() and stop() use these.
@@ -216,7 +219,6 @@ private:
 namespace sharding {
 inline constexpr std::string_view greeting_manifest = "greeting";
 inline constexpr std::string_view early_greeting_manifest = "early greeting";
-inline constexpr std::string_view segment_manifest = "segment";
 } // namespace sharding
 
 } // namespace muster

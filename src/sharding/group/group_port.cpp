@@ -96,10 +96,17 @@ private:
 };
 
 bool ShardGroup::Impl::send(const UniqueAddress& to, const std::string& segment) {
-    return node_.tell(to.address(), {.target_path = control_path_,
-                                     .manifest = sharding::segment_manifest,
-                                     .payload = payload_of(segment),
-                                     .priority = true}) != TellResult::Full;
+    return receipts_->send_segment(to, segment);
+}
+
+void ShardGroup::Impl::add_peer(const UniqueAddress& peer) {
+    router_->add_host(peer);
+    if (peer != membership_->self) receipts_->add_peer(core_->channel_to(sharding::id_of(peer)));
+}
+
+void ShardGroup::Impl::remove_peer(NodeId peer) {
+    receipts_->remove_peer(peer);
+    router_->remove_host(peer);
 }
 
 void ShardGroup::Impl::greet(const UniqueAddress& to, const sharding::Profile& own) {

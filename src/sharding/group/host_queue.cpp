@@ -169,6 +169,19 @@ void HostQueue::run_due_actions(const mail::Caller& caller) {
     caller.yields = has_calls_.load(std::memory_order_relaxed);
 }
 
+void HostQueue::add_receipt(NodeId sender, const Receipt& receipt) {
+    const std::scoped_lock lock{mutex_};
+    const bool is_first = receipts_.empty();
+    receipts_[sender].receipts.push_back(receipt);
+    if (!is_first) return;
+    submit([queue = shared_from_this()] {
+        std::unique_lock job_lock{queue->mutex_};
+        auto due = std::exchange(queue->receipts_, {});
+        job_lock.unlock();
+        for (auto& [to, receipts] : due) queue->context_->listener.on_handled(to, std::move(receipts));
+    });
+}
+
 void HostQueue::prefetch(std::span<const ReceivedTell> tells) {
     const HostContext& group = *context_;
     const std::scoped_lock lock{call_mutex_};

@@ -20,10 +20,10 @@ class EntityTable;
 using EntitiesOf = std::function<const EntityTable*(Shard)>;
 
 struct HostListener {
-    // The Runtime's thread; as the functions of GroupCore.
-    std::function<void(NodeId sender, const Receipt&)> on_handled;
+    // The Runtime's thread; as the function of GroupCore.
     std::function<void(NodeId sender, Shard, Stamp)> on_stray;
     // Any thread.
+    std::function<void(NodeId sender, Receipts)> on_handled;
     std::function<void(Shard, Returned)> on_returned;
     std::function<void()> on_waiting; ///< messages wait for the lease: poll the queues
     std::function<void()> on_retry;   ///< they are tried again
@@ -100,6 +100,8 @@ public:
     // The queue's own thread.
     /// Ahead of a message from a mailbox.
     void run_due_actions(const mail::Caller& caller);
+    /// Sends it with the other receipts of this slice or job.
+    void add_receipt(NodeId sender, const Receipt& receipt);
     /// Counts a remote message. True if prefetch() is due.
     bool needs_prefetch() noexcept { return --until_prefetch_ == 0; }
     /// Starts the cache misses of the entities of the first `tells` side by side.
@@ -179,9 +181,10 @@ private:
     std::deque<Action> actions_;
     std::size_t posted_ = 0; ///< the application's share of actions_
     std::map<Shard, Call> calls_;
-    bool is_scheduled_ = false;        ///< a run_actions() is posted or running
-    bool is_probing_ = false;          ///< a probe waits on the executor
-    std::optional<Duration> busy_for_; ///< how long, since the last start or return of a call
+    std::map<NodeId, Receipts> receipts_; ///< by sender; while there are any, a job that sends them is posted
+    bool is_scheduled_ = false;           ///< a run_actions() is posted or running
+    bool is_probing_ = false;             ///< a probe waits on the executor
+    std::optional<Duration> busy_for_;    ///< how long, since the last start or return of a call
 };
 
 } // namespace muster::sharding

@@ -52,7 +52,9 @@ void Hosting::stop() {
 
 void Hosting::open_queue(Shard shard, Stamp stamp) {
     close_queue(shard);
-    tenures_.at(shard).stamp = stamp;
+    Tenure& tenure = tenures_.at(shard);
+    const std::scoped_lock lock{tenure.mutex};
+    tenure.stamp = stamp;
 }
 
 std::vector<Mark> Hosting::handled(Shard shard) const {
@@ -61,8 +63,12 @@ std::vector<Mark> Hosting::handled(Shard shard) const {
 }
 
 std::vector<Mark> Hosting::close_queue(Shard shard) {
-    const Tenure tenure = std::exchange(tenures_.at(shard), {});
-    return tenure.mailbox ? tenure.mailbox->end() : std::vector<Mark>{};
+    Tenure& tenure = tenures_.at(shard);
+    std::unique_lock lock{tenure.mutex};
+    tenure.stamp.reset();
+    const std::shared_ptr<ShardMailbox> mailbox = std::exchange(tenure.mailbox, nullptr);
+    lock.unlock();
+    return mailbox ? mailbox->end() : std::vector<Mark>{};
 }
 
 void Hosting::set_running(Shard shard, std::optional<FencingToken> token) {
@@ -85,12 +91,33 @@ void Hosting::receive(const Delivery& delivery) {
         if (tenure.stamp != envelope->stamp) return;
     }
     if (!tenure.mailbox) [[unlikely]] {
-        tenure.mailbox = queue_of(shard).make_mailbox<ShardMailbox>();
-        if (!tenure.mailbox) return queue_of(shard).drop(delivery.raw(), mail::Drop::Ended);
+        auto made = queue_of(shard).make_mailbox<ShardMailbox>();
+        if (!made) return queue_of(shard).drop(delivery.raw(), mail::Drop::Ended);
+        const std::scoped_lock lock{tenure.mutex};
+        tenure.mailbox = std::move(made);
     }
     if (envelope->wants_receipt && !context_->table.has(shard)) [[unlikely]]
-        context_->listener.on_handled(id_of(*delivery.from()), {.shard = shard, .is_paused = true});
+        report_pause(*delivery.from(), shard);
     tenure.mailbox->receive(delivery.raw(), *envelope);
+}
+
+mail::DirectRecipient::Way Hosting::take(const ReceivedTell& tell, const mail::Origin& origin,
+                                         const mail::InboxBatches& batches) {
+    const std::optional<Envelope> envelope = Envelope::read(tell.payload);
+    if (!envelope || envelope->shard >= tenures_.size()) return Way::Detour; // receive() reports it
+    Tenure& tenure = tenures_[envelope->shard];
+    const std::scoped_lock lock{tenure.mutex};
+    if (!tenure.mailbox || tenure.stamp != envelope->stamp) [[unlikely]]
+        return Way::Fence;
+
+    if (envelope->wants_receipt && !context_->table.has(envelope->shard)) [[unlikely]]
+        report_pause(*tell.from, envelope->shard);
+    tenure.mailbox->receive(tell, *envelope, origin, batches);
+    return Way::Direct;
+}
+
+void Hosting::report_pause(const UniqueAddress& sender, Shard shard) const {
+    context_->listener.on_handled(id_of(sender), Receipts{{Receipt{.shard = shard, .is_paused = true}}});
 }
 
 std::vector<Shard> Hosting::poll(Duration elapsed) {

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Hosting: distributes a group's messages and calls to its HostQueues.
+///
+/// A shard's queue is *open* for the messages of one tenure, which a stamp names. Only the node's loop opens
+/// and closes it, and makes its mailbox for the first message. From then on I/O loops put messages there too.
+/// A message that finds no such mailbox is fenced, because the later ones of its sender may find one.
 #include "shard_mailbox.hpp"
 #include <memory>
 #include <vector>
@@ -8,11 +12,14 @@
 namespace muster::sharding {
 
 /// There is one queue, or with ShardHost::on_workers one for each worker. Shard s uses queue s % queues.
-class Hosting {
+class Hosting final : public mail::DirectRecipient {
 public:
     Hosting(const NodeServices& node, const ShardGroupOptions& options, std::string path, ShardHost host,
             std::optional<OwnershipLease> lease, HostListener listener, bool watches_keys,
             EntitiesOf entities_of);
+    virtual ~Hosting() = default;
+    Hosting(const Hosting&) = delete;
+    Hosting& operator=(const Hosting&) = delete;
 
     // Any thread.
     bool runs(std::size_t shard) const noexcept { return token(shard).has_value(); }
@@ -31,6 +38,15 @@ public:
     /// See ~ShardGroup.
     void stop();
 
+    /// False on a proxy, and if the shards run on the node's loop.
+    bool takes_direct_messages() const noexcept {
+        return !tenures_.empty() && !queues_.front()->is_on_node_loop();
+    }
+
+    /// On an I/O loop, if takes_direct_messages().
+    Way take(const ReceivedTell& tell, const mail::Origin& origin,
+             const mail::InboxBatches& batches) override;
+
     // The Runtime's thread.
     void receive(const Delivery& delivery);
     // As the functions of Port.
@@ -43,11 +59,15 @@ public:
     std::vector<Shard> poll(Duration elapsed);
 
 private:
+    /// The node's loop changes it under the mutex, and I/O loops use it under the mutex.
     struct Tenure {
+        BriefMutex mutex;
         std::optional<Stamp> stamp;            ///< nothing: the shard's queue is closed
         std::shared_ptr<ShardMailbox> mailbox; ///< null until its first message
     };
 
+    /// Tells the sender that its messages wait for the shard to run.
+    void report_pause(const UniqueAddress& sender, Shard shard) const;
     std::size_t index_of(std::size_t shard) const noexcept {
         return queues_.size() == 1 ? 0 : static_cast<Shard>(shard) % static_cast<Shard>(queues_.size());
     }
@@ -56,7 +76,6 @@ private:
     std::vector<std::shared_ptr<HostQueue>> queues_;
     mutable std::mutex entities_mutex_;
 
-    // The Runtime's thread.
     std::vector<Tenure> tenures_; ///< by shard; empty on a proxy
 };
 

@@ -55,6 +55,9 @@ public:
     /// Tries the local messages again that had to wait.
     void resume(Shard shard) { const Sending sending{*this, shard}; }
     void resume_all();
+    /// As confirm(), and false also if `host` does not own the shard. It wakes the node's loop only if
+    /// something waits for room.
+    bool confirm_from(NodeId host, const Receipt& receipt);
 
     // The Runtime's thread; as the functions of Port.
     void add_host(const UniqueAddress& node);
@@ -74,6 +77,7 @@ public:
 private:
     class LocalWindow;
     struct HostRoute {
+        NodeId node{};
         ActorAddress target;
         TellRoute route; ///< resolved before a shard is routed here; a proxy never needs it
         std::atomic<bool> is_congested{false}; ///< buffered messages wait for room, and get it first
@@ -241,6 +245,8 @@ private:
     Placed buffer(Shard shard, Traffic& traffic, const Outgoing& out, Instant now);
     void note_buffered(Buffer::Added added);
     void note_busy(Shard shard, Traffic& traffic);
+    /// False if the receipt is stale.
+    bool take_receipt(Path& path, const Receipt& receipt);
     void forget(Traffic& traffic, std::uint64_t sequence);
     /// The owner handles a sender's messages in order, so a reply is a receipt for its ask and all before it.
     void forget_replied(Traffic& traffic);

@@ -24,7 +24,9 @@ constexpr unsigned scans_per_probe_max = 16;
 } // namespace
 
 void Router::add_host(const UniqueAddress& node) {
-    peers_[id_of(node)].target = ActorAddress::of(node.address(), path_).value();
+    HostRoute& peer = peers_[id_of(node)];
+    peer.node = id_of(node);
+    peer.target = ActorAddress::of(node.address(), path_).value();
 }
 
 void Router::remove_host(NodeId node) {
@@ -98,12 +100,31 @@ void Router::set_route(Shard shard, HostRoute* owner, const Redirection& to, Hos
 bool Router::confirm(const Receipt& receipt) {
     const std::scoped_lock lock{mutex_of(receipt.shard)};
     Path& path = paths_[receipt.shard];
+    if (!take_receipt(path, receipt)) return false;
+    if (!path.traffic->buffer.empty()) flushing_.insert(receipt.shard);
+    return true;
+}
+
+bool Router::confirm_from(NodeId host, const Receipt& receipt) {
+    std::unique_lock lock{mutex_of(receipt.shard)};
+    Path& path = paths_[receipt.shard];
+    if (!path.owner || path.owner->node != host || !take_receipt(path, receipt)) return false;
+    const bool has_buffered = !path.traffic->buffer.empty();
+    lock.unlock();
+
+    if (has_buffered)
+        flush_soon(receipt.shard);
+    else if (waiting_bytes_ != 0 || is_closed_) // the tells of any shard, or a leave
+        wake_();
+    return true;
+}
+
+bool Router::take_receipt(Path& path, const Receipt& receipt) {
     if (!path.traffic || receipt.handled > path.traffic->sent.last()) return false;
     Traffic& traffic = *path.traffic;
     if (!path.local) forget(traffic, receipt.handled);
     traffic.is_paused = receipt.is_paused;
     if (traffic.is_paused) traffic.closes_at = Instant::max();
-    if (!traffic.buffer.empty()) flushing_.insert(receipt.shard);
     return true;
 }
 

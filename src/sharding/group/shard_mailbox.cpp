@@ -4,6 +4,7 @@
 #include "sharding/limits.hpp"
 #include <algorithm>
 #include <boost/container/static_vector.hpp>
+#include <muster/ensure.hpp>
 
 namespace muster::sharding {
 namespace {
@@ -26,10 +27,25 @@ void ShardMailbox::receive(const ReceivedTell& tell, const Envelope& envelope) {
         if (queue_->needs_prefetch()) queue_->prefetch(group.messenger.batch_from(tell));
         if (deliver_timed(tell, envelope, slow_direct_call)) return;
     }
-    if (!envelope.is_probe) group.waiting_keys.add(envelope.key);
-    if (tell.sender_path) note_arrival();
+    note_waiting(tell, envelope);
     put_from_loop(tell, group.messenger.origin_of(tell));
     queue_->note_mail();
+}
+
+void ShardMailbox::receive(const ReceivedTell& tell, const Envelope& envelope, const mail::Origin& origin,
+                           const mail::InboxBatches& batches) {
+    MUSTER_ENSURE(!queue_->is_on_node_loop(), "a shard on the node's loop gets all its messages there");
+    note_waiting(tell, envelope);
+    if (queue_->is_on_strand())
+        put(tell, origin);
+    else
+        put(tell, origin, batches.of(queue_->loop()));
+    queue_->note_mail();
+}
+
+inline void ShardMailbox::note_waiting(const ReceivedTell& tell, const Envelope& envelope) {
+    if (!envelope.is_probe) queue_->context().waiting_keys.add(envelope.key);
+    if (tell.sender_path) note_arrival();
 }
 
 bool ShardMailbox::handle(const ReceivedTell& tell, const mail::Origin&,
@@ -57,6 +73,7 @@ void ShardMailbox::note_arrival() {
 
 Instant ShardMailbox::arrival_of_next_ask() {
     const std::scoped_lock lock{marks_mutex_};
+    MUSTER_ENSURE(!arrivals_.empty(), "the arrival of an ask is noted before it is put");
     while (arrivals_.size() > 1 && std::next(arrivals_.begin())->first <= handled_asks_)
         arrivals_.pop_front();
     return arrivals_.front().second;
@@ -91,11 +108,8 @@ bool ShardMailbox::deliver(const ReceivedTell& tell, const Envelope& envelope) {
     if (queue_->holds_tells() && !envelope.is_probe && !tell.sender_path) return false;
     if (!mark_handled(sender, envelope)) return false;
     if (!envelope.is_probe) queue_->deliver(tell, envelope);
-    if (envelope.wants_receipt) [[unlikely]] {
-        const Receipt receipt{envelope.shard, envelope.sequence, !group.table.has(envelope.shard)};
-        group.node.post(
-            [queue = queue_, sender, receipt] { queue->context().listener.on_handled(sender, receipt); });
-    }
+    if (envelope.wants_receipt) [[unlikely]]
+        queue_->add_receipt(sender, {envelope.shard, envelope.sequence, !group.table.has(envelope.shard)});
     return true;
 }
 
@@ -119,6 +133,7 @@ std::vector<Mark> ShardMailbox::handled() const {
 std::vector<Mark> ShardMailbox::end() {
     {
         const std::scoped_lock lock{marks_mutex_};
+        MUSTER_ENSURE(!is_over_, "a tenure ends once");
         is_over_ = true;
     }
     close(mail::Drop::Ended);

@@ -1,8 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// ShardMailbox: the messages that wait for one tenure of a shard. The mailboxes of a HostQueue take turns.
+///
+/// A *tenure* is the time for which one host owns a shard. A sender's *mark* is the sequence number of its
+/// last message that has reached the application in this tenure. The marks stay as they are once the tenure
+/// is *over*. The next host's senders then repeat what is above their mark.
 #include "base/brief_mutex.hpp"
 #include "host_queue.hpp"
+#include "mailbox/direct_recipient.hpp"
 #include <list>
 
 namespace muster::sharding {
@@ -11,6 +16,10 @@ namespace muster::sharding {
 class ShardMailbox final : public mail::Mailbox {
 public:
     ShardMailbox(std::shared_ptr<HostQueue> queue, mail::Place place);
+
+    /// On an I/O loop, unless the queue is on the node's loop. `tell` has a sender.
+    void receive(const ReceivedTell& tell, const Envelope& envelope, const mail::Origin& origin,
+                 const mail::InboxBatches& batches);
 
     // The Runtime's thread.
     /// `tell` has a sender. On that thread's own queue, a quick handler gets it at once and without a copy.
@@ -37,6 +46,8 @@ private:
     bool deliver(const ReceivedTell& tell, const Envelope& envelope);
     bool deliver_timed(const ReceivedTell& tell, const Envelope& envelope, Duration slow_from);
     void prefetch(mail::Block& block) const;
+    /// Before the message is put.
+    void note_waiting(const ReceivedTell& tell, const Envelope& envelope);
     void note_arrival();
     Instant arrival_of_next_ask();
     bool mark_handled(NodeId sender, const Envelope& envelope);

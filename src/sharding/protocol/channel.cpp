@@ -20,6 +20,16 @@ void Channel::put(std::string_view message) {
     unacknowledged_.append(reinterpret_cast<const char*>(&length), sizeof length).append(message);
 }
 
+std::optional<std::string_view> Channel::take_message(std::string_view& stream) noexcept {
+    MessageLength length = 0;
+    if (stream.size() < sizeof length) return std::nullopt;
+    std::memcpy(&length, stream.data(), sizeof length);
+    if (stream.size() - sizeof length < length) return std::nullopt;
+    const std::string_view message = stream.substr(sizeof length, length);
+    stream.remove_prefix(sizeof length + length);
+    return message;
+}
+
 std::vector<std::string> Channel::receive(const Segment& segment, Instant now) {
     if (segment.acknowledged > acknowledged_ &&
         segment.acknowledged - acknowledged_ <= unacknowledged_.size()) {

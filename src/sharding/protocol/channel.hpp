@@ -18,6 +18,13 @@ public:
     /// Offsets in the stream: of its end, and up to which the peer has received it.
     std::uint64_t written() const noexcept { return acknowledged_ + unacknowledged_.size(); }
     std::uint64_t acknowledged() const noexcept { return acknowledged_; }
+    std::uint64_t sent() const noexcept { return sent_; }
+    /// Whether the peer's next message begins at this offset.
+    bool expects_message_at(std::uint64_t offset) const noexcept {
+        return offset == received_ && partial_.empty() && !is_corrupt_;
+    }
+    /// Removes the message with which `stream` begins. Nothing if that is incomplete.
+    static std::optional<std::string_view> take_message(std::string_view& stream) noexcept;
     bool is_idle() const noexcept { return unacknowledged_.empty(); }
 
     /// Returns the messages that the segment completes. A stream that announces a message above the limit

@@ -62,7 +62,7 @@ void Departures::on(NodeId from, const OfferReply& reply, Instant now) {
     holdings_.erase(reply.shard);
     tenures_.pass_on(reply.shard, move.tenure, move.target);
     roster_.send(from, Commit{reply.shard, move.tenure});
-    commit_offsets_[from] = heir->channel.written();
+    commit_offsets_[from] = heir->channel->written();
     ++commits_;
 }
 
@@ -107,7 +107,7 @@ void Departures::abort_all() {
 bool Departures::are_commits_delivered() const {
     return std::ranges::all_of(commit_offsets_, [this](const auto& one) {
         const Roster::Entry* const heir = roster_.participant(one.first);
-        return !heir || heir->channel.acknowledged() >= one.second;
+        return !heir || heir->channel->acknowledged() >= one.second;
     });
 }
 
@@ -133,10 +133,10 @@ bool Departures::watch(NodeId node, Target& target, Duration elapsed, Instant no
         target.hail = 0;
         target.answered_at = now;
     }
-    const std::uint64_t acknowledged = entry->channel.acknowledged();
+    const std::uint64_t acknowledged = entry->channel->acknowledged();
     const bool has_progress = std::exchange(target.acknowledged, acknowledged) != acknowledged;
     // An offer that waits for its turn in this very call has not been sent yet.
-    const bool awaits_reply = target.hail != 0 || (target.offers > 0 && !entry->channel.is_idle()) ||
+    const bool awaits_reply = target.hail != 0 || (target.offers > 0 && !entry->channel->is_idle()) ||
                               target.offers > target.sending.size();
     target.silent_for = awaits_reply && !has_progress ? target.silent_for + elapsed : Duration{};
     const Duration timeout = target.offers > 0 ? Duration{limits::offer_timeout} : limits::hail_timeout;

@@ -39,6 +39,13 @@ public:
     void on_overdue(Shard shard, Instant now) { holdings_.on_overdue(shard, now); }
     /// A routed message has asked for a receipt.
     void on_handled(NodeId sender, const Receipt& receipt) { receipts_[sender].receipts.push_back(receipt); }
+    /// Null for a node that is no participant. Other threads send and take receipts through it.
+    std::shared_ptr<SharedChannel> channel_to(NodeId node) const {
+        const Roster::Entry* const entry = roster_.participant(node);
+        return entry ? entry->channel : nullptr;
+    }
+    /// As Roster::on_channel_due.
+    void on_channel_due(NodeId node) { roster_.on_channel_due(node); }
     /// A routed message names a tenure without an open queue. This call may open it.
     void on_stray(NodeId sender, Shard shard, Stamp stamp) { host_.on_stray(sender, shard, stamp); }
 

@@ -194,6 +194,8 @@ void Roster::admit(Entry& entry, const Profile& profile) {
     if (is_new) {
         dismiss(entry);
         entry.profile = profile;
+        entry.channel =
+            std::make_shared<SharedChannel>(entry.member.unique_address(), instance(), profile.instance);
         port_.add_peer(entry.member.unique_address());
         events_.push_back({id_of(entry.member.unique_address()), Admitted{}});
     } else if (!entry.profile || entry.takes_part() || entry.profile->instance != profile.instance) {
@@ -216,7 +218,7 @@ void Roster::dismiss(Entry& entry) {
     if (entry.takes_part()) note_change(entry);
     entry.ended_instance = entry.profile->instance;
     entry.profile.reset();
-    entry.channel = {};
+    std::exchange(entry.channel, nullptr)->close();
     flush_at(entry, Instant::max());
     std::erase_if(deferred_, [id](const Event& event) { return event.node == id; });
     port_.remove_peer(id);
@@ -268,7 +270,7 @@ void Roster::on_greeted(const UniqueAddress& by, const Greeted& outcome, Instant
     const auto greeted_instance = std::exchange(entry->greeted_instance, std::nullopt);
     greetings_.on_completed(entry->id);
     if (entry->profile && outcome.has_replied) {
-        entry->channel.on_greeted(now);
+        entry->channel->on_greeted(now);
         flush_at(*entry, Instant::min());
     }
     // While two incarnations are members, the reply may be the other one's.
@@ -316,7 +318,7 @@ void Roster::on_segment(const UniqueAddress& from, std::string_view bytes, Insta
     }
     if (!is_current || segment->to_instance != instance()) return;
     flush_at(*entry, Instant::min());
-    for (const std::string& encoded : entry->channel.receive(*segment, now)) {
+    for (const std::string& encoded : entry->channel->receive(*segment, now)) {
         std::optional<Message> message = decode_message(encoded, settings_.count);
         if (!message)
             malformed();
@@ -355,18 +357,22 @@ void Roster::send_to_all(const Message& message, const std::function<bool(const 
 }
 
 void Roster::put(Entry& entry, std::string_view encoded) {
-    entry.channel.put(encoded);
+    entry.channel->put(encoded);
     flush_at(entry, Instant::min());
 }
 
 bool Roster::has_room(NodeId to) const {
     const auto found = entries_.find(to);
-    return found != entries_.end() && found->second.profile && found->second.channel.has_room();
+    return found != entries_.end() && found->second.profile && found->second.channel->has_room();
 }
 
 void Roster::ping(NodeId to) {
-    const auto found = entries_.find(to);
-    if (to != self() && found != entries_.end() && found->second.channel.is_idle()) send(to, Ping{});
+    const Entry* const entry = participant(to);
+    if (to != self() && entry && entry->channel->is_idle()) send(to, Ping{});
+}
+
+void Roster::on_channel_due(NodeId node) {
+    if (participant(node)) flush_at(entries_.at(node), Instant::min());
 }
 
 void Roster::flush_at(Entry& entry, Instant due) {
@@ -381,13 +387,11 @@ void Roster::flush_channels(Instant now) {
     while (!flushes_.empty() && flushes_.begin()->first <= now) {
         Entry& entry = entries_.at(flushes_.begin()->second);
         MUSTER_ENSURE(entry.profile, "only a participant has a channel");
-        const bool is_stalled = entry.channel.flush(patience, now, [&](Segment segment) {
-            segment.from_instance = instance();
-            segment.to_instance = entry.profile->instance;
-            return port_.send(entry.member.unique_address(), encode(segment));
-        });
-        MUSTER_ENSURE(entry.channel.next_due() > now, "a flush leaves no work that is due");
-        flush_at(entry, entry.channel.next_due());
+        const auto send = [&](const std::string& segment) {
+            return port_.send(entry.member.unique_address(), segment);
+        };
+        const auto [is_stalled, due] = entry.channel->flush(patience, now, send);
+        flush_at(entry, due);
         if (is_stalled && !is_greeting(entry)) greet_at(entry, now);
     }
 }

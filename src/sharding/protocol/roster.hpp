@@ -7,11 +7,12 @@
 /// Of two nodes that are to greet each other, one skips its greeting if the other's arrives first.
 /// Before it is Up a node greets *early*, only to learn routes. Those greetings count for nothing else.
 /// Non-voting members are greeted until they reply, but readiness does not wait for them.
-#include "channel.hpp"
 #include "greeting_queue.hpp"
 #include "port.hpp"
+#include "shared_channel.hpp"
 #include <deque>
 #include <map>
+#include <memory>
 #include <muster/cluster/state/member.hpp>
 #include <set>
 #include <span>
@@ -39,7 +40,8 @@ public:
         std::optional<Profile> profile; ///< set for a participant
         std::uint64_t ended_instance = 0;
         bool differs = false; ///< by its last greeting, so it is refused
-        Channel channel;
+        /// Of a participant.
+        std::shared_ptr<SharedChannel> channel;
         Instant flush_at = Instant::max(); ///< when the channel has work
         bool must_reply = false;           ///< before this node is ready, unless the member does not vote
         bool is_greeting_sent = false;     ///< the one that must_reply is about, at least once
@@ -76,6 +78,8 @@ public:
     std::optional<Event> take_event();
     void flush(Instant now);
     Instant next_due() const;
+    /// A guest of the channel to `node` has called for its owner.
+    void on_channel_due(NodeId node);
     /// Takes no further part.
     void say_goodbye();
 
