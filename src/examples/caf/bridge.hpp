@@ -43,6 +43,7 @@ public:
                  std::optional<std::string_view> sender_path) override;
     void deliver_batch(std::span<const muster::ReceivedTell> tells) override;
     std::shared_ptr<muster::ActorLife> life_of(std::string_view path) override;
+    bool accepts_calls_on_io_loops() const noexcept override { return true; }
 
 private:
     class Module;

@@ -30,18 +30,21 @@ constexpr std::size_t kib = 1024;
 constexpr Limits small_backlog{.backlog_bytes_max = 256 * kib, .stall_timeout = 1h};
 
 muster::Node start_node(muster::net::Runtime& runtime, std::shared_ptr<muster::RemoteMessageSink> sink,
-                        std::uint16_t port = 0) {
+                        std::uint16_t port = 0, std::size_t io_loops = 0) {
     muster::RemoteAdapterConfig settings;
     settings.transport.cluster_name = "caf";
     settings.transport.listen_host = "127.0.0.1";
     settings.transport.listen_port = port;
+    settings.transport.io_loops = io_loops;
     settings.transport.association_bytes_max = 256 * kib;
     return muster::ClusterRemoteAdapter::start(runtime, settings, std::move(sink)).value();
 }
 
 struct Member {
-    Member(const Limits& limits, const std::optional<muster::Address>& seed, std::uint16_t port)
-        : bridge(std::make_shared<caf_bridge::Bridge>(limits)), node(start_node(*runtime, bridge, port)) {
+    Member(const Limits& limits, const std::optional<muster::Address>& seed, std::uint16_t port,
+           std::size_t io_loops)
+        : bridge(std::make_shared<caf_bridge::Bridge>(limits)),
+          node(start_node(*runtime, bridge, port, io_loops)) {
         runtime->start_thread();
         node.join(seed.value_or(node.address()));
         node.async_up(boost::asio::use_future).get().value();
@@ -133,14 +136,15 @@ Message next(const caf::scoped_actor& self) {
     return message;
 }
 
-class CafBridge : public testing::Test {
+/// The parameter is the number of I/O loops.
+class CafBridge : public testing::TestWithParam<std::size_t> {
 public:
     void start(std::size_t count, const Limits& limits = {}) {
         while (members.size() < count) add(limits);
     }
     Member& add(const Limits& limits = {}, std::uint16_t port = 0) {
         const auto seed = members.empty() ? std::nullopt : std::optional{at(0).node.address()};
-        return *members.emplace_back(std::make_unique<Member>(limits, seed, port));
+        return *members.emplace_back(std::make_unique<Member>(limits, seed, port, GetParam()));
     }
     Member& at(std::size_t index) { return *members.at(index); }
     /// Spawns a servant on one node, and returns the handle that node 0 has for it.
@@ -151,7 +155,9 @@ public:
     std::vector<std::unique_ptr<Member>> members;
 };
 
-TEST_F(CafBridge, RequestsGetTheirResponsesAndErrors) {
+INSTANTIATE_TEST_SUITE_P(IoLoops, CafBridge, testing::Values(0U, 3U), testing::PrintToStringParamName());
+
+TEST_P(CafBridge, RequestsGetTheirResponsesAndErrors) {
     start(2);
     const caf::scoped_actor self{*at(0).system};
     const caf::actor remote = servant_on(1);
@@ -162,7 +168,7 @@ TEST_F(CafBridge, RequestsGetTheirResponsesAndErrors) {
     EXPECT_EQ(next<int>(self), 7);
 }
 
-TEST_F(CafBridge, ALookupFindsOnlyPublishedActorsThatLive) {
+TEST_P(CafBridge, ALookupFindsOnlyPublishedActorsThatLive) {
     start(2);
     const caf::scoped_actor self{*at(0).system};
     const caf::actor local = at(0).system->spawn(servant);
@@ -180,7 +186,7 @@ TEST_F(CafBridge, ALookupFindsOnlyPublishedActorsThatLive) {
     EXPECT_EQ(look_up("imported").error(), caf::sec::remote_lookup_failed);
 }
 
-TEST_F(CafBridge, HandlesInMessagesWorkOnEveryNode) {
+TEST_P(CafBridge, HandlesInMessagesWorkOnEveryNode) {
     start(3);
     const caf::scoped_actor self{*at(0).system};
     const caf::actor second = servant_on(1);
@@ -193,7 +199,7 @@ TEST_F(CafBridge, HandlesInMessagesWorkOnEveryNode) {
         EXPECT_EQ(call<int>(self, second, caf::forward_atom::value, delegate).value(), 42);
 }
 
-TEST_F(CafBridge, AMonitorGetsTheExitReason) {
+TEST_P(CafBridge, AMonitorGetsTheExitReason) {
     start(2);
     const caf::scoped_actor self{*at(0).system};
     const auto reason_after = [&](const caf::error& reason) {
@@ -215,7 +221,7 @@ TEST_F(CafBridge, AMonitorGetsTheExitReason) {
     EXPECT_TRUE(large.context().empty());
 }
 
-TEST_F(CafBridge, ALinkSignalsAnExitOnceInEitherDirection) {
+TEST_P(CafBridge, ALinkSignalsAnExitOnceInEitherDirection) {
     start(2);
     const caf::scoped_actor self{*at(0).system};
     const caf::actor unlinked = servant_on(1);
@@ -238,7 +244,7 @@ TEST_F(CafBridge, ALinkSignalsAnExitOnceInEitherDirection) {
     EXPECT_FALSE(self->has_next_message());
 }
 
-TEST_F(CafBridge, ARestartEndsMonitorsAndNoOldHandleReachesTheSuccessor) {
+TEST_P(CafBridge, ARestartEndsMonitorsAndNoOldHandleReachesTheSuccessor) {
     start(2, {.watch_timeout = 1h}); // a removal does not wait for it
     const caf::scoped_actor self{*at(0).system};
     const caf::actor old = servant_on(1);
@@ -261,7 +267,7 @@ TEST_F(CafBridge, ARestartEndsMonitorsAndNoOldHandleReachesTheSuccessor) {
     EXPECT_EQ(at(1).metric("node.tells.dropped.other_incarnation"), 1);
 }
 
-TEST_F(CafBridge, AStuckActorGetsABoundedBacklogAndStillItsResponses) {
+TEST_P(CafBridge, AStuckActorGetsABoundedBacklogAndStillItsResponses) {
     start(2, {.backlog_bytes_max = 256 * kib, .send_timeout = 500ms, .stall_timeout = 1h});
     const caf::scoped_actor stuck{*at(0).system};
     const caf::actor remote = servant_on(1);
@@ -274,7 +280,7 @@ TEST_F(CafBridge, AStuckActorGetsABoundedBacklogAndStillItsResponses) {
     for (std::int64_t i = 0; i < accepted; ++i) ASSERT_EQ(next<std::string>(stuck).size(), kib);
 }
 
-TEST_F(CafBridge, SkippedMessagesDoNotHoldUpWhatTheirActorWaitsFor) {
+TEST_P(CafBridge, SkippedMessagesDoNotHoldUpWhatTheirActorWaitsFor) {
     start(2, {.backlog_bytes_max = 256 * kib, .stall_timeout = 20ms});
     const caf::scoped_actor self{*at(0).system};
     constexpr int count = 2000;
@@ -292,7 +298,7 @@ TEST_F(CafBridge, SkippedMessagesDoNotHoldUpWhatTheirActorWaitsFor) {
     for (int i = 0; i < count; ++i) ASSERT_EQ(std::stoi(next<std::string>(self)), i);
 }
 
-TEST_F(CafBridge, StallsRaiseABacklogOnlyToTheReserve) {
+TEST_P(CafBridge, StallsRaiseABacklogOnlyToTheReserve) {
     start(2, {.backlog_bytes_max = 256 * kib,
               .reserve_bytes_max = 1024 * kib,
               .send_timeout = 500ms,
@@ -306,7 +312,7 @@ TEST_F(CafBridge, StallsRaiseABacklogOnlyToTheReserve) {
     for (std::int64_t i = 0; i < accepted; ++i) ASSERT_EQ(next<std::string>(stuck).size(), kib);
 }
 
-TEST_F(CafBridge, UrgentMessagesHaveTheirOwnLimitAndNeverPauseThePriorityLane) {
+TEST_P(CafBridge, UrgentMessagesHaveTheirOwnLimitAndNeverPauseThePriorityLane) {
     start(2, {.backlog_bytes_max = kib, .reserve_bytes_max = kib});
     const caf::scoped_actor stuck{*at(0).system};
     const caf::scoped_actor self{*at(1).system};
@@ -332,7 +338,7 @@ TEST_F(CafBridge, UrgentMessagesHaveTheirOwnLimitAndNeverPauseThePriorityLane) {
     EXPECT_FALSE(add_urgently());
 }
 
-TEST_F(CafBridge, AProxyWaitsForItsNodeToBecomeAMember) {
+TEST_P(CafBridge, AProxyWaitsForItsNodeToBecomeAMember) {
     start(1, {.watch_timeout = 1h});
     const caf::scoped_actor self{*at(0).system};
     Newcomer newcomer;
@@ -345,7 +351,7 @@ TEST_F(CafBridge, AProxyWaitsForItsNodeToBecomeAMember) {
     EXPECT_EQ(next<caf::down_msg>(self).reason, caf::sec::runtime_error);
 }
 
-TEST_F(CafBridge, AProxyOfANonMemberDiesAndCountsWhatItDrops) {
+TEST_P(CafBridge, AProxyOfANonMemberDiesAndCountsWhatItDrops) {
     start(1, {.watch_timeout = 100ms});
     const caf::scoped_actor self{*at(0).system};
     Newcomer newcomer;
@@ -357,7 +363,7 @@ TEST_F(CafBridge, AProxyOfANonMemberDiesAndCountsWhatItDrops) {
     EXPECT_EQ(at(0).metric("caf.dropped.dead_proxy"), before + 1);
 }
 
-TEST_F(CafBridge, OnlyANodeThatIsUpTakesAnActorSystem) {
+TEST_P(CafBridge, OnlyANodeThatIsUpTakesAnActorSystem) {
     start(2);
     at(1).runtime->stop(); // without convergence a new member does not become Up
     Newcomer newcomer;
@@ -377,7 +383,7 @@ TEST(CafLimits, ThatCannotWorkAreRefused) {
     EXPECT_THROW(caf_bridge::Bridge({.stall_timeout = 0ms}), muster::ErrorException);
 }
 
-TEST_F(CafBridge, ASenderWaitsForItsReceiverAndLosesNothing) {
+TEST_P(CafBridge, ASenderWaitsForItsReceiverAndLosesNothing) {
     start(2, small_backlog);
     const caf::scoped_actor self{*at(0).system};
     const caf::actor target = at(1).import(at(0), caf::actor{self});
@@ -394,7 +400,7 @@ TEST_F(CafBridge, ASenderWaitsForItsReceiverAndLosesNothing) {
     EXPECT_LT(lead_max, 1000);
 }
 
-TEST_F(CafBridge, ActorsThatFloodEachOtherDoNotDeadlock) {
+TEST_P(CafBridge, ActorsThatFloodEachOtherDoNotDeadlock) {
     start(2, small_backlog);
     const caf::scoped_actor self{*at(0).system};
     const caf::actor echo = at(0).import(at(1), at(1).system->spawn([]() -> caf::behavior {
@@ -411,7 +417,7 @@ TEST_F(CafBridge, ActorsThatFloodEachOtherDoNotDeadlock) {
     EXPECT_EQ(at(0).metric("caf.dropped.unsent") + at(1).metric("caf.dropped.unsent"), 0);
 }
 
-TEST_F(CafBridge, ARequestFailsIfItOrItsResponseCannotTravel) {
+TEST_P(CafBridge, ARequestFailsIfItOrItsResponseCannotTravel) {
     start(2);
     const caf::scoped_actor self{*at(0).system};
     const caf::actor remote = servant_on(1);
@@ -426,7 +432,7 @@ TEST_F(CafBridge, ARequestFailsIfItOrItsResponseCannotTravel) {
     EXPECT_EQ(call<Parcel>(other, back, caf::put_atom::value).error(), caf::sec::unknown_type);
 }
 
-TEST_F(CafBridge, TruncatedAndForeignTellsAreCounted) {
+TEST_P(CafBridge, TruncatedAndForeignTellsAreCounted) {
     start(2);
     const caf::scoped_actor self{*at(0).system};
     const caf::actor remote = servant_on(1);
@@ -443,7 +449,7 @@ TEST_F(CafBridge, TruncatedAndForeignTellsAreCounted) {
     EXPECT_EQ(at(1).metric("caf.dropped.unreadable"), std::ssize(bytes) + 2);
 }
 
-TEST_F(CafBridge, AStreamReachesItsRemoteSink) {
+TEST_P(CafBridge, AStreamReachesItsRemoteSink) {
     start(2, small_backlog);
     const caf::scoped_actor self{*at(0).system};
     const auto summer =

@@ -3,6 +3,7 @@
 /// What the parts of a Bridge share while it serves one actor system.
 #include "flow_control.hpp"
 #include "local_actors.hpp"
+#include <shared_mutex>
 
 namespace caf_bridge {
 
@@ -13,16 +14,19 @@ public:
         : system(actors), node(member), services(member), flow(std::make_shared<FlowControl>(limits)),
           locals(std::make_shared<LocalActors>(actors)) {}
 
-    /// muster's loop outlives the actor system, so it enters CAF only through this function.
+    /// muster's loops outlive the actor system, so they enter CAF only through this function. The node's loop
+    /// and its I/O loops may be inside at the same time.
     template <class Action>
     void if_running(Action action) {
-        const std::scoped_lock lock{mutex_};
+        if (!is_running_) return; // so that busy loops cannot keep stop() waiting
+        const std::shared_lock lock{mutex_};
+        const OnLoop on_loop;
         if (is_running_) action();
     }
-    /// Waits for a call of if_running(), and lets no further one act.
+    /// Waits for the calls of if_running(), and lets no further one act.
     void stop() {
-        const std::scoped_lock lock{mutex_};
         is_running_ = false;
+        const std::scoped_lock lock{mutex_};
     }
 
     caf::actor_system& system;
@@ -32,8 +36,8 @@ public:
     const std::shared_ptr<LocalActors> locals;
 
 private:
-    std::mutex mutex_;
-    bool is_running_ = true;
+    std::shared_mutex mutex_;
+    std::atomic<bool> is_running_{true};
 };
 
 /// Answers a request with an error. Does nothing for other messages.

@@ -123,6 +123,7 @@ muster::TellResult Outlet::send_without_waiting(const muster::Tell& tell) {
 }
 
 bool Outlet::is_on_loop() const {
+    if (OnLoop::exists()) return true;
     bool found = false;
     services_.with_runtime([&](muster::net::Runtime& runtime) {
         found = runtime.in_runtime_thread() ||

@@ -102,6 +102,19 @@ private:
     Holds holds_;
 };
 
+/// While it exists, this thread is known to be one of muster's loops, which must not wait for room.
+class OnLoop {
+public:
+    OnLoop() noexcept { ++depth; }
+    ~OnLoop() { --depth; }
+    OnLoop(const OnLoop&) = delete;
+    OnLoop& operator=(const OnLoop&) = delete;
+    static bool exists() noexcept { return depth != 0; }
+
+private:
+    static inline thread_local int depth = 0;
+};
+
 /// Sends to one node, and makes the calling thread wait while the queue is full. Thread-safe.
 class Outlet {
 public:

@@ -28,7 +28,7 @@ public:
     bool add_backlink(caf::abstract_actor* other) override;
     bool remove_backlink(caf::abstract_actor* other) override;
     void kill_proxy(caf::execution_unit* unit, caf::error reason) override;
-    /// Only inside Context::if_running.
+    /// Only on the node's loop, inside Context::if_running.
     void replace_watch(muster::Registration watch) noexcept { watch_ = std::move(watch); }
 
 private:

@@ -84,14 +84,24 @@ caf::strong_actor_ptr RemoteActors::make_proxy(caf::node_id node, caf::actor_id 
 }
 
 caf::strong_actor_ptr RemoteActors::sender(const Peer& peer, caf::actor_id id) {
-    caf::strong_actor_ptr& known = senders_[key_of(peer.address, id)];
+    Senders& senders = senders_of(peer);
+    const std::scoped_lock lock{senders.mutex};
+    caf::strong_actor_ptr& known = senders.known[key_of(peer.address, id)];
     if (!known) known = proxy(peer.id, id);
     return known;
 }
 
 void RemoteActors::kill(const Peer& peer, caf::actor_id id, caf::error reason) {
-    senders_.erase(key_of(peer.address, id));
     proxies_.erase(peer.id, id, std::move(reason));
+
+    // Only now, or sender() could note the dead proxy again.
+    caf::strong_actor_ptr dead; // released without the lock
+    Senders& senders = senders_of(peer);
+    const std::scoped_lock lock{senders.mutex};
+    const auto found = senders.known.find(key_of(peer.address, id));
+    if (found == senders.known.end()) return;
+    dead.swap(found->second);
+    senders.known.erase(found);
 }
 
 caf::error RemoteActors::exit_reason_of(muster::ActorFate fate, std::string_view reason) {
@@ -104,7 +114,7 @@ caf::error RemoteActors::exit_reason_of(muster::ActorFate fate, std::string_view
 }
 
 void RemoteActors::clear() {
-    senders_.clear();
+    for (Senders& senders : senders_) senders.known.clear();
     proxies_.clear();
     const std::scoped_lock lock{peers_mutex_};
     peers_.clear();

@@ -20,7 +20,7 @@ public:
     caf::strong_actor_ptr proxy(const caf::node_id& node, caf::actor_id id) {
         return proxies_.get_or_put(node, id);
     }
-    /// proxy(), without CAF's lock and search. Only inside Context::if_running.
+    /// proxy(), without CAF's search and its lock for all peers. Only inside Context::if_running.
     caf::strong_actor_ptr sender(const Peer& peer, caf::actor_id id);
     /// For deserializers, which turn handles into proxies with it.
     caf::execution_unit& unit() noexcept { return unit_; }
@@ -33,7 +33,15 @@ public:
 private:
     using SenderKey = std::array<std::uint64_t, 3>;
     using Retry = std::function<void(RemoteActors&, std::chrono::milliseconds waited)>;
+    /// Some of proxies_. Peers rarely share one, so I/O loops rarely wait for each other.
+    struct alignas(64) Senders {
+        std::mutex mutex;
+        boost::unordered_flat_map<SenderKey, caf::strong_actor_ptr> known;
+    };
 
+    Senders& senders_of(const Peer& peer) noexcept {
+        return senders_[peer.address.key().low % senders_.size()];
+    }
     static SenderKey key_of(const muster::UniqueAddress& node, caf::actor_id id) noexcept {
         return {node.key().low, node.key().high, id};
     }
@@ -51,7 +59,7 @@ private:
     std::mutex peers_mutex_;
     std::map<muster::UniqueAddress, std::shared_ptr<Peer>> peers_;
     caf::proxy_registry proxies_;
-    boost::unordered_flat_map<SenderKey, caf::strong_actor_ptr> senders_; ///< some of proxies_
+    std::array<Senders, 64> senders_;
     caf::scoped_execution_unit unit_;
 };
 
