@@ -77,7 +77,7 @@ public:
 private:
     class LocalWindow;
     struct HostRoute {
-        NodeId node{};
+        NodeId node{}; ///< set with `route`
         ActorAddress target;
         TellRoute route; ///< resolved before a shard is routed here; a proxy never needs it
         std::atomic<bool> is_congested{false}; ///< buffered messages wait for room, and get it first

@@ -24,9 +24,7 @@ constexpr unsigned scans_per_probe_max = 16;
 } // namespace
 
 void Router::add_host(const UniqueAddress& node) {
-    HostRoute& peer = peers_[id_of(node)];
-    peer.node = id_of(node);
-    peer.target = ActorAddress::of(node.address(), path_).value();
+    peers_[id_of(node)].target = ActorAddress::of(node.address(), path_).value();
 }
 
 void Router::remove_host(NodeId node) {
@@ -60,7 +58,10 @@ Router::HostRoute* Router::resolve(NodeId node) {
     const auto found = peers_.find(node);
     if (found == peers_.end()) return nullptr;
     HostRoute& peer = found->second;
-    if (!peer.route) peer.route = node_.route(peer.target.node());
+    if (!peer.route) {
+        peer.node = node;
+        peer.route = node_.route(peer.target.node());
+    }
     return peer.route ? &peer : nullptr;
 }
 
