@@ -203,6 +203,21 @@ TEST_F(DirectDelivery, AWatchNoticeFollowsTheLastTellOfItsActor) {
     EXPECT_EQ(seen, (Texts{"last", "notice"}));
 }
 
+TEST_F(DirectDelivery, ATellThatStopsAnActorFollowsTheWatchBeforeIt) {
+    start_pair();
+    handlers[path] = node(1)
+                         .receive(
+                             path, [this](const Delivery&) { handlers.erase(path); }, on_worker(0))
+                         .value();
+    std::optional<ActorFate> fate;
+    stall_node_loop();
+    const Registration watch = node(0).watch(worker(1), [&](ActorFate told) { fate = told; });
+    world.network.run_for(way_time);
+    send(path, "stop");
+    world.network.run_for(1s);
+    EXPECT_EQ(fate, ActorFate::Ended);
+}
+
 TEST_F(DirectDelivery, NoTellFollowsTheNoticeThatItsNodeWasRemoved) {
     start_pair();
     record(path, on_worker(0));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "direct_delivery.hpp"
 
+#include "actor_watches.hpp"
 #include "handler_lookup.hpp"
 #include "mailbox/direct_recipient.hpp"
 #include <algorithm>
@@ -52,7 +53,10 @@ private:
     void deliver(std::span<const ReceivedTell> tells, transport::Detour& detour, BatchFailures& failures) {
         const DispatcherParts& parts = loop_.parts;
         if (!origin_ || !origin_->is_of(tells.front())) origin_ = mail::origin_of(tells.front(), loop_.port);
-        if (detoured_since_ && detour.is_empty()) detoured_since_.reset();
+        if ((detoured_since_ || has_detoured_watch_) && detour.is_empty()) {
+            detoured_since_.reset();
+            has_detoured_watch_ = false;
+        }
         std::optional<GatePassage> sink_call;
         if (parts.sink_calls != nullptr) sink_call.emplace(*parts.sink_calls);
 
@@ -89,7 +93,8 @@ private:
             for (std::size_t i = 0; i < some.size(); ++i) {
                 const ReceivedTell& tell = some[i];
                 if (!found[i].slot && give_to_node(lookup, tell, detour)) continue;
-                const bool may_overtake = detoured_since_ && *detoured_since_ != changes_after;
+                const bool may_overtake =
+                    has_detoured_watch_ || (detoured_since_ && *detoured_since_ != changes_after);
                 const Way way = found[i].slot ? give_to_handler(found[i].slot->handler, tell, may_overtake)
                                               : keep_for_sink(lookup, tell, may_overtake);
                 if (way == Way::Direct) [[likely]]
@@ -103,10 +108,14 @@ private:
     }
 
     /// For replies, forwards and watches, whose way no handler can change. False for any other tell.
-    bool give_to_node(const HandlerLookup& lookup, const ReceivedTell& tell,
-                      transport::Detour& detour) const {
+    bool give_to_node(const HandlerLookup& lookup, const ReceivedTell& tell, transport::Detour& detour) {
         const std::string_view path = lookup.own_path(tell.target_path);
         if (HandlerLookup::may_have_handler(path) || !lookup.is_for_node(tell)) return false;
+        if (path == watch_path) {
+            const auto message = WatchMessage::decode(tell.payload);
+            if (message && message->kind == WatchMessage::Kind::Watch) has_detoured_watch_ = true;
+        }
+
         const Loops& loops = loop_.port->loops;
         const std::size_t waits_on = LoopMessaging::loop_of_ask(wire::ask_number(path, tell.ask).value_or(0));
         if (waits_on != 0 && waits_on < loops.size())
@@ -139,6 +148,8 @@ private:
     std::shared_ptr<const mail::Origin> origin_;
     /// HandlerTable::changes() before the look-up of the oldest tell that may still be on the detour.
     std::optional<std::uint64_t> detoured_since_;
+    /// A watch may still be on the detour. A later tell could stop its actor before it is watched.
+    bool has_detoured_watch_ = false;
 };
 
 class DirectReceiver final : public transport::LoopReceiver {

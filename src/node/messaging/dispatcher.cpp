@@ -106,10 +106,10 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         const mail::ExecutorRunner::Batch batch;
         if (port) port->batch = tells;
         if (rest && table.size() == 0 && !lookup().has_reserved(tells)) {
-            wait_for_calls_on_io_loops();
+            wait_for_calls_on_io_loops(reading);
             return rest->deliver_batch(tells);
         }
-        deliver(tells);
+        deliver(tells, reading);
     }
 
     std::unique_ptr<transport::LoopReceiver> make_receiver(net::Runtime& io_loop) override {
@@ -142,18 +142,19 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
         lookup().find({&tell, 1}, {&found, 1});
     }
 
-    void hand_on(std::span<const ReceivedTell> tells, BatchFailures& failures) {
+    void hand_on(std::span<const ReceivedTell> tells, const HandlerTable::Reading& reading,
+                 BatchFailures& failures) {
         if (tells.empty()) return;
-        wait_for_calls_on_io_loops();
+        wait_for_calls_on_io_loops(reading);
         lookup().give_to_sink(*rest, tells, failures);
     }
     /// A detoured tell whose handler has ended meanwhile goes to `rest`, while its I/O loop may be calling
     /// that for the same lane. The loop's later calls see the change, and are fenced.
-    void wait_for_calls_on_io_loops() {
+    void wait_for_calls_on_io_loops(const HandlerTable::Reading& reading) {
         if (!is_rest_on_io_loops) [[likely]]
             return;
         if (const std::uint64_t now = table.changes(); std::exchange(changes_at_wait, now) != now)
-            rest_calls.drain();
+            reading.interrupt([this] { rest_calls.drain(); }); // such a call may be in end_and_wait()
     }
     void handle(const HandlerTable::Slot& slot, const ReceivedTell& tell, BatchFailures& failures) const {
         const bool is_exact = slot.path.match() == Match::Exact;
@@ -194,7 +195,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
             failures.note(path);
         }
     }
-    void deliver(std::span<const ReceivedTell> tells) {
+    void deliver(std::span<const ReceivedTell> tells, const HandlerTable::Reading& reading) {
         const HandlerLookup paths = lookup();
         BatchFailures failures;
         std::size_t begin = 0; // of those that go on to `rest` together
@@ -209,7 +210,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
                 refresh(tell, found, changes);
                 if (rest) {
                     if (!found.slot && !paths.is_for_node(tell)) continue;
-                    hand_on(tells.subspan(begin, i - begin), failures);
+                    hand_on(tells.subspan(begin, i - begin), reading, failures);
                     begin = i;
                     if (found.slot) refresh(tell, found, changes); // `rest` may have ended the handler
                     if (!found.slot && !paths.is_for_node(tell)) continue;
@@ -223,7 +224,7 @@ struct Dispatcher::Impl final : NodeHandlers, std::enable_shared_from_this<Impl>
                 if (!port || !give_to_node(path, tell)) bury(path, tell, failures);
             }
         }
-        if (rest) hand_on(tells.subspan(begin), failures);
+        if (rest) hand_on(tells.subspan(begin), reading, failures);
         failures.report();
     }
 
@@ -290,8 +291,10 @@ void SinkMailbox::put(const Delivery& tell) const {
     if (tell.port_ == Delivering::port()) {
         const Delivering::Lane* const lane = Delivering::lane();
         if (!lane) return mailbox_->put_delivered(tell.raw(), tell.port_);
-        if (lane->origin->is_of(tell.raw()))
+        if (lane->origin->is_of(tell.raw())) [[likely]]
             return mailbox_->put_from_io_loop(tell.raw(), *lane->origin, *lane->batches);
+        const auto origin = mail::origin_of(tell.raw(), lane->origin->port);
+        return mailbox_->put_from_io_loop(tell.raw(), *origin, *lane->batches);
     }
     mailbox_->put(tell.raw(),
                   *mail::origin_of(tell.raw(), tell.port_ ? tell.port_->shared_from_this() : nullptr));

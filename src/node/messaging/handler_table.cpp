@@ -108,8 +108,8 @@ std::shared_ptr<ActorLife> HandlerTable::remove(std::uint32_t number) noexcept {
         }
         if (const auto watched = lives_.find(number); watched != lives_.end()) life = watched->second;
         slot.stamp += slots_max;
+        ++changes_; // before size_, which a look-up reads without the lock
         --size_;
-        ++changes_;
         if (allows_glances_) {
             lock.unlock();
             glances_.drain();

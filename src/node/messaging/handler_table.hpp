@@ -84,6 +84,13 @@ public:
         Reading(const Reading&) = delete;
         Reading& operator=(const Reading&) = delete;
         ~Reading() { table_.end_reading(outer_); }
+        /// Calls `wait` outside the Reading, unless that is nested. Slots must be checked again afterwards.
+        template <class Wait>
+        void interrupt(const Wait& wait) const noexcept {
+            if (outer_ == 0) table_.end_reading(0);
+            wait();
+            if (outer_ == 0) table_.begin_reading();
+        }
 
     private:
         HandlerTable& table_;

@@ -173,13 +173,14 @@ void HostQueue::add_receipt(NodeId sender, const Receipt& receipt) {
     const std::scoped_lock lock{mutex_};
     const bool is_first = receipts_.empty();
     receipts_[sender].receipts.push_back(receipt);
-    if (!is_first) return;
-    submit([queue = shared_from_this()] {
-        std::unique_lock job_lock{queue->mutex_};
-        auto due = std::exchange(queue->receipts_, {});
-        job_lock.unlock();
-        for (auto& [to, receipts] : due) queue->context_->listener.on_handled(to, std::move(receipts));
-    });
+    if (is_first) submit([queue = shared_from_this()] { queue->send_receipts(); });
+}
+
+void HostQueue::send_receipts() {
+    std::unique_lock lock{mutex_};
+    auto due = std::exchange(receipts_, {});
+    lock.unlock();
+    for (auto& [sender, receipts] : due) context_->listener.on_handled(sender, std::move(receipts));
 }
 
 void HostQueue::prefetch(std::span<const ReceivedTell> tells) {
@@ -321,6 +322,7 @@ void HostQueue::begin(ShardStart start) {
 void HostQueue::end(Shard shard) {
     const Signal signal = start_call(shard, context_->host.async_end && context_->host.end_at_timeout);
     begun_.erase(shard);
+    send_receipts(); // the group's goodbye may follow the end
     if (context_->host.async_end) {
         auto finish = [queue = shared_from_this(), shard, signal](const std::exception_ptr& thrown,
                                                                   std::string state) {

@@ -145,6 +145,7 @@ private:
     void add_action(Action action);
     void run_actions();
     Next run_action();
+    void send_receipts();
     void wake_messages();
     void note_thrown(const std::string& what) const;
     void begin(ShardStart start);
