@@ -171,6 +171,20 @@ void HostQueue::run_due_actions(const mail::Caller& caller) {
     caller.yields = has_calls_.load(std::memory_order_relaxed);
 }
 
+void HostQueue::add_receipt(NodeId sender, const Receipt& receipt) {
+    const std::scoped_lock lock{mutex_};
+    const bool is_first = receipts_.empty();
+    receipts_[sender].receipts.push_back(receipt);
+    if (is_first) submit([queue = shared_from_this()] { queue->send_receipts(); });
+}
+
+void HostQueue::send_receipts() {
+    std::unique_lock lock{mutex_};
+    auto due = std::exchange(receipts_, {});
+    lock.unlock();
+    for (auto& [sender, receipts] : due) context_->listener.on_handled(sender, std::move(receipts));
+}
+
 void HostQueue::prefetch(std::span<const ReceivedTell> tells) {
     const HostContext& group = *context_;
     const GatePassage passage{gate_};
@@ -312,6 +326,7 @@ void HostQueue::end(Shard shard) {
     MUSTER_ENSURE(gate_.is_held_by_this_thread(), "stop() can wait for each call of the application");
     const Signal signal = start_call(shard, context_->host.async_end && context_->host.end_at_timeout);
     begun_.erase(shard);
+    send_receipts(); // the group's goodbye may follow the end
     if (context_->host.async_end) {
         auto finish = [queue = shared_from_this(), shard, signal](const std::exception_ptr& thrown,
                                                                   std::string state) {
