@@ -25,7 +25,7 @@ public:
     void start() {
         for (std::size_t side = 0; side < sockets_.size(); ++side) {
             error_code ignored;
-            std::ignore = sockets_[side].set_option(Tcp::no_delay{true}, ignored);
+            sockets_[side].set_option(Tcp::no_delay{true}, ignored);
             forward_from(side);
         }
     }
@@ -33,8 +33,8 @@ public:
     void reset() {
         for (Tcp::socket& socket : sockets_) {
             error_code ignored;
-            std::ignore = socket.set_option(Tcp::socket::linger{true, 0}, ignored);
-            std::ignore = socket.close(ignored);
+            socket.set_option(Tcp::socket::linger{true, 0}, ignored);
+            socket.close(ignored);
         }
     }
 
@@ -50,7 +50,7 @@ private:
     void on_read(std::size_t side, error_code error, std::size_t bytes) {
         Tcp::socket& other = sockets_[1 - side];
         if (error == asio::error::eof) {
-            std::ignore = other.shutdown(Tcp::socket::shutdown_send, error);
+            other.shutdown(Tcp::socket::shutdown_send, error);
             return;
         }
         if (error) return reset();
@@ -71,7 +71,7 @@ struct ResettingRelay::State {
     void accept() {
         acceptor.async_accept([this](relay::error_code error, relay::Tcp::socket client) {
             relay::Tcp::socket node{context};
-            if (!error) std::ignore = node.connect({boost::asio::ip::make_address(node_host), port}, error);
+            if (!error) node.connect({boost::asio::ip::make_address(node_host), port}, error);
             if (!error) {
                 const auto bridge = std::make_shared<relay::Bridge>(std::move(client), std::move(node));
                 bridges.push_back(bridge);
