@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class SimulatedLoan : public testing::Test {
+class SimulatedLoan : public ::testing::Test {
 protected:
     bool borrow() {
         return loan->borrow([]() noexcept { return true; });
