@@ -6,6 +6,7 @@
 #include "stream.hpp"
 #include <cerrno>
 #include <fmt/format.h>
+#include <sys/resource.h>
 #include <utility>
 
 namespace muster::uring {
@@ -36,11 +37,15 @@ private:
 
 /// The advice of explain_setup_failure() names a limit that suits one ring.
 std::string advice_for_further_ring(const Options& options) {
+    rlimit limit{};
+    if (getrlimit(RLIMIT_MEMLOCK, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
+        return "free memory, or use fewer I/O loops";
+
     const std::size_t ring_bytes =
         options.completion_entries * sizeof(io_uring_cqe) + options.submission_entries * sizeof(io_uring_sqe);
-    return fmt::format("each ring locks over {} KiB: raise the limit of locked memory (ulimit -l, "
-                       "LimitMEMLOCK=), use fewer I/O loops, or use backend epoll",
-                       ring_bytes / 1024);
+    return fmt::format("raise the limit of locked memory, now {} KiB (ulimit -l, LimitMEMLOCK=), of which "
+                       "each ring may take {} KiB, or use fewer I/O loops or backend epoll",
+                       limit.rlim_cur / 1024, ring_bytes / 1024);
 }
 
 } // namespace
