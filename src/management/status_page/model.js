@@ -136,11 +136,14 @@ function reasons(members, why) {
 }
 
 /**
- * @param {Activity | null} activity @param {Traffic | null} rates
- * @returns {string} what is wrong with the application, or nothing
+ * @param {Activity | null} activity @param {Traffic | null} rates @param {LoopLoad[]} loops
+ * @returns {string} what is wrong with the application or this node's loops, or nothing
  */
-function trouble(activity, rates) {
+function trouble(activity, rates, loops) {
+  // The node's view of the cluster does not change during a stall, so the rest of the page may be out of date.
+  if (loops.some(loop => loop.stalledForMs > 0)) return 'Stalled I/O loop';
   const causes = [...new Set(activity?.problems.map(one => one.cause))];
+  if (loops.some(loop => loop.full)) causes.push('Full loop');
   if (causes.length > 0) return causes[0] + (causes.length > 1 ? ` and ${causes.length - 1} more` : '');
   if (rates?.timedOut) return 'Asks time out';
   return activity?.unanswered.length ? `No reply from ${listed(activity.unanswered)}` : '';

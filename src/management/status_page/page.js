@@ -39,6 +39,8 @@ class Session {
     this.totals = null;
     /** @type {Activity | null} */
     this.activity = null;
+    /** @type {LoopLoad[]} */
+    this.loops = [];
     this.ownerQuery = '';
     this.changes = new EventTarget();
     this.isOutdated = false;
@@ -92,6 +94,7 @@ class Session {
       this.totals = now.totals;
       before = now;
       const {workers, loops} = await this.api.json('cluster/workers');
+      this.loops = loops;
       showLoops(loops);
       showWorkers(workers);
       // What the resolver waits for, and a dry run's decision, change without an event.
@@ -128,7 +131,7 @@ class Session {
   show() {
     if (!this.cluster || this.stop.signal.aborted) return;
     const {members, why, decisions} = this.cluster;
-    showSummary(members, why, this.shards, trouble(this.activity, this.rates));
+    showSummary(members, why, this.shards, trouble(this.activity, this.rates, this.loops));
     showTraffic(this.rates, this.totals);
     showProblems(members, why);
     showMembers(memberRows(members, this.shards, this.versions, this.metadata), filterInput.value);
