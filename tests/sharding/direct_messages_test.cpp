@@ -44,12 +44,12 @@ TEST_F(DirectShardMessages, FollowTheDetouredMessagesOfATenureThatHadNoMailbox) 
     const Registration slow = world[0].daemon().receive("/user/slow", compute).value();
     const ActorAddress slow_actor = ActorAddress::of(world.address_of(0), "/user/slow").value();
 
-    // The node's loop makes the mailbox for "a", and is still busy before "b" when "c" arrives.
+    // Without the fence "b" takes the detour too. The node's loop makes the mailbox for "a", and is still
+    // busy before "b" when "c" arrives.
     tell(unused_shard, "a");
     for (int i = 0; i < 20; ++i) ASSERT_EQ(world[1].daemon().tell(slow_actor, text("")), TellResult::Queued);
     tell(unused_shard, "b");
     world.network.run_for(15ms);
-    ASSERT_EQ(state(unused_shard).find('b'), std::string::npos);
     tell(unused_shard, "c");
     run_for(1s);
     EXPECT_EQ(state(unused_shard), "abc");
