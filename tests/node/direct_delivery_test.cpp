@@ -238,6 +238,26 @@ TEST_F(DirectDelivery, NoTellFollowsTheNoticeThatItsNodeWasRemoved) {
     EXPECT_EQ(std::ranges::count(seen, "notice"), 1);
 }
 
+TEST_F(DirectDelivery, TheNoticeOfARemovalWaitsForTheTellsOnTheDetour) {
+    constexpr std::size_t backlog = 1000;
+    start_pair();
+    const auto slowly = [this](const Delivery&) {
+        seen.emplace_back("tell");
+        world[1].runtime->spend(5ms);
+    };
+    handlers[path] = node(1).receive(path, slowly).value();
+    handlers["living"] = node(0).receive("/user/living", [](const Delivery&) {}).value();
+    watch_from_worker(at("/user/living", 0));
+
+    tell(0, 1, backlog);
+    world.network.run_for(100ms);
+    cut(0, 1); // so that no end of the link hands the tells over
+    node(1).down(world.address_of(0));
+    world.network.run_for(20s);
+    ASSERT_EQ(seen.size(), backlog + 1);
+    EXPECT_EQ(seen.back(), "notice");
+}
+
 TEST_F(DirectDelivery, AFullMailboxPausesItsLaneAndLosesNothing) {
     start_pair(small_queues);
     record(path, MailboxOptions{.tells_max = 100, .worker = 0});
