@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The patterns of pattern.hpp between Actors, whose keys are their numbers. Prints one JSON line.
 // It also takes the options of backend.hpp and of Wiring. With workers=0 the Actors run on the node's loop.
+// pin=1 gives each node one core.
 //
 //     patterns pattern=pairs flight=1 nodes=2 tls=1              a round trip
 //     patterns pattern=pairs flight=1 nodes=2 timed=1 payload=56 its percentiles, with 56 bytes each way
@@ -186,6 +187,7 @@ struct Meeting {
 };
 
 [[noreturn]] void run_node(const Pattern& pattern, Meeting& meeting, Number index) {
+    if (pattern.options.number("pin", 0) != 0) pin_to(static_cast<int>(index));
     while (index == 1 && meeting.port == 0) usleep(1000);
     RunningNode running{pattern.workers, meeting.port, make_runtime(Pattern::program, pattern.options),
                         Wiring::of(pattern.options)};

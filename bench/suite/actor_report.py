@@ -4,7 +4,7 @@
 from typing import Any, Callable, Sequence
 
 from . import spread
-from .actors import ACTOR_PEERS, BASELINE, MAILBOXES, MUSTER, ZEROMQ, failures
+from .actors import ACTOR_PEERS, BASELINE, MAILBOXES, MUSTER, WORKLOADS, ZEROMQ, failures
 from .markdown import figure, table
 
 Result = dict[str, Any]
@@ -19,6 +19,8 @@ FORMATS: dict[str, Callable[[float], str]] = {
 }
 _UNITS = {"msgs_per_s": (1e-6, " M/s"), "cpu_ns_per_msg": (1, " ns"), "loop_cpu_ns": (1, " ns"),
           "p50_us": (1e-3, " ms"), "p99_us": (1e-3, " ms")}
+# The baseline only streams. In these it shows whether a round was disturbed, and has no figure to compare with.
+_WITH_ASKS = {workload.name for workload in WORKLOADS if any(word.startswith("asks=") for word in workload.words)}
 
 
 def _cell(workload: Result, library: str, key: str) -> str:
@@ -37,7 +39,8 @@ def _has(workload: Result, key: str) -> bool:
 
 def _table(workloads: Result, libraries: Sequence[str], key: str) -> str:
     """Leaves out the libraries without any figure."""
-    columns = {library: [_cell(workload, library, key) for workload in workloads.values()] for library in libraries}
+    columns = {library: ["" if library == BASELINE.name and name in _WITH_ASKS else _cell(workload, library, key)
+                         for name, workload in workloads.items()] for library in libraries}
     shown = {library: cells for library, cells in columns.items() if any(cells)}
     return table(["Workload", *shown], zip((f"`{name}`" for name in workloads), *shown.values()))
 

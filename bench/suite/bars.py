@@ -18,7 +18,7 @@ class Panel(NamedTuple):
     own: Sequence[str] = ()  # the bars that stand out
 
 
-_WIDTH, _MARGIN, _LINE = 760, 12, 20
+_WIDTH, _MARGIN, _LINE = 780, 12, 20
 _BAR_LEFT, _BAR_WIDTH_MAX = 150, 450
 _OWN_COLOUR, _OTHER_COLOUR, _INK = "#4a90c4", "#b8b8b8", "#222222"
 

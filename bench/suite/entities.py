@@ -17,7 +17,7 @@ TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves", 
 PUBLISHED_TARGETS = TARGETS[2:]
 # These cases only wait for a timeout, so one trial is enough.
 ONCE = "patient"
-_PUBLISHED = ("idle", "rolling", "killed", "early-crash-3", "early-freeze-3", f"{ONCE}-freeze-3")
+_PUBLISHED = ("idle", "rolling", "killed", "early-crash-3", "early-freeze-3", f"{ONCE}-freeze-3", "calm-freeze-3")
 _SIDE = "muster"
 SIGNALS = {"crash": "SIGKILL", "freeze": "SIGSTOP"}
 HOSTS = (3, 10, 50)
@@ -57,7 +57,8 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
     hardware = machine()
     cells = {name: {_SIDE: functools.partial(told_by, [str(build / program), *words], RUN_SECONDS_MAX)}
              for name, (program, *words) in _commands(method).items() if name in _PUBLISHED or not method.published}
-    once = [name for name in cells if name.startswith(ONCE)]
+    # The heap is the same every time, and the calm case mostly waits.
+    once = [name for name in cells if name.startswith(ONCE) or name in ("idle", "calm-freeze-3")]
     return {"question": NAME, "title": TITLE, "machine": hardware, "method": vars(method),
             **series.measure(cells, method.rounds, say, once)}
 

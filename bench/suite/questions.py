@@ -56,8 +56,8 @@ def _route(name: str, *words: str) -> Program:
 
 
 def _round_trip(name: str, *words: str) -> Program:
-    """An ask between two Actors that run on the loops of two nodes."""
-    return Program(name, "patterns", ("pattern=pairs", "nodes=2", "workers=0", "timed=1", *words), is_timed=True)
+    """An ask between two Actors that run on the loops of two nodes. Each has a core, as in the raw-socket baseline."""
+    return Program(name, "patterns", ("pattern=pairs", "nodes=2", "workers=0", "timed=1", "pin=1", *words), is_timed=True)
 
 
 def _proxies(name: str, *words: str) -> Program:
