@@ -120,7 +120,7 @@ bool Hub::answers_knock(const wire::Token& held, const wire::Token& challenge) {
 }
 
 void Hub::gate_opened(const Address& peer) {
-    if (peer != identity.address()) return sessions_.scheduler().retry();
+    if (peer != identity.address()) return retry_delivery();
     if (const auto loopback = table_.find(peer)) loopback->notify();
 }
 

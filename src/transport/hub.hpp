@@ -75,6 +75,7 @@ protected:
     void listen_on_this_host() { same_host_.open(); }
     /// renew_incarnation() without its log record.
     void take_uid(Uid uid);
+    void retry_delivery() { sessions_.scheduler().retry(); }
     virtual void gate_opened(const Address& peer);
 
 private:

@@ -179,6 +179,7 @@ struct Context : std::enable_shared_from_this<Context> {
     std::size_t tells_detoured = 0;           ///< in the sink's present call
     PeerLoops* peer_loops = nullptr;          ///< only on the node's loop, and only if there are I/O loops
     bool node_has_waiting_handshakes = false; ///< only on an I/O loop
+    bool is_delivery_paused = false;          ///< only on an I/O loop, whose node does not run
     bool started = false;
     bool stopping = false;    ///< shuts down in order, or is abandoned
     Instant flush_deadline{}; ///< while stopping: until when confirmations are awaited

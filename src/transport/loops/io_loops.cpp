@@ -134,6 +134,7 @@ void IoLoops::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink
     node_.session_handler = &handler;
     user_ = dynamic_cast<IoLoopUser*>(&handler);
     if (user_ != nullptr) user_->attach_io_loops(*this);
+    const Duration interval = user_ != nullptr ? user_->io_loop_probe_interval() : probe_interval_default;
 
     for (std::size_t loop = 0; loop < loops_.size(); ++loop) {
         std::unique_ptr<LoopReceiver> receiver;
@@ -141,12 +142,11 @@ void IoLoops::start(TransportHandler& handler, std::shared_ptr<RemoteMessageSink
             receiver = user_->make_receiver(*runtimes_[loop]);
         else if (sink && sink->accepts_calls_on_io_loops())
             receiver = receiver_that_calls(sink, sink_calls_);
-        post(loop, [offer = home_.identity.offer(), receiver = std::move(receiver)](LoopHub& hub) mutable {
-            hub.begin(offer, std::move(receiver));
-        });
+        post(loop, [offer = home_.identity.offer(), receiver = std::move(receiver),
+                    interval](LoopHub& hub) mutable { hub.begin(offer, std::move(receiver), interval); });
     }
     node_.detours.start(std::move(sink), user_);
-    probe_.start(user_ != nullptr ? user_->io_loop_probe_interval() : probe_interval_default);
+    probe_.start(interval);
 }
 
 void IoLoops::send(const Destination& to, const ClusterMessage& message) {

@@ -18,13 +18,21 @@ LoopHub::LoopHub(net::Runtime& loop, std::size_t index, const Context& node, Way
         StrangerDials{(StrangerDials::unfinished_max + options.io_loops - 1 - index) / options.io_loops};
 }
 
-void LoopHub::begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver) {
+void LoopHub::begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver,
+                    Duration probe_interval) {
     MUSTER_ENSURE(runtime.in_runtime_thread() && !loop_sink_, "an I/O loop's Hub begins once, on that loop");
     identity.set_offer(offer);
     loop_sink_ = std::make_shared<LoopSink>(*this, way_, std::move(receiver));
     relay_.start(*loop_sink_);
     if (!stopping) listen_on_this_host();
     start(relay_, loop_sink_);
+    probe_awaited_max_ = probes_missed_max * probe_interval;
+    if (!stopping) deliver_until(now() + probe_awaited_max_);
+}
+
+void LoopHub::deliver_until(std::optional<Instant> end) {
+    probe_overdue_.set(end);
+    if (std::exchange(is_delivery_paused, false)) retry_delivery();
 }
 
 void LoopHub::adopt(MovingConnection& moving) {
@@ -50,6 +58,7 @@ void LoopHub::follow_renewal(Uid uid, std::shared_ptr<const tls::IncarnationKey>
 void LoopHub::on_probe(unsigned patience, bool has_waiting_handshakes) {
     relay_.set_patience(patience);
     node_has_waiting_handshakes = has_waiting_handshakes;
+    deliver_until(now() + probe_awaited_max_);
     if (now() - trimmed_at_ < loop_trim_interval) return;
     trimmed_at_ = now();
     loop_sink_->trim();
@@ -66,6 +75,7 @@ void LoopHub::gate_opened(const Address& peer) {
 }
 
 void LoopHub::end(Instant deadline, UniqueFunction<void()> done) {
+    deliver_until(std::nullopt);
     shutdown(deadline, [this, done = std::move(done)]() mutable {
         if (loop_sink_) loop_sink_->stop();
         way_.report([report = std::move(done)](NodeSide&) mutable { report(); });
@@ -73,6 +83,7 @@ void LoopHub::end(Instant deadline, UniqueFunction<void()> done) {
 }
 
 void LoopHub::release() {
+    probe_overdue_.set(std::nullopt);
     abandon();
     if (loop_sink_) loop_sink_->stop();
 }

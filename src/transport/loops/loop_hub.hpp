@@ -25,10 +25,14 @@ struct MovingConnection {
 /// thread, and then belongs to its I/O loop, except for what a Hub allows on any thread.
 class LoopHub final : public Hub {
 public:
+    /// Without a probe for so many intervals the loop delivers no tells. The node's loop is then blocked, or
+    /// waits for a stalled loop, and so could not stop the node if it were removed from the cluster.
+    static constexpr int probes_missed_max = 30;
+
     LoopHub(net::Runtime& loop, std::size_t index, const Context& node, WayToNode way);
 
     /// `receiver` may be null.
-    void begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver);
+    void begin(const wire::Offer& offer, std::unique_ptr<LoopReceiver> receiver, Duration probe_interval);
     /// Goes on with the handshake of a connection that the node's loop has accepted.
     void adopt(MovingConnection& moving);
     /// `key` is null without TLS.
@@ -47,11 +51,15 @@ public:
 
 private:
     void gate_opened(const Address& peer) override;
+    /// Delivers tells until then; for good if it is empty.
+    void deliver_until(std::optional<Instant> end);
 
     const WayToNode way_;
     Relay relay_{*this, way_};
     std::shared_ptr<LoopSink> loop_sink_; ///< from begin() on
     Instant trimmed_at_{};
+    Duration probe_awaited_max_{};
+    DeadlineTimer probe_overdue_{runtime, [this] { is_delivery_paused = true; }};
 };
 
 } // namespace muster::transport

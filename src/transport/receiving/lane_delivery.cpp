@@ -42,7 +42,8 @@ DeliveryStop LaneDelivery::deliver(Instant deadline) {
     std::optional<DeliveryStop> stop;
     // Batches grow only while the handlers prove quick.
     for (std::size_t batch = 1; !stop; batch = std::min(2 * batch, TellDelivery::batch_max)) {
-        stop = tells_.account()->is_held() ? DeliveryStop::Held : collect(batch);
+        const bool is_held = tells_.account()->is_held() || context_.is_delivery_paused;
+        stop = is_held ? DeliveryStop::Held : collect(batch);
         tells_.flush(peer_text());
         if (!stop && context_.now() >= deadline) stop = DeliveryStop::TimeUp;
     }

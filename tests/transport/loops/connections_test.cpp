@@ -118,6 +118,22 @@ TEST_P(IoLoopConnectionsInVirtualTime, AreNotAnsweredNorReportedWhileAnotherLoop
     EXPECT_LT(runtime_->monotonic_now() - sent, 600ms);
 }
 
+TEST_P(IoLoopConnectionsInVirtualTime, DeliverNoTellsOnceAnotherLoopHasBeenStalledForThreeSeconds) {
+    start_centre(SinkOn::IoLoops);
+    connect_members();
+    stall(2);
+    run_for(2s);
+    EXPECT_TRUE(delivers(peers[0], centre));
+
+    run_for(1500ms);
+    peers[0].tell_many(centre, 5);
+    run_for(5s);
+    EXPECT_EQ(centre.sink->count(), loop_count + 1);
+
+    io_loop(2).resume();
+    EXPECT_TRUE(arrive(centre, loop_count + 6));
+}
+
 TEST_P(IoLoopConnections, AllEndWithARenewalOfTheUid) {
     start_centre(SinkOn::NodeLoop);
     connect_members();
