@@ -208,9 +208,15 @@ TEST_P(IoLoopEnds, AShutdownCompletesAtItsDeadlineWithAStuckLoop) {
     start_centre(SinkOn::IoLoops);
     connect_members();
     const TellRoute route = centre.transport->route(peers[1].address);
+    // The loop gets stuck with tells that it will deliver before it learns of the shutdown.
+    std::shared_ptr<void> hold;
+    centre.sink->also = [&hold](const ReceivedTell& tell) { hold = (*tell.gate)->hold(); };
+    peers[1].tell_many(centre, 101);
+    run_for(10ms);
+    centre.sink->also = nullptr;
     stall(1);
+    hold.reset();
     centre.tell_many(peers[0], 100);
-    peers[1].tell_many(centre, 100);
 
     const Instant deadline = runtime_->monotonic_now() + 1s;
     std::vector<Instant> done_at;
@@ -223,7 +229,8 @@ TEST_P(IoLoopEnds, AShutdownCompletesAtItsDeadlineWithAStuckLoop) {
     io_loop(1).resume();
     run_for(2s);
     EXPECT_THAT(done_at, testing::ElementsAre(deadline));
-    EXPECT_EQ(centre.sink->count(), loop_count) << "the sink is not called after the shutdown";
+    EXPECT_EQ(centre.sink->count(), loop_count + 1) << "the sink is not called after the shutdown";
+    EXPECT_EQ(metric("transport.tells.dropped.shutdown"), 100);
 }
 
 TEST_P(IoLoopEnds, ATransportThatNeverStartedShutsDownOrIsDestroyed) {

@@ -96,9 +96,14 @@ TEST_P(TlsOnIoLoops, InModePreferTakesPeersWithAndWithout) {
 
 TEST_P(TlsOnIoLoopsInVirtualTime, AKnockIsAnsweredByTheLoopThatHasTheConnection) {
     start_centre(SinkOn::IoLoops, secured(secrets_named("1"), loop_count));
+    const auto sends = std::make_shared<std::map<std::uint64_t, int>>(); // by connection
+    backend_.network->on_trace([sends](const sim::TraceEvent& event) {
+        if (!event.payload.empty()) ++(*sends)[event.segment.connection];
+    });
     link_both_ways(secured(secrets_named("1"), 0));
     EXPECT_EQ(metric("transport.handshakes.spared"), 3) << "one for each peer that the centre has dialled";
-    EXPECT_EQ(metric("transport.handshakes.done"), 6);
+    EXPECT_EQ(std::ranges::count_if(*sends, [](const auto& on) { return on.second > 1; }), 6)
+        << "the other connections carry only the knock";
     EXPECT_TRUE(has_connections(6));
 }
 
@@ -129,7 +134,8 @@ TEST_P(TlsOnIoLoopsInVirtualTime, ARemovedSecretEndsAConnectionThatIsBetweenTwoL
     stall(2);
     NumberingNode& peer = add_member(secured(secrets_named("1"), 0)); // for loop 0
     peer.tell(centre);
-    run_for(50ms);
+    ASSERT_TRUE(run_until([&] { return metric("transport.bytes.received") != 0; })) << "its Hello";
+    run_for(10ms);
     ASSERT_TRUE(tls::renew(own, secrets_named("2"), runtime_->wall_now()));
     run_for(50ms);
 
