@@ -28,8 +28,9 @@ protected:
     }
     bool eventually(const std::function<bool()>& holds) {
         const Instant deadline = runtime().monotonic_now() + 20s;
-        while (!holds() && runtime().monotonic_now() < deadline) run_briefly();
-        return holds();
+        for (; runtime().monotonic_now() < deadline; run_briefly())
+            if (holds()) return true;
+        return false;
     }
     bool has_run(int times) {
         return eventually([this, times] { return runs >= times; });
