@@ -97,6 +97,8 @@ void CatchUp::stop() {
 bool CatchUp::owes_messages() const {
     if (kept_.empty()) return false;
     const DaemonSnapshot state = services_.snapshot();
+    // The events of the join may still be on their way, and only they say whom to await.
+    if (!deadline_) return state.state->latest().has_member(state.self());
     return std::ranges::any_of(awaited_, [&state](const UniqueAddress& member) {
         return state.state->latest().reachability().is_reachable(member);
     });
