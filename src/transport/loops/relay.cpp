@@ -63,9 +63,13 @@ template <class Report>
 void Relay::pass_if_room(const std::shared_ptr<WaitingBytes>& waiting, std::size_t bytes, Report report) {
     if (waiting->load(std::memory_order_relaxed) >= waiting_bytes_max) return dropped_.add();
     waiting->fetch_add(bytes, std::memory_order_relaxed);
-    node_.report([waiting, bytes, report = std::move(report)](NodeSide& node) mutable {
+    node_.report([waiting, bytes, dropped = &dropped_, report = std::move(report)](NodeSide& node) mutable {
         waiting->fetch_sub(bytes, std::memory_order_relaxed);
-        report(node);
+        try {
+            report(node);
+        } catch (const std::bad_alloc&) { // as on a link of the node's own loop, the process goes on
+            dropped->add();
+        }
     });
 }
 

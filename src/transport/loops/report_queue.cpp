@@ -36,7 +36,9 @@ void ReportQueue::run() {
         UniqueFunction<void()> report = std::move(reports_.front());
         reports_.pop_front();
         report();
-        if (node_.now() >= end) break;
+        if (node_.now() < end) continue;
+        node_.counters.turns_over.add();
+        break;
     }
     schedule();
 }
