@@ -2,6 +2,7 @@
 /// Scenarios: a seed always draws the same one, sizes are as promised, JSON holds them, and shrinking keeps
 /// what matters.
 #include "sim/world/non_voting_scenario.hpp"
+#include "sim/world/random_scenario.hpp"
 #include <algorithm>
 #include <array>
 #include <gtest/gtest.h>
@@ -108,7 +109,7 @@ TEST(DrawnScenario, IsMadeForOneRuleNowAndThen) {
                                    are_staggered_deaths, is_removed_from_afar};
     std::array<int, shapes.size()> count{};
     for (std::uint64_t seed = 1; seed <= 500; ++seed) {
-        const Scenario s = voters_only(Scenario::draw(seed));
+        const Scenario s = voters_only(draw_without_io_loops(seed));
         for (std::size_t i = 0; i < shapes.size(); ++i) count[i] += shapes[i](s) ? 1 : 0;
     }
     for (std::size_t i = 0; i < shapes.size(); ++i) EXPECT_GE(count[i], 5) << i;
@@ -119,7 +120,7 @@ TEST(DrawnScenario, BringsProxiesStrangersAndLeavesBesideDeaths) {
     std::array<int, kinds.size()> count{};
     int leaves_beside_deaths = 0;
     for (std::uint64_t seed = 1; seed <= 500; ++seed) {
-        const Scenario s = voters_only(Scenario::draw(seed));
+        const Scenario s = voters_only(draw_without_io_loops(seed));
         const auto has = [&](Kind kind) {
             return std::ranges::find(s.faults, kind, &Fault::kind) != s.faults.end();
         };
