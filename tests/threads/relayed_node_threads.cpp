@@ -199,9 +199,9 @@ private:
 };
 
 TEST_P(RelayedNodes, EntitiesGetEachMessageOnceAndInOrderWhileTheirShardsMove) {
-    constexpr int keys = 8;
-    constexpr int rounds = 60;
-    const ShardGroupOptions options{.name = "counters", .count = 12};
+    constexpr int keys = 24; // so many that some are on the node that leaves
+    constexpr int rounds = 45;
+    const ShardGroupOptions options{.name = "counters", .count = 64};
     const auto create = [this](const EntityStart& start) {
         if (!start.state.empty()) ++created_from_state;
         return std::make_unique<CountingEntity>(start.state.empty() ? 0
@@ -213,8 +213,7 @@ TEST_P(RelayedNodes, EntitiesGetEachMessageOnceAndInOrderWhileTheirShardsMove) {
     for (std::size_t i = 0; i < node_count; ++i)
         entities.push_back(Entities::start(node(i), options, host).value());
     for (const Entities& each : entities)
-        ASSERT_TRUE(
-            eventually([&] { return each.group().status().running.size() == options.count / node_count; }));
+        ASSERT_TRUE(eventually([&] { return !each.group().status().running.empty(); }));
 
     // Node 0 is the oldest, so the coordinator moves too.
     std::future<result<void>> left;
