@@ -20,12 +20,22 @@ SECTIONS = ('Tells and asks', 'Shards', 'Entities', 'Topics')
 LEFT_OUT: dict[str, str] = {
     '*WithoutIoLoops*': 'they test a node without loops',
     'LoopLoads.*': 'each chooses its number of loops, which may be 0',
+    'Association.DeliversMembershipMessagesBeforeTellsThatWereQueuedEarlier': 'a loop writes while the test queues',
+    'Parting.NodesOfOneLoopReportOnlyUndeliveredTellsWhenTheyAreDestroyed': 'it needs both nodes on one thread',
+    'LeanPath.SendsToSeveralPeersShareTheRing': 'it counts the system calls of one ring',
+    'BadSessionPeer.CannotResumeTheSessionOfAnotherIncarnation': 'the loop of another address has no such session',
+    'RenewedLinksInVirtualTime.AreReplacedOneAfterTheOther': 'each loop paces its own links',
+    'SilentHandshakesInVirtualTime.AreProbedAndAbandonedOnlyWithinTheDialBudget': 'loops take one dial on credit',
+    'Daemons.*': 'a child cannot take over a node that has threads',
+    'ForkedNodes.AChildMayNotRunTheNodeOfALivingParent': 'it expects the refusal for a node without threads',
+    'ManagementServer.ShowsTheLoadOfTheNodesLoopByDefault': 'it tests a node without loops',
     'World.TheRunIsTheSameOnEveryCompiler': 'its recorded trace is that of one loop',
 }
 
 # Cited tests that start no TcpClusterTransport.
 WITHOUT_TRANSPORT: tuple[str, ...] = (
-    'Evolution.*', 'Postgres.*', 'PostgresAsRoot.*', 'SqliteFile.*', 'StoreContract.*',
+    'AskFailures.*', 'AsksTest.*', 'Evolution.*', 'FullOutbox.*', 'Postgres.*', 'PostgresAsRoot.*', 'ShardProtocol.*',
+    'SqliteFile.*', 'StalledTell.*', 'StoreContract.*', 'TopicDirectory.*',
 )
 
 # ThreadSanitizer sees races only between real threads.

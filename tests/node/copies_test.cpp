@@ -71,6 +71,7 @@ public:
             if (further) further(config);
             config.daemon.workers = 1;
             config.transport.retained_bytes_max = retained_bytes_max;
+            if (!is_observed) return;
             config.transport.decorate_connection =
                 [&own = memory.at(index++)](std::unique_ptr<net::Connection> inner, net::ConnectionRole) {
                     return std::make_unique<ObservedConnection>(std::move(inner), own);
@@ -100,6 +101,7 @@ public:
     static void echo(const Delivery& request) { request.reply("echo", request.payload()); }
     sim::Runtime& the_worker() { return dynamic_cast<sim::Runtime&>(*node(1).workers()[0]); }
 
+    bool is_observed = true;                          ///< it takes a decorator, which rules out I/O loops
     std::vector<std::span<const std::byte>> payloads; ///< where the handler has seen them
     Registration handler;
 };
@@ -412,6 +414,7 @@ TEST_F(ZeroCopy, APublicationCopiesABorrowedPayloadOnce) {
 }
 
 TEST_F(ZeroCopy, ABufferIsReleasedAfterItsConfirmationAndNotBefore) {
+    is_observed = false;
     start_readers();
     for (const std::size_t bytes : sizes) {
         cut(0, 1);
@@ -425,6 +428,7 @@ TEST_F(ZeroCopy, ABufferIsReleasedAfterItsConfirmationAndNotBefore) {
 }
 
 TEST_F(ZeroCopy, ABufferIsReleasedWhenItsTellIsRefusedOrItsSessionEnds) {
+    is_observed = false;
     start_readers(small_queues);
     cut(0, 1);
     const std::weak_ptr<std::string> queued = tell_shared(200 * kib);

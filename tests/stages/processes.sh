@@ -44,6 +44,7 @@ stage_faults() {
     # These flood the cores and forbid false alarms, so they run alone.
     for backend in epoll uring; do
         counted "faults-$backend" "${fault_suite[@]}" --part cluster --backend "$backend"
+        [ "$tier" = full ] || [ "$backend" = uring ] || continue # the stage upgrade has loops on epoll
         counted "faults-io-loops-$backend" "${fault_suite[@]}" --part cluster --backend "$backend" "${faults_with_io_loops[@]}"
     done
     on_both_backends actor-faults 1 "${fault_suite[@]}" --part actors

@@ -76,6 +76,7 @@ stage_threads() {
     local program=(env TSAN_OPTIONS="${TSAN_OPTIONS:-} suppressions=$root/tests/threads/tsan.supp" $tsan_wrapper
         build-tsan/tests/threads/muster-threads-tests)
     counted tsan/threads "${program[@]}"
+    : >"$logs/had-io-loops-tsan"
     with_io_loops "$logs/had-io-loops-tsan" counted tsan/io-loops "${program[@]}"
     counted tsan/io-loops-guarantees "$checks/io_loops_run.py" threads "$logs/had-io-loops-tsan"
 }

@@ -29,16 +29,19 @@ stage_long-tests() {
 with_io_loops() { # RECORD COMMAND..
     local -x MUSTER_TEST_IO_LOOPS=3 MUSTER_TEST_IO_LOOPS_RECORD=$1 GTEST_FILTER
     GTEST_FILTER=$("$checks/io_loops_run.py" filter)
-    : >"$1"
     "${@:2}"
 }
 
 stage_io-loops() {
     local scenario programs='transport|node|typed|ownership|sharding|shard-moves|actors|durable|durable-queue|rollouts'
-    programs+='|sim-actors|sim-world-.|threads'
+    programs+='|management|sim-actors|threads'
+    local had_loops=$logs/had-io-loops
+    [ "$tier" != full ] || programs+='|sim-world-.'
     need ci-programs || return
-    with_io_loops "$logs/had-io-loops" suites io-loops build-test --only "$programs"
-    counted io-loops/guarantees "$checks/io_loops_run.py" cited "$logs/had-io-loops"
+    : >"$had_loops"
+    with_io_loops "$had_loops" suites io-loops build-test --only "$programs"
+    with_io_loops "$had_loops" counted io-loops/sim-shards build-test/tests/sim/muster-sim-world-tests --gtest_filter='SimShards.*'
+    counted io-loops/guarantees "$checks/io_loops_run.py" cited "$had_loops"
     for scenario in shards-on-workers shard-moves actors topics; do
         counted "io-loops/$scenario-seeds" build-test/src/tools/muster-sim --scenario "$scenario" --io-loops 3 --seeds 29..38 \
             --shrink 0 --out "$logs"

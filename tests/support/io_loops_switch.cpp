@@ -6,6 +6,8 @@
 ///
 ///     MUSTER_TEST_IO_LOOPS=N             a transport that asks for no loops gets N
 ///     MUSTER_TEST_IO_LOOPS_RECORD=FILE   gets the current test's name for each transport that has loops
+#include "io_loops_switch.hpp"
+
 #include <algorithm>
 #include <cstdlib>
 #include <fstream>
@@ -42,12 +44,15 @@ void record_current_test(const char* file) {
 
 } // namespace
 
-ListenResult listen_with_io_loops(net::Runtime& runtime, TcpTransportOptions options) {
+std::size_t forced_io_loops() {
     const char* const count = std::getenv("MUSTER_TEST_IO_LOOPS");
+    return count == nullptr ? 0 : std::stoul(count);
+}
+
+ListenResult listen_with_io_loops(net::Runtime& runtime, TcpTransportOptions options) {
     const char* const record = std::getenv("MUSTER_TEST_IO_LOOPS_RECORD");
     // A decorator is promised the Runtime's thread. The other nodes of its test still get loops.
-    if (count != nullptr && options.io_loops == 0 && !options.decorate_connection)
-        options.io_loops = std::stoul(count);
+    if (options.io_loops == 0 && !options.decorate_connection) options.io_loops = forced_io_loops();
 
     ListenResult transport = real_listen(runtime, std::move(options));
     if (transport && record != nullptr && has_io_loops(runtime)) record_current_test(record);

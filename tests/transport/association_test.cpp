@@ -487,7 +487,8 @@ TEST_P(Association, StopsAtTheDeadlineWhateverThePeersDo) {
     a->transport->shutdown(deadline, [&] { done = true; });
     EXPECT_EQ(a->transport->tell(there, Told{}.tell()), TellResult::NoRoute);
     ASSERT_TRUE(run_until([&] { return done; }));
-    EXPECT_GE(runtime_->monotonic_now(), deadline);
+    // I/O loops stop a little earlier, so that their last reports arrive in time.
+    EXPECT_GE(runtime_->monotonic_now(), deadline - (forced_io_loops() == 0 ? 0ms : 50ms));
     EXPECT_EQ(logged("transport.shutdown.late"), 1U);
     EXPECT_EQ(metric("transport.tells.dropped.shutdown"), 1);
 }
@@ -524,11 +525,13 @@ TEST_P(Association, RefusesAndTellsAQuarantinedIncarnation) {
     b->transport->tell(a->address(), Told{}.tell());
     ASSERT_TRUE(run_until([&] { return a->sink->count() == 1 && b->sink->count() == 1; }));
     a->transport->quarantine(b->self(), false);
+    await_io_loops();
     EXPECT_EQ(a->transport->tell(b->address(), Told{}.tell()), TellResult::NoRoute);
     ASSERT_TRUE(run_until([&] { return !b->handler.quarantined_by.empty(); }));
     EXPECT_EQ(b->handler.quarantined_by.front(), a->self());
     ASSERT_TRUE(run_until([&] { return metric("transport.links.outbound") == 0; }));
     a->transport->send(b->self(), heartbeat(*a, 1));
+    await_io_loops();
     EXPECT_EQ(metric("transport.messages.dropped.quarantined"), 1);
     // The quarantined node connects again: it is refused, with the reason.
     b->handler.quarantined_by.clear();
@@ -569,6 +572,7 @@ TEST_P(Association, EndsAQuarantineWhenTheNextIncarnationIsExpected) {
     a->transport->quarantine(b->self(), true);
     ASSERT_TRUE(run_until([&] { return metric("transport.links.outbound") == 0; }));
     a->transport->expect(b->self());
+    await_io_loops();
     EXPECT_EQ(a->transport->tell(b->address(), Told{}.tell()), TellResult::NoRoute)
         << "this one is quarantined";
     options.listen_port = *b->address().port;
@@ -577,6 +581,7 @@ TEST_P(Association, EndsAQuarantineWhenTheNextIncarnationIsExpected) {
     EXPECT_EQ(a->transport->tell(c->address(), Told{}.tell()), TellResult::NoRoute)
         << "nobody knows of it yet";
     a->transport->expect(c->self());
+    await_io_loops();
     EXPECT_EQ(a->transport->tell(c->address(), Told{}.tell()), TellResult::Queued)
         << "although it never connected to us";
     EXPECT_TRUE(run_until([&] { return c->sink->count() == 1; }));

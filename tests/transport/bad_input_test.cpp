@@ -70,7 +70,7 @@ protected:
         raw.send(hello());
         ASSERT_TRUE(run_until([&] { return raw.first<wire::HelloReply>().has_value(); }));
         ASSERT_TRUE(std::holds_alternative<wire::HelloAccepted>(raw.first<wire::HelloReply>()->answer));
-        ASSERT_TRUE(victim_->handler.saw(raw_self_, LinkEvent::Accepted));
+        ASSERT_TRUE(run_until([&] { return victim_->handler.saw(raw_self_, LinkEvent::Accepted); }));
     }
     /// The node told the raw peer why it closes the link, and closed it.
     void expect_goodbye(RawPeer& raw) {

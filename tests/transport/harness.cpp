@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "harness.hpp"
 
+#include "net/io_loops.hpp"
 #include "net/sockaddr.hpp"
 #include <algorithm>
+#include <atomic>
 #include <cstdio>
 #include <muster/ensure.hpp>
 #include <muster/net/asio_runtime.hpp>
@@ -154,6 +156,14 @@ bool TransportTest::run_until(const std::function<bool()>& condition, std::chron
 
 void TransportTest::run_for(std::chrono::milliseconds duration) {
     runtime_->run_until(runtime_->monotonic_now() + duration);
+}
+
+void TransportTest::await_io_loops() {
+    for (std::size_t loop = 0; loop < forced_io_loops(); ++loop) {
+        const auto has_run = std::make_shared<std::atomic<bool>>(false);
+        net::io_loop_of(*runtime_, loop).value()->post([has_run] { *has_run = true; });
+        EXPECT_TRUE(run_until([&has_run] { return has_run->load(); }));
+    }
 }
 
 void TransportTest::stop(Node& node, std::chrono::milliseconds deadline) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Nodes with a transport each, on one Runtime, and a loop that runs until something is true.
+#include "../support/io_loops_switch.hpp"
 #include "cluster/failure/local_load.hpp"
 #include <chrono>
 #include <functional>
@@ -135,6 +136,8 @@ protected:
     bool run_until(const std::function<bool()>& condition,
                    std::chrono::milliseconds limit = std::chrono::seconds{20});
     void run_for(std::chrono::milliseconds duration);
+    /// In the run with I/O loops, waits until they have executed the transports' calls so far.
+    void await_io_loops();
     /// Shuts `node` down in order and destroys its transport.
     void stop(Node& node, std::chrono::milliseconds deadline = std::chrono::seconds{5});
     /// Destroys the transport without a Goodbye, as a crash does.

@@ -80,7 +80,9 @@ TEST_P(WaitingTell, OutlivesARestartThatIsShorterThanTheConnectDeadline) {
     auto with = options();
     with.listen_port = unused_port(*runtime_);
     const Address there = Address::remote("akka.tcp", "test", "127.0.0.1", with.listen_port);
-    auto a = node(narrow());
+    auto sender = narrow();
+    sender.backoff_max = 500ms; // so that an attempt falls into the last second, whatever the jitter
+    auto a = node(sender);
     for (int i = 0; i < 6; ++i) wait(*a, there, std::string(1800, 'x'));
     run_for(2000ms);
     auto b = node(with);

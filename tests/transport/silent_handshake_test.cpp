@@ -194,6 +194,7 @@ TEST_P(SilentHandshakesInVirtualTime, GoOnWhileThePeerIsPaused) {
 TEST_P(SilentHandshakesInVirtualTime, AreProbedLaterByALateNode) {
     start(steps[0], "x");
     a_->handler.lateness = 8;
+    if (forced_io_loops() != 0) run_for(200ms); // I/O loops learn it from their next probe
     EXPECT_FALSE(delivers(*a_, *b_, 1100ms));
     EXPECT_EQ(metric("transport.handshakes.probed"), 0);
     run_for(800ms);
@@ -205,6 +206,7 @@ TEST_P(SilentHandshakesInVirtualTime, AreProbedLaterByALateNode) {
 TEST_P(SilentHandshakesInVirtualTime, TimeOutLaterOnALateNode) {
     start(steps[0], "", 1s);
     a_->handler.lateness = 2;
+    if (forced_io_loops() != 0) run_for(200ms); // I/O loops learn it from their next probe
     a_->handler.affordable.clear();
     b_->transport.reset();
     TcpTransportOptions o = options();

@@ -246,9 +246,13 @@ TEST_P(Strangers, RunningOutOfMemoryEndsTheLinkAndNotTheProcess) {
     ASSERT_TRUE(greet(other, named(2)));
     victim_->handler.also = [] { throw std::bad_alloc{}; };
     raw.send(wire::ClusterFrame{ClusterMessage{SeenAck{named(1), victim_->self(), {}}}});
-    ASSERT_TRUE(run_until([&] { return raw.end().has_value(); }));
-    EXPECT_EQ(metric("transport.links.no_memory"), 1);
-    EXPECT_TRUE(logged_about("transport.link.no_memory", "inbound"));
+    if (forced_io_loops() == 0) {
+        ASSERT_TRUE(run_until([&] { return raw.end().has_value(); }));
+        EXPECT_EQ(metric("transport.links.no_memory"), 1);
+        EXPECT_TRUE(logged_about("transport.link.no_memory", "inbound"));
+    } else { // the handler runs apart from the link, so only the message is lost
+        ASSERT_TRUE(run_until([&] { return metric("transport.io_loops.reports.dropped") == 1; }));
+    }
     victim_->handler.also = nullptr;
     other.send(wire::ClusterFrame{ClusterMessage{SeenAck{named(2), victim_->self(), {}}}});
     EXPECT_TRUE(run_until([&] { return victim_->handler.messages.size() == 2; })) << "the others go on";

@@ -97,7 +97,8 @@ TEST_P(Tells, ThatArriveTogetherReachTheSinkTogether) {
         EXPECT_EQ(sink->from[static_cast<std::size_t>(i)], a->self());
         if (i > 0) EXPECT_EQ(sink->paths[static_cast<std::size_t>(i)], i % 2 ? "/user/odd" : "/user/even");
     }
-    EXPECT_EQ(sink->noted, 198U) << "each path was new once";
+    // A tell that has passed from an I/O loop to this one has no tag.
+    EXPECT_EQ(sink->noted, forced_io_loops() == 0 ? 198U : 0U) << "each path was new once";
     // Batches start small again in each loop iteration. How many iterations it takes depends on the machine.
     EXPECT_LT(sink->batches, 100U + static_cast<std::size_t>(metric("transport.turns.over")));
     EXPECT_EQ(metric("transport.tells.delivered"), 201);

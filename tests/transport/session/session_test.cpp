@@ -57,7 +57,7 @@ protected:
         std::unique_ptr<TcpClusterTransport> transport;
     };
 
-    Sessions() {
+    explicit Sessions(bool decorated = false) : is_decorated(decorated) {
         for (Host* const host : {&a, &b, &c}) {
             host->id = network.add_host({});
             host->runtime = network.make_runtime(host->id, {.log_sink = log});
@@ -74,9 +74,11 @@ protected:
         options.cluster_name = "test";
         options.listen_host = host.ip;
         if (options.listen_port == 0) options.listen_port = 2551;
-        options.decorate_connection = [this](auto inner, auto) {
-            return refuses ? nullptr : std::make_unique<BlackHoleConnection>(std::move(inner), black_hole);
-        };
+        if (is_decorated)
+            options.decorate_connection = [this](auto inner, auto) {
+                return refuses ? nullptr
+                               : std::make_unique<BlackHoleConnection>(std::move(inner), black_hole);
+            };
         host.transport = TcpClusterTransport::listen(*host.runtime, options).value();
         host.transport->start(host.handler, host.sink);
         for (Host* const other : {&a, &b, &c}) {
@@ -161,6 +163,24 @@ protected:
         network.reset_connections(a.id, b.id);
     }
 
+    void expect_shutdown_to_outwait(const std::function<void()>& begin_outage,
+                                    const std::function<void()>& end_outage) {
+        hold_three(a);
+        fill(a, "/x", 5000);
+        bool done = false;
+        a.transport->shutdown(network.now() + 5s, [&] { done = true; });
+        EXPECT_FALSE(within(2s, [&] { return done; }));
+        begin_outage();
+        network.reset_connections(a.id, b.id);
+        EXPECT_FALSE(within(500ms, [&] { return done; }));
+        end_outage();
+        b.sink->hold.reset();
+        EXPECT_TRUE(within(1s, [&] { return done; }));
+        EXPECT_EQ(b.sink->next, told);
+        EXPECT_TRUE(a.handler.sessions_ended.empty());
+    }
+
+    const bool is_decorated;
     bool black_hole = false;
     bool refuses = false; ///< handshakes fail
     std::shared_ptr<MemoryLogSink> log = std::make_shared<MemoryLogSink>();
@@ -170,6 +190,12 @@ protected:
     Host b{"10.0.0.2"};
     Host c{"10.0.0.3"};
     std::map<std::string, int> told;
+};
+
+/// For `black_hole` and `refuses`. A transport with a decorator cannot have I/O loops.
+class DecoratedSessions : public Sessions {
+protected:
+    DecoratedSessions() : Sessions(true) {}
 };
 
 TEST_F(Sessions, DeliverEveryTellOnceAndInOrderAcrossAThousandResets) {
@@ -196,7 +222,7 @@ TEST_F(Sessions, LetHeartbeatsPassLargeTellsOnASlowLinkAndStillFillIt) {
     EXPECT_EQ(a.metric("transport.side_channels.opened"), 0);
 }
 
-TEST_F(Sessions, MoveHeartbeatsToASecondConnectionWhileTheStreamIsStuck) {
+TEST_F(DecoratedSessions, MoveHeartbeatsToASecondConnectionWhileTheStreamIsStuck) {
     black_hole = true;
     tell(a, "/x", 5000);
     EXPECT_LT(longest_silence(), 450ms);
@@ -208,7 +234,7 @@ TEST_F(Sessions, MoveHeartbeatsToASecondConnectionWhileTheStreamIsStuck) {
     EXPECT_EQ(b.metric("transport.links.inbound"), 1);
 }
 
-TEST_F(Sessions, KeepHeartbeatsOnTheSecondConnectionWhileTheStreamHasNoReplacement) {
+TEST_F(DecoratedSessions, KeepHeartbeatsOnTheSecondConnectionWhileTheStreamHasNoReplacement) {
     black_hole = true;
     tell(a, "/x", 5000);
     longest_silence(1s);
@@ -217,7 +243,7 @@ TEST_F(Sessions, KeepHeartbeatsOnTheSecondConnectionWhileTheStreamHasNoReplaceme
     EXPECT_EQ(a.metric("transport.links.stalled"), 1);
 }
 
-TEST_F(Sessions, KeepBothSecondConnectionsWhileOneSideWaitsForItsResumption) {
+TEST_F(DecoratedSessions, KeepBothSecondConnectionsWhileOneSideWaitsForItsResumption) {
     black_hole = true;
     tell(a, "/x", 5000);
     const std::string large(5000, '0');
@@ -228,7 +254,7 @@ TEST_F(Sessions, KeepBothSecondConnectionsWhileOneSideWaitsForItsResumption) {
     EXPECT_EQ(a.metric("transport.links.inbound") + b.metric("transport.links.inbound"), 3);
 }
 
-TEST_F(Sessions, WithoutHeartbeatsOpenASecondConnectionOnlyInTimeToReplaceTheStream) {
+TEST_F(DecoratedSessions, WithoutHeartbeatsOpenASecondConnectionOnlyInTimeToReplaceTheStream) {
     black_hole = true;
     tell(a, "/x", 5000);
     network.run_for(1900ms);
@@ -237,7 +263,7 @@ TEST_F(Sessions, WithoutHeartbeatsOpenASecondConnectionOnlyInTimeToReplaceTheStr
     EXPECT_TRUE(within(1200ms, [&] { return b.sink->next == told; }));
 }
 
-TEST_F(Sessions, OfALateNodeWaitLongerBeforeTheyDial) {
+TEST_F(DecoratedSessions, OfALateNodeWaitLongerBeforeTheyDial) {
     a.handler.lateness = 8;
     black_hole = true;
     tell(a, "/x", 5000);
@@ -250,7 +276,7 @@ TEST_F(Sessions, OfALateNodeWaitLongerBeforeTheyDial) {
     EXPECT_EQ(a.metric("transport.links.stalled"), 1);
 }
 
-TEST_F(Sessions, DialOnlyWithinTheBudgetAndForHeartbeatsFirst) {
+TEST_F(DecoratedSessions, DialOnlyWithinTheBudgetAndForHeartbeatsFirst) {
     a.handler.affordable = {DialPriority::High};
     black_hole = true;
     tell(a, "/x", 5000);
@@ -417,19 +443,15 @@ TEST_F(Sessions, DeliverNothingOfAQuarantinedSender) {
 }
 
 TEST_F(Sessions, MakeAShutdownWaitForDeliveryAcrossAReset) {
-    hold_three(a);
-    fill(a, "/x", 5000);
-    bool done = false;
-    a.transport->shutdown(network.now() + 5s, [&] { done = true; });
-    EXPECT_FALSE(within(2s, [&] { return done; }));
-    refuses = true;
-    network.reset_connections(a.id, b.id);
-    EXPECT_FALSE(within(500ms, [&] { return done; }));
-    refuses = false;
-    b.sink->hold.reset();
-    EXPECT_TRUE(within(1s, [&] { return done; }));
-    EXPECT_EQ(b.sink->next, told);
-    EXPECT_TRUE(a.handler.sessions_ended.empty());
+    const auto heal = [this] {
+        links->heal();
+        network.retry_lost();
+    };
+    expect_shutdown_to_outwait([this] { cut(); }, heal);
+}
+
+TEST_F(DecoratedSessions, MakeAShutdownWaitWhileHandshakesFail) {
+    expect_shutdown_to_outwait([this] { refuses = true; }, [this] { refuses = false; });
 }
 
 TEST_F(Sessions, EndAtTheDeadlineOfAShutdownBeforeItCompletes) {
