@@ -35,6 +35,20 @@ public:
         world.checker().protect(spared_);
     }
 
+    /// Runs for `time`. The node must not accuse the live peers whose heartbeats it cannot read.
+    void expect_no_accusation_by(std::size_t node, Duration time) {
+        const auto accuses_or_stops = [this, node] {
+            if (!world[node].running()) return true;
+            const DaemonSnapshot snapshot = world[node].snapshot();
+            const auto accused =
+                snapshot.state->latest().reachability().all_unreachable_from(snapshot.self());
+            return std::ranges::any_of(accused, [this](const UniqueAddress& peer) {
+                return world[world.find(peer.address()).value()].running();
+            });
+        };
+        EXPECT_FALSE(world.run_until(accuses_or_stops, time));
+    }
+
     void expect_only_the_spared_remain() {
         for (const std::size_t node : spared_) {
             ASSERT_TRUE(world[node].running()) << node;
@@ -71,21 +85,16 @@ void for_each_loop(const std::function<void(std::size_t node, std::size_t loop)>
         }
 }
 
-/// The stalled node is silent on all links, and accuses none of the peers whose heartbeats it cannot read.
 TEST(StalledIoLoop, ThatEndsBeforeStableAfterCostsNobodyAndAccusesNobody) {
     for_each_loop([](std::size_t node, std::size_t loop) {
         FiveNodes cluster;
         cluster.lose_at_most({});
         cluster.world.stall_io_loop(node, loop, 10s);
 
-        const auto accuses = [&] {
-            const DaemonSnapshot snapshot = cluster.world[node].snapshot();
-            return !snapshot.state->latest().reachability().all_unreachable_from(snapshot.self()).empty();
-        };
-        EXPECT_FALSE(cluster.world.run_until(accuses, 9s));
+        cluster.expect_no_accusation_by(node, 9s);
         const DaemonSnapshot other = cluster.world[(node + 1) % node_count].snapshot();
         EXPECT_EQ(other.state->latest().reachability().all_unreachable_or_terminated().size(), 1U);
-        EXPECT_FALSE(cluster.world.run_until(accuses, 6s));
+        cluster.expect_no_accusation_by(node, 6s);
         cluster.world.run_for(30s);
         cluster.expect_only_the_spared_remain();
     });
@@ -97,7 +106,7 @@ TEST(StalledIoLoop, ThatLastsCostsOnlyItsNode) {
         cluster.lose_at_most({node});
         cluster.world.stall_io_loop(node, loop, 70s);
 
-        cluster.world.run_for(69s);
+        cluster.expect_no_accusation_by(node, 69s);
         cluster.expect_only_the_spared_remain();
         cluster.expect_the_removed_stop();
     });
@@ -112,7 +121,7 @@ TEST(StalledIoLoop, ThatLastsBesideACrashCostsOnlyThoseTwoNodes) {
         cluster.world.run_for(4s * static_cast<int>(loop));
         cluster.world.crash(crashed);
 
-        cluster.world.run_for(70s);
+        cluster.expect_no_accusation_by(node, 70s);
         cluster.expect_only_the_spared_remain();
         cluster.expect_the_removed_stop();
     });
