@@ -28,6 +28,7 @@ LEFT_OUT: dict[str, str] = {
     'SilentHandshakesInVirtualTime.AreProbedAndAbandonedOnlyWithinTheDialBudget': 'loops take one dial on credit',
     'Daemons.*': 'a child cannot take over a node that has threads',
     'ForkedNodes.AChildMayNotRunTheNodeOfALivingParent': 'it expects the refusal for a node without threads',
+    'ForkedNodes.AChildMayStartANodeOfItsOwn': 'ThreadSanitizer forbids a thread in the child of a process with threads',
     'ManagementServer.ShowsTheLoadOfTheNodesLoopByDefault': 'it tests a node without loops',
     'World.TheRunIsTheSameOnEveryCompiler': 'its recorded trace is that of one loop',
 }

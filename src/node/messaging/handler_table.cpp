@@ -33,7 +33,7 @@ void HandlerTable::StoredPath::assign(std::string_view path, Match match) {
     char* text = bytes_.data();
     if (path.size() > bytes_.size()) {
         text = new char[path.size()];
-        std::memcpy(bytes_.data(), &text, sizeof text);
+        std::memcpy(bytes_.data(), static_cast<const void*>(&text), sizeof text);
     }
     path.copy(text, path.size());
     size_ = static_cast<std::uint16_t>(path.size());

@@ -50,7 +50,7 @@ public:
     private:
         char* on_heap() const noexcept {
             char* text = nullptr;
-            std::memcpy(&text, bytes_.data(), sizeof text);
+            std::memcpy(static_cast<void*>(&text), bytes_.data(), sizeof text);
             return text;
         }
         std::uint16_t size_ = 0;

@@ -234,7 +234,7 @@ net::Task<void> Dialler::leave_the_network(std::shared_ptr<LiveLink> link) {
     try {
         auto attempt = services_.same_host.reach(about.peer, *about.same_host);
         reached = co_await std::move(attempt);
-    } catch (const std::bad_alloc&) { // then it stays where it is
+    } catch (const std::bad_alloc&) { // NOLINT(bugprone-empty-catch): then it stays where it is
     }
     if (!reached || context_.cancelled() || !link->is_open()) co_return;
     link->move_to(std::move(*reached));
