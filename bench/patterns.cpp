@@ -26,16 +26,21 @@ Number number_of(std::string_view key) {
 }
 
 template <class T>
-const muster::result<T>& checked(const muster::result<T>& outcome) {
+void check(const muster::result<T>& outcome) {
     if (!outcome) fail(Pattern::program, outcome.error().message());
-    return outcome;
+}
+
+template <class T>
+const T& value_of(const muster::result<T>& outcome) {
+    check(outcome);
+    return *outcome;
 }
 
 template <class Self, class Message>
 void tell(const muster::ActorsRef<Self>& actors, Number to, const Message& message) {
     if (!actors.tell(NumberKey{to}, message)) [[unlikely]]
         actors.async_tell(NumberKey{to}, message, patience,
-                          [](const muster::result<void>& told) { checked(told); });
+                          [](const muster::result<void>& told) { check(told); });
 }
 
 struct Token {
@@ -86,7 +91,7 @@ struct Talker : muster::Actor<Talker, Token, Serve, Echo, Relay, TimeAsks, Ping>
         const NumberKey to{relay.to};
         const Echo echo{relay.value};
         const auto reply = co_await actors().ask(to, echo, patience);
-        co_return *checked(reply);
+        co_return value_of(reply);
     }
     awaitable<void> on(Serve serve) {
         const Number flight = pattern.flight;
@@ -96,12 +101,12 @@ struct Talker : muster::Actor<Talker, Token, Serve, Echo, Relay, TimeAsks, Ping>
                 const NumberKey to{flight + draw_below(flight, random)};
                 const Relay relay{2 * flight + draw_below(flight, random), value};
                 const auto reply = co_await actors().ask(to, relay, patience);
-                Pattern::expect(*checked(reply), value);
+                Pattern::expect(value_of(reply), value);
             } else {
                 const NumberKey to{serve.partner};
                 const Echo echo{value};
                 const auto reply = co_await actors().ask(to, echo, patience);
-                Pattern::expect(*checked(reply), value);
+                Pattern::expect(value_of(reply), value);
             }
         }
         pattern.countdown.finish_one();
