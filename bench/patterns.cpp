@@ -120,7 +120,7 @@ struct Talker : muster::Actor<Talker, Token, Serve, Echo, Relay, TimeAsks, Ping>
             const double start = seconds_now();
             const auto reply = co_await actors().ask(to, ping, patience);
             took = seconds_now() - start;
-            Pattern::expect(checked(reply)->size(), ping.bytes.size());
+            Pattern::expect(value_of(reply).size(), ping.bytes.size());
         }
         pattern.report_round_trips(std::move(seconds));
         pattern.countdown.finish_one();

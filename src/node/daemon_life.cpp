@@ -84,9 +84,13 @@ void Daemon::add_own_shutdown_tasks() {
     leave_->add_tasks(*shutdown_, [this](TaskDone confirm_exit) {
         ownership_->release();
         if (core_.is_stopped() || core_.state()->self_status() != MemberStatus::Exiting)
-            confirm_exit();
-        else
-            metadata_->before_exit(std::move(confirm_exit));
+            return confirm_exit();
+        if (publications_held_ == 0) return metadata_->before_exit(std::move(confirm_exit));
+        // The metadata service has to hear of the join first, or it would have nothing to hand over.
+        after_io_loops([this, confirm = std::move(confirm_exit)]() mutable {
+            deliver_publications();
+            metadata_->before_exit(std::move(confirm));
+        });
     });
     if (config_.workers != 0)
         shutdown_->add_task(ShutdownPhase::BeforeActorSystemTerminate, "workers",

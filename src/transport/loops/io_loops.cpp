@@ -280,6 +280,9 @@ LoopProbe::Listener IoLoops::probe_listener() {
     const auto replied = [this](Instant sent) {
         if (const TransportHandler* const handler = home_.reporter.handler())
             node_.roster.review(*handler, home_.now());
+        // Ahead of the commands that the waiting reports cause, such as a quarantine.
+        for (std::size_t loop = 0; node_.reports.is_held() && loop < loops_.size(); ++loop)
+            post(loop, [](LoopHub& hub) { hub.resume_delivery(); });
         node_.reports.set_held(false);
         if (user_ != nullptr) user_->on_io_loops_replied(sent);
     };

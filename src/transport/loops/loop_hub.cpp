@@ -58,7 +58,7 @@ void LoopHub::follow_renewal(Uid uid, std::shared_ptr<const tls::IncarnationKey>
 void LoopHub::on_probe(unsigned patience, bool has_waiting_handshakes) {
     relay_.set_patience(patience);
     node_has_waiting_handshakes = has_waiting_handshakes;
-    deliver_until(now() + probe_awaited_max_);
+    resume_delivery();
     if (now() - trimmed_at_ < loop_trim_interval) return;
     trimmed_at_ = now();
     loop_sink_->trim();

@@ -25,8 +25,8 @@ struct MovingConnection {
 /// thread, and then belongs to its I/O loop, except for what a Hub allows on any thread.
 class LoopHub final : public Hub {
 public:
-    /// Without a probe for so many intervals the loop delivers no tells. The node's loop is then blocked, or
-    /// waits for a stalled loop, and so could not stop the node if it were removed from the cluster.
+    /// Without a probe for so many intervals the loop delivers only replies. The node's loop is then blocked,
+    /// or waits for a stalled loop, and so could not stop the node if it were removed from the cluster.
     static constexpr int probes_missed_max = 30;
 
     LoopHub(net::Runtime& loop, std::size_t index, const Context& node, WayToNode way);
@@ -39,6 +39,8 @@ public:
     void follow_renewal(Uid uid, std::shared_ptr<const tls::IncarnationKey> key);
     /// The node's state comes with each probe.
     void on_probe(unsigned patience, bool has_waiting_handshakes);
+    /// The node runs again after a stall.
+    void resume_delivery() { deliver_until(now() + probe_awaited_max_); }
     /// Hands on the tells that were delivered so far.
     void flush_tells();
     /// As shutdown(). `done` is a report, behind the last tells and the ends of the sessions.

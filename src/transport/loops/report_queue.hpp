@@ -15,6 +15,7 @@ public:
     void add(UniqueFunction<void()> report);
     /// While it is held, reports wait.
     void set_held(bool is_held);
+    bool is_held() const noexcept { return is_held_; }
     /// Drops what waits, and what comes later.
     void stop();
 

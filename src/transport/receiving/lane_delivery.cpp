@@ -42,7 +42,9 @@ DeliveryStop LaneDelivery::deliver(Instant deadline) {
     std::optional<DeliveryStop> stop;
     // Batches grow only while the handlers prove quick.
     for (std::size_t batch = 1; !stop; batch = std::min(2 * batch, TellDelivery::batch_max)) {
-        const bool is_held = tells_.account()->is_held() || context_.is_delivery_paused;
+        const ReceiveAccount& account = *tells_.account();
+        // Replies go on, because the end of their link fails the asks that still wait.
+        const bool is_held = account.is_held() || (context_.is_delivery_paused && !account.is_reply_lane());
         stop = is_held ? DeliveryStop::Held : collect(batch);
         tells_.flush(peer_text());
         if (!stop && context_.now() >= deadline) stop = DeliveryStop::TimeUp;

@@ -118,7 +118,7 @@ TEST_P(IoLoopConnectionsInVirtualTime, AreNotAnsweredNorReportedWhileAnotherLoop
     EXPECT_LT(runtime_->monotonic_now() - sent, 600ms);
 }
 
-TEST_P(IoLoopConnectionsInVirtualTime, DeliverNoTellsOnceAnotherLoopHasBeenStalledForThreeSeconds) {
+TEST_P(IoLoopConnectionsInVirtualTime, DeliverOnlyRepliesOnceAnotherLoopHasBeenStalledForThreeSeconds) {
     start_centre(SinkOn::IoLoops);
     connect_members();
     stall(2);
@@ -129,9 +129,12 @@ TEST_P(IoLoopConnectionsInVirtualTime, DeliverNoTellsOnceAnotherLoopHasBeenStall
     peers[0].tell_many(centre, 5);
     run_for(5s);
     EXPECT_EQ(centre.sink->count(), loop_count + 1);
+    ASSERT_EQ(peers[1].tell(centre, 16, true), TellResult::Queued);
+    EXPECT_TRUE(arrive(centre, loop_count + 2)) << "a reply is delivered all the same";
 
     io_loop(2).resume();
-    EXPECT_TRUE(arrive(centre, loop_count + 6));
+    run_for(10ms); // less than the time until the next probe
+    EXPECT_EQ(centre.sink->count(), loop_count + 7);
 }
 
 TEST_P(IoLoopConnections, AllEndWithARenewalOfTheUid) {
