@@ -22,7 +22,7 @@ LEFT_OUT: dict[str, str] = {
     'LoopLoads.*': 'each chooses its number of loops, which may be 0',
     'Association.DeliversMembershipMessagesBeforeTellsThatWereQueuedEarlier': 'a loop writes while the test queues',
     'Parting.NodesOfOneLoopReportOnlyUndeliveredTellsWhenTheyAreDestroyed': 'it needs both nodes on one thread',
-    'LeanPath.SendsToSeveralPeersShareTheRing': 'it counts the system calls of one ring',
+    'LeanPathOnARing.SendsToSeveralPeersShareTheRing': 'it counts the system calls of one ring',
     'BadSessionPeer.CannotResumeTheSessionOfAnotherIncarnation': 'the loop of another address has no such session',
     'RenewedLinksInVirtualTime.AreReplacedOneAfterTheOther': 'each loop paces its own links',
     'SilentHandshakesInVirtualTime.AreProbedAndAbandonedOnlyWithinTheDialBudget': 'loops take one dial on credit',

@@ -246,8 +246,18 @@ TEST_P(LeanPath, TheRuntimeMayEndWithParkedReadersAndAQueuedSend) {
     EXPECT_EQ(b.acting.use_count(), 1) << "nothing keeps the transport's state";
 }
 
-TEST_P(LeanPath, SendsToSeveralPeersShareTheRing) {
-    if (runtime_->backend() != "uring") GTEST_SKIP() << "only io_uring has a shared system call";
+/// Empty where io_uring cannot be used, which backends() reports.
+std::vector<BackendParam> ring_backend() {
+    std::vector<BackendParam> found = real_backends();
+    std::erase_if(found, [](const BackendParam& backend) { return backend.name != "uring"; });
+    return found;
+}
+
+class LeanPathOnARing : public LeanPath {};
+INSTANTIATE_TEST_SUITE_P(On, LeanPathOnARing, testing::ValuesIn(ring_backend()), backend_name);
+GTEST_ALLOW_UNINSTANTIATED_PARAMETERIZED_TEST(LeanPathOnARing);
+
+TEST_P(LeanPathOnARing, SendsToSeveralPeersShareTheRing) {
     const auto sender = node();
     std::vector<std::unique_ptr<Node>> peers(8);
     for (auto& peer : peers) peer = node();
