@@ -249,7 +249,8 @@ TEST_P(LeanPath, TheRuntimeMayEndWithParkedReadersAndAQueuedSend) {
 /// Empty where io_uring cannot be used, which backends() reports.
 std::vector<BackendParam> ring_backend() {
     std::vector<BackendParam> found = real_backends();
-    std::erase_if(found, [](const BackendParam& backend) { return backend.name != "uring"; });
+    std::erase_if(found,
+                  [](const BackendParam& backend) { return backend.name != std::string_view{"uring"}; });
     return found;
 }
 
