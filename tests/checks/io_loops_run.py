@@ -24,6 +24,7 @@ LEFT_OUT: dict[str, str] = {
     'Parting.NodesOfOneLoopReportOnlyUndeliveredTellsWhenTheyAreDestroyed': 'it needs both nodes on one thread',
     'LeanPathOnARing.SendsToSeveralPeersShareTheRing': 'it counts the system calls of one ring',
     'BadSessionPeer.CannotResumeTheSessionOfAnotherIncarnation': 'the loop of another address has no such session',
+    'ClaimedAddress.GoesToTheClaimant*': 'it counts refused dials, but links and listener close on different threads',
     'RenewedLinksInVirtualTime.AreReplacedOneAfterTheOther': 'each loop paces its own links',
     'SilentHandshakesInVirtualTime.AreProbedAndAbandonedOnlyWithinTheDialBudget': 'loops take one dial on credit',
     'Daemons.*': 'a child cannot take over a node that has threads',

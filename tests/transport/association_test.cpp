@@ -621,6 +621,9 @@ TEST_P(Association, ResetsALinkOnWhichNothingMoves) {
     const UniqueAddress claimed{there, Uid{7}};
     stuck.send(wire::HelloReply{.cluster_name = "test", .from = claimed, .answer = wire::HelloAccepted{}});
     a->handler.acquainted.insert(there);
+    // The peer cannot answer while this thread builds large messages, so an I/O loop would give up its dial.
+    a->transport->send(claimed, large_message(a->self(), 1));
+    ASSERT_TRUE(run_until([&] { return a->handler.saw(claimed, LinkEvent::Established); }));
     // More than all buffers on the way. A session would not send that much without an acknowledgement.
     for (int i = 0; i < 40; ++i) a->transport->send(claimed, large_message(a->self(), 1'000'000));
     ASSERT_TRUE(run_until([&] { return metric("transport.links.half_open") == 1; }));

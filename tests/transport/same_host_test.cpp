@@ -76,7 +76,7 @@ protected:
         from.transport->tell(there, Told{.text = "over TCP"}.tell());
         EXPECT_TRUE(run_until([&] { return raw.has_received("over TCP"); }));
         EXPECT_EQ(moved(), 0);
-        EXPECT_EQ(from.handler.count(LinkEvent::Established), 1U);
+        EXPECT_TRUE(run_until([&] { return from.handler.count(LinkEvent::Established) == 1; }));
     }
 };
 INSTANTIATE_TEST_SUITE_P(On, SameHostLinks, testing::ValuesIn(real_backends()), backend_name);

@@ -249,8 +249,8 @@ TEST_P(EncryptedLinks, UidIsNobodysWhoHasAnotherKey) {
         insider.raw.send(hello);
         ASSERT_TRUE(run_until([&] { return insider.raw.end().has_value(); }));
         EXPECT_TRUE(insider.raw.frames().empty()) << "it is told something";
-        EXPECT_EQ(metric("transport.tls.refused"), before + 1);
-        EXPECT_TRUE(logged_about("transport.handshake.failed", why)) << why;
+        EXPECT_TRUE(run_until([&] { return logged_about("transport.handshake.failed", why); })) << why;
+        EXPECT_TRUE(run_until([&] { return metric("transport.tls.refused") == before + 1; }));
     };
     refuses(honest->self(), true, "sent an invalid proof of its uid");
     refuses(honest->self(), false, "sent no proof of its uid");
