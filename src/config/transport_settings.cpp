@@ -10,25 +10,30 @@
 namespace muster::config {
 namespace {
 
-Value worker_count(std::size_t& field) {
-    Value value = integer(field, 0, net::Runtime::workers_max);
+/// `value` also takes the word "auto", for which it calls `automatic`.
+Value or_auto(Value value, std::function<result<Parsed>()> automatic) {
     value.type += "|auto";
-    value.parse = [parse = std::move(value.parse)](const Items& items) {
-        const bool is_auto = ascii::lower(ascii::trimmed(items.front())) == "auto";
-        return parse(is_auto ? Items{std::to_string(available_workers())} : items);
+    value.parse = [parse = std::move(value.parse), automatic = std::move(automatic)](const Items& items) {
+        if (ascii::lower(ascii::trimmed(items.front())) == "auto") return automatic();
+        result<Parsed> parsed = parse(items);
+        if (parsed || is_out_of_range(parsed.error())) return parsed;
+        Error error = parsed.error();
+        error.advice = "use a number or auto";
+        return result<Parsed>{std::move(error)};
     };
     return value;
 }
 
+Value worker_count(std::size_t& field) {
+    const Value count = integer(field, 0, net::Runtime::workers_max);
+    return or_auto(count, [parse = count.parse] { return parse({std::to_string(available_workers())}); });
+}
+
 /// resolve_node() turns "auto" into a number, once the workers are known.
 Value io_loop_count(Draft& draft) {
-    Value value = integer(draft.config.node.transport.io_loops, 0, net::io_loops_max);
-    value.type += "|auto";
-    value.parse = [parse = std::move(value.parse), &draft](const Items& items) -> result<Parsed> {
-        if (ascii::lower(ascii::trimmed(items.front())) != "auto") return parse(items);
-        return Parsed{{"auto"}, [&draft] { draft.io_loops_follow_workers = true; }};
-    };
-    return value;
+    return or_auto(integer(draft.config.node.transport.io_loops, 0, net::io_loops_max), [&draft] {
+        return result<Parsed>{Parsed{{"auto"}, [&draft] { draft.io_loops_follow_workers = true; }}};
+    });
 }
 
 using namespace std::chrono_literals;

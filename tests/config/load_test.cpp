@@ -144,8 +144,12 @@ TEST(Load, TakesANumberOfIoLoops) {
     EXPECT_EQ(loaded({}, {"MUSTER_IO_LOOPS=3"}).node.transport.io_loops, 3U);
     EXPECT_THAT(output_of(ExitCode::Usage, {"--io-loops", "65"}),
                 AllOf(HasSubstr("--io-loops"), HasSubstr("0 to 64")));
-    EXPECT_THAT(output_of(ExitCode::Usage, {"--io-loops", "many"}),
-                AllOf(HasSubstr("--io-loops"), HasSubstr("'many'")));
+}
+
+TEST(Load, NamesAutoWhenACountIsNoNumber) {
+    for (const char* flag : {"--io-loops", "--workers"})
+        EXPECT_THAT(output_of(ExitCode::Usage, {flag, "many"}),
+                    AllOf(HasSubstr(flag), HasSubstr("'many'"), HasSubstr("use a number or auto")));
 }
 
 TEST(Load, AutoMakesAnIoLoopForEveryFourWorkers) {
