@@ -51,7 +51,7 @@ struct Connection::State {
     Error unheard(Error error) const {
         const bool is_answer = error == Errc::end_of_stream || error == Errc::reset;
         if (!heard && is_answer && role == net::ConnectionRole::Dialled)
-            error.advice = "the peer aborted the TLS handshake; see its log for the reason";
+            error.advice = "the peer has stopped, or it aborted the TLS handshake and logged the reason";
         if (phase == Phase::Shaking && session && is_answer && role == net::ConnectionRole::Accepted)
             error.advice = session->other_kind().value_or(error.advice);
         return error;
