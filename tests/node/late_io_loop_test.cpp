@@ -2,6 +2,7 @@
 // A late I/O loop counts as the node's own lateness.
 #include "net/io_loops.hpp"
 #include "world.hpp"
+#include <set>
 
 namespace muster::test {
 namespace {
@@ -55,6 +56,28 @@ TEST_F(LateIoLoop, HoldsTheEventsAboutANewcomerUntilItExpectsThatNode) {
     world[2].runtime->resume();
     world.network.run_for(10ms);
     EXPECT_GT(world[2].events.size(), events);
+}
+
+TEST_F(LateIoLoop, LosesNoMetadataOfANodeThatLeavesRightAfterItsJoin) {
+    world.add_host();
+    RemoteAdapterConfig config = world.config(3);
+    config.transport.io_loops = 3;
+    SimNode& joiner = world.start(3, std::move(config));
+    const MemberMetadata farewell{{"state", "draining"}};
+    std::set<std::size_t> informed;
+    std::vector<Registration> observers;
+    for (std::size_t node = 0; node < 3; ++node) {
+        observers.push_back(world[node].daemon().on_metadata([&, node](const MetadataChanged& event) {
+            if (event.metadata == farewell) informed.insert(node);
+        }));
+    }
+    ASSERT_TRUE(world.run_until([&] { return joiner.snapshot().joined; }));
+    ASSERT_TRUE(joiner.events.empty()) << "the I/O loops still hold the events of the join";
+
+    ASSERT_TRUE(joiner.daemon().set_metadata(farewell));
+    joiner.daemon().leave();
+    ASSERT_TRUE(world.run_until([&] { return joiner.stopped.has_value(); }));
+    EXPECT_EQ(informed.size(), 3U);
 }
 
 TEST_F(LateIoLoop, ThatIsStuckDoesNotKeepItsNodeFromStopping) {
