@@ -15,9 +15,10 @@ NAME = "entities"
 TITLE = "Sharded entities: tells, a rolling restart, failover, and the number of shards"
 TARGETS = ("bench/actor_workloads", "bench/entity_tells", "bench/entity_moves", "bench/entity_costs")
 PUBLISHED_TARGETS = TARGETS[2:]
-# These cases only wait for a timeout, so one trial is enough.
-ONCE = "patient"
-_PUBLISHED = ("idle", "rolling", "killed", "early-crash-3", "early-freeze-3", f"{ONCE}-freeze-3", "calm-freeze-3")
+_PUBLISHED = ("idle", "rolling", "killed", "early-crash-3", "early-freeze-3", "patient-freeze-3",
+              "calm-early-freeze-3", "calm-patient-freeze-3")
+_FAILOVER_AFTER_MS = {"early": 1500, "patient": 0}
+_WAITING_ROUNDS = 3  # of the cases that mostly wait for a timeout
 _SIDE = "muster"
 SIGNALS = {"crash": "SIGKILL", "freeze": "SIGSTOP"}
 HOSTS = (3, 10, 50)
@@ -29,6 +30,11 @@ def _commands(method: Method) -> dict[str, list[str]]:
     window = method.window_words
     actors, tells, moves, costs = TARGETS
     many = 10_000 if method.quick else 1_000_000
+
+    def failover(verdict: str, mode: str, hosts: int) -> list[str]:
+        return [moves, f"mode={mode}", f"hosts={hosts}", f"failover_after_ms={_FAILOVER_AFTER_MS[verdict]}",
+                f"stable_after_ms={2000 if method.quick else 20_000}"]
+
     return {
         "actor-100k": [actors, f"actors={1000 if method.quick else 100_000}", *window],
         "entity-1m": [tells, f"actors={1000 if method.quick else 1_000_000}", *window],
@@ -41,12 +47,12 @@ def _commands(method: Method) -> dict[str, list[str]]:
         "suspended": [costs, "mode=suspended", f"count={many // 10}"],
         "rolling": [moves, "mode=rolling", f"rate={1000 if method.quick else 100_000}"],
         "killed": [moves, "mode=kill"],
-        **{f"{verdict}-{mode}-{hosts}": [moves, f"mode={mode}", f"hosts={hosts}", f"failover_after_ms={after}",
-                                         f"stable_after_ms={2000 if method.quick else 20_000}"]
-           for verdict, after in (("early", 1500), (ONCE, 0)) for mode in SIGNALS for hosts in HOSTS
+        **{f"{verdict}-{mode}-{hosts}": failover(verdict, mode, hosts)
+           for verdict in _FAILOVER_AFTER_MS for mode in SIGNALS for hosts in HOSTS
            if not method.quick or (mode, hosts) == ("freeze", 3)},
-        "calm-freeze-3": [moves, "mode=freeze", "hosts=3", "failover_after_ms=1500",
-                          f"calm_ms={100 if method.quick else 1000 * CALM_SECONDS}"],
+        **{f"calm-{verdict}-freeze-3": [*failover(verdict, "freeze", 3),
+                                        f"calm_ms={100 if method.quick else 1000 * CALM_SECONDS}"]
+           for verdict in _FAILOVER_AFTER_MS},
         "shards-1k": [moves, "mode=shards", "shards=1000"],
         "shards-10k": [moves, "mode=shards", "shards=10000"],
     }
@@ -57,10 +63,10 @@ def measure(build: Path, method: Method, say: Callable[[str], None]) -> Result:
     hardware = machine()
     cells = {name: {_SIDE: functools.partial(told_by, [str(build / program), *words], RUN_SECONDS_MAX)}
              for name, (program, *words) in _commands(method).items() if name in _PUBLISHED or not method.published}
-    # The heap is the same every time, and the calm case mostly waits.
-    once = [name for name in cells if name.startswith(ONCE) or name in ("idle", "calm-freeze-3")]
+    rounds_max = {name: _WAITING_ROUNDS for name in cells if name.startswith(("patient", "calm"))}
+    rounds_max["idle"] = 1  # the heap is the same every time
     return {"question": NAME, "title": TITLE, "machine": hardware, "method": vars(method),
-            **series.measure(cells, method.rounds, say, once)}
+            **series.measure(cells, method.rounds, say, rounds_max)}
 
 
 def details(result: Result) -> str:
@@ -75,8 +81,8 @@ def details(result: Result) -> str:
     def row(what: str, figures: list[float], unit: str = "") -> list[str]:
         return [what, spread.cell(figures, f" {unit}".rstrip())]
 
-    stable_after = max(values(f"{ONCE}-freeze-3", "stable_after_s"), default=0)
-    settings = {"early": "`failover-after` 1.5 s", ONCE: f"only `stable-after` {stable_after:.0f} s"}
+    stable_after = max(values("patient-freeze-3", "stable_after_s"), default=0)
+    settings = {"early": "`failover-after` 1.5 s", "patient": f"only `stable-after` {stable_after:.0f} s"}
     rows = [
         row("CPU per tell, a million entities", values("entity-1m", "cpu_ns_per_msg"), "ns"),
         row("The same, relative to `actor-100k`", ratios("entity-1m", "actor-100k", "cpu_ns_per_msg")),
@@ -96,15 +102,18 @@ def details(result: Result) -> str:
         row("Rolling restart: longest delay of a message", values("rolling", "delay_ms_max"), "ms"),
         row("The same before the restart begins", values("rolling", "calm_delay_ms_max"), "ms"),
         row("Rolling restart: messages lost", values("rolling", "lost")),
-        row("SIGKILL with fast failover, until all shards answer", values("killed", "failover_s"), "s"),
+        row("SIGKILL of one of 3 hosts that share a machine, with `fast-failover`, until all shards answer",
+            values("killed", "failover_s"), "s"),
         *(row(f"{signal} of one of {hosts} hosts with {setting}, right after a join, until all shards answer",
               values(case, "failover_s"), "s")
           for verdict, setting in settings.items() for mode, signal in SIGNALS.items() for hosts in HOSTS
           if (case := f"{verdict}-{mode}-{hosts}") in runs),
-        row(f"SIGSTOP of one of 3 hosts with {settings['early']}, {CALM_SECONDS} s after a join, "
-            "until all shards answer", values("calm-freeze-3", "failover_s"), "s"),
+        *(row(f"SIGSTOP of one of 3 hosts with {setting}, {CALM_SECONDS} s after a join, until all shards answer",
+              values(f"calm-{verdict}-freeze-3", "failover_s"), "s") for verdict, setting in settings.items()),
         row("CPU to start, spread and move 10 000 shards", values("shards-10k", "cpu_ms"), "ms"),
         row("The same, relative to 1 000 shards", ratios("shards-10k", "shards-1k", "cpu_ms")),
     ]
     measured = table(["Case", "Figure"], (cells for cells in rows if cells[1]))
-    return "\n\n".join([f"Medians of {result['method']['rounds']} rounds.", measured, *series.notes(result)])
+    rounds = result["method"]["rounds"]
+    method = f"Medians of {rounds} rounds, and of {min(rounds, _WAITING_ROUNDS)} for the cases that mostly wait."
+    return "\n\n".join([method, measured, *series.notes(result)])

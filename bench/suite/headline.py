@@ -28,7 +28,11 @@ def _cluster_row(result: Result, measure: str, tuning: str, measurement: str, ke
 
     def text(outcome: Outcome) -> str:
         figures = outcome["figures"]
-        return report.sustained_rate(figures) if is_rate else f"{figure(figures[key] / 1000)} s"
+        if is_rate:
+            return report.sustained_rate(outcome)
+        if key == "p50_ms":
+            return report.median_and_range(figures, " s", scale=1 / 1000)
+        return f"{figure(figures[key] / 1000)} s ({figure(figures['too_long_ms'] / 1000)} is too long)"
 
     found = {(run["nodes"], run["library"]): outcome for run in result["runs"] if run["tuning"] == tuning
              if (outcome := run["measurements"].get(measurement, {})).get("figures", {}).get(key) is not None}
@@ -66,8 +70,8 @@ def _of_patterns(result: Result) -> list[Row]:
     if missing := [peer for peer in patterns.PEERS if not rates[peer]]:
         raise ValueError(f"the headline needs {' and '.join(missing)}; run src/tools/setup peers bench")
     peer = max(patterns.PEERS, key=lambda peer: statistics.median(rates[peer]))
-    return [["Tells between random actors", f"{_PAIR}, without TLS", spread.cell(rates["muster"], "/s"), peer,
-             spread.cell(rates[peer], "/s")]]
+    return [["Tells between random actors", f"{_PAIR}, without TLS; half of the tells stay in their process",
+             spread.cell(rates["muster"], "/s"), peer, spread.cell(rates[peer], "/s")]]
 
 
 def _of_round_trips(result: Result) -> list[Row]:

@@ -6,7 +6,7 @@ Each of these benchmarks also leaves out some of its cases, by Method.published.
 from . import actors, clusters, durable, entities, instructions, io_loops, patterns, round_trips
 
 # An even number, so that spread.py compares two equal halves.
-ROUNDS = 6
+ROUNDS = 12
 WINDOW_MS = 1000
 
 # What `bench/run --messages` measures.

@@ -5,7 +5,7 @@ Each round runs every cell once, so the rounds of a cell are spread over the who
 back to back. Every second round runs the sides in reverse order. A cell's first failed run is repeated. After a second
 one the cell has no figure, and the others go on."""
 
-from typing import Any, Callable, Collection, Mapping, Optional, Sequence
+from typing import Any, Callable, Mapping, Optional, Sequence
 
 from .rounds import Failed
 
@@ -28,10 +28,11 @@ class Fastest:
         return fastest
 
 
-def measure(cells: Cells, rounds: int, say: Callable[[str], None], once: Collection[str] = ()) -> Result:
+def measure(cells: Cells, rounds: int, say: Callable[[str], None],
+            rounds_max: Optional[Mapping[str, int]] = None) -> Result:
     """Returns "runs" by case and side, and a line for each run that was "repeated" and each cell that "failed".
 
-    The cases in `once` run only in the first round."""
+    The cases in `rounds_max` run only in so many of the first rounds."""
     runs: dict[str, dict[str, list[Run]]] = {case: {side: [] for side in sides} for case, sides in cells.items()}
     repeated: dict[str, str] = {}
     failed: list[str] = []
@@ -51,7 +52,7 @@ def measure(cells: Cells, rounds: int, say: Callable[[str], None], once: Collect
 
     for number in range(rounds):
         say(f"round {number + 1} of {rounds}")
-        for case in (case for case in cells if number == 0 or case not in once):
+        for case in (case for case in cells if number < (rounds_max or {}).get(case, rounds)):
             for side in list(runs[case])[::-1 if number % 2 else 1]:
                 if (run := attempt(case, side)) is None:
                     del runs[case][side]

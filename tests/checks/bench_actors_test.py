@@ -196,7 +196,8 @@ class Suite(unittest.TestCase):
         self.assertIn('| bank: two nodes, one worker | 600 000/s (600 000 to 600 000) | 510 000/s (500 000 to 520 000) '
                       '| 200 000/s (200 000 to 200 000) |', page)
         changed = [line for line in readme.splitlines() if line not in self.pages(ROOT)[0]]
-        self.assertEqual(changed, ['| Tells between random actors | 2 processes with 1 worker each, without TLS '
+        self.assertEqual(changed, ['| Tells between random actors | 2 processes with 1 worker each, without TLS; '
+                                   'half of the tells stay in their process '
                                    '| 600 000/s (600 000 to 600 000) | Erlang | 510 000/s (500 000 to 520 000) |'])
 
     def test_patterns_without_a_peer_are_not_published(self):
@@ -335,7 +336,7 @@ class Spread(unittest.TestCase):
 
 
 class Series(unittest.TestCase):
-    def measure(self, failing_calls, once=()):
+    def measure(self, failing_calls, rounds_max=None):
         """Side b of case x fails in these of its calls."""
         order = []
 
@@ -347,11 +348,11 @@ class Series(unittest.TestCase):
                 return {'n': len(order)}
             return run
         cells = {'x': {'a': side('a'), 'b': side('b')}, 'y': {'a': side('c')}}
-        return series.measure(cells, 3, lambda _: None, once), ''.join(order)
+        return series.measure(cells, 3, lambda _: None, rounds_max), ''.join(order)
 
     def test_each_round_runs_every_case_and_every_second_one_the_sides_backwards(self):
         self.assertEqual(self.measure(())[1], 'abcbacabc')
-        self.assertEqual(self.measure((), once=['y'])[1], 'abcbaab')
+        self.assertEqual(self.measure((), rounds_max={'y': 2})[1], 'abcbacab')
 
     def test_the_first_failed_run_of_a_cell_is_repeated_and_reported(self):
         result, _ = self.measure((2,))

@@ -40,7 +40,7 @@ class Statistics(unittest.TestCase):
 
     def test_a_delay_that_never_ended_counts_as_the_longest(self):
         self.assertEqual(delays.summary([NEVER, 0.001, NEVER, 0.003, 0.002]),
-                         {'samples': 5, 'missed': 2, 'p50_ms': 3, 'p99_ms': None})
+                         {'samples': 5, 'missed': 2, 'p50_ms': 3, 'p99_ms': None, 'min_ms': 1, 'max_ms': None})
 
     def test_a_cost_excludes_the_idle_cost_of_the_same_time_and_is_not_negative(self):
         self.assertEqual(Usage(2, 5, 1000, 1).beyond(Usage(4, 2, 400, 40)), Usage(2, 4, 800, 0))
@@ -115,9 +115,18 @@ class Searches(unittest.TestCase):
         self.assertTrue(rates.is_falling_behind([0.01 + 0.25 * i / 50 for i in range(100)], 2))
 
     def test_a_search_without_a_limit_or_without_a_sustained_rate_says_so(self):
-        self.assertEqual(report.sustained_rate(search(step)['figures']), 'at least 100 000/s')
-        self.assertEqual(report.sustained_rate(search(step, plans.QUICK)['figures']), 'at least 20.0/s')
-        self.assertEqual(report.sustained_rate(search(lambda rate: step(rate, 0.5))['figures']), 'none')
+        self.assertEqual(report.sustained_rate(search(step)), 'at least 100 000/s')
+        self.assertEqual(report.sustained_rate(search(step, plans.QUICK)), 'at least 20.0/s')
+        self.assertEqual(report.sustained_rate(search(lambda rate: step(rate, 0.5))), 'none')
+
+    def test_repeated_searches_give_their_median_and_range_and_a_broken_one_counts_as_nothing(self):
+        updating = measurements.planned(plans.PUBLISHED, systems.DEFAULTS, 100)[0]
+        found, shown = {}, []
+        for outcome in (*(rates.conclusion([step(rate), step(900, 0.5)]) for rate in (300, 100, 200)),
+                        outcomes.failed('late', 1)):
+            found = updating.merged(found, {updates.NAME: outcome})
+            shown.append(report.sustained_rate(found[updates.NAME]))
+        self.assertEqual(shown, ['300/s', '100/s (100 to 300)', '200/s (100 to 300)', '100/s (0 to 300)'])
 
     def test_a_rate_that_breaks_the_cluster_is_a_limit_but_the_end_of_the_time_is_none(self):
         for error, limit in ((cluster.Broken('a node exited'), {'offered_per_s': 1280, 'reason': 'a node exited'}),
@@ -385,7 +394,7 @@ class Driver(unittest.TestCase):
                     raise cluster.Broken('lost')
 
         found = self.run_all(measure=measure)[7]['measurements']
-        self.assertEqual(list(used.values()), [[plans.UPDATES], [plans.SUSPICION, plans.REMOVAL],
+        self.assertEqual(list(used.values()), [*[[plans.UPDATES]] * 3, [plans.SUSPICION, plans.REMOVAL],
                                                [plans.BATCHES, plans.SUSPICION_LOADED, plans.PAUSES, plans.CHURN]])
         self.assertEqual([name for name, outcome in found.items() if 'mark' in outcome], ['removal'])
 
@@ -403,6 +412,12 @@ class Driver(unittest.TestCase):
             plan = dataclasses.replace(plans.SHORT, counts=counts)
             self.assertEqual([count for count in counts if measurements.planned(plan, systems.DEFAULTS, count)
                               == measurements.planned(plans.FULL, systems.DEFAULTS, count)], [main])
+
+    def test_a_number_of_rounds_sets_the_trials_and_the_searches(self):
+        plan = plans.SHORT.with_trials(4)
+        titles = [one.title for one in measurements.planned(plan, systems.DEFAULTS, 100)]
+        self.assertEqual((titles.count(plans.UPDATES), plan.trials_min, plan.main_trials_min, plan.removal_trials),
+                         (4, 4, 4, 4))
 
     def test_quick_trials_are_repeated_but_slow_ones_are_not(self):
         self.assertEqual([plans.PUBLISHED.has_time_for_trial(*done) for done in ((1, 4), (2, 8), (1, 24))],
@@ -430,7 +445,7 @@ def result(**changed):
     """One run, in which all has failed but for a few measurements."""
     names = ['start', 'idle', 'joins', 'leaves', 'metadata', *detection.names('idle'), *detection.names('loaded')]
     found = dict.fromkeys(names, outcomes.failed('late', 1))
-    found['SIGSTOP, idle'] = outcomes.measured({'samples': 2, 'p50_ms': 765.4, 'p99_ms': None}, 0.5)
+    found['SIGSTOP, idle'] = outcomes.measured(delays.summary([0.7654, NEVER]), 0.5)
     found['partition, idle'] = outcomes.marked(outcomes.SKIPPED, 'a partition needs root')
     return {'question': 'clusters', 'method': {'form': 'short', 'seconds': 500},
             'hosts': [{'name': 'localhost', 'cores': 2}], 'runs': [run_of(**found | changed)], 'simulated': [],
@@ -451,7 +466,7 @@ class Charts(unittest.TestCase):
 class Tables(unittest.TestCase):
     def test_a_mark_stands_in_place_of_the_figures(self):
         text = report.details(result())
-        self.assertIn('| 30 | muster | saturated | | 765 ms | missed | skipped | | 2 | saturated |', text)
+        self.assertIn('| 30 | muster | saturated | 765 ms (765 to missed) | skipped | 2 | saturated |', text)
         self.assertIn('- Skipped: a partition needs root.', text)
         self.assertNotIn('†', text)
 
@@ -496,16 +511,16 @@ class Tables(unittest.TestCase):
 
     def test_a_row_of_the_readme_compares_the_same_event_tuning_and_size(self):
         def run(library, tuning, nodes, ms, busy=0):
-            return run_of(library, tuning, nodes, removal=outcomes.measured({'p50_ms': ms}, busy))
+            return run_of(library, tuning, nodes, removal=outcomes.measured(delays.summary([ms / 1000, 30]), busy))
 
         runs = [run('muster', systems.DEFAULTS, nodes, 21_000 + 10 * nodes) for nodes in (10, 30, 100, 300)]
         runs += [run('memberlist', systems.DEFAULTS, nodes, 7000, nodes == 100) for nodes in (10, 30, 100)]
         runs += [run('muster', systems.DETECTION, 10, 1500, 1), run('memberlist', systems.DETECTION, 10, 400)]
         rows = headline.ROWS['clusters'].of({'runs': runs})
         self.assertEqual([row[1:] for row in rows if row[2] != 'not measured'], [
-            ['30 nodes, default settings', '21.3 s', 'memberlist', '7.00 s'],
-            ['10 nodes, both tuned for detection, at equal packets; CPUs full for muster', '1.50 s', 'memberlist',
-             '0.400 s']])
+            ['30 nodes, default settings, 2 trials', '21.3 s (21.3 to 30.0)', 'memberlist', '7.00 s (7.00 to 30.0)'],
+            ['10 nodes, both tuned for detection, at equal packets, 2 trials; CPUs full for muster',
+             '1.50 s (1.50 to 30.0)', 'memberlist', '0.400 s (0.400 to 30.0)']])
 
     def test_a_result_replaces_its_rows_of_the_readme_however_many_there_were(self):
         page = '<!-- bench: x -->\n| A |\n| B 1 |\n| C |\n| D |\n<!-- bench: end -->\n| B |'

@@ -103,19 +103,21 @@ class _Trial:
 
     def _measure(self, measurement: Measurement, idle: Usage) -> bool:
         """Returns whether the cluster can serve for the next measurement."""
+        is_usable = False
         try:
-            self.outcomes |= measurement.run(self._cluster, idle)
+            found = measurement.run(self._cluster, idle)
+            is_usable = not measurement.overloads
         except Broken as error:
             self._nodes_lost += len(self._cluster.lost)
-            self.outcomes |= dict.fromkeys(measurement.names, self._cluster.outcome_of(error))
+            found = dict.fromkeys(measurement.names, self._cluster.outcome_of(error))
             self._progress(f"{measurement.title}: {error}")
-            return False
         except (OutOfTime, HostFailed):
             raise
         except Exception as error:
             self.outcomes |= dict.fromkeys(measurement.names, _mark_of_error(error))
             return False
-        return not measurement.overloads
+        self.outcomes |= measurement.merged(self.outcomes, found)
+        return is_usable
 
     def _restart(self, idle: Usage) -> None:
         earlier = self._cluster

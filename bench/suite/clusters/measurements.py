@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is measured on a cluster once it is idle: for which settings, and in which order."""
 
-from typing import Callable, NamedTuple
+from typing import Callable, NamedTuple, Optional
 
-from . import batches, churn, detection, freezes, plans, updates
+from . import batches, churn, detection, freezes, plans, rates, updates
 from .cluster import Cluster
 from .outcomes import Outcome
 from .plans import Plan
@@ -17,12 +17,20 @@ class Measurement(NamedTuple):
     run: Callable[[Cluster, Usage], dict[str, Outcome]]  # also gets what the idle cluster uses
     seconds: dict[str, float]  # for each tuning to which it applies: about what it takes in the short form
     overloads: bool = False  # so the next measurement gets a new cluster
+    repeated: Optional[str] = None  # the outcome of a search that Plan.searches repeats
+
+    def merged(self, earlier: dict[str, Outcome], latest: dict[str, Outcome]) -> dict[str, Outcome]:
+        """The outcomes of a cluster, after this measurement has given `latest`."""
+        outcomes = earlier | latest
+        if self.repeated:
+            outcomes[self.repeated] = rates.with_earlier(earlier.get(self.repeated), latest[self.repeated])
+        return outcomes
 
 
 # Metadata comes first, while the nodes have only the connections of an idle cluster.
 _ALL = (
     Measurement(plans.UPDATES, (updates.FIRST, updates.NAME), updates.measure, {DEFAULTS: 22, THROUGHPUT: 22},
-                overloads=True),
+                overloads=True, repeated=updates.NAME),
     Measurement(plans.SUSPICION, detection.names("idle"), lambda cluster, _: detection.measure(cluster, "idle"),
                 {DEFAULTS: 12, DETECTION: 5}),
     Measurement(plans.REMOVAL, (freezes.REMOVAL,), lambda cluster, _: freezes.measure_removal(cluster),
@@ -37,4 +45,6 @@ _ALL = (
 
 
 def planned(plan: Plan, tuning: str, size: int) -> list[Measurement]:
-    return [one for one in _ALL if tuning in one.seconds and not plan.omits(tuning, one.title, size)]
+    searches = plan.searches if size == (plan.main_count or size) else 1
+    return [one for one in _ALL if tuning in one.seconds and not plan.omits(tuning, one.title, size)
+            for _ in range(searches if one.repeated else 1)]

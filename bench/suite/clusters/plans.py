@@ -37,6 +37,7 @@ class Plan:
     simulated_counts: tuple[int, ...]
     simulated_seconds_max: float  # of each
     trial_seconds: float = 0  # idle waves of faults, and removals, are repeated as often as fits into this time
+    searches: int = 1  # for the highest rate of metadata updates, each in a new cluster; only at the main count
     late_seconds: float = 1.5  # that a search waits for a change
     victims_min: int = 1  # at a time
     needs_spare_cpu: bool = True  # False: a cluster also starts if its idle nodes would saturate the hosts
@@ -59,6 +60,9 @@ class Plan:
         return (case in self.omitted or (case in self.slow and size != self.main_count)
                 or (case in self.omitted_above_main and size > (self.main_count or size)))
 
+    def with_trials(self, count: int) -> "Plan":
+        return replace(self, trials_min=count, main_trials_min=count, removal_trials=count, searches=count)
+
     def has_time_for_trial(self, trials: int, seconds: float) -> bool:
         """Whether one more fits, after this many have taken so long."""
         return seconds * (trials + 1) < self.trial_seconds * trials
@@ -71,14 +75,15 @@ FULL = Plan("full", (10, 30, 100, 300), seconds_max=math.inf, patience=4, settle
             trials_min=20, main_trials_min=20, removal_trials=10, pause_seconds=100, pause_trials_max=20,
             batch_seconds=30, step_seconds=10, search_seconds=math.inf, search_precision=1.1,
             simulated_counts=(100, 300, 1000), simulated_seconds_max=600)
-PUBLISHED = Plan("published", (10, 100, 300), seconds_max=1170, patience=1, settle_seconds=0, idle_seconds=4,
-                 trials_min=1, main_trials_min=5, removal_trials=1, pause_seconds=3, pause_trials_max=8,
+PUBLISHED = Plan("published", (10, 100, 300), seconds_max=2100, patience=1, settle_seconds=0, idle_seconds=4,
+                 trials_min=3, main_trials_min=5, removal_trials=3, searches=3, pause_seconds=3, pause_trials_max=8,
                  batch_seconds=3, step_seconds=2, search_seconds=35, search_precision=1.2,
                  simulated_counts=(100, 1000), simulated_seconds_max=120, trial_seconds=10, victims_min=3,
                  slow=_UNDER_LOAD | {(DEFAULTS, PAUSES), (THROUGHPUT, CHURN)},
                  omitted_above_main=frozenset({(DEFAULTS, CHURN), (DETECTION, PAUSES)}), main_count_max=100)
-SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, main_trials_min=2, pause_seconds=2,
-                pause_trials_max=5, batch_seconds=1, search_seconds=20, search_precision=1.35, trial_seconds=0,
+SHORT = replace(PUBLISHED, name="short", counts=(10, 100), seconds_max=585, trials_min=1, main_trials_min=2,
+                removal_trials=1, searches=1, pause_seconds=2, pause_trials_max=5, batch_seconds=1,
+                search_seconds=20, search_precision=1.35, trial_seconds=0,
                 simulated_counts=(1000,), simulated_seconds_max=60, omitted=frozenset({(THROUGHPUT, CHURN)}),
                 slow=_WAITS_OF_DEFAULTS | _UNDER_LOAD | {(DETECTION, PAUSES), (DEFAULTS, CHURN), (THROUGHPUT, UPDATES)})
 # Shows that everything runs. Its figures mean nothing.

@@ -5,7 +5,7 @@ import re
 from typing import Any, Callable, Iterable, NamedTuple, Optional
 
 from ..markdown import figure, table
-from . import batches, churn, freezes, updates
+from . import batches, churn, freezes, rates, updates
 from .detection import FAULTS
 from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, was_saturated
 from .systems import DEFAULTS, MUSTER, WITH_TYPES
@@ -56,6 +56,20 @@ def _cells(outcome: Optional[Outcome], *columns: Column) -> list[str]:
     return [_cell(outcome, column) for column in columns]
 
 
+def median_and_range(figures: Figures, unit: str = " ms", scale: float = 1) -> str:
+    """Of the trials of one fault: 639 ms (601 to 644). `scale` converts from milliseconds."""
+    def text(key: str, unit: str = "") -> str:
+        return "missed" if figures[key] is None else figure(figures[key] * scale) + unit
+
+    return text("p50_ms", unit) + (f" ({text('min_ms')} to {text('max_ms')})" if figures["samples"] > 1 else "")
+
+
+def _trials_cell(outcome: Optional[Outcome]) -> str:
+    if not outcome or "mark" in outcome:
+        return outcome["mark"] if outcome else ""
+    return median_and_range(outcome["figures"]) + _sign(outcome)
+
+
 def _table(result: Result, needs: str, head: list[str], cells_of: Callable[[Run], list[str]]) -> str:
     """A row for each cluster that was started and has the measurement `needs`. circumstances() names the others."""
     runs = (run for run in result["runs"] if needs in run["measurements"] and "settings" in run)
@@ -80,9 +94,9 @@ def start(result: Result) -> str:
 
 def idle(result: Result) -> str:
     # A saturated host delays the heartbeats, so these are rates that depend on it.
-    rates = (Column(key, unit, depends_on_host=True)
+    costs = (Column(key, unit, depends_on_host=True)
              for key, unit in (("cpu_ms_per_s", " ms/s"), ("bytes_per_s", " B/s"), ("packets_per_s", "/s")))
-    return _joined(_plain_table(result, "idle", [*_COST_HEAD, "Memory", "Descriptors", "Most descriptors"], *rates,
+    return _joined(_plain_table(result, "idle", [*_COST_HEAD, "Memory", "Descriptors", "Most descriptors"], *costs,
                                 Column("memory_mb", " MB"), Column("descriptors"), Column("descriptors_max")))
 
 
@@ -90,9 +104,9 @@ def _freezes(result: Result) -> str:
     def cells(run: Run) -> list[str]:
         found = run["measurements"]
         pauses = (_cells(found.get(name), _time("tolerated_ms"), Column("trials")) for name in freezes.PAUSES.values())
-        return [*_cells(found["SIGSTOP, idle"], _time("p50_ms"), Column("samples")),
-                *_cells(found.get(freezes.REMOVAL), _time("p50_ms"), Column("samples")),
-                *(cell for pause in pauses for cell in pause)]
+        reactions = ([_trials_cell(outcome), str((outcome or {}).get("figures", {}).get("samples", ""))]
+                     for outcome in (found["SIGSTOP, idle"], found.get(freezes.REMOVAL)))
+        return [cell for pair in (*reactions, *pauses) for cell in pair]
 
     titles = ("First suspicion", "Removed by all", *(f"Longest {name}" for name in freezes.PAUSES.values()))
     return _table(result, "SIGSTOP, idle", [text for title in titles for text in (title, "Trials")], cells)
@@ -103,10 +117,10 @@ def _suspicions(result: Result, condition: str) -> str:
         faults = [run["measurements"][f"{fault}, {condition}"] for fault in FAULTS]
         trials = [outcome["figures"]["samples"] for outcome in faults if "figures" in outcome]
         load = [Column("replies_per_s", "/s", depends_on_host=True)] if condition == "loaded" else []
-        return [*(cell for outcome in faults for cell in _cells(outcome, *_DELAYS)), str(min(trials, default="")),
+        return [*map(_trials_cell, faults), str(min(trials, default="")),
                 *_cells(run["measurements"][f"suspicions, {condition}"], Column("falsely_suspected"), *load)]
 
-    head = [*(name for fault in FAULTS for name in (f"{fault}, median", "p99")), "Trials", "Falsely suspected"]
+    head = [*FAULTS, "Trials", "Falsely suspected"]
     return _table(result, f"suspicions, {condition}", head + ["Replies"] * (condition == "loaded"), cells)
 
 
@@ -116,11 +130,12 @@ def detection(result: Result) -> str:
                    "First suspicion by fault, under load:", _suspicions(result, "loaded"))
 
 
-def sustained_rate(figures: Figures) -> str:
-    """A search that has found no limit gives only a lower bound."""
-    if not figures["per_s"]:
-        return "none"
-    return f"{'' if figures['limit'] else 'at least '}{figure(figures['per_s'])}/s"
+def sustained_rate(outcome: Outcome) -> str:
+    """With the lowest and highest of several searches. One that has found no limit gives only a lower bound."""
+    figures = outcome["figures"]
+    text = f"{'' if figures['limit'] else 'at least '}{figure(figures['per_s'])}/s" if figures["per_s"] else "none"
+    found = [rates.rate_of(search) for search in outcome.get("searches", ())]
+    return f"{text} ({figure(min(found))} to {figure(max(found))})" if found else text
 
 
 def _search(result: Result, name: str) -> str:
@@ -130,7 +145,7 @@ def _search(result: Result, name: str) -> str:
         if "mark" in outcome:
             return [*rest, "", "", ""]
         limit = outcome["figures"]["limit"]
-        return [sustained_rate(outcome["figures"]) + _sign(outcome), *rest,
+        return [sustained_rate(outcome) + _sign(outcome), *rest,
                 *((f"{figure(limit['offered_per_s'])}/s", limit["reason"]) if limit else ("", "none was tried"))]
 
     head = ["Sustained", *_DELAY_HEAD, *_COST_HEAD, "Falsely suspected", "Not sustained", "Because"]
