@@ -72,10 +72,16 @@ TEST_F(LateIoLoop, LosesNoMetadataOfANodeThatLeavesRightAfterItsJoin) {
         }));
     }
     ASSERT_TRUE(world.run_until([&] { return joiner.snapshot().joined; }));
-    ASSERT_TRUE(joiner.events.empty()) << "the I/O loops still hold the events of the join";
-
+    // The first loop serves the seed, so the leave goes on while the last one holds the events of the join.
+    dynamic_cast<sim::Runtime&>(*net::io_loop_of(*joiner.runtime, 2).value()).pause();
     ASSERT_TRUE(joiner.daemon().set_metadata(farewell));
     joiner.daemon().leave();
+    ASSERT_TRUE(
+        world.run_until([&] { return joiner.snapshot().state->self_status() >= MemberStatus::Exiting; }));
+    ASSERT_TRUE(joiner.events.empty());
+
+    world.network.run_for(10ms);
+    joiner.runtime->resume();
     ASSERT_TRUE(world.run_until([&] { return joiner.stopped.has_value(); }));
     EXPECT_EQ(informed.size(), 3U);
 }
