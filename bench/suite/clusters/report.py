@@ -66,7 +66,7 @@ def median_and_range(figures: Figures, unit: str = " ms", scale: float = 1) -> s
 
 def _trials_cell(outcome: Optional[Outcome]) -> str:
     if not outcome or "mark" in outcome:
-        return outcome["mark"] if outcome else ""
+        return str(outcome["mark"]) if outcome else ""
     return median_and_range(outcome["figures"]) + _sign(outcome)
 
 
