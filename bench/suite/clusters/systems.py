@@ -100,8 +100,10 @@ class Muster(System):
 
     def command(self, build: Path, address: str, seeds: list[str]) -> list[str]:
         # Without --same-host=off, the nodes of a host would use Unix sockets, and the kernel would report their exits.
+        # They would also wait for the default management port, which a node with a host of its own finds free.
         return [str(build / self.PROGRAM), f"--id={address.partition(':')[2]}", f"--listen={address}",
                 *(f"--seed={seed}" for seed in seeds), "--same-host=off", "--insecure",
+                "--management-listen=127.0.0.1:0",
                 f"--types={self.types}", f"--shards={self.shards}", *self.flags]
 
 
