@@ -101,6 +101,10 @@ def panels(result: Result) -> list[bars.Panel]:
 
 
 def details(result: Result) -> str:
-    rows = ([label, *(spread.cell(values, "/s") for values in rates(result, label).values())]
-            for label in result["runs"])
-    return "\n\n".join([method_sentence(result), table(["Pattern", *PROGRAMS], rows), *series.notes(result)])
+    def row(label: str) -> list[str]:
+        found = rates(result, label)
+        return [label, *(spread.cell(values, "/s") for values in found.values()),
+                spread.ratio_to_best(found["muster"], {peer: found[peer] for peer in PEERS}, is_rate=True)]
+
+    head = ["Pattern", *PROGRAMS, "muster's rate, within a round"]
+    return "\n\n".join([method_sentence(result), table(head, map(row, result["runs"])), *series.notes(result)])

@@ -133,7 +133,12 @@ def _beside_baseline(result: Result) -> str:
 
 def details(result: Result) -> str:
     sides = (*_BACK_ENDS, *patterns.PEERS)
-    rows = ([CASES[name].label, *(spread.cell(figures(result, name, side), CASES[name].unit) for side in sides)]
-            for name in _names(result))
-    return "\n\n".join([method_sentence(result), table(["Case", *sides], rows),
+
+    def row(name: str) -> list[str]:
+        peers = {peer: figures(result, name, peer) for peer in patterns.PEERS}
+        return [CASES[name].label, *(spread.cell(figures(result, name, side), CASES[name].unit) for side in sides),
+                spread.ratio_to_best(figures(result, name, MUSTER), peers, is_rate=False)]
+
+    head = ["Case", *sides, "muster's time, within a round"]
+    return "\n\n".join([method_sentence(result), table(head, map(row, _names(result))),
                         *([_beside_baseline(result)] if result["baseline"] else []), *series.notes(result)])

@@ -4,7 +4,7 @@
 The earlier and the later half of the rounds stand for two runs. A figure is *unsteady* if their medians disagree."""
 
 import statistics
-from typing import Optional, Sequence
+from typing import Mapping, Optional, Sequence
 
 from .markdown import figure
 
@@ -33,3 +33,12 @@ def cell(values: Optional[Sequence[float]], unit: str = "", digits: int = 3) -> 
 def ratios(above: Sequence[float], below: Sequence[float]) -> list[float]:
     """Within each round."""
     return [one / other for one, other in zip(above, below) if other]
+
+
+def ratio_to_best(own: Sequence[float], peers: Mapping[str, Sequence[float]], is_rate: bool) -> str:
+    """To the peer with the best median, within each round: 0.63 (0.44 to 0.75) of Erlang. Empty without figures."""
+    medians = {peer: statistics.median(values) for peer, values in peers.items() if values}
+    if not own or not medians:
+        return ""
+    best = (max if is_rate else min)(medians, key=medians.__getitem__)
+    return f"{cell(ratios(own, peers[best]), digits=2)} of {best}"

@@ -215,7 +215,7 @@ class Suite(unittest.TestCase):
         self.assert_refused('the headline needs Erlang')
         result['runs']['tls']['Erlang'] = [{'ops_per_s': rate} for rate in (400, 400, 500, 500)]
         self.json.write_text(json.dumps(result))
-        self.assertIn('figures marked as unsteady: 1;', self.publish().stdout)
+        self.assertIn('figures marked as unsteady: 2;', self.publish().stdout)  # Erlang's, and the ratio to it
         readme, page = self.pages(self.root)
         self.assertIn('TLS 1.3 for both systems | 1 250 µs (1 250 to 1 250) | Erlang '
                       '| 2 250 µs (2 000 to 2 500, unsteady) |', readme)
@@ -330,6 +330,12 @@ class Spread(unittest.TestCase):
 
     def test_one_disturbed_round_widens_the_spread_and_no_more(self):
         self.assertEqual(spread.cell([100, 10, 100, 100, 100, 100]), '100 (10.0 to 100)')
+
+    def test_a_ratio_is_to_the_peer_with_the_best_median_and_pairs_the_rounds(self):
+        peers = {'small': [1, 2], 'large': [4, 8], 'missing': []}
+        self.assertEqual(spread.ratio_to_best([2, 4], peers, is_rate=True), '0.50 (0.50 to 0.50) of large')
+        self.assertEqual(spread.ratio_to_best([2, 4], peers, is_rate=False), '2.0 (2.0 to 2.0) of small')
+        self.assertEqual(spread.ratio_to_best([2, 4], {'missing': []}, is_rate=True), '')
 
     def test_zeros_agree_and_one_round_is_called_a_trial(self):
         self.assertEqual([spread.cell(values) for values in ([0, 0], [7], [])], ['0 (0 to 0)', '7.00 (one trial)', ''])
