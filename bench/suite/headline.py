@@ -32,7 +32,7 @@ def _cluster_row(result: Result, measure: str, tuning: str, measurement: str, ke
             return report.sustained_rate(outcome)
         if key == "p50_ms":
             return report.median_and_range(figures, " s", scale=1 / 1000)
-        return f"{figure(figures[key] / 1000)} s ({figure(figures['too_long_ms'] / 1000)} is too long)"
+        return f"{figure(figures[key] / 1000)} s ({figure(figures['too_long_ms'] / 1000)} s is too long)"
 
     found = {(run["nodes"], run["library"]): outcome for run in result["runs"] if run["tuning"] == tuning
              if (outcome := run["measurements"].get(measurement, {})).get("figures", {}).get(key) is not None}

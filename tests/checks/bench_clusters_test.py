@@ -482,6 +482,15 @@ class Tables(unittest.TestCase):
             metadata = rates.conclusion([step(20), last, step(80)])
             self.assertRegex(report.gossip(result(metadata=metadata)), rf'\| muster \| {row} \|')
 
+    def test_the_median_of_several_searches_hides_no_failure(self):
+        metadata = outcomes.failed('lost', 0)
+        for rate in (100, 200):
+            metadata = rates.with_earlier(metadata, rates.conclusion([step(rate)]))
+        told = result() | {'runs': [run_of(metadata=metadata)]}
+        self.assertEqual(metadata['figures']['per_s'], 100)
+        self.assertTrue(driver.has_failed(told))
+        self.assertIn('- Failed (muster at 30): lost.', report.circumstances(told))
+
     def test_simulated_counts_are_labelled(self):
         counts = dict.fromkeys(('idle', 'join', 'leave', 'update', 'stream'),
                                {'segments': 5, 'bytes': 610, 'connections': 0.02})

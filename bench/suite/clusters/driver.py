@@ -16,7 +16,7 @@ from . import NAME, TITLE, measurements, results, simulated, start, systems
 from .cluster import Broken, Cluster, OutOfTime
 from .launcher import Host, HostFailed
 from .measurements import Measurement
-from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, marked
+from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, marked
 from .plans import QUICK, Plan
 from .saturation import is_saturated
 from .systems import DEFAULTS, DETECTION, MUSTER, WITH_TYPES, Memberlist, Muster, Setup, System
@@ -114,8 +114,7 @@ class _Trial:
         except (OutOfTime, HostFailed):
             raise
         except Exception as error:
-            self.outcomes |= dict.fromkeys(measurement.names, _mark_of_error(error))
-            return False
+            found = dict.fromkeys(measurement.names, _mark_of_error(error))
         self.outcomes |= measurement.merged(self.outcomes, found)
         return is_usable
 
@@ -308,6 +307,6 @@ def measure(build: Path, plan: Plan, hosts: list[Host], say: Callable[[str], Non
 def has_failed(result: Result) -> bool:
     """Whether the benchmark was aborted, or muster failed. What memberlist fails to do is a finding."""
     marks = {(run["library"], outcome.get("mark"))
-             for run in result["runs"] for outcome in run["measurements"].values()}
+             for run in result["runs"] for outcome in all_of(run["measurements"])}
     marks |= {(MUSTER, outcome.get("mark")) for outcome in result["simulated"]}
     return any(mark == ABORTED or (mark == FAILED and library == MUSTER) for library, mark in marks)

@@ -26,6 +26,11 @@ def measured(figures: Figures, busy: float) -> Outcome:
     return {"figures": figures, "busy": busy}
 
 
+def all_of(measurements: dict[str, Outcome]) -> list[Outcome]:
+    """With each of the repeated searches in place of their median, which could hide a mark."""
+    return [one for outcome in measurements.values() for one in outcome.get("searches", [outcome])]
+
+
 def was_saturated(outcome: Outcome) -> bool:
     return is_saturated(outcome.get("busy", 0))
 

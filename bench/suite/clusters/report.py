@@ -7,7 +7,7 @@ from typing import Any, Callable, Iterable, NamedTuple, Optional
 from ..markdown import figure, table
 from . import batches, churn, freezes, rates, updates
 from .detection import FAULTS
-from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, was_saturated
+from .outcomes import ABORTED, FAILED, OUT_OF_TIME, SATURATED, SKIPPED, Figures, Outcome, all_of, was_saturated
 from .systems import DEFAULTS, MUSTER, WITH_TYPES
 
 Result = dict[str, Any]
@@ -214,7 +214,7 @@ def _reasons(result: Result) -> Iterable[str]:
     """Why measurements are marked."""
     places: dict[tuple[str, str], dict[str, None]] = {}
     for run in result["runs"]:
-        for outcome in run["measurements"].values():
+        for outcome in all_of(run["measurements"]):
             if "mark" in outcome:
                 reason = _without_log(outcome["reason"])
                 places.setdefault((outcome["mark"], reason), {})[f"{run['system']} at {run['nodes']}"] = None

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Sequence
 
 from ..rounds import Failed
-from .outcomes import ABORTED
+from .outcomes import ABORTED, all_of
 
 Result = dict[str, Any]
 Case = dict[str, Any]  # an entry of "runs" or "simulated"
@@ -32,7 +32,7 @@ def back_up(path: Path) -> None:
 
 
 def _was_aborted(case: Case) -> bool:
-    return any(outcome.get("mark") == ABORTED for outcome in (case, *case.get("measurements", {}).values()))
+    return any(outcome.get("mark") == ABORTED for outcome in (case, *all_of(case.get("measurements", {}))))
 
 
 def without(path: Path, form: str, names: Sequence[str]) -> Result:
