@@ -63,6 +63,7 @@ target=$top/build-debian-$1
 shift
 if [ "${MUSTER_REUSE_ROOT:-}" != 1 ] || [ ! -d "$target/muster" ]; then bootstrap; fi
 git -C "$target/muster" ls-files -z -co --exclude-standard | (cd "$target/muster" && xargs -0 rm -f)
-git ls-files -z -co --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x --no-same-owner -C "$target/muster"
+# With its own time, a file that was edited during the previous run would seem older than its objects.
+git ls-files -z -co --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x --touch --no-same-owner -C "$target/muster"
 if [ -n "${MUSTER_PACKAGES:-}" ]; then install -D -t "$target/packages" "$MUSTER_PACKAGES"/*.deb; fi
 if [ $# = 0 ]; then readme_commands; else in_root "$@"; fi
