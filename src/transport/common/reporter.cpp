@@ -12,7 +12,7 @@ void Reporter::link(const UniqueAddress& peer, LinkEvent event) {
     if (handler_) handler_->on_link(peer, event);
 }
 void Reporter::features(const UniqueAddress& peer, std::uint64_t agreed) {
-    const std::uint64_t missing = (wire::feature_sessions | wire::feature_release_0_6) & ~agreed;
+    const std::uint64_t missing = (wire::feature_sessions | wire::feature_release_0_7) & ~agreed;
     if (handler_ && missing != 0) handler_->on_features_missing(peer, missing);
     if (wire::MetadataEndpoint* const endpoint = metadata())
         endpoint->on_metadata_link(peer, (agreed & wire::feature_metadata_gossip) != 0);
