@@ -3,6 +3,7 @@
 /// What the fields() of frame_table.hpp are called with: FieldWriter and FieldReader go through the same
 /// (name, field) lists, so what one writes the other reads, and a failure names the field. Internal to
 /// src/wire.
+#include "electorate_fields.hpp"
 #include <algorithm>
 #include <muster/cluster/protocol/messages.hpp>
 #include <muster/wire/archive.hpp>
@@ -53,6 +54,11 @@ public:
     FieldWriter& when(const Needs& needs, const char* name, const T& value) {
         same_for_all_ = false;
         return agreement_.meets(needs) ? (*this)(name, value) : *this;
+    }
+    /// A last field that takes no byte if it is null. An older peer skips it.
+    template <class T>
+    void if_present(const char* /*name*/, const std::shared_ptr<const T>& value) {
+        if (value) put(*value);
     }
     /// Whether every peer gets these bytes.
     bool same_for_all() const noexcept { return same_for_all_; }
@@ -157,6 +163,13 @@ public:
     template <class T>
     FieldReader& when(const Needs& needs, const char* name, T& value) {
         return agreement_.meets(needs) ? (*this)(name, value) : *this;
+    }
+    template <class T>
+    void if_present(const char* name, std::shared_ptr<const T>& value) {
+        if (in_.remaining() == 0) return;
+        T read;
+        (*this)(name, read);
+        value = std::make_shared<const T>(std::move(read));
     }
     template <class T>
     void archived(const char* name, T& value) {

@@ -338,11 +338,13 @@ void fields(Fields& f, Like<FailureReport> auto& m) {
 template <class Fields>
 void fields(Fields& f, Like<VoteRequest> auto& m) {
     f("from", m.from)("to", m.to)("phase", m.phase)("ballot", m.ballot)("nodes", m.nodes);
+    f.if_present("electorate", m.electorate);
 }
 template <class Fields>
 void fields(Fields& f, Like<VoteReply> auto& m) {
     f("from", m.from)("to", m.to)("phase", m.phase)("ballot", m.ballot);
     f("promised", m.promised)("accepted", m.accepted)("nodes", m.nodes);
+    f.if_present("electorate", m.electorate);
 }
 template <class Fields>
 void fields(Fields& f, Like<TellPart> auto& m) {

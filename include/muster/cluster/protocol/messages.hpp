@@ -166,6 +166,7 @@ enum class VotePhase : std::uint8_t {
     Accept,  ///< Paxos phase 2
     Stop,    ///< the receiver's side has lost, and it must down itself; there is no reply
 };
+struct SbrElectorateInfo; // internal (protocol.md §15.12)
 /// From a resolver that is about to decide, to the members of its data center.
 struct VoteRequest {
     UniqueAddress from;
@@ -173,6 +174,7 @@ struct VoteRequest {
     VotePhase phase{};
     Ballot ballot;
     std::vector<UniqueAddress> nodes; ///< Accept: the members to down
+    std::shared_ptr<const SbrElectorateInfo> electorate = nullptr;
 };
 struct VoteReply {
     UniqueAddress from;
@@ -183,6 +185,7 @@ struct VoteReply {
     Ballot accepted; ///< Prepare: the ballot in which `nodes` was accepted. Poll: see protocol.md §15.11
     /// Poll: the members whose probe has failed. Prepare: the accepted value.
     std::vector<UniqueAddress> nodes;
+    std::shared_ptr<const SbrElectorateInfo> electorate = nullptr;
 };
 
 /// A cluster's identity, fixed when it forms (protocol.md §5.7). The smaller one is older. All zero: formed

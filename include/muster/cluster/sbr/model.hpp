@@ -2,6 +2,7 @@
 #pragma once
 /// The members of one data center as a resolver sees them: the input of a strategy (protocol.md §15.2,
 /// §15.4). Pure values.
+#include <memory>
 #include <muster/cluster/state/member.hpp>
 #include <muster/cluster/state/membership.hpp>
 #include <muster/cluster/state/reachability.hpp>
@@ -25,6 +26,8 @@ struct IndirectlyConnected {
     std::vector<UniqueAddress> all() const;
     bool empty() const noexcept { return by_cycle.empty() && by_seen.empty(); }
 };
+
+struct SbrElectorate; // internal
 
 /// One data center's members as the resolver sees them. Non-voting members and those of other data centers
 /// are ignored. A value.
@@ -65,6 +68,10 @@ public:
     /// To be called when the data center has converged: removed members count no longer once the Joining ones
     /// know of their removal, too.
     void settle_removals() noexcept;
+    /// While `electorate` is in force, exactly its electors count, as Up (protocol.md §15.12). Internal.
+    void set_electorate(std::shared_ptr<const SbrElectorate> electorate);
+    /// Null unless one is in force.
+    const std::shared_ptr<const SbrElectorate>& electorate() const noexcept { return electorate_; }
 
     const UniqueAddress& self() const noexcept { return self_; }
     const std::string& self_data_center() const noexcept { return self_data_center_; }
@@ -134,6 +141,8 @@ private:
     std::vector<UniqueAddress> informed_;    // sorted; who has seen an earlier version
     std::vector<UniqueAddress> departed_;    // sorted
     std::vector<Member> removed_;            // sorted; that still count
+    std::shared_ptr<const SbrElectorate> electorate_;
+    std::vector<Member> electors_; // sorted; of electorate_
     bool downed_count_ = false;
     bool seen_required_ = false;
 };
