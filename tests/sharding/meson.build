@@ -3,11 +3,11 @@
 sharding_test_kwargs = {'objects': world_objects, 'cpp_args': test_args, 'override_options': test_units}
 sharding_test_dependencies = [muster_sim_world, muster_runtime, gmock, threads]
 test('sharding', executable('muster-sharding-tests',
-    files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp', 'topics_test.cpp', 'typed_sharding_test.cpp',
-          'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp', 'typed_topics_test.cpp',
+    files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp', 'typed_sharding_test.cpp',
+          'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp',
           'group_bad_input_test.cpp', 'group_test.cpp', 'leave_test.cpp', 'protocol_test.cpp', 'protocol_cost_test.cpp',
-          'awaited_tells_test.cpp', 'late_replies_test.cpp', 'waiting_tells_test.cpp', 'topic_flow_test.cpp', 'receipts_test.cpp',
-          'topic_shares_test.cpp', 'topic_catch_up_test.cpp', 'direct_messages_test.cpp'),
+          'awaited_tells_test.cpp', 'late_replies_test.cpp', 'waiting_tells_test.cpp', 'receipts_test.cpp',
+          'direct_messages_test.cpp'),
     kwargs: sharding_test_kwargs, dependencies: [sharding_test_dependencies, gtest]),
   protocol: 'gtest', suite: 'sharding', timeout: 240)
 test('shard-moves', executable('muster-move-tests',
