@@ -5,8 +5,8 @@ management_tests = executable('muster-management-tests',
         'access_test.cpp', 'codec_test.cpp', 'http_client.cpp', 'metrics_test.cpp', 'server_limits_test.cpp',
         'server_test.cpp', 'shape_routes_test.cpp',
         'shard_routes_test.cpp', 'target_test.cpp', 'set_tls_test.cpp', 'token_files_test.cpp', '../tls/pki.cpp'),
-  objects: library_objects + [muster_management_objects], cpp_args: test_args, override_options: test_units,
-  dependencies: [muster_management, muster_runtime, muster_sim, boost_json, openssl, gtest, gmock, threads])
+  objects: world_objects + [muster_management_objects], cpp_args: test_args, override_options: test_units,
+  dependencies: [muster_management, muster_runtime, node_world, boost_json, openssl, gtest, gmock, threads])
 test('management', management_tests, protocol: 'gtest', timeout: 300)
 if toml.found()
   executable('status-page-application', files('status_page/application.cpp'), cpp_args: test_args + layer_sanitizers,

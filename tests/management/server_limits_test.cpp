@@ -56,7 +56,7 @@ TEST(ManagementLimits, ATurnOfTheLoopAnswersOneRequestHoweverManyWait) {
     const Metrics& metrics = world[0].runtime->metrics();
     std::int64_t answered = 0;
     std::int64_t most = 0;
-    world.network.on_turn([&](const sim::Runtime&) {
+    world.on_turn([&] {
         const std::int64_t before = std::exchange(answered, metrics.value("management.requests"));
         most = std::max(most, answered - before);
     });
@@ -65,7 +65,7 @@ TEST(ManagementLimits, ATurnOfTheLoopAnswersOneRequestHoweverManyWait) {
     HttpClient one(world, world.hosts[0], world.at(), requests + get("/alive"));
     HttpClient another(world, world.hosts[0], world.at(), requests + get("/alive"));
     EXPECT_TRUE(world.run_until([&] { return one.closed() && another.closed(); }, 10s));
-    world.network.on_turn({});
+    world.on_turn({});
     EXPECT_EQ(answered, 1002);
     EXPECT_EQ(most, 1);
 }

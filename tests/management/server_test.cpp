@@ -138,7 +138,7 @@ TEST(ManagementServer, PeersShowWhatLinksHaveCarriedAndWhatWaits) {
     const json::object later = peer();
     EXPECT_GT(later.at("sentBytes").to_number<int>(), before.at("sentBytes").to_number<int>());
     EXPECT_GT(later.at("receivedBytes").to_number<int>(), before.at("receivedBytes").to_number<int>());
-    world.links->cut({world.hosts[0]}, {world.hosts[1]});
+    world.cut({world.hosts[0]}, {world.hosts[1]});
     const std::vector<std::byte> payload(1'000'000);
     for (int i = 0; i < 6; ++i)
         EXPECT_EQ(world[0].daemon().tell(world[1].address(), Tell{"/user/x", "m", payload, {}}),
@@ -265,7 +265,7 @@ TEST(ManagementServer, ShowsTheLoadOfTheNodesLoopByDefault) {
 
 TEST(Probes, ACutOffMinorityIsAliveAndNotReady) {
     ManagedWorld world(3);
-    world.links->cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
+    world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
     int ready = 200;
     for (const Instant until = world.network.now() + 5s; ready == 200 && world.network.now() < until;) {
         world.network.run_for(50ms);

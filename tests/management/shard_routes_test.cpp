@@ -157,7 +157,7 @@ TEST(OwnerRoute, FindsTheMemberThatRunsAKeyFromANodeWithoutTheType) {
     EXPECT_FALSE(look_up("type=orphan").as_object().contains("owner"));
     EXPECT_EQ(world.ask(get("/cluster/owner?type=unknown")).first, 404);
 
-    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2], world.hosts[3]});
+    world.cut({world.hosts[1]}, {world.hosts[0], world.hosts[2], world.hosts[3]});
     ASSERT_TRUE(world.run_until([&] {
         return !world[0].snapshot().state->latest().reachability().is_reachable(
             world[1].daemon().unique_address());

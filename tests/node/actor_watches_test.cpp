@@ -147,7 +147,7 @@ TEST_F(WatchedActors, ANoticeThatIsLostWithItsSessionIsRepeated) {
     actor.end();
     EXPECT_EQ(fates_after(40s), ActorFates{});
     EXPECT_GT(metric(1, "transport.tells.dropped.unconfirmed"), 0);
-    world.links->heal();
+    world.heal();
     EXPECT_EQ(fates_after(30s), ActorFates{ActorFate::Ended});
 }
 

@@ -106,7 +106,7 @@ TEST_P(AwaitedSends, WaitForRoomInOrderAndCountNoRefusal) {
     spawn(send(first, 1000, kib));
     world.network.run_for(100ms);
     EXPECT_LT(first.sent, 1000U);
-    world.links->heal();
+    world.heal();
     EXPECT_TRUE(world.run_until([&] { return arrived == 1000; }));
     EXPECT_EQ(metric(0, "transport.tells.refused.full"), 0);
 }

@@ -29,7 +29,7 @@ struct Bootstrap : ::testing::Test {
         std::vector<sim::HostId> right;
         for (std::size_t i = 0; i < world.hosts.size(); ++i)
             (std::ranges::count(some, i) != 0 ? left : right).push_back(world.hosts[i]);
-        world.links->cut(left, right);
+        world.cut(left, right);
     }
     /// Nodes 0 to 4 form a cluster. Then 0 and 4 are cut off and killed, and the others remove them.
     std::vector<SimNode*> lose_first_seed_in_partition() {

@@ -34,7 +34,7 @@ TEST_F(Bootstrap, ARestartedMinorityFormsNoClusterAndJoinsAfterTheHeal) {
     nodes.insert(nodes.end(), {&start(0), &start(4)});
     run_for(90s);
     EXPECT_FALSE(nodes[3]->snapshot().joined);
-    world.links->heal();
+    world.heal();
     EXPECT_TRUE(agree(nodes));
 }
 

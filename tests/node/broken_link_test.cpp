@@ -33,7 +33,7 @@ protected:
     void run_for(Duration time) {
         world.run_until([] { return false; }, time);
     }
-    void cut() { world.links->cut({world.hosts[0]}, {world.hosts[younger]}); }
+    void cut() { world.cut({world.hosts[0]}, {world.hosts[younger]}); }
     void tell(std::size_t from, std::size_t to) {
         const Tell tell{.target_path = "/user/a", .payload = std::as_bytes(std::span{"x"})};
         ASSERT_EQ(world[from].daemon().route(world[to].address()).tell(tell), TellResult::Queued);
@@ -91,7 +91,7 @@ TEST_P(BrokenLink, StaysAccusedUntilItHeals) {
         return !world[0].snapshot().state->latest().reachability().is_all_reachable();
     };
     EXPECT_FALSE(world.run_until([&] { return !is_accused(); }, 10s));
-    world.links->heal();
+    world.heal();
     EXPECT_TRUE(world.run_until([&] { return world.agree(world.all()); }, 20s));
     run_for(10s);
     EXPECT_FALSE(monitors(0, younger));

@@ -121,7 +121,7 @@ TEST(Cluster, TheMajoritySurvivesAPartitionAndTheMinorityStopsItself) {
     World world;
     world.start_all(5);
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
-    world.links->cut({world.hosts[0], world.hosts[1]}, {world.hosts[2], world.hosts[3], world.hosts[4]});
+    world.cut({world.hosts[0], world.hosts[1]}, {world.hosts[2], world.hosts[3], world.hosts[4]});
     ASSERT_TRUE(world.run_until([&] { return world[0].stopped && world[1].stopped; }, 120s));
     EXPECT_EQ(world[0].stopped, ShutdownReason::Downed);
     EXPECT_EQ(world[1].stopped, ShutdownReason::Downed);
@@ -141,9 +141,9 @@ TEST(Cluster, APartitionThatHealsBeforeADecisionLeavesEverybodyIn) {
     }
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
     const auto far = world[3].unique_address();
-    world.links->cut({world.hosts[3]}, {world.hosts[0], world.hosts[1], world.hosts[2]});
+    world.cut({world.hosts[3]}, {world.hosts[0], world.hosts[1], world.hosts[2]});
     ASSERT_TRUE(world.run_until([&] { return world[0].saw<UnreachableMember>(far); }, 120s));
-    world.links->heal();
+    world.heal();
     world.network.retry_lost();
     EXPECT_TRUE(world.run_until([&] { return world.agree(world.all()); }, 120s));
     EXPECT_TRUE(world[0].saw<ReachableMember>(far));

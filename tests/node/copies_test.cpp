@@ -421,7 +421,7 @@ TEST_F(ZeroCopy, ABufferIsReleasedAfterItsConfirmationAndNotBefore) {
         const std::weak_ptr<std::string> block = tell_shared(bytes);
         world.network.run_for(1s);
         EXPECT_FALSE(block.expired());
-        world.links->heal();
+        world.heal();
         ASSERT_TRUE(world.run_until([&] { return block.expired(); }));
         EXPECT_TRUE(arrived == contents);
     }

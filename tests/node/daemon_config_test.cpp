@@ -125,6 +125,12 @@ TEST(ShutdownPhases, AFailureWithoutRecoverEndsTheNodeAtOnceWithoutLeaving) {
     EXPECT_EQ(node.world[1].log->count("node.shutdown.cut_short"), 1U);
     EXPECT_FALSE(node.world[0].saw<MemberLeft>(node.gone));
     // The transport is closed nevertheless, so another process can take the address.
+    sim::Network& network = node.world.network;
+    const sim::HostId host = node.world[1].host;
+    const auto other = network.make_runtime(host);
+    EXPECT_TRUE(other->listen(network.address(host, World::port), net::ListenOptions{}).has_value());
+    EXPECT_EQ(node.world[1].runtime->leak_counter()->balance().streams, 0U);
+    node.world[1].kill();
     node.world.start(1);
     const std::vector<SimNode*> now{&node.world[0], &node.world[2]};
     EXPECT_TRUE(node.world.run_until([&] { return node.world.agree(now); }, 120s));

@@ -145,7 +145,7 @@ TEST(Daemon, ANodeThatIsDownedWhileItsLeaveIsHeldHasNotLeft) {
     world.start_all(3);
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
     auto& lone = world[2];
-    world.links->cut({lone.host}, {world.hosts[0], world.hosts[1]});
+    world.cut({lone.host}, {world.hosts[0], world.hosts[1]});
     ASSERT_TRUE(world.run_until([&] { return lone.saw<UnreachableMember>(world[0].unique_address()); }));
     for (const char* when : {"before its end", "after it"}) {
         std::optional<result<void>> left;
@@ -385,7 +385,7 @@ TEST(Daemon, WhoeverWaitsIsToldClosedWhenTheRuntimeDies) {
     std::optional<result<void>> answer;
     world[0].daemon().async_shutdown(
         asio::bind_executor(mine.get_executor(), [&](result<void> r) { answer = r; }));
-    world[0].runtime.reset(); // never ran
+    world[0].destroy_runtime(); // never ran
     mine.poll();
     ASSERT_TRUE(answer);
     EXPECT_EQ(answer->error(), Errc::closed);
@@ -405,7 +405,7 @@ TEST(Daemon, WhoeverWaitsForARunningNodeIsToldClosedWhenTheRuntimeDies) {
     world[0].daemon().async_shutdown(
         asio::bind_executor(mine.get_executor(), [&](result<void> r) { answer = r; }));
     ASSERT_TRUE(world.run_until([&] { return static_cast<bool>(never); }));
-    world[0].runtime.reset();
+    world[0].destroy_runtime();
     mine.poll();
     ASSERT_TRUE(answer);
     EXPECT_EQ(answer->error(), Errc::closed);
@@ -455,7 +455,7 @@ TEST(Daemon, TheRuntimeCanDieUnderARunningCluster) {
     World world;
     world.start_all(3);
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
-    for (const auto& n : world.nodes) n->runtime.reset();
+    for (const auto& n : world.nodes) n->destroy_runtime();
 }
 
 TEST(Daemon, DestroyingTheHandleStopsTheDaemonWithoutWaiting) {
@@ -464,7 +464,7 @@ TEST(Daemon, DestroyingTheHandleStopsTheDaemonWithoutWaiting) {
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
     bool removed = false;
     world[1].daemon().on_member_removed([&] { removed = true; });
-    world[1].node.reset();
+    world[1].destroy_adapter();
     EXPECT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }));
     EXPECT_TRUE(removed);
 }

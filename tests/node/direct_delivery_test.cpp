@@ -59,12 +59,7 @@ public:
         world.start(0);
         RemoteAdapterConfig config = world.config(1);
         with_loops(config);
-        SimNode& second = *world.nodes.emplace_back(std::make_unique<SimNode>());
-        second.host = world.hosts[1];
-        net::RuntimeOptions options;
-        options.log_sink = second.log;
-        second.runtime = world.network.make_runtime(second.host, std::move(options));
-        second.node.emplace(ClusterRemoteAdapter::start(*second.runtime, config, std::move(sink)).value());
+        world.start(1, config, std::move(sink));
         ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
     }
 

@@ -67,7 +67,7 @@ TEST(OwnStrategy, DecidesWhichSideStaysAndIsRecordedByItsDescription) {
         world.start(i, std::move(config));
     }
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
-    world.links->cut({world.hosts[3], world.hosts[4]}, {world.hosts[0], world.hosts[1], world.hosts[2]});
+    world.cut({world.hosts[3], world.hosts[4]}, {world.hosts[0], world.hosts[1], world.hosts[2]});
     ASSERT_TRUE(world.run_until([&] { return world[0].stopped && world[1].stopped && world[2].stopped; }));
     EXPECT_TRUE(world.run_until([&] {
         return world.agree({&world[3], &world[4]});
@@ -232,7 +232,7 @@ TEST_F(OwnProvider, IsTakenAtItsWordOnceNothingHasChangedForItsStableTime) {
 TEST_F(OwnProvider, EndsTheSideThatItWantsEnded) {
     start(4);
     provider->members_min = 3;
-    world.links->cut({world.hosts[0]}, {world.hosts[1], world.hosts[2], world.hosts[3]});
+    world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2], world.hosts[3]});
     ASSERT_TRUE(world.run_until([&] { return world[0].stopped.has_value(); }));
     EXPECT_EQ(world[0].stopped, ShutdownReason::Downed);
     EXPECT_TRUE(world.run_until([&] { return world.agree({&world[1], &world[2], &world[3]}); }));
@@ -351,12 +351,12 @@ TEST(QuorumObservers, AreToldOfALossBeforeAnythingIsDecidedAndOfItsEnd) {
         ASSERT_TRUE(node.daemon().add_quorum_observer(added.back())); // added once only
     }
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
-    world.links->cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
+    world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
     ASSERT_TRUE(world.run_until([&] { return configured[0]->calls == "L"; }, 20s));
     EXPECT_EQ(added[0]->calls, "L");
     EXPECT_TRUE(world[0].daemon().decisions().empty()) << "long before the side goes";
     world[0].daemon().remove_quorum_observer(added[0]);
-    world.links->heal();
+    world.heal();
     world.network.retry_lost();
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
     EXPECT_EQ(configured[0]->calls, "LR");
@@ -369,7 +369,7 @@ TEST(QuorumObservers, ComingLaterAreToldAtOnceThatTheQuorumIsLost) {
     world.start_all(3);
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
     const auto other = world[1].unique_address();
-    world.links->cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
+    world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
     ASSERT_TRUE(world.run_until(
         [&] { return world[0].saw<UnreachableMember>(other) && world[0].events.size() > 1; }));
     world.network.run_for(500ms);
@@ -393,7 +393,7 @@ TEST(QuorumObservers, SeeAProvidersDecisionsToo) {
         world.start(i, std::move(config));
     }
     ASSERT_TRUE(world.run_until([&] { return world.agree(world.all()); }));
-    world.links->cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
+    world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
     EXPECT_TRUE(world.run_until([&] { return observer->calls == "L"; }, 20s));
 }
 

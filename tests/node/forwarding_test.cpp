@@ -200,12 +200,9 @@ TEST_F(Forwarding, ASinkRepliesThroughADelivery) {
     };
     start({}, 1);
     world.add_host();
-    net::RuntimeOptions options;
-    options.log_sink = std::make_shared<MemoryLogSink>();
-    const auto runtime = world.network.make_runtime(world.hosts[1], std::move(options));
     RemoteAdapterConfig config = world.config(1);
     config.daemon.sbr.reset();
-    const auto with_sink = ClusterRemoteAdapter::start(*runtime, config, std::make_shared<Echo>()).value();
+    world.start(1, config, std::make_shared<Echo>());
     const auto answer = answer_for(0);
     ASSERT_TRUE(answer) << answer.error().message();
     EXPECT_EQ(answer->payload.text(), path);

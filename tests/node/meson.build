@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of node: whole nodes over the real transport in the simulated world.
+# world.hpp, which the tests of higher layers use too.
+node_world = declare_dependency(dependencies: muster_sim_world,
+  link_with: static_library('node-world', files('world.cpp'), cpp_args: test_args, dependencies: [muster_sim_world, gtest, threads]))
 node_tests = executable('muster-node-tests',
   files('actor_watches_test.cpp', 'forwarding_test.cpp', 'handlers_test.cpp', 'loop_load_test.cpp',
         'asks_test.cpp', 'awaited_sends_test.cpp', 'backlog_test.cpp', 'bootstrap_test.cpp',
@@ -10,13 +13,14 @@ node_tests = executable('muster-node-tests',
         'discovery_test.cpp', 'inbox_passages_test.cpp', 'broken_link_test.cpp', 'removed_sides_test.cpp',
         'atomr_receive_test.cpp', 'atomr_send_test.cpp', 'workers_test.cpp', 'futures_test.cpp', 'responder_test.cpp', 'sink_test.cpp',
         'direct_delivery_test.cpp', 'service_frames_test.cpp', 'tick_schedule_test.cpp',
-        'metadata_test.cpp', 'metadata/codec_test.cpp', 'metadata/model.cpp', 'metadata/protocol_test.cpp', 'copies_test.cpp'),
-  objects: library_objects, cpp_args: test_args, override_options: test_units,
-  dependencies: [muster_sharding, muster_runtime, muster_sim, boost_json, source_path, gtest, gmock, threads])
+        'metadata_test.cpp', 'metadata/codec_test.cpp', 'metadata/model.cpp', 'metadata/protocol_test.cpp', 'copies_test.cpp',
+        'world_test.cpp'),
+  objects: world_objects, cpp_args: test_args, override_options: test_units,
+  dependencies: [node_world, muster_runtime, boost_json, source_path, gtest, gmock, threads])
 has_asan = get_option('sanitize_layers') or get_option('b_sanitize').contains('address')
-test('typed', executable('muster-typed-tests', files('typed_test.cpp'), objects: library_objects,
+test('typed', executable('muster-typed-tests', files('typed_test.cpp'), objects: world_objects,
     cpp_args: test_args + (has_asan ? ['-DMUSTER_ADDRESS_SANITIZER'] : []),
-    dependencies: [muster_sharding, muster_runtime, muster_sim, instrumented_gtest, gmock, threads]),
+    dependencies: [node_world, muster_runtime, instrumented_gtest, gmock, threads]),
   protocol: 'gtest', suite: 'node')
 # Counts what operator new gives, for the whole program.
 ask_allocation_tests = executable('muster-ask-allocation-tests',

@@ -106,11 +106,11 @@ TEST_F(MetadataOfMembers, ReachesALateJoinerInAnotherDataCenter) {
 }
 
 TEST_F(MetadataOfMembers, IsRepairedAfterACut) {
-    world.links->cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
+    world.cut({world.hosts[0]}, {world.hosts[1], world.hosts[2]});
     ASSERT_TRUE(world[0].daemon().set_metadata({{"zone", "b"}}));
     world.network.run_for(1200ms);
     ASSERT_TRUE(world[0].daemon().set_metadata({{"zone", "c"}}));
-    world.links->heal();
+    world.heal();
     EXPECT_TRUE(knows(1, 0, {{"http", "8080"}, {"zone", "c"}}));
 }
 
@@ -269,7 +269,7 @@ TEST_F(MetadataInALargerCluster, AFrozenRootDelaysUpdatesOnlyUntilItIsUnreachabl
     start();
     update(size - 1, 1);
     world.network.run_for(1s);
-    world.links->cut({world.hosts[0]}, {world.hosts.begin() + 1, world.hosts.end()});
+    world.cut({world.hosts[0]}, {world.hosts.begin() + 1, world.hosts.end()});
     update(size - 1, 2);
     ASSERT_TRUE(world.run_until([&] { return world[size - 1].saw<UnreachableMember>(members[0]); }));
     world.network.run_for(100ms);

@@ -77,7 +77,7 @@ public:
     bool wait_for(const Outcomes& outcomes, std::size_t count, Duration limit = 20s) {
         return world.run_until([&] { return outcomes.ended == count; }, limit);
     }
-    void cut(std::size_t a, std::size_t b) { world.links->cut({world.hosts[a]}, {world.hosts[b]}); }
+    void cut(std::size_t a, std::size_t b) { world.cut({world.hosts[a]}, {world.hosts[b]}); }
     /// Runs the executor until it has no work. The nodes do not run meanwhile.
     void poll() const {
         context->restart();

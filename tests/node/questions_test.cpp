@@ -106,12 +106,9 @@ TEST_F(AskingNodes, HearWhyThereIsNoAnswer) {
 /// The worlds' nodes have a sink for the rest, which may know more paths; a node without one answers itself.
 TEST_F(AskingNodes, HearThatNobodyHasThePathWhereNothingElseTakesIt) {
     world.add_host();
-    net::RuntimeOptions quiet;
-    quiet.log_sink = std::make_shared<MemoryLogSink>();
-    const auto runtime = world.network.make_runtime(world.hosts[3], std::move(quiet));
-    auto alone = ClusterRemoteAdapter::start(*runtime, world.config(3)).value();
-    EXPECT_TRUE(fails(ask(0, alone.actor("/user/nobody")), Errc::not_found, 2s));
-    EXPECT_EQ(runtime->metrics().value("node.tells.dropped.no_sink"), 1);
+    const SimNode& alone = world.start(3, world.config(3), nullptr);
+    EXPECT_TRUE(fails(ask(0, alone.node->actor("/user/nobody")), Errc::not_found, 2s));
+    EXPECT_EQ(alone.runtime->metrics().value("node.tells.dropped.no_sink"), 1);
 }
 
 TEST_F(AskingNodes, HearAtOnceThatTheProcessHasEnded) {
@@ -126,7 +123,7 @@ TEST_F(AskingNodes, HearThatTheNodeWasRemovedWhenTheNetworkSwallowsIt) {
     const auto mute = world[2].node->receive("/user/mute", [](const Delivery&) {}).value();
     const Asked asked = ask(0, world[2].node->actor("/user/mute"), "x", 10min);
     world.network.run_for(100ms);
-    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
+    world.cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
     EXPECT_TRUE(fails(asked, Errc::reset));
     EXPECT_TRUE(world[0].saw<MemberRemoved>(world[2].unique_address()));
 }
@@ -337,14 +334,14 @@ TEST_F(WatchingNodes, AreToldOfALongSilenceButNotOfAShortOne) {
     const auto other = world[2].unique_address();
     const auto watch = world[0].node->watch_node(other, note(), 2s);
     const std::vector<sim::HostId> rest{world.hosts[0], world.hosts[1]};
-    world.links->cut({world.hosts[2]}, rest);
+    world.cut({world.hosts[2]}, rest);
     ASSERT_TRUE(world.run_until([&] { return world[0].saw<UnreachableMember>(other); }));
     world.network.run_for(1s);
-    world.links->heal();
+    world.heal();
     ASSERT_TRUE(world.run_until([&] { return world[0].saw<ReachableMember>(other); }));
     world.network.run_for(5s);
     EXPECT_TRUE(fates.empty());
-    world.links->cut({world.hosts[2]}, rest);
+    world.cut({world.hosts[2]}, rest);
     ASSERT_TRUE(world.run_until([&] { return !fates.empty(); }));
     EXPECT_EQ(fates, (std::vector{NodeFate::Unreachable}));
 }

@@ -29,7 +29,7 @@ protected:
     }
     void cut(const Nodes& left, const Nodes& right) {
         for (const SimNode* one : left)
-            for (const SimNode* other : right) world.links->cut({one->host}, {other->host});
+            for (const SimNode* other : right) world.cut({one->host}, {other->host});
     }
     /// An operator on the `losing` side downs the other side, whose resolver downs this one.
     void split(const Nodes& losing, const Nodes& winning) {
@@ -41,7 +41,7 @@ protected:
         run_for(40s);
     }
     void expect_yield(const Nodes& smaller, const Nodes& larger) {
-        world.links->heal();
+        world.heal();
         const auto has_stopped = [](const SimNode* node) { return node->stopped == ShutdownReason::Downed; };
         ASSERT_TRUE(world.run_until([&] { return std::ranges::all_of(smaller, has_stopped); }, 15s));
         EXPECT_GE(total(smaller, "cluster.split.yielded"), std::ssize(smaller));
@@ -84,7 +84,7 @@ TEST_F(RemovedSides, TheSmallerOneYieldsAlthoughItHasAllSeeds) {
 TEST_F(RemovedSides, OfEqualSidesTheOneWithTheLowestAddressStaysEvenIfItThenShrinks) {
     ASSERT_NO_FATAL_FAILURE(form(4));
     ASSERT_NO_FATAL_FAILURE(split(nodes({1, 2}), nodes({0, 3})));
-    world.links->heal();
+    world.heal();
     ASSERT_TRUE(world.run_until([&] { return world[1].stopped && world[2].stopped; }, 15s));
     world[3].daemon().leave();
     run_for(20s);
@@ -107,7 +107,7 @@ TEST_F(RemovedSides, BothOnlyRaiseTheAlarmIfYieldingIsOff) {
     change = [](DaemonConfig& config) { config.cluster.yield_to_older_cluster = false; };
     ASSERT_NO_FATAL_FAILURE(form(3));
     ASSERT_NO_FATAL_FAILURE(split(nodes({2}), nodes({0, 1})));
-    world.links->heal();
+    world.heal();
     run_for(60s);
     EXPECT_TRUE(world.agree(nodes({2})));
     EXPECT_TRUE(world.agree(nodes({0, 1})));
@@ -131,7 +131,7 @@ TEST_F(RemovedSides, ANodeWithoutAResolverStopsWhenItLearnsOfItsRemoval) {
     cut(nodes({2}), nodes({0, 1}));
     world[0].daemon().down(world[2].address());
     ASSERT_TRUE(agree(nodes({0, 1})));
-    world.links->heal();
+    world.heal();
     ASSERT_TRUE(world.run_until([&] { return world[2].stopped.has_value(); }, 15s));
     EXPECT_EQ(world[2].stopped, ShutdownReason::Downed);
     EXPECT_EQ(total(nodes({0, 1}), "cluster.split.detected"), 0);

@@ -154,7 +154,7 @@ TEST_F(WaitingReplies, FailTheirAsksAtTheDeadline) {
     }
     EXPECT_GE(metric(1, "node.replies.dropped.timed_out"), 6);
     EXPECT_EQ(metric(1, "node.replies.waiting_bytes"), 0);
-    world.links->heal();
+    world.heal();
     ASSERT_TRUE(wait_for(asks, 10));
     EXPECT_GE(asks.errors[Errc::timed_out], 5U);
     EXPECT_THAT(asks.last_error, testing::HasSubstr("no room for the reply"));
@@ -254,7 +254,7 @@ TEST_F(WaitingReplies, CompleteWhenTheRuntimeIsDestroyed) {
 TEST_F(WaitingReplies, AreSentBeforeTheTransportShutsDown) {
     start(small_queues);
     for (int i = 0; i < 20; ++i) node(1).async_reply(worker(0), text(body), 1h, replies.token());
-    world[1].node.reset();
+    world[1].destroy_adapter();
     ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }, 1s));
     EXPECT_EQ(replies.succeeded, 20U);
     EXPECT_EQ(world[0].sink->count(), 20U);
@@ -263,7 +263,7 @@ TEST_F(WaitingReplies, AreSentBeforeTheTransportShutsDown) {
 TEST_F(WaitingReplies, DoNotExtendTheShutdownDeadline) {
     start(small_queues);
     const auto handler = handle_while_cut(replier(), 10);
-    world[1].node.reset();
+    world[1].destroy_adapter();
     ASSERT_TRUE(world.run_until([&] { return world[1].stopped.has_value(); }, 3100ms));
     EXPECT_EQ(metric(1, "node.replies.dropped.stopped"), 1);
 }

@@ -65,7 +65,7 @@ TEST_F(NodeSessions, ReportTheOwnShutdownBeforeTheNodeStops) {
     start();
     const auto observer = observe();
     leave_five_tells_unconfirmed();
-    world[0].node.reset();
+    world[0].destroy_adapter();
     expect_one_end(SessionEnd::Reason::Shutdown);
 }
 

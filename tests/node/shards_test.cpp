@@ -93,7 +93,7 @@ TEST_F(ShardedNodes, GoOnWithoutTheStateOfANodeThatDies) {
 }
 
 TEST_F(ShardedNodes, NeverRunTwiceWhileANodeIsCutOff) {
-    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
+    world.cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
     ASSERT_TRUE(world.run_until([&] { return running() <= count && world[2].stopped.has_value(); }));
     EXPECT_TRUE(run_until_all_run());
     for (std::size_t shard = 0; shard < count; ++shard) EXPECT_FALSE(shards[2]->runs(shard));

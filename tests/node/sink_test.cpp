@@ -53,12 +53,8 @@ public:
         config.daemon.sbr.reset();
         config.daemon.workers = workers;
         small_queues(config);
-        SimNode& process = *world.nodes.emplace_back(std::make_unique<SimNode>());
-        net::RuntimeOptions options;
-        options.log_sink = process.log;
-        process.runtime = world.network.make_runtime(world.hosts[host], std::move(options));
         sinks.push_back(std::make_shared<FrameworkSink>());
-        process.node.emplace(ClusterRemoteAdapter::start(*process.runtime, config, sinks.back()).value());
+        world.start(host, config, sinks.back());
     }
     /// Node 2 replaces node 1 at its address.
     void restart() {
@@ -155,7 +151,7 @@ TEST_F(Sinks, AReasonThatIsLostWithItsSessionIsRepeated) {
     cut(0, 1);
     EXPECT_TRUE(life.end("lost once"));
     ASSERT_TRUE(world.run_until([&] { return metric(1, "transport.tells.dropped.unconfirmed") > 0; }, 90s));
-    world.links->heal();
+    world.heal();
     ASSERT_TRUE(world.run_until([&] { return !notices.empty(); }));
     EXPECT_EQ(notices, (Notices{{ActorFate::Ended, "lost once"}}));
 }
@@ -287,7 +283,7 @@ TEST_F(Sinks, WaitersAreLimitedAndEndWithTheirNode) {
         ASSERT_TRUE(route.when_room(bulk(), [&] { ++rooms; }));
     EXPECT_EQ(route.when_room(bulk(), [] {}).error(), Errc::limit_reached);
     settle();
-    world[0].node.reset();
+    world[0].destroy_adapter();
     world.network.run_for(10s);
     EXPECT_EQ(static_cast<std::size_t>(rooms), TellRoute::room_waiters_max);
     EXPECT_EQ(route.when_room(bulk(), [] {}).error(), Errc::closed);

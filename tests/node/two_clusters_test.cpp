@@ -14,7 +14,7 @@ TEST_F(TwoClusters, TheYoungerOneYieldsAfterTheHeal) {
     EXPECT_EQ(metric(*younger[0], "cluster.identity"), metric(*younger[1], "cluster.identity"));
     EXPECT_NE(metric(*younger[0], "cluster.identity"), metric(*older[0], "cluster.identity"));
     run_for(60s);
-    world.links->heal();
+    world.heal();
     ASSERT_TRUE(world.run_until([&] { return younger[0]->stopped && younger[1]->stopped; }, 10s));
     for (SimNode* node : younger) {
         EXPECT_EQ(node->stopped, ShutdownReason::Downed);
@@ -34,7 +34,7 @@ TEST_F(TwoClusters, BothOnlyRaiseTheAlarmIfOneYoungerMemberDoesNotYield) {
     };
     const std::vector<SimNode*> younger{&start(0), &start(4, stays)};
     ASSERT_TRUE(agree(younger));
-    world.links->heal();
+    world.heal();
     run_for(60s);
     EXPECT_TRUE(world.agree(older));
     EXPECT_TRUE(world.agree(younger));

@@ -582,11 +582,11 @@ TEST_F(Workers, ASinkPlacesItsRecipientsOnThem) {
     };
     start({}, 1);
     const auto framework = std::make_shared<Framework>();
-    const auto runtime = world.network.make_runtime(world.add_host());
+    world.add_host();
     RemoteAdapterConfig config = world.config(1);
     config.daemon.sbr.reset();
     config.daemon.workers = 1;
-    auto hosted = ClusterRemoteAdapter::start(*runtime, std::move(config), framework).value();
+    ClusterRemoteAdapter& hosted = *world.start(1, std::move(config), framework).node;
     const auto handler = [&](const Delivery& delivery) {
         EXPECT_TRUE(hosted.workers()[0]->in_runtime_thread());
         delivery.reply(text("done"));

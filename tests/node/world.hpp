@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Whole nodes over the real transport in a simulated world: what a node test drives.
+///
+/// This is a sim::World, so running it throws sim::Violation when an invariant breaks. It differs in two
+/// ways. A test gives each process its configuration. And a process outlives the stop of its node, so that
+/// the test can inspect it, and can keep objects that belong to it.
 #include <chrono>
 #include <functional>
 #include <gtest/gtest.h>
 #include <memory>
 #include <muster/ensure.hpp>
 #include <muster/node/remote_adapter.hpp>
-#include <muster/sim/runtime.hpp>
+#include <muster/sim/world.hpp>
 #include <muster/transport/recording_sink.hpp>
 #include <set>
 #include <string>
@@ -18,45 +22,14 @@ namespace muster::test {
 
 using namespace std::chrono_literals;
 
-/// Links that can be cut between groups of machines.
-class CuttableLinks final : public sim::LinkModel {
+/// One process of the world. Its log, sink and events remain after its end.
+class SimNode {
 public:
-    sim::Fate decide(const sim::Segment& segment, Instant now, sim::Random& random) override {
-        auto fate = uniform_.decide(segment, now, random);
-        fate.lost = cut_.contains({segment.from, segment.to});
-        return fate;
-    }
-    /// From now on nothing passes between the two sides, in either direction.
-    void cut(const std::vector<sim::HostId>& left, const std::vector<sim::HostId>& right) {
-        for (const auto a : left)
-            for (const auto b : right) {
-                cut_.insert({a, b});
-                cut_.insert({b, a});
-            }
-    }
-    void heal() { cut_.clear(); }
+    SimNode(sim::World& world, sim::World::Node& machine);
+    ~SimNode();
+    SimNode(const SimNode&) = delete;
+    SimNode& operator=(const SimNode&) = delete;
 
-private:
-    sim::UniformLinks uniform_;
-    std::set<std::pair<sim::HostId, sim::HostId>> cut_;
-};
-
-/// One process of the world.
-struct SimNode {
-    sim::HostId host{};
-    std::shared_ptr<MemoryLogSink> log = std::make_shared<MemoryLogSink>();
-    std::shared_ptr<RecordingSink> sink = std::make_shared<RecordingSink>();
-    std::vector<ClusterEvent> events;
-    std::unique_ptr<sim::Runtime> runtime; ///< destroyed before the members that its handlers refer to
-    std::optional<ClusterRemoteAdapter> node;
-    SubscriptionHandle subscription;
-    std::optional<ShutdownReason> stopped;
-
-    ~SimNode() {
-        subscription.unsubscribe();
-        node.reset();
-        runtime.reset();
-    }
     Address address() const { return node->address(); }
     UniqueAddress unique_address() const { return node->daemon().unique_address(); }
     ClusterDaemonHandle& daemon() { return node->daemon(); }
@@ -74,29 +47,47 @@ struct SimNode {
         return position<Event>(about) >= 0;
     }
     /// Ends the process at once. Its machine and address stay.
-    void kill() {
-        subscription.unsubscribe();
-        node.reset();
-        runtime.reset();
-    }
+    void kill();
+    /// Destroys the adapter, and lets the Runtime run on. The checker then judges only limits and leaks.
+    void destroy_adapter();
+    /// Destroys the Runtime, and keeps the adapter.
+    void destroy_runtime();
+
+    sim::HostId host;
+    std::shared_ptr<MemoryLogSink> log;
+    std::shared_ptr<RecordingSink> sink; ///< null if the test has brought its own
+    std::vector<ClusterEvent> events;
+    sim::Runtime* runtime;      ///< null once destroyed
+    ClusterRemoteAdapter* node; ///< null once destroyed
+    std::optional<ShutdownReason> stopped;
+
+private:
+    friend class World;
+    void check_turn();
+    void report_end(sim::End how);
+    void destroy();
+
+    sim::World& world_;
+    sim::World::Node& machine_; ///< holds a later process once `runtime` and `node` are null
+    SubscriptionHandle subscription_;
+    bool has_ended_ = false; ///< for the checker
 };
 
 class World {
+    sim::World world_; ///< first, because the other members refer to it
+
 public:
     static constexpr std::uint16_t port = 2551;
 
-    explicit World(std::uint64_t seed = 1) : network(options(seed)) {}
+    explicit World(std::uint64_t seed = 1);
 
     /// Adds machine number `size()`, which has no process yet.
     sim::HostId add_host() {
-        const auto host = network.add_host("h" + std::to_string(hosts.size()));
+        const auto host = world_.host(world_.add_node());
         hosts.push_back(host);
         return host;
     }
-    Address address_of(std::size_t host) const {
-        const auto text = network.address(hosts.at(host), port).to_string();
-        return Address::parse("akka.tcp://test@" + text).value();
-    }
+    Address address_of(std::size_t host) const { return world_[host].address; }
     /// The usual settings: machines 0 and 1 are the seeds (as far as they exist), keep-majority with a
     /// stable-after of 3 s.
     RemoteAdapterConfig config(std::size_t host) const {
@@ -111,30 +102,28 @@ public:
         config.daemon.sbr->stable_after = 3s;
         return config;
     }
+    /// A machine runs one process at a time: throws std::logic_error unless the previous one was killed.
     SimNode& start(std::size_t host) { return start(host, config(host)); }
-    SimNode& start(std::size_t host, RemoteAdapterConfig config) {
-        auto& n = *nodes.emplace_back(std::make_unique<SimNode>());
-        n.host = hosts.at(host);
-        net::RuntimeOptions options;
-        options.log_sink = n.log;
-        options.log.level = LogLevel::Info;
-        n.runtime = network.make_runtime(n.host, std::move(options));
-        auto started = ClusterRemoteAdapter::start(*n.runtime, std::move(config), n.sink);
-        MUSTER_ENSURE(started.has_value(), started.has_error() ? started.error().message() : std::string());
-        n.node.emplace(std::move(*started));
-        n.subscription = n.daemon().events().subscribe(
-            EventCategory::Domain, [&n](const ClusterEvent& e) { n.events.push_back(e); });
-        n.daemon().on_stopped([&n](ShutdownReason reason) { n.stopped = reason; });
-        return n;
-    }
+    SimNode& start(std::size_t host, RemoteAdapterConfig config);
+    /// With the test's own sink, which may be null.
+    SimNode& start(std::size_t host, RemoteAdapterConfig config, std::shared_ptr<RemoteMessageSink> sink);
     /// `count` machines with a node each.
     void start_all(std::size_t count) {
         for (std::size_t i = 0; i < count; ++i) add_host();
         for (std::size_t i = 0; i < count; ++i) start(i);
     }
     bool run_until(const std::function<bool()>& done, Duration limit = 60s) {
-        return network.run_until(done, network.now() + limit);
+        return world_.run_until(done, limit);
     }
+    /// From now on nothing passes between the two sides, in either direction.
+    void cut(const std::vector<sim::HostId>& left, const std::vector<sim::HostId>& right) {
+        world_.links().cut(left, right);
+    }
+    /// Undoes all cuts. TCP retries when its timers expire.
+    void heal() { world_.links().heal(); }
+    /// Calls `observer` after each turn of a process. Network::on_turn() would disconnect the checker.
+    void on_turn(std::function<void()> observer) { turn_observer_ = std::move(observer); }
+    sim::Checker& checker() { return world_.checker(); }
     /// Whether each of these nodes sees exactly these members, all Up and reachable, and convergence.
     bool agree(const std::vector<SimNode*>& who) const {
         for (const auto* n : who) {
@@ -160,18 +149,18 @@ public:
     }
     SimNode& operator[](std::size_t i) { return *nodes.at(i); }
 
-    std::shared_ptr<CuttableLinks> links = std::make_shared<CuttableLinks>();
-    sim::Network network;
+    sim::Network& network = world_.network();
     std::vector<sim::HostId> hosts;
     std::vector<std::unique_ptr<SimNode>> nodes;
 
 private:
-    sim::NetworkOptions options(std::uint64_t seed) const {
-        sim::NetworkOptions o;
-        o.seed = seed;
-        o.links = links;
-        return o;
-    }
+    sim::WorldOptions options(std::uint64_t seed);
+    void after_turn(const sim::Runtime& process);
+
+    RemoteAdapterConfig starting_config_;
+    std::shared_ptr<RemoteMessageSink> starting_sink_;
+    std::function<void()> turn_observer_;
+    Instant next_second_ = network.now() + 1s;
 };
 
 } // namespace muster::test

@@ -188,11 +188,11 @@ TEST_F(ShardOutages, NameAnUnreachableHostUntilItIsBack) {
     for (std::size_t node = 0; node < 3; ++node) start(node);
     ASSERT_TRUE(settle());
     const std::size_t cut_off = shards_on(2).size();
-    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
+    world.cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
     run_for(9s);
     EXPECT_THAT(outages(0), testing::IsEmpty());
     run_for(30s);
-    world.links->heal();
+    world.heal();
     run_for(30s);
     EXPECT_THAT(outages(0), testing::ElementsAre(is_record("stuck", cut_off, world[2].address().host_port()),
                                                  is_record("resumed", cut_off)));
@@ -252,7 +252,7 @@ TEST_P(ShardMoves, RaiseTokensAlthoughEveryParticipantHasCrashed) {
 
 TEST_P(ShardMoves, BeginNothingElsewhereWhileACutOffHostStillRuns) {
     form(3, 3);
-    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
+    world.cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
     world[0].daemon().down(world[2].address());
     ASSERT_TRUE(world.run_until([&] { return shards_on(0).size() + shards_on(1).size() == count; }));
     for (std::size_t shard = 0; shard < count; ++shard) EXPECT_FALSE(groups.at(2).runs(shard));
@@ -478,7 +478,7 @@ TEST_F(ShardMessages, KeepTheirTextsWhenTheyAreSentAgain) {
     start(0);
     start_proxy(2);
     ASSERT_TRUE(settle());
-    world.links->cut({world.hosts[2]}, {world.hosts[0]});
+    world.cut({world.hosts[2]}, {world.hosts[0]});
     groups.at(2).tell(0, "key",
                       {.manifest = "kind",
                        .payload = payload_of("body"),
@@ -625,13 +625,13 @@ TEST_F(ShardMessages, WaitAtAHostWhoseLeaseHasExpired) {
     ASSERT_TRUE(settle());
     const std::size_t shard = shards_on(2).at(0);
     const std::size_t begun = begins[shard].size();
-    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
+    world.cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]});
     ASSERT_TRUE(world.run_until([&] { return !groups.at(2).runs(shard); }));
     EXPECT_TRUE(groups.at(2).status().is_suspended);
     for (const char* const message : {"a", "b"}) groups.at(2).tell(shard, "", text(message));
     run_for(1s);
     EXPECT_EQ(handled, 0U);
-    world.links->heal();
+    world.heal();
     ASSERT_TRUE(world.run_until([&] { return handled == 2; }));
     EXPECT_EQ(state(shard), "ab");
     EXPECT_EQ(begins[shard].size(), begun);

@@ -64,7 +64,7 @@ TEST_F(LateReplies, AnAskThatFollowsItsKeyFailsAtOnceWhenItsHostCrashes) {
 
 TEST_F(LateReplies, AnAskThatFollowsItsKeyFailsWhenItsHostIsDowned) {
     ask_host(true);
-    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
+    world.cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
     ASSERT_TRUE(ends_within(60s));
     EXPECT_EQ(answer->error(), Errc::reset);
 }
@@ -72,7 +72,7 @@ TEST_F(LateReplies, AnAskThatFollowsItsKeyFailsWhenItsHostIsDowned) {
 TEST_F(LateReplies, AnAskThatFollowsItsKeyFailsAtOnceWhenItsHostCrashesWhileLeaving) {
     ask_host(true);
     const UniqueAddress host = world[1].unique_address();
-    world.links->cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]}); // no convergence
+    world.cut({world.hosts[2]}, {world.hosts[0], world.hosts[1]}); // no convergence
     world[0].daemon().leave(host.address());
     run_for(100ms);
     ASSERT_EQ(world[0].snapshot().find(host.address()).value().status(), MemberStatus::Leaving);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of sharding: its protocols as values, and whole nodes in the simulated world.
 sharding_test_kwargs = {'objects': world_objects, 'cpp_args': test_args, 'override_options': test_units}
-sharding_test_dependencies = [muster_sim_world, muster_runtime, gmock, threads]
+sharding_test_dependencies = [node_world, muster_runtime, gmock, threads]
 test('sharding', executable('muster-sharding-tests',
     files('entities_test.cpp', 'entity_table_test.cpp', 'singleton_test.cpp', 'typed_sharding_test.cpp',
           'placement_test.cpp', 'slow_hooks_test.cpp', 'workers_test.cpp',

@@ -3,5 +3,5 @@
 test('topics', executable('muster-topic-tests',
     files('topics_test.cpp', 'typed_topics_test.cpp', 'topic_flow_test.cpp', 'topic_shares_test.cpp', 'topic_catch_up_test.cpp'),
     objects: world_objects, cpp_args: test_args, override_options: test_units,
-    dependencies: [muster_sim_world, muster_runtime, gmock, threads, gtest]),
+    dependencies: [node_world, muster_runtime, gmock, threads, gtest]),
   protocol: 'gtest', suite: 'topics', timeout: 240)

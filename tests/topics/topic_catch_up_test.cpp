@@ -194,12 +194,12 @@ TEST_F(TopicCatchUp, ANodeThatLeavesRightAfterItsJoinLosesNothing) {
 }
 
 TEST_F(TopicCatchUp, ALeaveWaitsForAReachableMemberWhoseConnectionIsLate) {
-    world.links->cut({world.hosts[3]}, {world.hosts[1]});
+    world.cut({world.hosts[3]}, {world.hosts[1]});
     start_joiner();
     publish(1, 2200ms);
     world[3].daemon().leave();
     world.network.run_for(500ms);
-    world.links->heal();
+    world.heal();
     ASSERT_TRUE(world.run_until([&] { return world[3].stopped.has_value(); }));
     EXPECT_TRUE(hears_all());
 }
@@ -222,7 +222,7 @@ TEST_F(TopicFlow, ALeaveWaitsForAReplayThatAFullMailboxHoldsUp) {
 }
 
 TEST_F(TopicCatchUp, ALeaveThatCannotSendTheKeptMessagesLogsThem) {
-    world.links->cut({world.hosts[3]}, {world.hosts[1]});
+    world.cut({world.hosts[3]}, {world.hosts[1]});
     start_joiner();
     publish(1, 100ms);
     world[3].daemon().leave();

@@ -142,7 +142,7 @@ TEST_F(TopicFlow, TheEndOfTheSlowSubscriberFreesThePublisher) {
 TEST_F(TopicFlow, WaitingPublicationsFailWhenTheSubscriberIsCutOff) {
     stall();
     const Outcome outcome = publish_later("slow");
-    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
+    world.cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
     EXPECT_EQ(wait(outcome).error(), Errc::unreachable);
     const Instant before = world.network.now();
     for (int i = 0; i < 10; ++i) EXPECT_EQ(wait(publish_later("slow")).error(), Errc::unreachable);
@@ -152,7 +152,7 @@ TEST_F(TopicFlow, WaitingPublicationsFailWhenTheSubscriberIsCutOff) {
 TEST_F(TopicFlow, WaitingPublicationsFailWhenTheSubscriberIsRemoved) {
     stall();
     const Outcome outcome = publish_later("slow");
-    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
+    world.cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
     world[0].daemon().down(world[1].address());
     EXPECT_EQ(wait(outcome).error(), Errc::not_found);
 }
@@ -284,7 +284,7 @@ TEST_F(TopicFlow, AnAwaitedSubscriptionWaitsForTheJoin) {
 TEST_F(TopicFlow, ARestartedProcessGetsNothingThatWasForItsPredecessor) {
     keep(topics[1]->subscribe("news", [](const Delivery&) {}));
     ASSERT_TRUE(wait(subscribed(1, "news")));
-    world.links->cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
+    world.cut({world.hosts[1]}, {world.hosts[0], world.hosts[2]});
     kept.clear();
     topics[1].reset();
     world[1].kill();
@@ -293,7 +293,7 @@ TEST_F(TopicFlow, ARestartedProcessGetsNothingThatWasForItsPredecessor) {
     world.start(1, config);
     start(3);
     keep(topics[3]->subscribe("news", [&](const Delivery& said) { paths.emplace_back(said.text()); }));
-    world.links->heal();
+    world.heal();
     for (int i = 0; i < 100; ++i) {
         topics[0]->publish("news", text("new")).value();
         world.network.run_for(30ms);
@@ -336,8 +336,8 @@ protected:
         return wait(subscribed(node, topic, timeout));
     }
     void cut_off_gateways() {
-        world.links->cut({world.hosts.begin(), world.hosts.begin() + 3},
-                         {world.hosts.begin() + 3, world.hosts.end()});
+        world.cut({world.hosts.begin(), world.hosts.begin() + 3},
+                  {world.hosts.begin() + 3, world.hosts.end()});
     }
 };
 
@@ -373,7 +373,7 @@ TEST_F(TopicsWithGateways, TwoThatCannotReachEachOtherHarmNobody) {
     keep(topics[0]->subscribe("news", in_order()));
     ASSERT_TRUE(wait(subscribed(0, "news")));
     ASSERT_TRUE(subscribe_within(4, "news", 1s));
-    world.links->cut({world.hosts[3]}, {world.hosts[4]});
+    world.cut({world.hosts[3]}, {world.hosts[4]});
     const auto publish = [&] {
         const Outcome outcome = std::make_shared<Outcome::element_type>();
         topics[3]->async_publish("news", text(next_text()), record(outcome));
@@ -394,7 +394,7 @@ TEST_F(TopicsWithGateways, TwoThatCannotReachEachOtherHarmNobody) {
     const MemberMetadata last{{"load", "59"}};
     EXPECT_EQ(world[0].daemon().metadata_of(world[3].unique_address()), last);
 
-    world.links->heal();
+    world.heal();
     EXPECT_TRUE(world.run_until([&] {
         return world[4].daemon().metadata_of(world[3].unique_address()) == last &&
                topics[4]->subscribing_nodes("room-59") == 1;

@@ -65,8 +65,8 @@ TEST_F(TopicsOfFour, KeepTheOrderOfAPublisherAcrossACutLink) {
     ASSERT_TRUE(knows(0, "news", 1));
     std::vector<std::string> sent;
     for (int i = 0; i < 300; ++i) {
-        if (i == 100) world.links->cut({world.hosts[0]}, {world.hosts[1]});
-        if (i == 200) world.links->heal();
+        if (i == 100) world.cut({world.hosts[0]}, {world.hosts[1]});
+        if (i == 200) world.heal();
         ASSERT_EQ(topics[0]->publish("news", text(sent.emplace_back(std::to_string(i)))).value().queued, 1U);
         run_for(5ms);
     }
@@ -115,7 +115,7 @@ TEST_F(TopicsOfFour, StartOverWhenANodeReplacesItsTopics) {
 TEST_F(TopicsOfFour, ForgetARemovedMember) {
     listen(3, "news");
     ASSERT_TRUE(knows(0, "news", 1));
-    world.links->cut({world.hosts[3]}, {world.hosts[0], world.hosts[1], world.hosts[2]});
+    world.cut({world.hosts[3]}, {world.hosts[0], world.hosts[1], world.hosts[2]});
     EXPECT_TRUE(knows(0, "news", 0));
     EXPECT_TRUE(world[0].saw<MemberRemoved>(world[3].unique_address()));
 }

@@ -301,7 +301,7 @@ TEST_F(Moves, ATurnAndATimerWaitWhileTheLeaseHasExpired) {
     isolate(host);
     run_for(8s);
     EXPECT_EQ(seen, "");
-    world.links->heal();
+    world.heal();
     run_for(20s);
     EXPECT_THAT(seen, AllOf(HasSubstr("resumed"), HasSubstr("ticked")));
 }

@@ -194,7 +194,7 @@ protected:
     void isolate(std::size_t node) {
         auto others = world.hosts;
         std::erase(others, world.hosts[node]);
-        world.links->cut({world.hosts[node]}, others);
+        world.cut({world.hosts[node]}, others);
     }
     void run_for(Duration time) {
         world.run_until([] { return false; }, time);
