@@ -6,9 +6,9 @@ import shutil
 import subprocess
 
 HERE = pathlib.Path(__file__).resolve().parent
-COMMITS = {'0.5.0': 'ba81c75f', '0.6.0': '7d27a532'}
-PREVIOUS = '0.6.0'  # the one from which nodes upgrade one by one
-OUTSIDE = '0.5.0'  # the newest one outside the upgrade window
+COMMITS = {'0.6.0': '7d27a532', '0.7.0': 'fbb22fe0'}
+PREVIOUS = '0.7.0'  # the one from which nodes upgrade one by one
+OUTSIDE = '0.6.0'  # the newest one outside the upgrade window
 
 
 class Unavailable(Exception):

@@ -99,7 +99,6 @@ public:
                                Done<std::vector<muster::StoredReminder>> done) override {
         store_->find_archived_replies(std::move(claim), std::move(names), std::move(done));
     }
-#if __has_include(<muster/sharding/entity_shapes.hpp>) // the upgrade tests also build this with 0.6.0
     std::shared_ptr<const std::atomic<std::uint32_t>> database_reconnects() const override {
         return store_->database_reconnects();
     }
@@ -108,7 +107,6 @@ public:
                        Done<std::vector<muster::DueRowName>> done) override {
         store_->take_due_rows(std::move(scope), query, std::move(done));
     }
-#endif
     void take_due_keys(std::shared_ptr<const muster::StoreScope> scope, muster::WallTime now,
                        muster::WallTime retry_at, std::size_t count_max,
                        Done<std::vector<std::string>> done) override {

@@ -48,12 +48,6 @@ void set_failover_after(Settings& settings, std::chrono::milliseconds time) {
     if constexpr (requires { settings.failover_after; }) settings.failover_after = time;
 }
 
-/// Release 0.6.0 has no such setting.
-template <class Options>
-void set_io_loops(Options& options, std::size_t count) {
-    if constexpr (requires { options.io_loops; }) options.io_loops = count;
-}
-
 /// The settings of muster::start_node, with TLS and same_host as the options ask.
 muster::RemoteAdapterConfig config_of(const json::value& options) {
     const auto self = address_of(options.at("listen"));
@@ -71,7 +65,7 @@ muster::RemoteAdapterConfig config_of(const json::value& options) {
     if (const auto* workers = options.as_object().if_contains("workers"))
         config.daemon.workers = json::value_to<std::size_t>(*workers);
     if (const auto* loops = options.as_object().if_contains("io_loops"))
-        set_io_loops(config.transport, json::value_to<std::size_t>(*loops));
+        config.transport.io_loops = json::value_to<std::size_t>(*loops);
     for (const auto& seed : options.at("seeds").as_array())
         config.daemon.cluster.seed_nodes.push_back(address_of(seed));
     if (!field<bool>(options, "same_host")) config.transport.same_host = muster::SameHost::Off;
