@@ -4,6 +4,7 @@
 #include "base/line_writer.hpp"
 #include "base/uninterrupted.hpp"
 #include "base/utf8.hpp"
+#include <algorithm>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <cerrno>
@@ -77,6 +78,9 @@ private:
         const UniqueAddress self = node();
         if (self.is_unknown()) return record.to_line();
         LogRecord named = record;
+        // Beside `incarnation`, `node` is its earlier name. A text line needs that name for the writer.
+        if (std::ranges::count(named.fields, "incarnation", &LogField::name) != 0)
+            std::erase_if(named.fields, [](const LogField& field) { return field.name == "node"; });
         named.fields.push_back({"node", self.to_string()});
         return named.to_line();
     }

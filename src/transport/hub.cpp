@@ -208,7 +208,9 @@ void Hub::quarantine(const UniqueAddress& node, bool harmless) {
     if (MUSTER_MUTANT(quarantine_forgotten)) return;
     note_quarantine(node, harmless);
     log().info("transport.quarantined", node.address().to_string(),
-               {{"incarnation", node.to_string()}, {"harmless", harmless ? "yes" : "no"}});
+               {{"incarnation", node.to_string()},
+                {"node", node.to_string()},
+                {"harmless", harmless ? "yes" : "no"}});
     // If a former incarnation of this very node is quarantined, tells to its address still go to this node.
     if (node.address() != identity.address())
         if (const auto there = table_.get(node.address())) there->quarantine(node, harmless);

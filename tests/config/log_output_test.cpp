@@ -63,6 +63,20 @@ TEST_F(LogFile, HasTextLinesThatNameTheNodeAsWell) {
         << text_of(path_);
 }
 
+TEST_F(LogFile, HasTheEarlierNameOfIncarnationOnlyInJson) {
+    LogRecord about_peer = record("");
+    about_peer.fields = {{"incarnation", "p#1"}, {"node", "p#1"}};
+    for (const char* format : {"json", "text"}) {
+        const auto output = open(format);
+        output->set_node({Address::remote("akka.tcp", "sys", "h", 1), Uid{-7}});
+        output->write(about_peer);
+        ASSERT_TRUE(output->flush(5s));
+    }
+    const std::string lines = text_of(path_);
+    EXPECT_NE(lines.find(R"("fields":{"incarnation":"p#1","node":"p#1"})"), std::string::npos) << lines;
+    EXPECT_TRUE(lines.ends_with("test.code incarnation=p#1 node=akka.tcp://sys@h:1#-7\n")) << lines;
+}
+
 TEST_F(LogFile, GoesOnUnderItsNameAfterARotation) {
     const auto output = open("text");
     output->write(record("before"));

@@ -157,9 +157,10 @@ std::optional<std::string> Link::objection_to(const ClusterMessage& message) con
 /// The peer has proven its uid, so nobody else is told, and nobody else stops.
 void Link::refuse_join(std::string why, LinkActions& out) {
     count(Counted::joins_unproven, out);
-    out.emplace_back(action::Log{LogLevel::Warning,
-                                 "transport.join.refused",
-                                 {{"incarnation", about_.peer.to_string()}, {"reason", why}}});
+    out.emplace_back(action::Log{
+        LogLevel::Warning,
+        "transport.join.refused",
+        {{"incarnation", about_.peer.to_string()}, {"node", about_.peer.to_string()}, {"reason", why}}});
     out.emplace_back(action::Answer{JoinRefused{node_.identity().self, about_.peer, std::move(why)}});
 }
 

@@ -178,10 +178,11 @@ void Link::open(Instant now, LinkActions& out) {
     about_.last_received = now;
     outflow_.open(now);
     count(Counted::handshakes_done, out);
-    out.emplace_back(
-        action::Log{LogLevel::Debug,
-                    "transport.link.established",
-                    {{"incarnation", about_.peer.to_string()}, {"direction", std::string{direction()}}}});
+    out.emplace_back(action::Log{LogLevel::Debug,
+                                 "transport.link.established",
+                                 {{"incarnation", about_.peer.to_string()},
+                                  {"node", about_.peer.to_string()},
+                                  {"direction", std::string{direction()}}}});
     if (dials()) {
         out.emplace_back(action::Shaken{Outcome::Open, about_.peer});
         return; // what is due is said when it is flushed

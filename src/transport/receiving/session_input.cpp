@@ -36,7 +36,9 @@ void SessionInput::resume(const TellOrigin& origin, const wire::Resume& resume) 
 void SessionInput::refuse(const TellOrigin& origin, const StreamFault& why) {
     context_.counters.sessions_refused.add();
     context_.log().warning("transport.session.refused", {origin.peer.address().to_string(), origin.remote},
-                           {{"incarnation", origin.peer.to_string()}, {"detail", why.detail}});
+                           {{"incarnation", origin.peer.to_string()},
+                            {"node", origin.peer.to_string()},
+                            {"detail", why.detail}});
     carrier_.close(why.reason, why.detail);
 }
 

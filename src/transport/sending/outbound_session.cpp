@@ -259,6 +259,7 @@ void OutboundSession::report(SessionEnd::Reason reason, std::uint64_t tells) {
     context_.counters.tells_unconfirmed.add(tells);
     context_.log().warning("transport.session.ended", peer_.address().to_string(),
                            {{"incarnation", peer_.to_string()},
+                            {"node", peer_.to_string()},
                             {"reason", std::string{to_string(reason)}},
                             {"unconfirmed", fmt::to_string(tells)}});
     context_.report({peer_, reason, tells});

@@ -136,9 +136,12 @@ protected:
                     testing::ElementsAre(testing::FieldsAre(testing::_, reason, unconfirmed)));
         EXPECT_EQ(a.metric("transport.tells.dropped.unconfirmed"), unconfirmed);
         EXPECT_EQ(log->count("transport.session.ended"), 1U);
-        // The log output adds that field, for the node that writes.
-        for (const LogRecord& record : log->records())
-            EXPECT_EQ(std::ranges::count(record.fields, "node", &LogField::name), 0) << record.to_line();
+        const std::string peer = a.handler.sessions_ended.front().peer.to_string();
+        for (const LogRecord& record : log->records()) {
+            if (record.code != "transport.session.ended") continue;
+            for (const char* name : {"incarnation", "node"})
+                EXPECT_THAT(record.fields, testing::Contains(testing::FieldsAre(name, peer)));
+        }
     }
     /// Queues one message of each of muster's own protocols from `a` to `b`, on the loop as the node does.
     void tell_own() {
