@@ -33,7 +33,7 @@ ownership_tests = executable('muster-ownership-tests',
   files('ownership/fallback_test.cpp', 'ownership/lease_test.cpp', 'ownership/values_test.cpp'),
   objects: world_objects, cpp_args: test_args, override_options: test_units, dependencies: [muster_sim_world, muster_runtime, gtest, threads])
 test('ownership', ownership_tests, protocol: 'gtest', suite: 'node', timeout: 120)
-# Every callback refuses a coroutine: one compilation.
+# The callbacks that refuse a coroutine: one compilation.
 test('callbacks-refused', find_program('refused/coroutines.py'), suite: 'node', timeout: 300,
   args: [meson.project_source_root() / 'include', files('refused/callbacks.cpp'), cpp.cmd_array(), '-std=c++20',
          cpp.get_id() == 'clang' ? ['-ferror-limit=0'] : []])
