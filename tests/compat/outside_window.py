@@ -2,11 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Mixes real nodes of this release with nodes outside its upgrade window. No running member or state may be lost."""
 import itertools
-import subprocess
 import sys
-import time
 
-from harness import HERE, Report, mp, parse_arguments, using
+from harness import Report, mp, parse_arguments
+from release_cluster import Cluster, build_node
 from releases import OUTSIDE, PREVIOUS, installation
 
 SHARDS = 20
@@ -25,121 +24,97 @@ CASES = (
 )
 
 
-class Node:
-    def __init__(self, release, command, port, folder):
-        self.release = release
-        self.port = port
-        self.log = folder / f'{release}-{port}.log'
-        with self.log.open('w') as log:
-            self.process = subprocess.Popen(command, text=True,
-                                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
-
-    def ask(self, line):
-        print(line, file=self.process.stdin, flush=True)
-        reply = self.process.stdout.readline()
-        assert reply, f'the node has ended: {self.log}'
-        return reply.split('\t')[:-1]
-
-    def shards(self):
-        log = self.log.read_text()
-        return log.count('shard begins') - log.count('shard ends')
+def ask(node, line):
+    mark = node.mark()
+    node.send(line)
+    return node.wait_event('reply', timeout=120, since=mark)['text'].split(';')[:-1]
 
 
-class Cluster:
+def logged(nodes, text):
+    return sum(node.log_path.read_text().count(text) for node in nodes)
+
+
+class Counting:
     """Keeps counting while it waits, so that a lost or repeated increment shows."""
 
-    def __init__(self, commands, folder):
-        self.commands = commands
-        self.folder = folder
-        self.started = []
-        self.members = []
-        self.late_ports = []
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.members = []  # the nodes that must stay
         self.count = 0
 
-    def start(self, release, port, seed_port):
-        ports = [port, seed_port, *(self.late_ports if release == 'new' else ())]
-        self.started.append(Node(release, [*self.commands[release], *map(str, ports)], port, self.folder))
-        return self.started[-1]
-
     def wait(self, what, is_done):
-        deadline = time.monotonic() + 120
-        while True:
+        def count_once():
             was_done = is_done()
             self.count += 1
-            counts = set(self.members[self.count % len(self.members)].ask('add'))
+            counts = set(ask(self.members[self.count % len(self.members)], 'add'))
             assert counts == {str(self.count)}, f'until {what}: expected {self.count}, got {counts}'
-            if was_done:
-                return
-            assert time.monotonic() < deadline, f'not within 120 s: {what}; see {self.folder}'
-            time.sleep(0.05)
+            return was_done
+        self.cluster.wait(what, count_once, timeout=120)
 
     def settle(self):
+        members = self.members
         self.wait('exactly the members are Up',
-                  lambda: all(node.ask('members') == ['Up'] * len(self.members) for node in self.members))
-        self.wait('all shards run', lambda: sum(node.shards() for node in self.members) == SHARDS)
-        empty = sum(node.log.read_text().count('shard begins empty') for node in self.started)
-        assert empty == SHARDS, f'{empty - SHARDS} shards have lost their state; see {self.folder}'
+                  lambda: all(ask(node, 'members') == ['Up'] * len(members) for node in members))
+        self.wait('all shards run', lambda: logged(members, 'shard begins') - logged(members, 'shard ends') == SHARDS)
+        empty = logged(self.cluster.started, 'shard begins empty')
+        assert empty == SHARDS, f'{empty - SHARDS} shards have lost their state; see {self.cluster.folder}'
 
     def expect_exit(self, node, code):
-        self.wait(f'{node.log.stem} ends', lambda: node.process.poll() is not None)
-        assert node.process.returncode == code, f'exit code {node.process.returncode}: {node.log}'
-
-    def expect_reason_in(self, nodes):
-        lines = [line for node in nodes for line in node.log.read_text().splitlines()]
-        names = [f'127.0.0.1:{node.port} runs muster {OUTSIDE}' for node in self.started if node.release == 'old']
-        assert any(name in line and f'to {PREVIOUS} first' in line for line in lines for name in names), \
-            f'no log names the old node and the step to take; see {self.folder}'
+        self.wait(f'{node.name} ends', lambda: node.process.poll() is not None)
+        assert node.process.returncode == code, f'exit code {node.process.returncode}: {node.log_path}'
 
 
-def join_by_mistake(cluster, case, joiner_is_lowest, meet_late):
+def expect_reason_in(cluster, nodes):
+    lines = [line for node in nodes for line in node.log_path.read_text().splitlines()]
+    names = [f'{node.address} runs muster {OUTSIDE}' for node in cluster.started if node.release == 'old']
+    assert any(name in line and f'to {PREVIOUS} first' in line for line in lines for name in names), \
+        f'no log names the old node and the step to take; see {cluster.folder}'
+
+
+def join_by_mistake(folder, commands, case, joiner_is_lowest, meet_late):
     running, joining, seed, code = case
     # The lowest address leads, and wins ties.
-    ports = sorted(mp.free_ports(len(running) + len(joining)), reverse=joiner_is_lowest)
-    if meet_late:  # then the joiner is Up, and has greeted the others' shard groups, before anybody objects
-        cluster.late_ports = [port for release, port in zip(running + joining, ports) if release == 'old']
-    try:
-        for release, port in zip(running, ports):
-            cluster.members.append(cluster.start(release, port, ports[0]))
-            cluster.settle()
-        joiners = [cluster.start(release, port, ports[seed]) for release, port in zip(joining, ports[len(running):])]
+    indexes = sorted(range(len(running + joining)), reverse=joiner_is_lowest)
+    nodes = list(zip(indexes, running + joining))
+
+    def arguments(cluster, name, port, seed_port):
+        # If they meet late, the joiner is Up and has greeted the others' shard groups before anybody objects.
+        old_ports = [cluster.ports[index] for index, release in nodes if release == 'old']
+        return port, seed_port, *(old_ports if meet_late and name.startswith('new') else ())
+
+    with Cluster(folder, len(nodes), commands, arguments) as cluster:
+        counting = Counting(cluster)
+        for index, release in nodes[:len(running)]:
+            counting.members.append(cluster.start(index, release))
+            counting.settle()
+        joiners = [cluster.start(index, release, indexes[seed]) for index, release in nodes[len(running):]]
         for joiner in joiners:
-            cluster.expect_exit(joiner, code)
-            cluster.expect_reason_in([joiner] if code == REFUSED else cluster.members)
-        cluster.settle()
-        while len(cluster.members) > 1:  # shards still move
-            leaver = cluster.members.pop(0)
+            counting.expect_exit(joiner, code)
+            expect_reason_in(cluster, [joiner] if code == REFUSED else counting.members)
+        counting.settle()
+        while len(counting.members) > 1:  # shards still move
+            leaver = counting.members.pop(0)
             leaver.process.stdin.close()
-            cluster.expect_exit(leaver, LEFT)
-            cluster.settle()
-    finally:
-        for node in cluster.started:
-            node.process.kill()
-            node.process.wait()
-
-
-def build(prefix, folder):
-    folder.mkdir(exist_ok=True)
-    program = folder / 'window_node'
-    subprocess.check_call([*using(prefix), 'make', '-B', '-C', HERE, f'OUT={folder}', program])
-    return [*using(prefix), str(program)]
+            counting.expect_exit(leaver, LEFT)
+            counting.settle()
 
 
 def run_cases(report, old, new, out):
     prefixes = {'old': installation(old, out.parent / 'build-releases'),
                 'previous': installation(PREVIOUS, out.parent / 'build-releases'), 'new': new}
-    commands = {release: build(prefix, out / release) for release, prefix in prefixes.items()}
+    commands = {release: build_node('window_node', prefix, out / release) for release, prefix in prefixes.items()}
     for number, case in enumerate(CASES):
         running, joining, seed, _ = case
         for place, when in itertools.product(('lowest', 'highest'), ('early', 'late')):
             folder = out / f'{number}-{place}-{when}'
-            folder.mkdir(exist_ok=True)
             name = f'{"+".join(joining)} joins {"+".join(running)} through {running[seed]}'
             report.case(f'{name}: {place} address, met {when}',
-                        join_by_mistake, Cluster(commands, folder), case, place == 'lowest', when == 'late')
+                        join_by_mistake, folder, commands, case, place == 'lowest', when == 'late')
 
 
 def main():
     new, out, versions = parse_arguments(__doc__, [OUTSIDE])
+    mp.clean_up_on_exit()
     report = Report()
     for old in versions:
         report.case(f'{old} and {PREVIOUS} are installed', run_cases, report, old, new, out)

@@ -4,13 +4,15 @@
 ///     window_node PORT SEED_PORT [LATE_PORT...]
 ///
 /// The input line "add" increments every counter and prints the results, and "members" prints each member's
-/// status. It leaves at the end of input.
+/// status. Each reply is a JSON line. It leaves at the end of input.
 #include <boost/asio/use_future.hpp>
 #include <cstdlib>
+#include <iomanip>
 #include <iostream>
 #include <muster/muster.hpp>
 #include <muster/sharding/entities.hpp>
 #include <set>
+#include <sstream>
 #include <string>
 
 namespace {
@@ -30,18 +32,18 @@ private:
     int count_;
 };
 
-void add_to_all(const muster::Entities& counters) {
+void add_to_all(const muster::Entities& counters, std::ostream& out) {
     std::vector<std::future<muster::result<muster::Answer>>> replies(100);
     for (std::size_t key = 0; key < replies.size(); ++key)
         replies[key] = counters.async_ask(std::to_string(key), {}, 60s, boost::asio::use_future);
     for (auto& future : replies) {
         const auto reply = future.get();
-        std::cout << (reply ? std::string{reply->payload.text()} : reply.error().message()) << '\t';
+        out << (reply ? std::string{reply->payload.text()} : reply.error().message()) << ';';
     }
 }
 
-void print_members(const muster::DaemonSnapshot& snapshot) {
-    for (const muster::Member& member : snapshot.members()) std::cout << to_string(member.status()) << '\t';
+void print_members(const muster::DaemonSnapshot& snapshot, std::ostream& out) {
+    for (const muster::Member& member : snapshot.members()) out << to_string(member.status()) << ';';
 }
 
 /// Aborts the dials to `ports` for a second from the first one, so that this node learns their release late.
@@ -89,8 +91,9 @@ int main(int argc, char** argv) {
     runtime->start_thread();
 
     for (std::string line; std::getline(std::cin, line);) {
-        line == "add" ? add_to_all(counters) : print_members(node.snapshot());
-        std::cout << '\n' << std::flush;
+        std::ostringstream reply;
+        line == "add" ? add_to_all(counters, reply) : print_members(node.snapshot(), reply);
+        std::cout << R"({"event":"reply","text":)" << std::quoted(reply.str()) << "}\n" << std::flush;
     }
     return node.async_leave(boost::asio::use_future).get() ? 0 : 1;
 }
