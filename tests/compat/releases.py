@@ -1,18 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The releases whose real nodes the tests run, and where they are installed."""
+"""The releases, and where those are installed whose real nodes the tests run."""
 import os
 import pathlib
 import shutil
 import subprocess
 
 HERE = pathlib.Path(__file__).resolve().parent
-COMMITS = {'0.6.0': '7d27a532', '0.7.0': 'fbb22fe0'}
+COMMITS = {'0.1.0': '0f72c34', '0.2.0': '5f064bc', '0.3.0': 'fafd130', '0.4.0': 'ad4706d8', '0.5.0': 'ba81c75f',
+           '0.6.0': '7d27a532', '0.7.0': 'fbb22fe0'}
 PREVIOUS = '0.7.0'  # the one from which nodes upgrade one by one
 OUTSIDE = '0.6.0'  # the newest one outside the upgrade window
 
 
 class Unavailable(Exception):
     """The release is neither installed nor in the git history."""
+
+
+def is_in_history(version):
+    lookup = ['git', '-C', HERE, 'cat-file', '-e', COMMITS[version]]
+    return shutil.which('git') and subprocess.run(lookup, capture_output=True).returncode == 0
 
 
 def installation(version, folder, with_node=False):
@@ -22,8 +28,7 @@ def installation(version, folder, with_node=False):
     if given:
         return pathlib.Path(given).resolve()
     commit = COMMITS[version]
-    lookup = ['git', '-C', HERE, 'cat-file', '-e', commit]
-    if not shutil.which('git') or subprocess.run(lookup, capture_output=True).returncode != 0:
+    if not is_in_history(version):
         raise Unavailable(f'the git history lacks release {version}; run git fetch --unshallow, or set {variable}')
     prefix = folder / f'prefix-{commit}'
     options = ['--with-node'] if with_node else []

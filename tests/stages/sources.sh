@@ -36,6 +36,11 @@ stage_includes() {
     counted includes "$checks/includes.py" "$root" build-tsan
 }
 
+stage_declarations() {
+    counted declarations-self-test tests/compat/declarations_test.py
+    counted declarations tests/compat/declarations.py
+}
+
 # Every header that is installed compiles alone and twice in one file. (Objects, not -fsyntax-only: those ccache keeps.)
 stage_headers() {
     local log=$logs/headers
