@@ -94,7 +94,7 @@ TEST_P(Agreement, AnOlderPeerIsReportedOnlyIfItAnswersAtItsAddress) {
 }
 
 TEST_P(Agreement, APeerOfThePreviousReleaseIsNotReported) {
-    const std::uint64_t of_0_7_0 = wire::features_known & (wire::feature_release_0_8 - 1);
+    const std::uint64_t of_0_7_0 = wire::features_offered & (wire::feature_release_0_8 - 1);
     RawPeer raw{*runtime_};
     raw.accept_sessions();
     dialled_by_node(raw, wire::HelloAccepted{1, of_0_7_0});
