@@ -247,7 +247,9 @@ Fate Fabric::decide(const Segment& segment, std::span<std::byte> payload) {
     const std::uint64_t hash = is_hashed ? XXH3_64bits(payload.data(), payload.size()) : 0;
     trace(TraceEvent::Kind::Sent, segment, hash, payload);
     Fate fate{.lost = true};
-    if (machine(segment.from).up && machine(segment.to).up)
+    const bool is_filtered = segment.kind == Segment::Kind::Connect &&
+                             (machine(segment.from).drops_connects || machine(segment.to).drops_connects);
+    if (machine(segment.from).up && machine(segment.to).up && !is_filtered)
         fate = options_.links->decide(segment, now_, network_random_);
     if (fate.lost)
         trace(TraceEvent::Kind::Lost, segment);

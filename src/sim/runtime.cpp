@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/runtime.hpp>
 
+#include "firewall.hpp"
 #include "net/connection_transfer.hpp"
 #include "net/io_loops.hpp"
 #include "socket.hpp"
@@ -258,6 +259,7 @@ public:
         return workers_.empty() ? is_settled : process_.settle() && is_settled;
     }
     void spend(Duration cost) noexcept override { process_.spend(cost); }
+    Machine& machine() { return process_.fabric().machine(host()); }
     void run_on(SharedCpu& cpu) noexcept {
         process_.run_on(cpu, 0);
         for (const auto& [index, loop] : io_loops_) loop->process_.run_on(cpu, 1 + index);
@@ -447,6 +449,11 @@ result<std::unique_ptr<net::Listener>> SimRuntime::listen(net::Endpoint at, net:
 } // namespace
 
 void run_on(SharedCpu& cpu, Runtime& process) { dynamic_cast<SimRuntime&>(process).run_on(cpu); }
+
+/// A process on the machine sets the rule, and ends.
+void set_drops_connects(Network& network, HostId host, bool drops) {
+    dynamic_cast<SimRuntime&>(*network.make_runtime(host)).machine().drops_connects = drops;
+}
 
 Network::Network(NetworkOptions options) : fabric_(std::make_unique<Fabric>(std::move(options))) {}
 Network::~Network() = default;

@@ -2,6 +2,7 @@
 /// Scenarios: a seed always draws the same one, sizes are as promised, JSON holds them, and shrinking keeps
 /// what matters.
 #include "sim/world/non_voting_scenario.hpp"
+#include "sim/world/promises.hpp"
 #include "sim/world/random_scenario.hpp"
 #include <algorithm>
 #include <array>

@@ -58,6 +58,7 @@ stage_browser() {
 stage_seeds() {
     need default || return
     counted seeds build-test/src/tools/muster-sim --seeds 1..16 --shrink 0 --out "$logs"
+    counted combined-seeds build-test/src/tools/muster-sim --scenario combined --nodes 30 --seeds 1..60 --shrink 0 --out "$logs"
     counted survival-seeds build-test/src/tools/muster-sim --scenario survival --nodes 30 --seeds 1..24 --shrink 0 --out "$logs"
     counted shard-seeds build-test/src/tools/muster-sim --scenario shards --seeds 1..24 --shrink 0 --out "$logs"
     counted move-seeds build-test/src/tools/muster-sim --scenario shard-moves --seeds 1..24 --shrink 0 --out "$logs"
@@ -91,6 +92,7 @@ stage_simulation() {
     need release || return
     local sim=build-release/src/tools/muster-sim name seeds=1..5
     counted sim-seeds "$sim" --seeds 1..160 --shrink 60 --out "$logs"
+    counted sim-combined-seeds "$sim" --scenario combined --nodes 30 --seeds 1..1000 --shrink 60 --out "$logs"
     counted sim-survival-seeds "$sim" --scenario survival --nodes 30 --seeds 1..2000 --shrink 60 --out "$logs"
     counted sim-flapping-seeds "$sim" --scenario flapping-minority --nodes 30 --seeds 1..300 --shrink 60 --out "$logs"
     counted sim-shard-seeds "$sim" --scenario shards --seeds 1..3000 --shrink 60 --out "$logs"

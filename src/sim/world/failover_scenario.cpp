@@ -23,16 +23,6 @@ bool try_failover_after(Scenario& s, Random& random) {
 
 } // namespace
 
-bool allows_failover_after(const Scenario& s) {
-    return votes(s) && !s.classic && s.detection != "classic" && s.failover_after < s.stable_after &&
-           s.failover_after >= (s.detection == "wan" ? 2500ms : 1000ms);
-}
-
-Duration spared_by_early_verdicts(const Scenario& s) {
-    return s.failover_after == 0s ? Duration::max()
-                                  : s.failover_after - (s.detection == "local" ? 900ms : 500ms);
-}
-
 Scenario with_drawn_failover_after(Scenario s) {
     if (Random random(s.seed ^ failover_after_salt); random.below(6) == 0) try_failover_after(s, random);
     return s;

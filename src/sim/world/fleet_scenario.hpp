@@ -9,9 +9,5 @@ namespace muster::sim {
 inline constexpr std::int64_t idle_segments_per_second = 46;
 
 void draw_fleet(Scenario& scenario);
-/// Refuses faults that may cost a node, because a fleet must lose none.
-result<void> validate_fleet(const Scenario& scenario);
-/// All that never leave.
-std::vector<std::size_t> staying_nodes(const Scenario& scenario);
 
 } // namespace muster::sim

@@ -29,7 +29,7 @@ struct FleetEntity : Actor<FleetEntity, FleetCall> {
 };
 using FleetTypes = std::vector<Actors<FleetEntity>>;
 
-class FleetWorkload final : public ShardWorkload {
+class FleetWorkload final : public Workload {
 public:
     FleetWorkload(World& world, const Scenario& scenario)
         : world_(world), scenario_(scenario), fleet_(scenario.fleet.value()),
@@ -43,6 +43,7 @@ public:
             options.placement = ShardPlacement::Balanced;
             types->push_back(Actors<FleetEntity>::start(world_[node].daemon(), std::move(options)).value());
         }
+        types_[node] = types.get();
         return types;
     }
 
@@ -59,10 +60,6 @@ public:
         // The final checks connect every pair of nodes, which is not the fleet's own traffic.
         set_slowdown(world_.running(), 0, Instant::max());
     }
-
-    // A fleet has no application traffic that a leave could lose, and no fault aimed at a hand-over.
-    void leaves(std::size_t /*node*/) override {}
-    void on_next_end(std::function<void()> /*callback*/) override {}
 
 private:
     void set_slowdown(const std::vector<std::size_t>& nodes, std::int64_t factor, Instant until) {
@@ -93,7 +90,7 @@ private:
     void ask_every_type() {
         const std::size_t node = world_.running().back();
         const auto replies = std::make_shared<std::size_t>(0);
-        for (const Actors<FleetEntity>& type : world_[node].program<FleetTypes>())
+        for (const Actors<FleetEntity>& type : *types_.at(node))
             for (std::size_t key = 0; key < keys_per_type; ++key) {
                 std::function<void(result<std::int64_t>)> count =
                     [replies](const result<std::int64_t>& reply) {
@@ -112,12 +109,45 @@ private:
     const Scenario& scenario_;
     const Scenario::Fleet& fleet_;
     SharedCpu cpu_;
+    std::map<std::size_t, const FleetTypes*> types_; ///< by node; valid while it runs
 };
+
+constexpr std::int64_t slowdown_max = 100;
 
 } // namespace
 
-std::unique_ptr<ShardWorkload> make_fleet_workload(World& world, const Scenario& scenario) {
+std::unique_ptr<Workload> make_fleet_workload(World& world, const Scenario& scenario) {
     return std::make_unique<FleetWorkload>(world, scenario);
+}
+
+result<void> validate_fleet(const Scenario& s) {
+    const auto wrong = [](std::string subject, std::string advice) {
+        return Error{Errc::invalid_argument, std::move(subject), std::move(advice), {}};
+    };
+    for (std::size_t i = 0; i < s.faults.size(); ++i) {
+        const Fault& fault = s.faults[i];
+        const std::string subject = fmt::format("faults[{}] ({})", i, to_string(fault.kind));
+        const bool is_slow = fault.kind == Fault::Kind::SlowCpu;
+        if (is_slow && !s.fleet) return wrong(subject, "this fault requires fleet");
+        if (is_slow && (fault.amount < 1 || fault.amount > slowdown_max))
+            return wrong(subject, fmt::format("use an amount of 1 to {}", slowdown_max));
+        const bool is_survivable = is_slow || fault.kind == Fault::Kind::Start ||
+                                   fault.kind == Fault::Kind::Leave ||
+                                   (fault.kind == Fault::Kind::Pause && fault.length <= fleet_pause_max);
+        if (s.fleet && !is_survivable)
+            return wrong(subject, "with fleet, use start, leave, slow-cpu, or a pause of at most 5 s");
+    }
+    if (!s.fleet) return {};
+    if (s.shards != 0 || s.workers != 0 || s.non_voting != 0 || s.data_centers != 1 ||
+        s.tells_per_second != 0)
+        return wrong("fleet", "use one data center, and no shards, workers, non_voting or tells_per_second");
+    if (s.fleet->types > 16) return wrong("fleet.types", "use 0 to 16");
+    if (s.fleet->shards < 1 || s.fleet->shards > 4096) return wrong("fleet.shards", "use 1 to 4096");
+    if (s.fleet->cores < 1 || s.fleet->cores > Scenario::nodes_max)
+        return wrong("fleet.cores", fmt::format("use 1 to {}", Scenario::nodes_max));
+    if (s.fleet->segment_cost < 0s || s.fleet->segment_cost > 10ms)
+        return wrong("fleet.segment_cost_us", "use 0 to 10000");
+    return {};
 }
 
 } // namespace muster::sim

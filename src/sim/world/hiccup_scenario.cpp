@@ -67,22 +67,4 @@ Scenario with_drawn_hiccup(Scenario scenario) {
     return hiccup;
 }
 
-const Fault* the_broken_link(const Scenario& s) {
-    if (s.faults.size() != 2 || s.nodes < 3 || s.classic || s.data_centers != 1 || !s.role.empty() ||
-        s.strategy != "keep-majority" || s.distance != Scenario::Distance::Lan)
-        return nullptr;
-    const Fault& tells = s.faults[0];
-    const Fault& cut = s.faults[1];
-    const bool is_link = (cut.kind == Fault::Kind::Partition || cut.kind == Fault::Kind::OneWay) &&
-                         cut.nodes.size() == 1 && cut.others.size() == 1 && cut.nodes != cut.others;
-    if (!is_link || tells.kind != Fault::Kind::Flood) return nullptr;
-    const Duration decided = cut.at + broken_link_decided_within(s);
-    const bool is_used = tells.nodes == std::vector{cut.nodes[0], cut.others[0]} && tells.at <= cut.at &&
-                         tells.at + tells.length >= decided;
-    return is_used && cut.at >= 20s && cut.at + cut.length >= decided ? &cut : nullptr;
-}
-
-/// The stall, the slowest detector, stable-after at the worst local health, the vote and the shutdown.
-Duration broken_link_decided_within(const Scenario& s) { return s.stable_after * 5 / 4 + 30s; }
-
 } // namespace muster::sim

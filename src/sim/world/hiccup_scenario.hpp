@@ -13,10 +13,4 @@ void make_paused_leave(Scenario& scenario);
 /// Replaces 2 % of the drawn scenarios by each of them. The link breaks among 12 to 20 nodes.
 Scenario with_drawn_hiccup(Scenario scenario);
 
-/// The partition of a scenario like make_broken_link()'s, which must cost one of its ends and no other node.
-/// Null for any other scenario.
-const Fault* the_broken_link(const Scenario& scenario);
-/// The time from the break until that end has stopped.
-Duration broken_link_decided_within(const Scenario& scenario);
-
 } // namespace muster::sim

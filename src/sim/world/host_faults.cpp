@@ -10,7 +10,17 @@ namespace muster::sim {
 
 void HostFaults::begin(const Fault& fault) {
     if (fault.kind == Fault::Kind::Freeze) return freeze(fault);
-    for (const std::size_t node : fault.nodes) moving_[node] = &fault;
+    for (const std::size_t node : fault.nodes) {
+        if (fault.kind == Fault::Kind::DnsOutage)
+            point_name(node, fault, {});
+        else
+            moving_[node] = &fault;
+    }
+}
+
+void HostFaults::set_wall_clock(std::size_t node, std::chrono::milliseconds off) {
+    Clock clock = world_[node].clock;
+    if (std::exchange(clock.wall_offset, off) != off) world_.set_clock(node, clock);
 }
 
 void HostFaults::pause(const Fault& fault) {
@@ -45,13 +55,18 @@ void HostFaults::starting(std::size_t node) {
     const auto moving = moving_.extract(node);
     if (moving.empty()) return;
     const Fault* fault = moving.mapped();
-    stale_[node] = fault;
     world_.note_fault({node}, "stale DNS", fault->length);
+    point_name(node, *fault, stale_addresses(fault->amount));
+}
+
+/// Until the fault ends.
+void HostFaults::point_name(std::size_t node, const Fault& fault, std::vector<net::Endpoint> addresses) {
+    stale_[node] = &fault;
     world_.checker().disturbed(node);
-    world_.network().set_name(world_[node].address.host.value_or(""), stale_addresses(fault->amount));
-    world_.after(fault->length, [this, node, fault] {
+    world_.network().set_name(world_[node].address.host.value_or(""), std::move(addresses));
+    world_.after(fault.length, [this, node, &fault] {
         const auto found = stale_.find(node);
-        if (found != stale_.end() && found->second == fault) correct_name(node);
+        if (found != stale_.end() && found->second == &fault) correct_name(node);
     });
 }
 

@@ -11,12 +11,13 @@ class HostFaults {
 public:
     explicit HostFaults(World& world) : world_(world) {}
 
-    /// Begins a Freeze or a StaleDns. `fault` must outlive the run.
+    /// Begins a Freeze, a StaleDns or a DnsOutage. `fault` must outlive the run.
     void begin(const Fault& fault);
     /// Pauses the nodes of a Pause, or the I/O loop that it names.
     void pause(const Fault& fault);
     /// Cuts every link of these nodes.
     void isolate(const std::vector<std::size_t>& nodes);
+    void set_wall_clock(std::size_t node, std::chrono::milliseconds off);
     /// Call it before each start of a process.
     void starting(std::size_t node);
     /// Corrects all DNS entries for good.
@@ -25,6 +26,7 @@ public:
 private:
     void freeze(const Fault& fault);
     std::vector<net::Endpoint> stale_addresses(std::int64_t amount);
+    void point_name(std::size_t node, const Fault& fault, std::vector<net::Endpoint> addresses);
     void correct_name(std::size_t node);
 
     World& world_;

@@ -12,7 +12,6 @@ using namespace std::chrono_literals;
 
 /// No seed of tests/sim/recorded_seeds.hpp or tests/mutants draws I/O loops with it.
 constexpr std::uint64_t io_loops_salt = 0x6c6f6f700781a80bULL;
-constexpr std::size_t scenario_io_loops_max = 16;
 
 Duration draw_whole_milliseconds(Random& random, Duration low, Duration high) {
     return 1ms * random.between(low / 1ms, high / 1ms);
@@ -62,21 +61,6 @@ void make_stalled_io_loop(Scenario& s) {
     s.faults = {
         {.at = 20s, .kind = Fault::Kind::Pause, .nodes = {1}, .others = {}, .length = 1s, .io_loop = 0},
         {.at = 40s, .kind = Fault::Kind::Pause, .nodes = {0}, .others = {}, .length = 60s, .io_loop = 1}};
-}
-
-result<void> validate_io_loops(const Scenario& s) {
-    if (s.io_loops > scenario_io_loops_max)
-        return Error{
-            Errc::invalid_argument, "io_loops", fmt::format("use 0 to {}", scenario_io_loops_max), {}};
-    for (std::size_t i = 0; i < s.faults.size(); ++i) {
-        const Fault& fault = s.faults[i];
-        if (fault.io_loop && (fault.kind != Fault::Kind::Pause || *fault.io_loop >= s.io_loops))
-            return Error{Errc::invalid_argument,
-                         fmt::format("faults[{}].io_loop", i),
-                         "use it with a pause, and a number below the scenario's io_loops",
-                         {}};
-    }
-    return {};
 }
 
 } // namespace muster::sim

@@ -19,6 +19,4 @@ void draw_io_loops(Scenario& scenario, IoLoopDraw what);
 
 void make_stalled_io_loop(Scenario& scenario);
 
-result<void> validate_io_loops(const Scenario& scenario);
-
 } // namespace muster::sim

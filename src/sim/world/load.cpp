@@ -34,19 +34,18 @@ private:
 } // namespace
 
 Load::Load(World& world, const Scenario& scenario)
-    : world_(world), end_(world.began() + scenario.fault_time), has_workers_(scenario.workers != 0),
-      handler_costs_(world.size()) {}
+    : world_(world), fault_time_(scenario.fault_time), has_workers_(scenario.workers != 0) {}
 
 std::shared_ptr<RemoteMessageSink> Load::make_sink(std::size_t node) {
     auto arrivals = world_.checker().make_sink(node);
-    if (!has_workers_) return std::make_shared<CostlySink>(world_[node], handler_costs_.at(node), arrivals);
-    auto sink = std::make_shared<WorkerSink>(world_, node, handler_costs_.at(node), arrivals);
+    if (!has_workers_) return std::make_shared<CostlySink>(world_[node], handler_costs_[node], arrivals);
+    auto sink = std::make_shared<WorkerSink>(world_, node, handler_costs_[node], arrivals);
     worker_sinks_[node] = sink;
     return sink;
 }
 
 void Load::begin(const Fault& fault) {
-    const Instant until = std::min(world_.now() + fault.length, end_);
+    const Instant until = std::min(world_.now() + fault.length, world_.began() + fault_time_);
     for (const std::size_t node : fault.nodes) {
         if (fault.kind == Fault::Kind::WorkerStall) {
             if (!world_[node].running()) continue;

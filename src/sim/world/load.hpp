@@ -3,17 +3,17 @@
 /// The application load of a running scenario: saturating senders and handlers that cost time.
 #include "worker_sink.hpp"
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <muster/sim/world.hpp>
 #include <muster/sim/world/scenario.hpp>
-#include <vector>
 
 namespace muster::sim {
 
 /// Executes the faults Saturate, Busy and WorkerStall. The World must not run after this object is destroyed.
 class Load {
 public:
-    /// All load ends with the scenario's fault_time.
+    /// All load ends with the scenario's fault_time. The World need not be constructed yet.
     Load(World& world, const Scenario& scenario);
 
     /// The checker's sink for `node`, with the current handler cost added to each tell.
@@ -35,10 +35,10 @@ private:
     void refill(const Sender& sender);
 
     World& world_;
-    Instant end_;
+    Duration fault_time_;
     bool has_workers_;
     std::map<std::size_t, std::weak_ptr<WorkerSink>> worker_sinks_; ///< by node
-    std::vector<Duration> handler_costs_;                           ///< by node; overlapping faults add up
+    std::map<std::size_t, Duration> handler_costs_;                 ///< by node; overlapping faults add up
 };
 
 } // namespace muster::sim

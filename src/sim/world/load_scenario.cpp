@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "load_scenario.hpp"
 
+#include "promises.hpp"
 #include <algorithm>
 #include <array>
 #include <muster/sim/random.hpp>

@@ -5,8 +5,6 @@
 
 namespace muster::sim {
 
-/// The transport cannot interrupt a batch of 16 tells, so slower handlers may delay heartbeats.
-inline constexpr Duration tolerated_handler_cost = std::chrono::milliseconds(2);
 /// 1 Mbit/s.
 inline constexpr std::int64_t tolerated_bytes_per_second = 125'000;
 

@@ -39,21 +39,4 @@ void draw_metadata_updates(Scenario& s) {
         updates.previous_release_permille = static_cast<std::uint32_t>(random.between(50, 900));
 }
 
-result<void> validate_metadata_updates(const Scenario& s) {
-    if (!s.metadata_updates) return {};
-    const auto wrong = [](std::string subject, std::string advice) {
-        return Error{Errc::invalid_argument, std::move(subject), std::move(advice), {}};
-    };
-    const Scenario::MetadataUpdates& updates = *s.metadata_updates;
-    if (s.shards != 0 || s.fleet || s.corrupts())
-        return wrong("metadata_updates", "use no shards, no fleet and no fault that corrupts bytes");
-    if (updates.per_second < 1 || updates.per_second > 1000)
-        return wrong("metadata_updates.per_second", "use 1 to 1000");
-    if (updates.burst_max < 1 || updates.burst_max > 100)
-        return wrong("metadata_updates.burst_max", "use 1 to 100");
-    if (updates.previous_release_permille > 1000)
-        return wrong("metadata_updates.previous_release_permille", "use 0 to 1000");
-    return {};
-}
-
 } // namespace muster::sim

@@ -7,6 +7,5 @@ namespace muster::sim {
 
 /// A generated scenario of at most `s.nodes` nodes, with updates.
 void draw_metadata_updates(Scenario& s);
-result<void> validate_metadata_updates(const Scenario& s);
 
 } // namespace muster::sim

@@ -2,6 +2,7 @@
 #pragma once
 /// Makes the updates of Scenario::metadata_updates, and checks what the nodes report. It knows only what
 /// applications observe.
+#include "workload.hpp"
 #include <deque>
 #include <map>
 #include <muster/sim/random.hpp>
@@ -10,15 +11,13 @@
 
 namespace muster::sim {
 
-/// It must outlive the World, which must not run afterwards.
-class MetadataWorkload {
+class MetadataWorkload final : public Workload {
 public:
     MetadataWorkload(World& world, const Scenario& scenario);
 
-    /// For WorldOptions::application.
-    std::shared_ptr<void> start(std::size_t node);
+    std::shared_ptr<void> start(std::size_t node) override;
     /// Runs the World until every node has the latest metadata of all. Throws Violation.
-    void finish();
+    void finish() override;
 
 private:
     struct Heard {
@@ -43,5 +42,6 @@ private:
     std::deque<Process> processes_;
     std::map<std::size_t, std::size_t> latest_process_; ///< by node
 };
+result<void> validate_metadata_updates(const Scenario& s);
 
 } // namespace muster::sim

@@ -15,11 +15,6 @@ using namespace std::chrono_literals;
 /// It changes no scenario of tests/sim/found.md or tests/mutants.
 constexpr std::uint64_t non_voting_salt = 0x676174650001c900ULL;
 
-bool names_two_nodes(const Fault& fault) {
-    using enum Fault::Kind;
-    return fault.kind == Down || fault.kind == Flood || fault.kind == Stuck;
-}
-
 class GatewayDrawing {
 public:
     explicit GatewayDrawing(Scenario& scenario)
@@ -131,26 +126,6 @@ Scenario with_drawn_non_voting(Scenario s) {
         return own;
     }
     if (plan < 6 && takes_gateways(s)) GatewayDrawing(s).add_to_world();
-    return s;
-}
-
-Scenario voters_only(Scenario s) {
-    if (s.non_voting == 0) return s;
-    s.nodes -= std::exchange(s.non_voting, 0);
-    const auto is_gateway = [&s](std::size_t node) { return node >= s.nodes; };
-    std::vector<Fault> faults;
-    for (Fault& fault : s.faults) {
-        const bool had_others = !fault.others.empty() && fault.kind != Fault::Kind::Leave;
-        std::erase_if(fault.nodes, is_gateway);
-        std::erase_if(fault.others, is_gateway);
-        if (fault.nodes.size() < (names_two_nodes(fault) ? 2U : 1U) || (had_others && fault.others.empty()))
-            continue;
-        const bool is_cut = fault.kind == Fault::Kind::Partition || fault.kind == Fault::Kind::Reject ||
-                            fault.kind == Fault::Kind::OneWay;
-        if (is_cut && fault.nodes.size() + fault.others.size() == s.nodes) fault.others.clear();
-        faults.push_back(std::move(fault));
-    }
-    s.faults = std::move(faults);
     return s;
 }
 

@@ -12,7 +12,4 @@ void make_gateways_beside_faults(Scenario& scenario);
 /// In some seeds, one of the two above.
 Scenario with_drawn_non_voting(Scenario scenario);
 
-/// The scenario without its non-voting members and their faults. They must change none of its promises.
-Scenario voters_only(Scenario scenario);
-
 } // namespace muster::sim

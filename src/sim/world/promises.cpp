@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "promises.hpp"
 
-#include "failover_scenario.hpp"
 #include <algorithm>
+#include <fmt/format.h>
 #include <muster/cluster/sbr/settings.hpp>
+#include <numeric>
+#include <utility>
 
 namespace muster::sim {
 namespace {
@@ -84,6 +86,30 @@ bool restarts_are_too_few(const Scenario& s) {
     return safe != 0 && s.nodes - safe < s.bootstrap_expect && 2 * s.bootstrap_expect > s.nodes;
 }
 
+/// Brief outages come one at a time, and together stay below stable-after.
+constexpr Duration between_outages_min = 1s;
+
+constexpr Duration all_outages_max = 15s;
+
+bool has_default_resolver(const Scenario& s) {
+    return s.strategy == SbrSettings{}.strategy && s.stable_after == SbrSettings{}.stable_after &&
+           s.unstable_guard && !s.classic && s.detection == "lan" && s.role.empty() && !s.fast_failover &&
+           s.failover_after == 0s;
+}
+
+/// Whether the first members that are spared outnumber all processes that end, joiners included. Node 0 has
+/// the lowest address, which wins a tie.
+bool spared_are_quorum(const Scenario& s) {
+    std::vector<std::size_t> spared = spared_nodes(s);
+    std::size_t ended = 0;
+    for (const Fault& fault : s.faults) {
+        if (ends_process(fault)) ended += fault.nodes.size();
+        if (fault.kind == Fault::Kind::Start)
+            for (const std::size_t joiner : fault.nodes) std::erase(spared, joiner);
+    }
+    return spared.size() > ended || (spared.size() == ended && !spared.empty() && spared.front() == 0);
+}
+
 } // namespace
 
 bool votes(const Scenario& s) {
@@ -138,6 +164,109 @@ void expect_split_brain_promises(const Scenario& s, Checker& checker) {
     if (s.supervisor == 0s) return;
     checker.expect_merge();
     if (is_rolling_update(s) || restarts_are_too_few(s)) checker.expect_one_bootstrap();
+}
+
+bool allows_failover_after(const Scenario& s) {
+    return votes(s) && !s.classic && s.detection != "classic" && s.failover_after < s.stable_after &&
+           s.failover_after >= (s.detection == "wan" ? 2500ms : 1000ms);
+}
+
+Duration spared_by_early_verdicts(const Scenario& s) {
+    return s.failover_after == 0s ? Duration::max()
+                                  : s.failover_after - (s.detection == "local" ? 900ms : 500ms);
+}
+
+const Fault* the_broken_link(const Scenario& s) {
+    if (s.faults.size() != 2 || s.nodes < 3 || s.classic || s.data_centers != 1 || !s.role.empty() ||
+        s.strategy != "keep-majority" || s.distance != Scenario::Distance::Lan)
+        return nullptr;
+    const Fault& tells = s.faults[0];
+    const Fault& cut = s.faults[1];
+    const bool is_link = (cut.kind == Fault::Kind::Partition || cut.kind == Fault::Kind::OneWay) &&
+                         cut.nodes.size() == 1 && cut.others.size() == 1 && cut.nodes != cut.others;
+    if (!is_link || tells.kind != Fault::Kind::Flood) return nullptr;
+    const Duration decided = cut.at + broken_link_decided_within(s);
+    const bool is_used = tells.nodes == std::vector{cut.nodes[0], cut.others[0]} && tells.at <= cut.at &&
+                         tells.at + tells.length >= decided;
+    return is_used && cut.at >= 20s && cut.at + cut.length >= decided ? &cut : nullptr;
+}
+
+/// The stall, the slowest detector, stable-after at the worst local health, the vote and the shutdown.
+Duration broken_link_decided_within(const Scenario& s) { return s.stable_after * 5 / 4 + 30s; }
+
+bool ends_process(const Fault& fault) {
+    using enum Fault::Kind;
+    return fault.kind == Crash || fault.kind == PowerOff || fault.kind == Leave;
+}
+
+bool names_two_nodes(const Fault& fault) {
+    using enum Fault::Kind;
+    return fault.kind == Down || fault.kind == Flood || fault.kind == Stuck;
+}
+
+Scenario voters_only(Scenario s) {
+    if (s.non_voting == 0) return s;
+    s.nodes -= std::exchange(s.non_voting, 0);
+    const auto is_gateway = [&s](std::size_t node) { return node >= s.nodes; };
+    std::vector<Fault> faults;
+    for (Fault& fault : s.faults) {
+        const bool had_others = !fault.others.empty() && fault.kind != Fault::Kind::Leave;
+        std::erase_if(fault.nodes, is_gateway);
+        std::erase_if(fault.others, is_gateway);
+        if (fault.nodes.size() < (names_two_nodes(fault) ? 2U : 1U) || (had_others && fault.others.empty()))
+            continue;
+        const bool is_cut = fault.kind == Fault::Kind::Partition || fault.kind == Fault::Kind::Reject ||
+                            fault.kind == Fault::Kind::OneWay;
+        if (is_cut && fault.nodes.size() + fault.others.size() == s.nodes) fault.others.clear();
+        faults.push_back(std::move(fault));
+    }
+    s.faults = std::move(faults);
+    return s;
+}
+
+bool is_survivable_unrest(const Scenario& s) {
+    const bool is_plain = s.data_centers == 1 && s.non_voting == 0 && s.distance == Scenario::Distance::Lan &&
+                          s.supervisor == 0s && s.shards == 0 && !s.fleet && !is_aimed(s);
+    if (!is_plain || !has_default_resolver(s)) return false;
+    Duration next_outage{};
+    Duration all_outages{};
+    for (const Fault& fault : s.faults) {
+        if (fault.at < formed_by) return false;
+        if (ends_process(fault)) continue;
+        if (fault.kind == Fault::Kind::Start) {
+            if (std::ranges::min(fault.nodes) < s.seed_nodes) return false;
+            continue;
+        }
+        if (!is_brief_outage(fault) || fault.at < next_outage) return false;
+        next_outage = fault.at + fault.length + between_outages_min;
+        all_outages += fault.length;
+    }
+    return all_outages <= all_outages_max && spared_are_quorum(s);
+}
+
+std::vector<std::size_t> spared_nodes(const Scenario& s) {
+    std::vector<std::size_t> nodes(s.nodes);
+    std::iota(nodes.begin(), nodes.end(), std::size_t{0});
+    for (const Fault& fault : s.faults)
+        if (ends_process(fault))
+            for (const std::size_t node : fault.nodes) std::erase(nodes, node);
+    return nodes;
+}
+
+void check_dead_are_removed(World& world) {
+    for (const std::size_t node : world.running()) {
+        const auto snapshot = world[node].snapshot();
+        for (const Member& member : snapshot.members()) {
+            const auto machine = world.find(member.address());
+            if (machine && world[*machine].running() &&
+                world[*machine].daemon().unique_address() == member.unique_address())
+                continue;
+            world.checker().report("dead-not-removed",
+                                   fmt::format("node {} still has {} as {}, although its process has ended",
+                                               node, member.unique_address().to_string(),
+                                               to_string(member.status())));
+        }
+    }
 }
 
 } // namespace muster::sim

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
-/// Which guarantees against a split brain apply to a scenario.
+/// Which guarantees of survival and against a split brain apply to a scenario.
 #include <muster/sim/world/checker.hpp>
 #include <muster/sim/world/scenario.hpp>
 
@@ -20,11 +20,39 @@ bool spares_quorum(const Scenario& scenario);
 bool has_down_all_guard(const Scenario& scenario);
 /// Whether one node is paused or cut off, for at most brief_outage_max.
 bool is_brief_outage(const Fault& fault);
+bool ends_process(const Fault& fault);
+bool names_two_nodes(const Fault& fault);
 /// Whether the time of a fault is still unknown.
 bool is_aimed(const Scenario& scenario);
 /// Whether the only fault is one that every node must survive: a short outage, or a freeze of all nodes.
 bool is_one_survivable_outage(const Scenario& scenario);
 /// Enables each optional invariant of checker/split_brain.cpp whose assumptions the scenario meets.
 void expect_split_brain_promises(const Scenario& scenario, Checker& checker);
+/// Whether the nodes accept Scenario::failover_after beside the other settings.
+bool allows_failover_after(const Scenario& s);
+/// The longest cut or pause of a minority that leads to no early verdict.
+Duration spared_by_early_verdicts(const Scenario& s);
+
+/// The partition of a scenario like make_broken_link()'s, which must cost one of its ends and no other node.
+/// Null for any other scenario.
+const Fault* the_broken_link(const Scenario& scenario);
+/// The time from the break until that end has stopped.
+Duration broken_link_decided_within(const Scenario& scenario);
+
+/// The transport cannot interrupt a batch of 16 tells, so slower handlers may delay heartbeats.
+inline constexpr Duration tolerated_handler_cost = std::chrono::milliseconds(2);
+
+/// The scenario without its non-voting members and their faults. They must change none of its promises.
+Scenario voters_only(Scenario scenario);
+
+/// The time after the last fault of such a scenario, by which the dead members have been removed.
+inline constexpr Duration dead_removed_within = std::chrono::seconds(40);
+/// Whether the scenario meets the assumptions under which guarantees.md promises that a healthy majority
+/// never stops. Then only the processes that are killed or told to leave may end.
+bool is_survivable_unrest(const Scenario& scenario);
+/// The machines whose first process is neither killed nor told to leave, in index order.
+std::vector<std::size_t> spared_nodes(const Scenario& scenario);
+/// Reports dead-not-removed if a running node still has a member whose process is gone.
+void check_dead_are_removed(World& world);
 
 } // namespace muster::sim

@@ -1,17 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <muster/sim/world/scenario.hpp>
 
-#include "failover_scenario.hpp"
-#include "fleet_scenario.hpp"
-#include "hiccup_scenario.hpp"
-#include "io_loop_scenario.hpp"
-#include "load_scenario.hpp"
-#include "metadata_scenario.hpp"
-#include "non_voting_scenario.hpp"
 #include "promises.hpp"
-#include "shards/expectations.hpp"
-#include "survival_scenario.hpp"
-#include "topic_scenario.hpp"
+#include "runner/orchestrator.hpp"
+#include "workload.hpp"
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
@@ -66,6 +58,11 @@ constexpr std::array kind_names = {
     std::pair{Kind::Heal, std::string_view("heal")},
     std::pair{Kind::WorkerStall, std::string_view("worker-stall")},
     std::pair{Kind::SlowCpu, std::string_view("slow-cpu")},
+    std::pair{Kind::DnsOutage, std::string_view("dns-outage")},
+    std::pair{Kind::NoNewConnections, std::string_view("no-new-connections")},
+    std::pair{Kind::CrashLoop, std::string_view("crash-loop")},
+    std::pair{Kind::Rollout, std::string_view("rollout")},
+    std::pair{Kind::ScaleIn, std::string_view("scale-in")},
 };
 
 /// No silence shorter than this leads to a decision. The classic detectors accept three seconds. The others
@@ -277,6 +274,23 @@ bool untouched_win(const Scenario& s, const std::vector<bool>& touched) {
     return others_win(s, lost, std::vector<bool>(s.nodes, false)) && others_win(s, lost, leaves);
 }
 
+constexpr std::size_t scenario_io_loops_max = 16;
+
+result<void> validate_io_loops(const Scenario& s) {
+    if (s.io_loops > scenario_io_loops_max)
+        return Error{
+            Errc::invalid_argument, "io_loops", fmt::format("use 0 to {}", scenario_io_loops_max), {}};
+    for (std::size_t i = 0; i < s.faults.size(); ++i) {
+        const Fault& fault = s.faults[i];
+        if (fault.io_loop && (fault.kind != Fault::Kind::Pause || *fault.io_loop >= s.io_loops))
+            return Error{Errc::invalid_argument,
+                         fmt::format("faults[{}].io_loop", i),
+                         "use it with a pause, and a number below the scenario's io_loops",
+                         {}};
+    }
+    return {};
+}
+
 } // namespace
 
 std::string_view to_string(Fault::Kind kind) noexcept {
@@ -297,7 +311,8 @@ bool Scenario::corrupts() const {
 }
 
 std::vector<std::size_t> Scenario::protected_nodes() const {
-    if (fleet) return staying_nodes(*this);
+    if (orchestrated) return {}; // Excuses decides while it runs
+    if (fleet) return spared_nodes(*this);
     if (corrupts() || is_aimed(*this)) return {};
     if (non_voting != 0) return voters_only(*this).protected_nodes();
     if (is_survivable_unrest(*this)) return spared_nodes(*this);
@@ -442,8 +457,8 @@ result<void> Scenario::validate() const {
             return wrong(subject, "the fault must lie within fault_time");
         const bool two = m.kind == Kind::Down || m.kind == Kind::Flood || m.kind == Kind::Stuck;
         if (two && m.nodes.size() != 2) return wrong(subject, "name two nodes: the source and the target");
-        const bool periodic =
-            m.kind == Kind::Stutter || m.kind == Kind::FlipFlop || m.kind == Kind::ForgedReset;
+        const bool periodic = m.kind == Kind::Stutter || m.kind == Kind::FlipFlop ||
+                              m.kind == Kind::ForgedReset || m.kind == Kind::CrashLoop;
         const bool is_strange = m.kind == Kind::WrongAddress;
         if (is_strange && (m.amount < 1 || m.amount > 64))
             return wrong(subject, "use an amount of 1 to 64 processes");
@@ -478,10 +493,8 @@ result<void> Scenario::validate() const {
             return wrong(subject, "use 100000000 ppb at most");
     }
     if (auto ok = validate_io_loops(*this); !ok) return ok;
-    if (auto ok = validate_fleet(*this); !ok) return ok;
-    if (auto ok = validate_topic_traffic(*this); !ok) return ok;
-    if (auto ok = validate_metadata_updates(*this); !ok) return ok;
-    return validate_shards(*this);
+    if (auto ok = validate_orchestration(*this); !ok) return ok;
+    return validate_workloads(*this);
 }
 
 } // namespace muster::sim

@@ -36,6 +36,7 @@ json::object to_object(const Fault& m) {
     if (m.after_hand_over) o["after_hand_over_us"] = *m.after_hand_over / std::chrono::microseconds(1);
     if (!m.step.empty()) o["step"] = m.step;
     if (m.hits_actor) o["hits_actor"] = true;
+    if (m.new_address) o["new_address"] = true;
     if (m.io_loop) o["io_loop"] = *m.io_loop;
     if (m.in_phase) o["in_phase"] = to_string(*m.in_phase);
     return o;
@@ -108,6 +109,14 @@ json::object to_object(const Scenario& s) {
     if (s.topics)
         o["topics"] = json::object{{"hung_topics", s.topics->hung_topics},
                                    {"shares_mailbox", s.topics->shares_mailbox}};
+    if (s.orchestrated) o["orchestrated"] = true;
+    if (s.bank)
+        o["bank"] = json::object{{"shards", s.bank->shards},
+                                 {"store_delay_max_ms", to_ms(s.bank->store_delay_max)},
+                                 {"store_failed_permille", s.bank->store_failed_permille},
+                                 {"store_loses_commits", s.bank->store_loses_commits}};
+    if (s.feed) o["feed"] = true;
+    if (s.watches) o["watches"] = true;
     o["fault_time_ms"] = to_ms(s.fault_time);
     o["quiet_ms"] = to_ms(s.quiet);
     json::array faults;
@@ -233,6 +242,7 @@ Fault fault_from(const json::value& value, const std::string& where) {
     fields.text("step", m.step);
     fields.boolean("hits_actor", m.hits_actor);
     fields.optional_integer("io_loop", m.io_loop);
+    fields.boolean("new_address", m.new_address);
     std::string phase;
     fields.text("in_phase", phase);
     fields.done();
@@ -306,6 +316,17 @@ Scenario::TopicTraffic topic_traffic_from(const json::value& value) {
     return traffic;
 }
 
+Scenario::Bank bank_from(const json::value& value) {
+    Scenario::Bank settings;
+    Fields fields(value, "bank");
+    fields.integer("shards", settings.shards);
+    fields.duration("store_delay_max_ms", settings.store_delay_max);
+    fields.integer("store_failed_permille", settings.store_failed_permille);
+    fields.boolean("store_loses_commits", settings.store_loses_commits);
+    fields.done();
+    return settings;
+}
+
 Scenario scenario_from(const json::value& value) {
     Scenario s;
     std::string distance = "lan";
@@ -354,6 +375,10 @@ Scenario scenario_from(const json::value& value) {
     if (const json::value* updates = fields.take("metadata_updates"))
         s.metadata_updates = metadata_updates_from(*updates);
     if (const json::value* traffic = fields.take("topics")) s.topics = topic_traffic_from(*traffic);
+    fields.boolean("orchestrated", s.orchestrated);
+    if (const json::value* settings = fields.take("bank")) s.bank = bank_from(*settings);
+    fields.boolean("feed", s.feed);
+    fields.boolean("watches", s.watches);
     fields.duration(fields.key_of("fault_time_ms", "faults_ms"), s.fault_time);
     fields.duration("quiet_ms", s.quiet);
     const auto named =

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scenarios by name, and faults in words.
+#include "combined_scenario.hpp"
 #include "discovery_scenario.hpp"
 #include "failover_scenario.hpp"
 #include "fleet_scenario.hpp"
@@ -158,6 +159,7 @@ constexpr std::array named_scenarios = {
     Named{"fleet", draw_fleet, IoLoopDraw::WithoutFurtherStall},
     Named{"rolling-failover", draw_rolling_failover, IoLoopDraw::WithFurtherStall},
     Named{"stalled-io-loop", make_stalled_io_loop},
+    Named{"combined", draw_combined},
 };
 
 // --- faults in words
@@ -191,6 +193,7 @@ std::string name_one(const std::vector<std::size_t>& nodes, std::size_t at) {
 
 std::string describe(const Fault& m) {
     auto who = name_nodes(m.nodes);
+    if (m.new_address) who += " (to a new address)";
     const Duration amount(m.amount);
     switch (m.kind) {
     case Kind::Start: return fmt::format("first start: {}", who);
@@ -233,6 +236,13 @@ std::string describe(const Fault& m) {
     case Kind::StaleDns: return fmt::format("stale DNS after the next start: {}", who);
     case Kind::WorkerStall: return fmt::format("stalled worker: {}; worker {}", who, m.amount);
     case Kind::SlowCpu: return fmt::format("slow CPU: {}; {} times the cost", who, m.amount);
+    case Kind::DnsOutage: return fmt::format("DNS outage: {}", who);
+    case Kind::NoNewConnections: return fmt::format("no new connections: {}", who);
+    case Kind::CrashLoop: return fmt::format("crash loop: {}; {} after each start", who, short_time(amount));
+    case Kind::Rollout:
+        return fmt::format("rollout {} leaves: {}; {} apart", m.amount == 0 ? "with" : "without", who,
+                           short_time(m.length));
+    case Kind::ScaleIn: return fmt::format("scale-in: {}; frozen: {}", who, name_nodes(m.others));
     case Kind::Heal: return fmt::format("heal: link faults of {}", who);
     case Kind::ProxyRestart: return fmt::format("proxy restarts: {}", who);
     case Kind::Overload: return fmt::format("overload: {}; {} per message", who, short_time(amount));
@@ -257,8 +267,8 @@ std::string describe(const Fault& m) {
 
 std::string describe_with_times(const Fault& m) {
     using enum Fault::Kind;
-    const bool says_length =
-        m.kind == Crash || m.kind == PowerOff || m.kind == Leave || m.kind == RollingRestart;
+    const bool says_length = m.kind == Crash || m.kind == PowerOff || m.kind == Leave ||
+                             m.kind == RollingRestart || m.kind == Rollout;
     const bool lasts = m.length > Duration::zero() && !says_length;
     const std::string aim =
         m.lead ? fmt::format("{} {} the first Down from ", short_time(std::chrono::abs(*m.lead)),
@@ -281,8 +291,9 @@ std::vector<std::string_view> Scenario::names() {
 }
 
 result<Scenario> Scenario::named(std::string_view name, std::size_t nodes, std::uint64_t seed) {
+    constexpr std::string_view with_conditions = "combined:";
     const auto found = std::ranges::find(named_scenarios, name, &Named::name);
-    if (found == named_scenarios.end())
+    if (found == named_scenarios.end() && !name.starts_with(with_conditions))
         return Error{Errc::not_found,
                      fmt::format("scenario '{}'", name),
                      fmt::format("valid names: {}", join(names(), ", ")),
@@ -293,6 +304,8 @@ result<Scenario> Scenario::named(std::string_view name, std::size_t nodes, std::
     s.name = name;
     s.seed = seed;
     s.nodes = nodes;
+    if (found == named_scenarios.end())
+        return with_combined_conditions(std::move(s), name.substr(with_conditions.size()));
     found->make(s);
     std::ranges::stable_sort(s.faults, {}, &Fault::at);
     draw_io_loops(s, found->io_loops);

@@ -20,33 +20,6 @@ constexpr std::uint64_t survival_salt = 0x7375727669766500ULL;
 constexpr Duration unrest_from = 20s;
 constexpr Duration unrest_until = unrest_from + 60s;
 constexpr Duration restart_delay_max = 20s;
-/// Brief outages come one at a time, and together stay below stable-after.
-constexpr Duration between_outages_min = 1s;
-constexpr Duration all_outages_max = 15s;
-
-bool ends_process(const Fault& fault) {
-    using enum Fault::Kind;
-    return fault.kind == Crash || fault.kind == PowerOff || fault.kind == Leave;
-}
-
-bool has_default_resolver(const Scenario& s) {
-    return s.strategy == SbrSettings{}.strategy && s.stable_after == SbrSettings{}.stable_after &&
-           s.unstable_guard && !s.classic && s.detection == "lan" && s.role.empty() && !s.fast_failover &&
-           s.failover_after == 0s;
-}
-
-/// Whether the first members that are spared outnumber all processes that end, joiners included. Node 0 has
-/// the lowest address, which wins a tie.
-bool spared_are_quorum(const Scenario& s) {
-    std::vector<std::size_t> spared = spared_nodes(s);
-    std::size_t ended = 0;
-    for (const Fault& fault : s.faults) {
-        if (ends_process(fault)) ended += fault.nodes.size();
-        if (fault.kind == Fault::Kind::Start)
-            for (const std::size_t joiner : fault.nodes) std::erase(spared, joiner);
-    }
-    return spared.size() > ended || (spared.size() == ended && !spared.empty() && spared.front() == 0);
-}
 
 class GuardDrawing {
 public:
@@ -178,51 +151,6 @@ private:
 void draw_survival(Scenario& scenario) { GuardDrawing(scenario).draw_survival(); }
 
 void draw_flapping_minority(Scenario& scenario) { GuardDrawing(scenario).draw_flapping_minority(); }
-
-bool is_survivable_unrest(const Scenario& s) {
-    const bool is_plain = s.data_centers == 1 && s.non_voting == 0 && s.distance == Scenario::Distance::Lan &&
-                          s.supervisor == 0s && s.shards == 0 && !s.fleet && !is_aimed(s);
-    if (!is_plain || !has_default_resolver(s)) return false;
-    Duration next_outage{};
-    Duration all_outages{};
-    for (const Fault& fault : s.faults) {
-        if (fault.at < formed_by) return false;
-        if (ends_process(fault)) continue;
-        if (fault.kind == Fault::Kind::Start) {
-            if (std::ranges::min(fault.nodes) < s.seed_nodes) return false;
-            continue;
-        }
-        if (!is_brief_outage(fault) || fault.at < next_outage) return false;
-        next_outage = fault.at + fault.length + between_outages_min;
-        all_outages += fault.length;
-    }
-    return all_outages <= all_outages_max && spared_are_quorum(s);
-}
-
-std::vector<std::size_t> spared_nodes(const Scenario& s) {
-    std::vector<std::size_t> nodes(s.nodes);
-    std::iota(nodes.begin(), nodes.end(), std::size_t{0});
-    for (const Fault& fault : s.faults)
-        if (ends_process(fault))
-            for (const std::size_t node : fault.nodes) std::erase(nodes, node);
-    return nodes;
-}
-
-void check_dead_are_removed(World& world) {
-    for (const std::size_t node : world.running()) {
-        const auto snapshot = world[node].snapshot();
-        for (const Member& member : snapshot.members()) {
-            const auto machine = world.find(member.address());
-            if (machine && world[*machine].running() &&
-                world[*machine].daemon().unique_address() == member.unique_address())
-                continue;
-            world.checker().report("dead-not-removed",
-                                   fmt::format("node {} still has {} as {}, although its process has ended",
-                                               node, member.unique_address().to_string(),
-                                               to_string(member.status())));
-        }
-    }
-}
 
 void draw_default_guard(Scenario& s) {
     if (Random random(s.seed ^ (survival_salt + 1)); spares_quorum(s) && random.chance(9, 10))

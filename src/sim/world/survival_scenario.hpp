@@ -2,7 +2,6 @@
 #pragma once
 /// Scenarios that judge the instability guard with default settings (protocol.md §15.5): a quorum survives a
 /// bad minute, and a minority stops in time although its view keeps changing.
-#include <muster/sim/world.hpp>
 #include <muster/sim/world/scenario.hpp>
 
 namespace muster::sim {
@@ -13,17 +12,6 @@ void draw_survival(Scenario& scenario);
 /// From 3 to `scenario.nodes` members. A minority may fail again and again, and is then cut off. Its own
 /// links keep failing.
 void draw_flapping_minority(Scenario& scenario);
-
-/// Whether the scenario meets the assumptions under which guarantees.md promises that a healthy majority
-/// never stops. Then only the processes that are killed or told to leave may end.
-bool is_survivable_unrest(const Scenario& scenario);
-/// The machines whose first process is neither killed nor told to leave, in index order.
-std::vector<std::size_t> spared_nodes(const Scenario& scenario);
-
-/// The time after the last fault of such a scenario, by which the dead members have been removed.
-inline constexpr Duration dead_removed_within = std::chrono::seconds(40);
-/// Reports dead-not-removed if a running node still has a member whose process is gone.
-void check_dead_are_removed(World& world);
 
 /// Turns the guard on, as users get it, in 9 of 10 scenarios in which it spares a quorum. Pekko's guard stays
 /// as drawn, because a scenario with it can promise little.

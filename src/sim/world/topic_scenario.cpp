@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "topic_scenario.hpp"
 
+#include "topic_workload.hpp"
 #include <algorithm>
 #include <muster/sim/random.hpp>
 
@@ -11,21 +12,6 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t topic_scenario_salt = 0x746f70696373ULL;
 constexpr std::size_t drawn_topic_nodes_max = 8;
-constexpr std::size_t hung_topics_max = 16'000;
-constexpr Duration topic_pause_max = 8s;
-constexpr Duration topic_stable_after = 20s;
-
-/// Whether the fault may cost a healthy subscriber no publication.
-bool spares_publications(const Fault& fault) {
-    using enum Fault::Kind;
-    const auto hits_below = [&fault](std::size_t first) {
-        return std::ranges::any_of(fault.nodes, [first](std::size_t node) { return node < first; });
-    };
-    if (fault.kind == Start || fault.kind == Leave) return !hits_below(topic_subscribing_nodes);
-    // A pause of node 0 would let the flood fill the transport's queue.
-    if (fault.kind == Pause) return !hits_below(1) && fault.length <= topic_pause_max;
-    return fault.kind == Reset;
-}
 
 /// Node 1 freezes just before a join, so that the joiner has to wait for its subscriptions.
 void add_pause_at_join(Scenario& s, Random& random, Duration join) {
@@ -57,22 +43,6 @@ void draw_topic_traffic(Scenario& s) {
         if (random.chance(1, 2))
             s.faults.push_back({1ms * random.between(42'000, 50'000), Fault::Kind::Leave, {node}, {}, 1s, 0});
     }
-}
-
-result<void> validate_topic_traffic(const Scenario& s) {
-    if (!s.topics) return {};
-    if (s.shards != 0 || s.fleet || s.metadata_updates)
-        return Error{Errc::invalid_argument, "topics", "use no shards, no fleet and no metadata updates"};
-    if (s.nodes < topic_subscribing_nodes || s.stable_after < topic_stable_after)
-        return Error{Errc::invalid_argument, "topics",
-                     "use at least 2 nodes, and a stable-after of at least 20 s"};
-    if (s.topics->hung_topics < 1 || s.topics->hung_topics > hung_topics_max)
-        return Error{Errc::invalid_argument, "topics.hung_topics", "use 1 to 16000"};
-    if (!std::ranges::all_of(s.faults, spares_publications))
-        return Error{
-            Errc::invalid_argument, "topics",
-            "use only resets, starts and leaves from node 2 on, and pauses of up to 8 s from node 1 on"};
-    return {};
 }
 
 } // namespace muster::sim

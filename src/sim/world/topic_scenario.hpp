@@ -10,6 +10,5 @@ inline constexpr std::size_t topic_subscribing_nodes = 2;
 
 /// At most `s.nodes` nodes.
 void draw_topic_traffic(Scenario& s);
-result<void> validate_topic_traffic(const Scenario& s);
 
 } // namespace muster::sim

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "topic_workload.hpp"
 
+#include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <charconv>
 #include <fmt/format.h>
@@ -21,6 +22,20 @@ constexpr std::size_t topic_flood_message_bytes = std::size_t{16} << 10U;
 constexpr Duration topic_flood_interval = 5ms;
 
 std::string hung_topic(std::size_t number) { return fmt::format("bars/{}", number); }
+
+constexpr std::size_t hung_topics_max = 16'000;
+
+/// Whether the fault may cost a healthy subscriber no publication.
+bool spares_publications(const Fault& fault) {
+    using enum Fault::Kind;
+    const auto hits_below = [&fault](std::size_t first) {
+        return std::ranges::any_of(fault.nodes, [first](std::size_t node) { return node < first; });
+    };
+    if (fault.kind == Start || fault.kind == Leave) return !hits_below(topic_subscribing_nodes);
+    // A pause of node 0 would let the flood fill the transport's queue.
+    if (fault.kind == Pause) return !hits_below(1) && fault.length <= topic_pause_max;
+    return fault.kind == Reset;
+}
 
 } // namespace
 
@@ -112,7 +127,7 @@ void TopicWorkload::fail(std::string detail) {
                  [this, detail = std::move(detail)] { throw Violation("topic-lost", detail, world_.now()); });
 }
 
-void TopicWorkload::finish() const {
+void TopicWorkload::finish() {
     for (const Process& process : processes_)
         for (std::size_t node = 0; node < topic_subscribing_nodes; ++node)
             if (process.heard.at(node) != process.published)
@@ -120,6 +135,21 @@ void TopicWorkload::finish() const {
                                 fmt::format("node {} got {} of the {} publications of node {}", node,
                                             process.heard.at(node), process.published, process.node),
                                 world_.now());
+}
+
+result<void> validate_topic_traffic(const Scenario& s) {
+    if (!s.topics) return {};
+    if (s.fleet || s.feed) return Error{Errc::invalid_argument, "topics", "use no fleet and no feed"};
+    if (s.nodes < topic_subscribing_nodes || s.stable_after < topic_stable_after)
+        return Error{Errc::invalid_argument, "topics",
+                     "use at least 2 nodes, and a stable-after of at least 20 s"};
+    if (s.topics->hung_topics < 1 || s.topics->hung_topics > hung_topics_max)
+        return Error{Errc::invalid_argument, "topics.hung_topics", "use 1 to 16000"};
+    if (!std::ranges::all_of(s.faults, spares_publications))
+        return Error{
+            Errc::invalid_argument, "topics",
+            "use only resets, starts and leaves from node 2 on, and pauses of up to 8 s from node 1 on"};
+    return {};
 }
 
 } // namespace muster::sim

@@ -3,21 +3,24 @@
 /// Makes the traffic of Scenario::topics, and checks what the healthy subscribers receive. It knows only what
 /// applications observe.
 #include "topic_scenario.hpp"
+#include "workload.hpp"
 #include <array>
 #include <deque>
 #include <muster/sim/world.hpp>
 
 namespace muster::sim {
 
-/// It must outlive the World, which must not run afterwards.
-class TopicWorkload {
+inline constexpr Duration topic_stable_after = std::chrono::seconds(20);
+
+inline constexpr Duration topic_pause_max = std::chrono::seconds(8);
+
+class TopicWorkload final : public Workload {
 public:
     TopicWorkload(World& world, const Scenario& scenario);
 
-    /// For WorldOptions::application.
-    std::shared_ptr<void> start(std::size_t node);
+    std::shared_ptr<void> start(std::size_t node) override;
     /// Call it when the publications have had time to arrive. Throws Violation.
-    void finish() const;
+    void finish() override;
 
 private:
     struct Program;
@@ -42,5 +45,6 @@ private:
     std::size_t confirmed_ = 0; ///< subscribing nodes
     std::deque<Process> processes_;
 };
+result<void> validate_topic_traffic(const Scenario& s);
 
 } // namespace muster::sim

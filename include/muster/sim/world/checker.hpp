@@ -72,6 +72,12 @@ namespace muster::sim {
 /// - metadata-went-back: a node reported a state after a newer one, or after its owner's removal
 /// - metadata-missing: at rest, a node lacks the latest metadata of a member, or has that of a removed one
 /// - topic-lost: a healthy subscriber misses a publication, or gets one twice or out of order
+/// - topic-silent: a healthy subscriber hears nothing from a healthy publisher for 6 s
+/// - shard-ownerless: a shard of the bank has no owner for longer than the faults explain
+/// - bank-payment: an acknowledged payment is missing, or was made twice
+/// - bank-books: after the faults, the credits differ from the payments, or the total has changed
+/// - watch-false, watch-missed: a living handler is reported as ended, or an ended one is not
+/// - rollout-stuck: a new process of a rollout is not ready after 150 s
 /// - traffic-not-idle: a fleet's traffic is not back at its idle level 60 s after the faults
 /// - limit-exceeded: a queue, the number of connections, or how often a peer asks for answers is above its
 ///   limit

@@ -65,9 +65,16 @@ struct Fault {
         StaleDns, ///< nodes get a new IP address at their next start. For `length` from then, their names
                   ///< resolve to an address that refuses (`amount` 0) or is silent (1), or do not resolve (2)
         Heal,     ///< ends the link faults in force whose `nodes` include one of nodes
-        WorkerStall, ///< the worker number `amount` of nodes is stuck in one call for `length`
-        SlowCpu,     ///< the traffic of nodes takes `amount` times as much CPU, for `length`; needs
-                     ///< Scenario::fleet
+        WorkerStall,      ///< the worker number `amount` of nodes is stuck in one call for `length`
+        SlowCpu,          ///< the traffic of nodes takes `amount` times as much CPU, for `length`; needs
+                          ///< Scenario::fleet
+        DnsOutage,        ///< the names of nodes do not resolve, for `length`
+        NoNewConnections, ///< no connection to or from nodes opens, for `length`; open ones work
+        // These need Scenario::orchestrated.
+        CrashLoop, ///< nodes crash, and again `amount` ns after each restart, for `length`
+        Rollout,   ///< nodes are replaced in turn, each `length` after the last one was ready. An old process
+                   ///< leaves (`amount` 0), is killed (1) or loses power (2).
+        ScaleIn,   ///< nodes leave for good, and lose power after `length`; those in `others` lose it at once
     };
     Duration at{}; ///< since the start of the world; whole milliseconds, as `length`
     Kind kind{};
@@ -94,6 +101,10 @@ struct Fault {
     /// With Pause: only this I/O loop of the nodes stalls, and their other threads go on. The scenario
     /// promises the same as for a whole pause. It must be below Scenario::io_loops.
     std::optional<std::size_t> io_loop{};
+    /// With Crash, PowerOff, CrashLoop and Rollout: each new process runs on a new machine, which later
+    /// faults of that node then hit. A Rollout starts it before the old one ends. Needs
+    /// Scenario::orchestrated.
+    bool new_address = false;
     bool operator==(const Fault&) const = default;
 };
 std::string_view to_string(Fault::Kind kind) noexcept;
@@ -163,6 +174,16 @@ struct Scenario {
         bool operator==(const TopicTraffic&) const = default;
     };
 
+    /// Accounts that are DurableActors pay each other, in the first data center.
+    struct Bank {
+        std::size_t shards = 100;                ///< 1 to 1000
+        Duration store_delay_max{};              ///< as in ActorSettings
+        std::uint32_t store_failed_permille = 0; ///< as in ActorSettings
+        /// A broken store: it loses 5 s of commits in the middle of fault_time, which must fail the run.
+        bool store_loses_commits = false;
+        bool operator==(const Bank&) const = default;
+    };
+
     std::string name; ///< of a named one
     std::uint64_t seed = 1;
     std::size_t nodes = 3;                  ///< 1 to nodes_max machines
@@ -219,6 +240,12 @@ struct Scenario {
     /// If set, the healthy subscribers must get every publication (muster-sim.md, Topics).
     std::optional<TopicTraffic> topics{};
     std::size_t io_loops = 0; ///< TcpTransportOptions::io_loops of every node; at most 16
+    /// An orchestrator runs the nodes, and their service is judged (muster-sim.md, The combined scenario). It
+    /// needs a supervisor. The next three workloads need it.
+    bool orchestrated = false;
+    std::optional<Bank> bank{};
+    bool feed = false;    ///< every process subscribes to one topic, and publishes to it each second
+    bool watches = false; ///< every process watches handlers on other nodes
     bool operator==(const Scenario&) const = default;
 
     static constexpr std::size_t nodes_max = 1000;
@@ -228,6 +255,7 @@ struct Scenario {
     static Scenario draw(std::uint64_t seed);
     /// A named scenario ("flip-flop", "mass-crash", ..) with `nodes` nodes. Errors: not_found, listing the
     /// names; invalid_argument for a number of nodes outside 3 to nodes_max.
+    /// "combined:a,b" draws only the conditions a and b, and "combined:all" any.
     static result<Scenario> named(std::string_view name, std::size_t nodes, std::uint64_t seed);
     static std::vector<std::string_view> names();
     std::string to_json() const;
@@ -236,7 +264,7 @@ struct Scenario {
     /// The checks of from_json, for scenarios made by hand.
     result<void> validate() const;
 
-    bool is_voting(std::size_t node) const noexcept { return node + non_voting < nodes; }
+    bool is_voting(std::size_t node) const noexcept { return node + non_voting < nodes || orchestrated; }
 
     // --- what it promises
 

@@ -17,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class ActorWorkload final : public ShardWorkload {
+class ActorWorkload final : public Workload {
 public:
     ActorWorkload(World& world, const Scenario& scenario)
         : world_(world), stage_(world, scenario), store_(world, stage_.settings, scenario.seed) {
@@ -184,7 +184,7 @@ private:
 
 } // namespace
 
-std::unique_ptr<ShardWorkload> make_actor_workload(World& world, const Scenario& scenario) {
+std::unique_ptr<Workload> make_actor_workload(World& world, const Scenario& scenario) {
     return std::make_unique<ActorWorkload>(world, scenario);
 }
 

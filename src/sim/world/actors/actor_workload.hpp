@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 /// Drives the Actors of a running scenario, and feeds their checker.
-#include "../shards/workload.hpp"
+#include "../workload.hpp"
 
 namespace muster::sim {
 
-std::unique_ptr<ShardWorkload> make_actor_workload(World& world, const Scenario& scenario);
+std::unique_ptr<Workload> make_actor_workload(World& world, const Scenario& scenario);
 
 } // namespace muster::sim

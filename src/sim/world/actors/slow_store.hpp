@@ -17,6 +17,7 @@ public:
     std::shared_ptr<EntityStore> connect(std::size_t node);
     /// No call fails from now on.
     void heal() noexcept { is_healed_ = true; }
+    MemoryEntityStore& database() noexcept { return database_; }
 
 private:
     MemoryEntityStore::Fault draw_fault();

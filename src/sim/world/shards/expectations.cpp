@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "expectations.hpp"
 
-#include "../failover_scenario.hpp"
-#include "../non_voting_scenario.hpp"
+#include "../promises.hpp"
 #include "../worker_scenario.hpp"
 #include "move_steps.hpp"
 #include <algorithm>

@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class CounterWorkload final : public ShardWorkload, public SimulatedHost::Observer {
+class CounterWorkload final : public Workload, public SimulatedHost::Observer {
 public:
     CounterWorkload(World& world, const Scenario& scenario)
         : world_(world), s_(scenario), expected_(ShardExpectations::of(scenario)),
@@ -272,7 +272,7 @@ private:
 
 } // namespace
 
-std::unique_ptr<ShardWorkload> make_counter_workload(World& world, const Scenario& scenario) {
+std::unique_ptr<Workload> make_counter_workload(World& world, const Scenario& scenario) {
     return std::make_unique<CounterWorkload>(world, scenario);
 }
 

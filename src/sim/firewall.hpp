@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// A machine's own packet filter.
+#include <muster/sim/runtime.hpp>
+
+namespace muster::sim {
+
+/// While set, no connection to or from the machine opens, as with a full conntrack table. Open ones work.
+void set_drops_connects(Network& network, HostId host, bool drops);
+
+} // namespace muster::sim

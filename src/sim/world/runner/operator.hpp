@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+/// The person who repairs, after the faults, what the cluster does not promise to repair itself.
+#include "supervisor.hpp"
+
+namespace muster::sim {
+
+class Operator {
+public:
+    Operator(World& world, const Scenario& scenario, Supervisor& supervisor)
+        : world_(world), s_(scenario), supervisor_(supervisor), can_split_(scenario.may_split()) {}
+
+    /// Call it every second once the faults have ended.
+    void repair();
+
+private:
+    /// Members whose process is gone and whom no resolver will down: there is none, or none in their data
+    /// center.
+    void down_the_dead();
+    Instant calm_for(Duration duration) const;
+    /// A leaving node waits for unreachable members while the nodes that could down them are in another
+    /// cluster by now, or have left, too: the wait for its stop is bounded.
+    void stop_who_cannot_leave();
+    /// Without a promise the survivors may be separate clusters: all but one cluster restart.
+    void merge_clusters();
+    bool knows(std::size_t node, std::size_t other);
+    /// Nodes that know each other are one cluster: a removed node may know others long after.
+    std::ptrdiff_t companions(std::size_t node, const std::vector<std::size_t>& others);
+    /// A node without a cluster asks dead seeds, or waits for a founder that also waits: it is restarted,
+    /// with members as seeds if there are any.
+    void help_joiners();
+
+    World& world_;
+    const Scenario& s_;
+    Supervisor& supervisor_;
+    bool can_split_;
+    std::map<std::size_t, Instant> merged_at_;
+    std::map<std::size_t, Instant> outside_since_; ///< running and no member
+};
+
+} // namespace muster::sim

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "excuses.hpp"
+
+#include <algorithm>
+
+namespace muster::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Duration graceful_hand_over_max = 5s;
+/// Beyond failover-after: the vote, the rest of the lease, and the shard's start.
+constexpr Duration early_takeover_max = 6500ms;
+/// From the restart at the same address, which proves that the predecessor has ended.
+constexpr Duration takeover_after_restart_max = 10s;
+
+} // namespace
+
+void Excuses::meet(const Fault& fault) {
+    using enum Fault::Kind;
+    switch (fault.kind) {
+    case Start:
+    case Reset: return;
+    case Leave: return lose(fault.nodes, fault.length);
+    case Crash:
+    case PowerOff: allow_takeover(0s, takeover_after_death()); return lose(fault.nodes, fault.length);
+    case CrashLoop:
+        allow_takeover(fault.length,
+                       fault.new_address ? slow_takeover() : s_.supervisor + takeover_after_restart_max);
+        return lose(fault.nodes, fault.length);
+    case Rollout:
+        if (fault.amount == 0) return;
+        // Readiness sets the pace, so only one node at a time counts as lost.
+        allow_takeover((fault.length + s_.stable_after) * std::ssize(fault.nodes), slow_takeover());
+        return lose({fault.nodes.front()}, (fault.length + s_.stable_after) * std::ssize(fault.nodes));
+    case ScaleIn:
+        if (fault.others.empty()) return;
+        allow_takeover(fault.length, slow_takeover());
+        return lose(fault.others, fault.length);
+    case DnsOutage:
+    case NoNewConnections:
+        allow_takeover(0s, fault.length + slow_takeover());
+        extend(undialable_, fault.nodes, fault.length);
+        // If it hits all nodes, no few of them are to blame.
+        if (fault.nodes.size() < world_.running().size()) meet_outage(fault);
+        return;
+    case Pause:
+    case Partition:
+    case Reject:
+    case Blackout: return meet_outage(fault);
+    default:
+        // Either end of a degraded link may be downed (guarantees.md, Partitions).
+        for (std::size_t center = 0; center < s_.data_centers; ++center) lose_quorum(center, fault.length);
+    }
+}
+
+void Excuses::meet_outage(const Fault& fault) {
+    allow_takeover(fault.length, slow_takeover());
+    extend(at_risk_, fault.nodes, fault.length);
+    // Newcomers that start behind a firewall are the ones to blame, and never count.
+    if (std::ranges::all_of(fault.nodes, [this](std::size_t node) { return world_[node].lives == 0; }))
+        return;
+    extend(at_risk_, fault.others, fault.length);
+    extend(absent_, fault.others, fault.length);
+    lose(fault.nodes, fault.length);
+}
+
+void Excuses::lose(const std::vector<std::size_t>& nodes, Duration fault_length) {
+    extend(absent_, nodes, fault_length);
+    const bool majority_wins = s_.strategy == "keep-majority" && !s_.classic && s_.role.empty();
+    for (std::size_t center = 0; center < s_.data_centers; ++center) {
+        std::size_t present = 0;
+        std::size_t absent = 0;
+        Duration longest{};
+        for (std::size_t node = 0; node < world_.size(); ++node) {
+            if (center_of(node) != center) continue;
+            if (holds(absent_, node)) {
+                ++absent;
+                longest = std::max(longest, absent_.at(node) - recovery_time(s_) - world_.now());
+            } else if (world_[node].running() && !is_at_risk(node)) {
+                ++present;
+            }
+        }
+        if (absent != 0 && (present <= absent || !majority_wins)) lose_quorum(center, longest);
+    }
+}
+
+void Excuses::lose_quorum(std::size_t center, Duration fault_length) {
+    extend(without_quorum_, {center}, fault_length);
+    for (std::size_t node = 0; node < world_.size(); ++node)
+        if (center_of(node) == center) extend(at_risk_, {node}, fault_length);
+}
+
+/// Beside another data center, a machine that is added after the loss must wait for the operator.
+bool Excuses::is_at_risk(std::size_t node) const {
+    return holds(at_risk_, node) || (s_.data_centers == 1 && may_lack_quorum(0));
+}
+
+bool Excuses::may_lack_quorum(std::size_t center) const { return holds(without_quorum_, center); }
+
+bool Excuses::must_serve(std::size_t node) const {
+    if (!world_[node].running() || is_at_risk(node) || holds(undialable_, node)) return false;
+    const DaemonSnapshot snapshot = world_[node].snapshot();
+    return snapshot.self_status() == MemberStatus::Up && !snapshot.shutdown_reason;
+}
+
+Duration Excuses::ownerless_max(Instant since) const {
+    Duration sum{};
+    for (const Takeover& takeover : takeovers_)
+        if (takeover.expires >= since) sum += takeover.takes;
+    return std::max(sum, graceful_hand_over_max);
+}
+
+bool Excuses::holds(const Expiries& expiries, std::size_t key) const {
+    const auto found = expiries.find(key);
+    return found != expiries.end() && world_.now() < found->second;
+}
+
+void Excuses::extend(Expiries& expiries, const std::vector<std::size_t>& keys, Duration fault_length) {
+    for (const std::size_t key : keys)
+        expiries[key] = std::max(expiries[key], world_.now() + fault_length + recovery_time(s_));
+}
+
+void Excuses::allow_takeover(Duration fault_length, Duration takes) {
+    takeovers_.push_back({world_.now() + fault_length + takes, takes});
+}
+
+/// A dead member is gone within twice stable-after.
+Duration Excuses::slow_takeover() const { return 2 * s_.stable_after + graceful_hand_over_max; }
+
+Duration Excuses::takeover_after_death() const {
+    const bool is_early = s_.failover_after != 0s && !s_.failover_mixed;
+    return is_early ? s_.failover_after + early_takeover_max : slow_takeover();
+}
+
+} // namespace muster::sim

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "member_workload.hpp"
+
+#include <fmt/format.h>
+#include <muster/sim/world/checker.hpp>
+
+namespace muster::sim {
+
+using namespace std::chrono_literals;
+
+MemberWorkload::MemberWorkload(World& world, const Scenario& scenario, const Replicas& replicas)
+    : world_(world), removed_within_(recovery_time(scenario)), excuses_(world, scenario, replicas) {
+    check_removals();
+}
+
+std::shared_ptr<void> MemberWorkload::start(std::size_t node) {
+    leavers_.erase(node);
+    return {nullptr, [this, node](void* /*null*/) { check_end(node); }};
+}
+
+void MemberWorkload::check_end(std::size_t node) {
+    if (is_finished_ || world_[node].end != End::Stopped) return;
+    if (leavers_.contains(node) || excuses_.is_at_risk(node)) return;
+    world_.checker().report(
+        "healthy-downed", fmt::format("node {} stopped ({})", node, to_string(world_[node].reason.value())));
+}
+
+void MemberWorkload::check_removals() {
+    if (is_finished_) return;
+    std::map<UniqueAddress, Instant> dead;
+    for (const std::size_t node : world_.running()) {
+        if (!excuses_.must_serve(node)) continue;
+        const DaemonSnapshot snapshot = world_[node].snapshot();
+        for (const Member& member : snapshot.members()) {
+            World::Node& host = world_[world_.find(member.address()).value()];
+            if (excuses_.center_of(host.index) != excuses_.center_of(node)) continue;
+            if (host.running() && host.daemon().unique_address() == member.unique_address()) continue;
+
+            const Instant since =
+                dead_since_.try_emplace(member.unique_address(), world_.now()).first->second;
+            dead.emplace(member.unique_address(), since);
+            if (world_.now() - since > removed_within_)
+                world_.checker().report("dead-not-removed",
+                                        fmt::format("node {} still has node {} as {}, {} s after its end",
+                                                    node, host.index, to_string(member.status()),
+                                                    (world_.now() - since) / 1s));
+        }
+    }
+    dead_since_ = std::move(dead);
+    world_.after(2s, [this] { check_removals(); });
+}
+
+} // namespace muster::sim

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "workload.hpp"
+
+#include "actors/actor_workload.hpp"
+#include "fleet_workload.hpp"
+#include "metadata_workload.hpp"
+#include "service/bank_workload.hpp"
+#include "service/feed_workload.hpp"
+#include "service/member_workload.hpp"
+#include "service/watch_workload.hpp"
+#include "shards/expectations.hpp"
+#include "shards/workload.hpp"
+#include "topic_workload.hpp"
+
+namespace muster::sim {
+
+Workloads make_workloads(World& world, const Scenario& scenario, const Replicas& replicas) {
+    Workloads all;
+    if (scenario.shards != 0)
+        all.push_back(scenario.actors ? make_actor_workload(world, scenario)
+                                      : make_counter_workload(world, scenario));
+    if (scenario.fleet) all.push_back(make_fleet_workload(world, scenario));
+    if (scenario.metadata_updates) all.push_back(std::make_unique<MetadataWorkload>(world, scenario));
+    if (scenario.topics) all.push_back(std::make_unique<TopicWorkload>(world, scenario));
+    if (!scenario.orchestrated) return all;
+
+    auto members = std::make_unique<MemberWorkload>(world, scenario, replicas);
+    if (scenario.bank) all.push_back(make_bank_workload(world, scenario, members->excuses()));
+    if (scenario.feed) all.push_back(make_feed_workload(world, members->excuses()));
+    if (scenario.watches) all.push_back(make_watch_workload(world, members->excuses()));
+    all.push_back(std::move(members));
+    return all;
+}
+
+result<void> validate_workloads(const Scenario& scenario) {
+    for (const auto validate :
+         {validate_fleet, validate_topic_traffic, validate_metadata_updates, validate_shards, validate_bank})
+        if (auto ok = validate(scenario); !ok) return ok;
+    if ((scenario.bank || scenario.feed || scenario.watches) && !scenario.orchestrated)
+        return Error{Errc::invalid_argument, "orchestrated", "bank, feed and watches need it"};
+    return {};
+}
+
+} // namespace muster::sim

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/// The scenario `combined`: what it draws, and that its checks can fail. The stage `seeds` runs it.
+#include "sim/firewall.hpp"
+#include "sim/world/service/excuses.hpp"
+#include <gtest/gtest.h>
+#include <set>
+
+namespace muster::sim::combined_test {
+namespace {
+
+using namespace std::chrono_literals;
+using Kind = Fault::Kind;
+
+Scenario orchestrated(std::vector<Fault> faults = {}) {
+    Scenario s;
+    s.nodes = 5;
+    s.seed_nodes = 3;
+    s.stable_after = 20s;
+    s.supervisor = 2s;
+    s.orchestrated = s.unstable_guard = true;
+    s.fault_time = 40s;
+    s.quiet = 1s;
+    s.faults = std::move(faults);
+    return s;
+}
+
+TEST(CombinedScenario, DrawsEveryMixOfWorkloadsWithEachKindOfSettingsAndComesBackFromJson) {
+    std::set<std::tuple<std::uint64_t, bool, bool, bool, bool>> mixes;
+    std::set<std::size_t> sizes;
+    Duration longest{};
+    for (std::uint64_t seed = 1; seed <= 3000; ++seed) {
+        const Scenario s = Scenario::named("combined:all", 30, seed).value();
+        const auto read = Scenario::from_json(s.to_json());
+        ASSERT_TRUE(read.has_value()) << seed << ": " << read.error().message();
+        ASSERT_EQ(*read, s) << seed;
+        mixes.emplace(seed % 3, s.bank.has_value(), s.feed, s.metadata_updates.has_value(), s.shards != 0);
+        sizes.insert(s.nodes);
+        for (const Fault& fault : s.faults) longest = std::max(longest, fault.length);
+    }
+    EXPECT_EQ(mixes.size(), 3U * 16U);
+    EXPECT_TRUE(sizes.contains(3) && sizes.contains(30));
+    EXPECT_EQ(longest, 10min);
+}
+
+TEST(CombinedScenario, DrawsOnlyTheRequestedConditions) {
+    std::set<Kind> kinds;
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        const Scenario s = Scenario::named("combined:crash-loop,dns-outage", 7, seed).value();
+        for (const Fault& fault : s.faults) kinds.insert(fault.kind);
+    }
+    EXPECT_EQ(kinds, (std::set{Kind::CrashLoop, Kind::DnsOutage}));
+    EXPECT_EQ(Scenario::named("combined:crash,typo", 7, 1).error().subject, "condition 'typo'");
+}
+
+TEST(CombinedScenario, CatchesAStoreThatLosesCommits) {
+    Scenario s = orchestrated();
+    s.bank = Scenario::Bank{};
+    EXPECT_EQ(run(s).broken, std::nullopt);
+    s.bank->store_loses_commits = true;
+    EXPECT_EQ(run(s).broken, "bank-payment");
+}
+
+TEST(CombinedScenario, ARolloutToNewAddressesReplacesEveryNodeBesideAllWorkloads) {
+    Scenario s = orchestrated(
+        {{.at = 15s, .kind = Kind::Rollout, .nodes = {3, 4}, .others = {}, .new_address = true}});
+    s.feed = s.watches = true;
+    s.shards = 4;
+    s.metadata_updates = Scenario::MetadataUpdates{};
+    s.bank = Scenario::Bank{};
+    ASSERT_TRUE(s.validate().has_value());
+    EXPECT_EQ(run(s).broken, std::nullopt);
+
+    s.bank->store_loses_commits = true; // only a failed run has a scene
+    const std::string scene = run(s).scene;
+    for (const char* line : {"10.0.0.4:2551, incarnation 1: stopped", "10.0.0.5:2551, incarnation 1: stopped",
+                             "10.0.0.6:2551, incarnation 1: uid", "10.0.0.7:2551, incarnation 1: uid"})
+        EXPECT_NE(scene.find(line), std::string::npos) << line;
+}
+
+TEST(CombinedScenario, TheFaultsOfAnOrchestratorNeedOne) {
+    Scenario s = orchestrated({{15s, Kind::Rollout, {3}, {}, 1s, 0}});
+    s.orchestrated = false;
+    EXPECT_EQ(s.validate().error().subject, "faults[0] (rollout)");
+}
+
+TEST(ServiceExcuses, CoverOnlyTheNodesOfAFaultWhileAMajorityIsLeftAndExpire) {
+    const Scenario s = orchestrated();
+    World world({.nodes = s.nodes});
+    world.start_all();
+    const Replicas replicas(s.nodes);
+    Excuses excuses(world, s, replicas);
+
+    excuses.meet({0s, Kind::Partition, {3, 4}, {}, 1s, 0});
+    EXPECT_TRUE(excuses.is_at_risk(4));
+    EXPECT_FALSE(excuses.is_at_risk(0));
+    EXPECT_EQ(excuses.ownerless_max(world.now()), 45s);
+    excuses.meet({0s, Kind::Crash, {2}, {}, 1s, 0});
+    EXPECT_TRUE(excuses.is_at_risk(0));
+
+    world.run_for(1s + recovery_time(s));
+    EXPECT_TRUE(excuses.must_serve(0) && excuses.must_serve(4));
+    EXPECT_EQ(excuses.ownerless_max(world.now()), 5s);
+}
+
+TEST(HostFirewall, KeepsOpenConnectionsAndOpensNoNewOne) {
+    World world({.nodes = 3});
+    world.start_all();
+    ASSERT_TRUE(world.run_until_agreed(30s));
+    world.run_for(2s);
+    for (const std::size_t node : world.running())
+        set_drops_connects(world.network(), world.host(node), true);
+    world.run_for(10s);
+    EXPECT_TRUE(world.agreed());
+
+    world.start(world.add_node());
+    EXPECT_FALSE(world.run_until_agreed(10s));
+    for (const std::size_t node : world.running())
+        set_drops_connects(world.network(), world.host(node), false);
+    EXPECT_TRUE(world.run_until_agreed(30s));
+}
+
+} // namespace
+} // namespace muster::sim::combined_test
