@@ -43,9 +43,11 @@ world_test_kwargs = {'objects': world_objects, 'override_options': test_units,
 test('sim-actors', executable('muster-sim-actor-tests',
     files('actor_history_test.cpp', 'actors_test.cpp', 'non_voting_test.cpp', 'entity_kit_test.cpp',
           'activation/first_state_test.cpp', 'activation/generated_programs_test.cpp', 'activation/kit_passivation_test.cpp',
-          'activation/stored_messages_test.cpp', 'combined_test.cpp'),
+          'activation/stored_messages_test.cpp'),
     cpp_args: test_args, kwargs: world_test_kwargs),
   protocol: 'gtest', timeout: 900, priority: 10)
+test('sim-combined', executable('muster-sim-combined-tests', files('combined_test.cpp'), cpp_args: test_args, kwargs: world_test_kwargs),
+  protocol: 'gtest', timeout: 900)
 has_many_worlds = get_option('optimization') != '0' and not is_sanitized
 sim_world_tests = executable('muster-sim-world-tests', sim_world_test_sources,
   cpp_args: test_args + (has_many_worlds ? ['-DMUSTER_MANY_WORLDS'] : []), kwargs: world_test_kwargs)

@@ -27,7 +27,7 @@ public:
         : s_(scenario), random_(random), at_(scenario.fault_time) {}
 
     void crash() { add(Kind::Crash, minority(0), {100ms, 40s}); }
-    void reboot() { add(Kind::PowerOff, pick(1), {5s, 60s}); }
+    void reboot() { add(Kind::PowerOff, pick(1), {30s, 60s}); }
     void replacement() {
         const Kind kind = death();
         add(kind, minority(first_movable()), {1s, 30s}).new_address = true;
@@ -64,7 +64,8 @@ public:
         scale_in();
         Fault& fault = s_.faults.back();
         fault.others = fault.nodes;
-        fault.others.resize(std::min(fault.nodes.size(), minority_size()));
+        fault.others.resize(
+            std::min(fault.nodes.size(), random_.chance(1, 2) ? (s_.nodes - 1) / 2 : minority_size()));
     }
 
     void crash_loop() { add_crash_loop(pick(1), {500ms, 4s}); }
@@ -104,9 +105,9 @@ public:
         add(Kind::Leave, pick(1), {100ms, 2s});
         s_.fault_time += 10s;
     }
-    /// The second node dies just after it has accused the first.
+    /// The second node, often the leader, dies just after it has accused the first.
     void dead_accuser() {
-        const Nodes victims = pick(2);
+        const Nodes victims = random_.chance(1, 2) ? pick(2) : Nodes{pick(1, 1).front(), 0};
         add(Kind::Crash, {victims[0]}, {25s, 30s});
         at_ += time({200ms, 1s});
         add(Kind::PowerOff, {victims[1]}, {25s, 30s});
@@ -159,7 +160,7 @@ private:
 
     Fault& add_lasting(Kind kind, Nodes nodes) {
         const std::uint64_t percent = random_.below(100);
-        const Times length = percent < 3    ? Times{10min, 10min}
+        const Times length = percent < 1    ? Times{10min, 10min}
                              : percent < 30 ? Times{1min, 2min}
                                             : Times{1s, 1min};
         return add(kind, std::move(nodes), length);
@@ -213,10 +214,10 @@ constexpr std::array all_conditions{
     Condition{"storm", InCi::On, &ConditionDrawing::storm},
     Condition{"crash-loop-new-address", InCi::Off, &ConditionDrawing::crash_loop_new_address, 4},
     Condition{"two-crash-loops", InCi::Off, &ConditionDrawing::two_crash_loops, 5},
-    Condition{"rollout-without-leaves", InCi::Off, &ConditionDrawing::rollout_without_leaves, 4},
-    Condition{"scale-in-frozen", InCi::Off, &ConditionDrawing::scale_in_frozen, 5, true},
-    Condition{"dns-outage", InCi::Off, &ConditionDrawing::dns_outage},
-    Condition{"no-new-connections", InCi::Off, &ConditionDrawing::no_new_connections},
+    Condition{"rollout-without-leaves", InCi::Off, &ConditionDrawing::rollout_without_leaves, 8},
+    Condition{"scale-in-frozen", InCi::Off, &ConditionDrawing::scale_in_frozen, 9, true},
+    Condition{"dns-outage", InCi::Off, &ConditionDrawing::dns_outage, 16},
+    Condition{"no-new-connections", InCi::Off, &ConditionDrawing::no_new_connections, 16},
     Condition{"firewalled-joiners", InCi::Off, &ConditionDrawing::firewalled_joiners, 4},
     Condition{"site-rebuilt", InCi::Off, &ConditionDrawing::site_rebuilt, 6, true},
     Condition{"crash-loop", InCi::Off, &ConditionDrawing::crash_loop},
@@ -267,7 +268,7 @@ void draw_combined_workloads(Scenario& s, Random& random) {
     s.tells_per_second = random.chance(1, 2) ? 1 : 0;
     if (random.chance(1, 4)) s.metadata_updates = Scenario::MetadataUpdates{.per_second = 1};
     // These send ten messages per node and second, so they are rarer.
-    if (!random.chance(1, 6)) return;
+    if (!random.chance(1, 10)) return;
     s.shards = 8;
     if (random.chance(1, 2))
         s.actors = Scenario::ActorSettings{.turn_max = 50ms, .has_store = random.chance(1, 2)};
@@ -296,7 +297,7 @@ void draw_combined_from(Scenario& s, const std::vector<Condition>& allowed) {
 
     const std::vector<Condition> sequence = draw_sequence(allowed, random);
     // Small clusters have the least to spare, and cost the least.
-    const std::size_t most = random.chance(1, 12) ? Scenario::nodes_max - conditions_max * newcomers_max : 6;
+    const std::size_t most = random.chance(1, 30) ? Scenario::nodes_max - conditions_max * newcomers_max : 6;
     s.nodes = 3 + random.below(std::min(s.nodes, most) - 2);
     for (const Condition& condition : sequence) s.nodes = std::max(s.nodes, condition.nodes_min);
     const std::size_t first_nodes = s.nodes;

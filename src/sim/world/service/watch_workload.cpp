@@ -33,7 +33,6 @@ public:
 
 private:
     static constexpr std::size_t watches_per_process = 3;
-    static constexpr Duration handler_lingers = 8s;
     static constexpr Duration notice_within = 30s;
 
     struct Registrations {
@@ -44,12 +43,16 @@ private:
         std::string name;
         std::weak_ptr<Registrations> watcher;
         std::weak_ptr<Registrations> host;
-        Instant watcher_seen_at{};
+        std::size_t watcher_node = 0;
         bool is_notified = false;
     };
 
     void tick() {
         if (is_finished_) return;
+        for (std::size_t id = 0; id < watches_.size(); ++id) {
+            const auto successor = processes_.at(watches_[id].watcher_node).lock();
+            if (watches_[id].watcher.expired() && successor && !successor->watches.empty()) end_handler(id);
+        }
         for (const std::size_t node : world_.running()) {
             const auto process = processes_.at(node).lock();
             if (!process->watches.empty() || !excuses_.must_serve(node)) continue;
@@ -58,10 +61,6 @@ private:
                     excuses_.must_serve(host))
                     add_watch(node, host);
         }
-        for (std::size_t id = 0; id < watches_.size(); ++id) {
-            if (!watches_[id].watcher.expired()) watches_[id].watcher_seen_at = world_.now();
-            if (world_.now() > watches_[id].watcher_seen_at + handler_lingers) end_handler(id);
-        }
         world_.after(500ms, [this] { tick(); });
     }
 
@@ -69,7 +68,7 @@ private:
         const std::size_t id = watches_.size();
         const std::string path = fmt::format("/user/watched/{}", id);
         watches_.push_back({fmt::format("the watch of node {} on node {}", node, host), processes_.at(node),
-                            processes_.at(host)});
+                            processes_.at(host), node});
         processes_.at(host).lock()->handlers[id] =
             world_[host].node->receive(path, [](const Delivery&) {}).value();
         processes_.at(node).lock()->watches.push_back(world_[node].node->watch(
