@@ -72,7 +72,10 @@ public:
     void crash_loop_new_address() { add_crash_loop(pick(1, first_movable()), {4s, 15s}).new_address = true; }
     void two_crash_loops() { add_crash_loop(pick(2, first_movable()), {4s, 15s}).new_address = true; }
 
-    void dns_outage() { add_dial_failure(Kind::DnsOutage); }
+    void dns_outage() {
+        s_.certificates = false; // the simulated CA certifies only IP addresses
+        add_dial_failure(Kind::DnsOutage);
+    }
     void no_new_connections() { add_dial_failure(Kind::NoNewConnections); }
     /// The newcomers reach only the seeds and each other.
     void firewalled_joiners() {
