@@ -122,6 +122,9 @@ private:
             any = try_out(std::move(candidate)) || any;
         };
         with([](Scenario& s) { s.tells_per_second = 0; });
+        with([](Scenario& s) { s.bank.reset(); });
+        with([](Scenario& s) { s.feed = false; });
+        with([](Scenario& s) { s.watches = false; });
         if (std::ranges::count(best_.faults, Fault::Kind::WorkerStall, &Fault::kind) == 0)
             with([](Scenario& s) { s.workers = 0; });
         with([](Scenario& s) {

@@ -2,6 +2,7 @@
 #include "child.hpp"
 
 #include "report.hpp"
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
@@ -85,8 +86,11 @@ void Child::live(const sim::Scenario& scenario, const Options& options, int out)
         if (recorder) recorder->set_title(title_of(scenario));
         outcome = sim::run(scenario, recorder);
         if (recorder) {
+            std::size_t machines = scenario.nodes; // an orchestrator adds more
+            for (const sim::Recorder::Entry& entry : recorder->entries())
+                if (entry.node != sim::Recorder::everyone) machines = std::max(machines, entry.node + 1);
             std::ofstream page(options.timeline);
-            sim::write_timeline(page, *recorder, scenario.nodes, sim::NetworkOptions{}.start);
+            sim::write_timeline(page, *recorder, machines, sim::NetworkOptions{}.start);
             page.close();
             if (!page) throw std::system_error(errno, std::system_category(), "writing " + options.timeline);
         }
